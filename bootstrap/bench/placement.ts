@@ -7,7 +7,7 @@ import { LIMITS, nodeId, type PeerId, taskId } from '../../src/base/index.ts'
 import {
   type Candidate,
   type Device,
-  placeWaiting,
+  placeWaitingTasks,
   type TaskAwaitingPlacement,
 } from '../../src/placement/index.ts'
 import type { Bench, Report } from './bench.ts'
@@ -26,7 +26,7 @@ export async function reportPlacement({ options, say }: Bench): Promise<Report> 
   let placed = 0
   for (let round = -WARM_UP; round < rounds; round += 1) {
     const from = performance.now()
-    const { turns } = placeWaiting(waiting, candidates, POLICY, new Map())
+    const { turns } = placeWaitingTasks(waiting, candidates, POLICY, new Map())
     if (round >= 0) took.push(performance.now() - from)
     placed = turns.filter(({ choice }) => choice.surface !== 'none').length
   }

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { commandLine, present } from '../../src/base/index.ts'
+import { present, quoteForShell } from '../../src/base/index.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { until } from './contestant.ts'
@@ -111,7 +111,7 @@ async function cronFor(
   crontab: string,
   argv: readonly string[],
 ): Promise<{ start(): Promise<void>; end(): Promise<void> }> {
-  await writeFile(crontab, `* * * * * root ${commandLine(argv)}\n`, { mode: 0o644 })
+  await writeFile(crontab, `* * * * * root ${quoteForShell(argv)}\n`, { mode: 0o644 })
   const daemon = spawn('unshare', ['--mount', 'sh', '-ec', PRIVATE_CRON, crontab], {
     stdio: ['ignore', 'ignore', 'inherit'],
   })

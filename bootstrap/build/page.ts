@@ -5,7 +5,7 @@ import { rolldown } from 'rolldown'
 
 const SOURCES = 'src/features/dashboard/page'
 const STYLES = {
-  'page.css': ['look.css', 'layout.css', 'dialogs.css'],
+  'page.css': ['theme.css', 'layout.css', 'dialogs.css'],
   'later.css': ['later/details.css', 'later/lists.css'],
 }
 

@@ -9,8 +9,8 @@ import {
   COMMON_OPTIONS,
   commandTexts,
   commandWordsOf,
+  flattenCommandTree,
   groupedCommands,
-  withSubcommands,
 } from '../../src/cli/index.ts'
 import { FEATURES } from '../../src/features/index.ts'
 
@@ -87,7 +87,7 @@ const commandPage = (command: Command): string[] => [
   ...section('EXAMPLES', verbatim(epilogueOf(command).replace(/^Example:\n/, ''))),
   ...section(
     'COMMANDS',
-    withSubcommands(command)
+    flattenCommandTree(command)
       .slice(1)
       .flatMap((one) => [
         `.SS ${usageOf(one)}`,
@@ -103,7 +103,7 @@ const commandPage = (command: Command): string[] => [
 /** The roff source of each page, by its file name. */
 export async function manualPages(version: string, at: Date): Promise<ReadonlyMap<string, string>> {
   const program = commandTree()
-  for (const command of withSubcommands(program)) await commandTexts.get(command)?.loadOptions?.()
+  for (const command of flattenCommandTree(program)) await commandTexts.get(command)?.loadOptions?.()
   const commands = groupedCommands(program).flatMap(([, members]) => members)
   return new Map(
     [program, ...commands].map((command) => {

@@ -50,7 +50,7 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/submitted-task.ts',
-          find: 'return wasOffered && attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))',
+          find: 'return wasOffered && attempt?.peer === from && isSameAttempt(attempt, readAttemptName(message))',
           replace: 'return wasOffered && attempt !== undefined',
         },
       ],
@@ -67,8 +67,8 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
         },
         {
           file: 'src/task/submitted-task.ts',
-          find: 'return wasOffered && attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))',
-          replace: 'return attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))',
+          find: 'return wasOffered && attempt?.peer === from && isSameAttempt(attempt, readAttemptName(message))',
+          replace: 'return attempt?.peer === from && isSameAttempt(attempt, readAttemptName(message))',
         },
       ],
       scenarios: ['tasks'],

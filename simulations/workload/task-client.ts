@@ -4,7 +4,7 @@
  */
 import { nodeId, type Random, type TaskId } from '../../src/base/index.ts'
 import type { RunEvent } from '../../src/node/control/index.ts'
-import { fallbackOf, type MeshNode } from '../../src/node/index.ts'
+import { type MeshNode, resolveFallbackPolicy } from '../../src/node/index.ts'
 import { LEASE_TTL_MS } from '../scenarios/parts.ts'
 import { leaseOrNone } from '../work-facts.ts'
 import { digestOf } from '../world/facts.ts'
@@ -91,7 +91,7 @@ export class TaskClient {
     const read = (event: RunEvent): Promise<void> => this.read(process, reader, event, submission)
     const policy =
       workload.kinds === 'nights'
-        ? fallbackOf({ ...request, demand: {} }, nodeId(this.machine.name))
+        ? resolveFallbackPolicy({ ...request, demand: {} }, nodeId(this.machine.name))
         : undefined
     const submission = node.submitter.submit(
       { ...request, ...policy },

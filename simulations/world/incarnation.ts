@@ -9,7 +9,7 @@ import {
   taskId,
 } from '../../src/base/index.ts'
 import type { create as createSchedules } from '../../src/features/schedules/node/index.ts'
-import type { MemberRegistry, MeshNode, TaskIds } from '../../src/node/index.ts'
+import type { MemberRegistry, MeshNode, TaskIdGenerator } from '../../src/node/index.ts'
 import type { NodeStores } from '../../src/store/index.ts'
 import type { ObservedFact } from '../observation.ts'
 import type { EventQueue } from './event-queue.ts'
@@ -94,7 +94,7 @@ export function newGeneration(init: IncarnationInit): Incarnation {
 }
 
 /** Task ids that are the same in each run of a seed. */
-export function taskIds(random: Random): TaskIds {
+export function taskIds(random: Random): TaskIdGenerator {
   const number = (): number => random.integer(1, 2 ** 31)
   return {
     newTaskId: () => taskId(String(number())),

@@ -19,7 +19,7 @@ import {
   type NodeStores,
   type OpenOptions,
   type Operation,
-  openLogs,
+  openOutputLogs,
   openStoresOnEngine,
   type Visitor,
   withOutputs,
@@ -307,7 +307,7 @@ export async function openMemoryStores(
   const { stores } = await openStoresOnEngine(disk.open(), options)
   try {
     const files = { submitter: submitter.open(), worker: worker.open() }
-    return withOutputs(stores, await openLogs(files, space, options.onProblem))
+    return withOutputs(stores, await openOutputLogs(files, space, options.onProblem))
   } catch (thrown) {
     await stores.close()
     throw thrown

@@ -5,7 +5,6 @@
 import { LIMITS, type PeerId, type TaskId, taskId, unreachable } from '../../src/base/index.ts'
 import type { NodeStores } from '../../src/store/index.ts'
 import {
-  attemptNameIn,
   decodeOfferRecord,
   decodeTaskMessage,
   decodeTaskRecord,
@@ -14,6 +13,7 @@ import {
   type Outcome,
   type OutputLog,
   type OutputLogs,
+  readAttemptName,
   type TaskMessage,
 } from '../../src/task/index.ts'
 import type { ObservedFact } from '../observation.ts'
@@ -67,7 +67,7 @@ export class TaskTap {
       node,
       to,
       task,
-      leaseId: leaseOrNone(attemptNameIn(message)),
+      leaseId: leaseOrNone(readAttemptName(message)),
       word: wordOf(message),
     })
   }

@@ -38,12 +38,18 @@
  * The caller provides the times: `now` and every `…Since` are readings of the leader's boot clock (`peer-health.ts`).
  */
 import { type BootMs, LIMITS, type PeerId } from '../base/index.ts'
-import type { AutopilotOptions, CandidateView, VoterPlan, VoterView } from './voter-plan.ts'
-import { isDesktop, isLaptop, isOutdated, oddVoterCount, seatsWithLaptopsLast } from './voter-seats.ts'
+import type { AutopilotInput, AutopilotOptions, VoterCandidate, VoterPlan } from './voter-plan.ts'
+import {
+  countVotersPreferringDesktops,
+  isDesktop,
+  isLaptop,
+  isOutdated,
+  oddVoterCount,
+} from './voter-seats.ts'
 import { describeVoterStatus } from './voter-truth.ts'
 
 /** An admitted peer or a current voter, with its role in the current Raft configuration. */
-interface Member extends CandidateView {
+interface Member extends VoterCandidate {
   readonly isAdmitted: boolean
   readonly isSelf: boolean
   readonly isVoter: boolean
@@ -52,12 +58,12 @@ interface Member extends CandidateView {
 }
 
 /** The next step towards the voters that the mesh should have. Pure: the same view and time give the same plan. */
-export function planVoters(view: VoterView, now: BootMs, options: AutopilotOptions): VoterPlan {
+export function planVoters(view: AutopilotInput, now: BootMs, options: AutopilotOptions): VoterPlan {
   return new Planner(view, now, options).plan()
 }
 
 class Planner {
-  private readonly view: VoterView
+  private readonly view: AutopilotInput
   private readonly now: BootMs
   private readonly options: AutopilotOptions
   private readonly members: readonly Member[]
@@ -65,7 +71,7 @@ class Planner {
   /** Laptops rank last for votes: a desktop votes or could vote now, and no possible leader runs a version without this rule. */
   private readonly areLaptopsLast: boolean
 
-  constructor(view: VoterView, now: BootMs, options: AutopilotOptions) {
+  constructor(view: AutopilotInput, now: BootMs, options: AutopilotOptions) {
     this.view = view
     this.now = now
     this.options = options
@@ -116,7 +122,7 @@ class Planner {
   }
 
   private seatsFor(members: readonly Member[]): number {
-    return this.areLaptopsLast ? seatsWithLaptopsLast(members) : oddVoterCount(members.length)
+    return this.areLaptopsLast ? countVotersPreferringDesktops(members) : oddVoterCount(members.length)
   }
 
   private yieldsToDesktops(member: Member): boolean {
@@ -258,7 +264,7 @@ class Planner {
   }
 }
 
-function membersOf({ self, voters, learners, peers }: VoterView, farBefore: number): readonly Member[] {
+function membersOf({ self, voters, learners, peers }: AutopilotInput, farBefore: number): readonly Member[] {
   const admitted = peers.map((peer) => ({ ...peer, isAdmitted: true }))
   const gone = voters
     .filter((voter) => !peers.some(({ peer }) => peer === voter))

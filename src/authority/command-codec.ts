@@ -18,7 +18,7 @@ import {
   CodedError,
   decodeUnchecked,
   encode,
-  firstDifference,
+  findFirstDifference,
   LIMITS,
   validateDecoded,
 } from '../base/index.ts'
@@ -72,7 +72,7 @@ const READINGS = 2
  * become another text.
  */
 function checkSame(read: AuthorityCommand, given: AuthorityCommand): void {
-  const field = firstDifference(given, read)
+  const field = findFirstDifference(given, read)
   if (field === undefined) return
   throw new CodedError('input.invalid', {
     field: `${given.type} ${field}`,

@@ -10,7 +10,7 @@ import type { CommandOf } from './commands.ts'
 import { endLease, refuseCoolingKey } from './lease-commands.ts'
 import type { ClientLease, Lease } from './rows.ts'
 
-export function grantToClient(context: ApplyContext, command: CommandOf<'exec.grant'>): Answer {
+export function grantLegacyLease(context: ApplyContext, command: CommandOf<'exec.grant'>): Answer {
   const { tables, proposal, index } = context
   const { scopeKey, claimer, ttlMs } = command
   const holder = tables.peerOf(claimer)
@@ -37,12 +37,12 @@ export function grantToClient(context: ApplyContext, command: CommandOf<'exec.gr
   return acceptedUntil(lease.leaseId, untilUnixMs)
 }
 
-export function renewByClient(context: ApplyContext, command: CommandOf<'exec.renew'>): Answer {
+export function renewLegacyLease(context: ApplyContext, command: CommandOf<'exec.renew'>): Answer {
   const lease = heldBy(context, command)
   return 'ok' in lease ? lease : prolong(context, lease)
 }
 
-export function releaseByClient(context: ApplyContext, command: CommandOf<'exec.release'>): Answer {
+export function releaseLegacyLease(context: ApplyContext, command: CommandOf<'exec.release'>): Answer {
   const lease = heldBy(context, command)
   if ('ok' in lease) return lease
   endLease(context, lease, 'released')

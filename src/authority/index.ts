@@ -24,36 +24,36 @@ export {
 export { HeldLease, planLease, RETRY_TTL_FRACTION, type StopBudget } from './held-lease.ts'
 export { findNearerVoter, isFarFromMajority, majorityDistanceMs } from './leader-place.ts'
 export { expirySpanMs, LeaseExpiry } from './lease-expiry.ts'
-export { legacyPeer, parseLegacyJoinIndex } from './legacy-peer.ts'
+export { buildLegacyPeerId, parseLegacyJoinIndex } from './legacy-peer.ts'
 export type { LegacyNode, MailMessage } from './legacy-rows.ts'
 export { featureNeededByEntry, LOG_FEATURES, type LogFeatures } from './log-features.ts'
 export { PeerHealth } from './peer-health.ts'
 export type { Lease } from './rows.ts'
-export { isAtAnchor, withReportedRun } from './schedule-commands.ts'
+export { isRunningOnAnchor, withReportedRun } from './schedule-commands.ts'
 export {
   type EndedRun,
-  isInDoubt,
-  lastDueRunOf,
+  findLastRunDueTime,
+  isRunFromBeforeTakeover,
   leaseKeyOfRun,
   type OpenRun,
-  type RunPlace,
+  type RunAssignment,
   type RunResult,
   runResultSchema,
   type Schedule,
   type ScheduleStep,
-  type ScheduleText,
   type ScheduleVersion,
-  scheduleTextSchema,
+  type SignedScheduleDefinition,
+  signedScheduleDefinitionSchema,
 } from './schedule-rows.ts'
 export { decodeSnapshot } from './snapshot.ts'
-export { type Applied, AuthorityStateMachine } from './state-machine.ts'
+export { type AppliedEntryResult, AuthorityStateMachine } from './state-machine.ts'
 export type { RecordChange, SavedState, StateStore } from './state-store.ts'
 export { isTakeoverWait } from './takeover-wait.ts'
 export type {
+  AutopilotInput,
   AutopilotOptions,
-  CandidateView,
   MachineKind,
+  VoterCandidate,
   VoterPlan,
   VoterPolicy,
-  VoterView,
 } from './voter-plan.ts'

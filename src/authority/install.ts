@@ -5,7 +5,7 @@
  */
 
 import type { LogIndex } from '../base/index.ts'
-import { firstDifference } from '../base/index.ts'
+import { findFirstDifference } from '../base/index.ts'
 import type { AuthorityEvent } from './apply-context.ts'
 import type { LegacyNode } from './legacy-rows.ts'
 import type { Lease } from './rows.ts'
@@ -29,7 +29,7 @@ export function deriveSnapshotEvents(
 
 function admissions(before: Tables, after: Tables): AuthorityEvent[] {
   return [...after.roster.values()]
-    .filter((entry) => firstDifference(before.roster.get(entry.peer), entry) !== undefined)
+    .filter((entry) => findFirstDifference(before.roster.get(entry.peer), entry) !== undefined)
     .sort((left, right) => (left.peer < right.peer ? -1 : 1))
     .map((entry) => ({ type: 'peer-admitted', entry }))
 }

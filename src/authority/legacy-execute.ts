@@ -2,7 +2,7 @@ import { unreachable } from '../base/index.ts'
 import type { Answer } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
-import { grantToClient, releaseByClient, renewByClient } from './exec-lease-commands.ts'
+import { grantLegacyLease, releaseLegacyLease, renewLegacyLease } from './exec-lease-commands.ts'
 import type { LEGACY_COMMANDS } from './legacy-commands.ts'
 import {
   applyLegacyHeartbeat,
@@ -11,12 +11,12 @@ import {
   leaveLegacyNode,
 } from './legacy-node-commands.ts'
 import { acknowledgeMessage, claimMessage, deliverMessage, renewClaim } from './mail-commands.ts'
-import { useOnce } from './once-command.ts'
+import { consumeSingleUseKey } from './once-command.ts'
 
 type LegacyCommand = CommandOf<(typeof LEGACY_COMMANDS)[number]['_output']['type']>
 
 /** Executes the commands that the façade requests on behalf of legacy clients. */
-export function executeLegacy(context: ApplyContext, command: LegacyCommand): Answer {
+export function applyLegacyCommand(context: ApplyContext, command: LegacyCommand): Answer {
   switch (command.type) {
     case 'legacy.join':
       return joinLegacyNode(context, command)
@@ -35,13 +35,13 @@ export function executeLegacy(context: ApplyContext, command: LegacyCommand): An
     case 'mail.acknowledge':
       return acknowledgeMessage(context, command)
     case 'exec.grant':
-      return grantToClient(context, command)
+      return grantLegacyLease(context, command)
     case 'exec.renew':
-      return renewByClient(context, command)
+      return renewLegacyLease(context, command)
     case 'exec.release':
-      return releaseByClient(context, command)
+      return releaseLegacyLease(context, command)
     case 'once.use':
-      return useOnce(context, command)
+      return consumeSingleUseKey(context, command)
     default:
       return unreachable(command)
   }

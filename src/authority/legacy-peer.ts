@@ -14,7 +14,7 @@ const PEER_ID_CHARS = 52
 const LEGACY_PEER = new RegExp(`^${BEGIN}x+([1-9][1-9o]*)$`)
 
 /** Base58 has no zero, so `o` stands for it. */
-export const legacyPeer = (since: LogIndex): PeerId =>
+export const buildLegacyPeerId = (since: LogIndex): PeerId =>
   (BEGIN +
     String(since)
       .replaceAll('0', 'o')

@@ -58,7 +58,7 @@ export interface MailMessage {
 }
 
 /** The tombstone of an acknowledged message, so that a repeated acknowledgement is accepted too. */
-export interface HandledMessage {
+export interface AcknowledgedMessage {
   readonly id: number
   readonly receiver: string
   readonly content?: undefined
@@ -100,7 +100,7 @@ const packedMessage = z.union([
   z.tuple([VERSION, positive, z.string()]).transform(([, id, receiver]) => ({ id, receiver })),
 ])
 
-export const messageFormat: RowFormat<MailMessage | HandledMessage> = {
+export const messageFormat: RowFormat<MailMessage | AcknowledgedMessage> = {
   encode: (row) => encode(row.content === undefined ? [1, row.id, row.receiver] : packMessage(row)),
   decode: (value) => decode(packedMessage, value, 'record of a message'),
 }
@@ -119,7 +119,7 @@ const packMessage = (row: MailMessage): readonly unknown[] => [
 ]
 
 /** The node that handles a message now. This is a separate row, so that a renewal does not write the message again. */
-export interface Claim {
+export interface MessageClaim {
   readonly nodeId: string
   /** On the mailbox's own clock; see `mailbox.ts`. */
   readonly untilMs: number
@@ -127,9 +127,9 @@ export interface Claim {
 
 const packedClaim = z
   .tuple([VERSION, z.string(), count])
-  .transform(([, nodeId, untilMs]): Claim => ({ nodeId, untilMs }))
+  .transform(([, nodeId, untilMs]): MessageClaim => ({ nodeId, untilMs }))
 
-export const claimFormat: RowFormat<Claim> = {
+export const claimFormat: RowFormat<MessageClaim> = {
   encode: ({ nodeId, untilMs }) => encode([1, nodeId, untilMs]),
   decode: (value) => decode(packedClaim, value, 'record of a claim'),
 }

@@ -1,7 +1,7 @@
 /** The state that the scope keeps for legacy clients: their nodes, messages and consumed single-use keys. Part of `Tables`. */
 import type { PeerId, UnixMs } from '../base/index.ts'
 import { mayHandleMessage } from './claim-policy.ts'
-import { legacyPeer, parseLegacyJoinIndex } from './legacy-peer.ts'
+import { buildLegacyPeerId, parseLegacyJoinIndex } from './legacy-peer.ts'
 import { type LegacyNode, legacyNodeFormat, type MailMessage, usedOnceFormat } from './legacy-rows.ts'
 import { Mailbox } from './mailbox.ts'
 import { Table } from './table.ts'
@@ -20,7 +20,7 @@ export class LegacyState {
   peerOf(nodeId: string): PeerId | undefined {
     const node = this.nodes.get(nodeId)
     if (node === undefined) return undefined
-    const peer = this.peers.get(node) ?? legacyPeer(node.since)
+    const peer = this.peers.get(node) ?? buildLegacyPeerId(node.since)
     this.peers.set(node, peer)
     return peer
   }

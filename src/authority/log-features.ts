@@ -39,7 +39,7 @@ export const LOG_FEATURES: LogFeatures = {
 }
 
 /** A feature that the saved state uses and this version does not know. Other records may then have an unknown form, too. */
-export function unknownFeatureIn(
+export function findUnknownFeature(
   records: ReadonlyMap<string, Uint8Array>,
   { known }: LogFeatures,
 ): string | undefined {
@@ -56,11 +56,11 @@ export function featureNeededByEntry(data: Uint8Array, { neededBy }: LogFeatures
     return neededBy(decodeProposal(data).command)
   } catch (thrown) {
     // Every version skips an entry that is malformed.
-    if (thrown instanceof CodedError) return unknownNameIn(thrown)
+    if (thrown instanceof CodedError) return readUnknownTypeName(thrown)
     throw thrown
   }
 }
 
 /** The unknown feature or command kind named in a `wire.unknown_type` error; `undefined` for other errors. */
-export const unknownNameIn = ({ code, details }: CodedError): string | undefined =>
+export const readUnknownTypeName = ({ code, details }: CodedError): string | undefined =>
   code === 'wire.unknown_type' ? String(details['got']) : undefined

@@ -13,12 +13,12 @@
 import { CodedError, type UnixMs, unixMs } from '../base/index.ts'
 import { Inbox } from './inbox.ts'
 import {
-  type Claim,
+  type AcknowledgedMessage,
   claimFormat,
-  type HandledMessage,
   lastImportedIdFormat,
   type MailboxCounters,
   type MailMessage,
+  type MessageClaim,
   mailboxCountersFormat,
   messageFormat,
 } from './legacy-rows.ts'
@@ -29,8 +29,8 @@ const COUNTERS_KEY = 'marks'
 const MESSAGE_OVERHEAD_BYTES = 512
 
 export class Mailbox {
-  private readonly messages = new Table<MailMessage | HandledMessage>('mail', messageFormat)
-  private readonly claims = new Table<Claim>('claim', claimFormat)
+  private readonly messages = new Table<MailMessage | AcknowledgedMessage>('mail', messageFormat)
+  private readonly claims = new Table<MessageClaim>('claim', claimFormat)
   private readonly countersTable = new Table<MailboxCounters>('mailbox', mailboxCountersFormat)
   /** The highest message id imported from each former hub, keyed by hub name. */
   readonly taken = new Table<number>('hub', lastImportedIdFormat)

@@ -7,7 +7,10 @@ import type { CommandOf } from './commands.ts'
 const SWEEP_EVERY = 256
 
 /** A full table refuses new keys. (The legacy server cleared the table instead, which allowed intercepted keys to be replayed.) */
-export function useOnce({ tables, proposal }: ApplyContext, command: CommandOf<'once.use'>): Answer {
+export function consumeSingleUseKey(
+  { tables, proposal }: ApplyContext,
+  command: CommandOf<'once.use'>,
+): Answer {
   const { usedOnce } = tables.legacy
   const { key, untilUnixMs } = command
   const now = proposal.atUnixMs

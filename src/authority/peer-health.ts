@@ -23,7 +23,7 @@ interface PeerSighting {
   readonly isFar: boolean
 }
 
-export interface Health {
+export interface PeerHealthState {
   readonly isConnected: boolean
   /** When `isConnected` last changed. */
   readonly connectionSince: BootMs
@@ -33,7 +33,7 @@ export interface Health {
   readonly farSince: BootMs | undefined
 }
 
-interface Known extends Health {
+interface Known extends PeerHealthState {
   /** The index that the peer must reach to be caught up; `undefined` while it is disconnected or lags by more than `BEHIND_MAX`. */
   readonly goal: number | undefined
 }
@@ -46,7 +46,7 @@ export class PeerHealth {
     this.known = new Map(sightings.map((seen) => [seen.peer, healthOf(seen, this.known.get(seen.peer), now)]))
   }
 
-  of(peer: PeerId): Health | undefined {
+  of(peer: PeerId): PeerHealthState | undefined {
     return this.known.get(peer)
   }
 }

@@ -58,7 +58,7 @@ export function admitPeer(context: ApplyContext, command: CommandOf<'roster.admi
  * Accepted only while the roster is empty: the log of a scope begins with its founder, and no other machine can become
  * one.
  */
-export function foundScope(context: ApplyContext, command: CommandOf<'roster.found'>): Answer {
+export function admitFounder(context: ApplyContext, command: CommandOf<'roster.found'>): Answer {
   if (context.tables.roster.size > 0) return refused('internal', { reason: 'the scope has a founder' })
   admit(context, command.entry)
   return accepted()

@@ -33,7 +33,7 @@ export interface RowFormat<Row> {
 const VERSION = z.literal(2, { error: 'another version of populi wrote it' })
 
 /** Whether a value was written by version 0.1: it is a map, CBOR's major type 5. */
-export const isVersion1 = (value: Uint8Array): boolean => (value[0] ?? 0) >> 5 === 5
+export const isVersion1Row = (value: Uint8Array): boolean => (value[0] ?? 0) >> 5 === 5
 
 const revocation = z.object({ by: peer, atUnixMs: unixMs, reason: revokeReason.optional() })
 
@@ -96,7 +96,7 @@ const anyPackedLease = z.union([packedLease, packedClientLease])
 export const leaseFormat: RowFormat<Lease> = {
   encode: (lease) =>
     encode(lease.client === undefined ? packLease(lease) : packClientLease(lease, lease.client)),
-  decode: (value) => decode(isVersion1(value) ? leaseFields : anyPackedLease, value, 'lease record'),
+  decode: (value) => decode(isVersion1Row(value) ? leaseFields : anyPackedLease, value, 'lease record'),
 }
 
 const packLease = (lease: Lease): readonly unknown[] => [
@@ -155,7 +155,7 @@ const session1 = z.object({
 })
 
 /** Decodes a session of version 0.1 with its answers. @throws CodedError `wire.malformed` */
-export function decodeSession1(value: Uint8Array): {
+export function decodeVersion1Session(value: Uint8Array): {
   session: Session
   answers: readonly RememberedAnswer[]
 } {
@@ -173,8 +173,8 @@ interface RememberedAnswer {
  * row.
  */
 export const ANSWERS_PER_PAGE = 16
-export const pageOf = (sequence: number): number => Math.floor(sequence / ANSWERS_PER_PAGE)
-export const pageKey = (session: string | number, page: number): string => `${session}/${page}`
+export const answerPageNumber = (sequence: number): number => Math.floor(sequence / ANSWERS_PER_PAGE)
+export const answerPageKey = (session: string | number, page: number): string => `${session}/${page}`
 
 /** The remembered answers of one session for `ANSWERS_PER_PAGE` successive sequences, in ascending order. */
 export type AnswerPage = readonly RememberedAnswer[]

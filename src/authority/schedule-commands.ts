@@ -12,8 +12,8 @@ import type { CommandOf } from './commands.ts'
 import { grantLease } from './lease-commands.ts'
 import {
   type EndedRun,
-  isInDoubt,
-  lastDueRunOf,
+  findLastRunDueTime,
+  isRunFromBeforeTakeover,
   leaseKeyOfRun,
   type OpenRun,
   type Schedule,
@@ -21,7 +21,7 @@ import {
 } from './schedule-rows.ts'
 import type { Tables } from './tables.ts'
 
-export function executeSchedule(context: ApplyContext, command: ScheduleCommand): Answer {
+export function applyScheduleCommand(context: ApplyContext, command: ScheduleCommand): Answer {
   const { tables, proposal } = context
   const { name } = command
   const row = tables.schedules.get(name)
@@ -29,7 +29,7 @@ export function executeSchedule(context: ApplyContext, command: ScheduleCommand)
   if (row === undefined) return refused('schedule.unknown', { name })
   switch (command.type) {
     case 'schedule.remove':
-      if (isLeased(tables, row) || isAtAnchor(row)) return refuseAsRunning(row)
+      if (isLeased(tables, row) || isRunningOnAnchor(row)) return refuseAsRunning(row)
       tables.schedules.delete(name)
       return accepted()
     case 'schedule.pause':
@@ -133,7 +133,8 @@ export function withReportedRun(
   row: Schedule,
   { version, dueUnixMs, beganUnixMs, place, result }: Omit<CommandOf<'schedule.report'>, 'type' | 'name'>,
 ): Schedule | undefined {
-  if (row.open !== undefined || row.anchor !== place.peer || dueUnixMs <= lastDueRunOf(row)) return undefined
+  if (row.open !== undefined || row.anchor !== place.peer || dueUnixMs <= findLastRunDueTime(row))
+    return undefined
   const wrong = row.ended.findLast(
     (run) => run.result.state === 'missed' && run.version === version && (run.dueUnixMs ?? 0) >= dueUnixMs,
   )
@@ -151,7 +152,7 @@ export function withReportedRun(
 }
 
 /** Whether the open run has started on the anchor machine, where it continues without a lease. */
-export const isAtAnchor = ({ open: run, anchor }: Schedule): boolean =>
+export const isRunningOnAnchor = ({ open: run, anchor }: Schedule): boolean =>
   run !== undefined && run.leases > 0 && anchor !== undefined && run.place?.peer === anchor
 
 function open(
@@ -175,7 +176,7 @@ function lease(context: ApplyContext, row: Schedule, { taskId, ttlMs }: CommandO
   const { open: run } = row
   const holder = context.proposal.requester
   if (run?.place?.peer !== holder || run.place.taskId !== taskId) return refuseAsChanged(row)
-  if (run.isCancelled || isInDoubt(row)) return refuseAsChanged(row)
+  if (run.isCancelled || isRunFromBeforeTakeover(row)) return refuseAsChanged(row)
   const answer = grantLease(context, {
     type: 'lease.grant',
     scopeKey: leaseKeyOfRun(run.place),

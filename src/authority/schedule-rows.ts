@@ -12,15 +12,15 @@ const why = z.string().max(LIMITS.scheduleWhyCharsMax)
 const signed = z.object({ json: text(LIMITS.scheduleBytesMax), signature: bytes(LIMITS.credentialBytesMax) })
 
 /** The author is the machine that requested the log entry. */
-export const scheduleTextSchema = signed.extend({ author: peer })
-export type ScheduleText = z.output<typeof scheduleTextSchema>
+export const signedScheduleDefinitionSchema = signed.extend({ author: peer })
+export type SignedScheduleDefinition = z.output<typeof signedScheduleDefinitionSchema>
 
-const version = z.object({ number: positive, atUnixMs: unixMs, text: scheduleTextSchema })
+const version = z.object({ number: positive, atUnixMs: unixMs, text: signedScheduleDefinitionSchema })
 export type ScheduleVersion = z.output<typeof version>
 
 /** The machine that a run is assigned to, and the run's task id on that machine. */
 const place = z.object({ peer, taskId })
-export type RunPlace = z.output<typeof place>
+export type RunAssignment = z.output<typeof place>
 
 export const runResultSchema = z.object({
   state: z.enum(['completed', 'failed', 'cancelled', 'missed']),
@@ -46,7 +46,7 @@ const run = z.object({
   leases: count,
 })
 
-const openRun = run.extend({ text: scheduleTextSchema, isCancelled: z.boolean() })
+const openRun = run.extend({ text: signedScheduleDefinitionSchema, isCancelled: z.boolean() })
 export type OpenRun = z.output<typeof openRun>
 
 /** With `times`, the entry stands for that many missed due times, and `dueUnixMs` is the newest of them. */
@@ -77,14 +77,14 @@ export const scheduleFormat = {
   decode: (value: Uint8Array): Schedule => decode(schedule, value, 'schedule record'),
 }
 
-export const leaseKeyOfRun = (at: RunPlace): ScopeKey => `task:${at.taskId}` as ScopeKey
+export const leaseKeyOfRun = (at: RunAssignment): ScopeKey => `task:${at.taskId}` as ScopeKey
 
 /** The run began before a takeover, so a lost part of the log may have moved it or ended it. */
-export const isInDoubt = ({ open, takenOverUnixMs }: Schedule): boolean =>
+export const isRunFromBeforeTakeover = ({ open, takenOverUnixMs }: Schedule): boolean =>
   open !== undefined && takenOverUnixMs !== undefined && open.beganUnixMs <= takenOverUnixMs
 
 /** The newest due time of a listed run that was not missed, or 0. */
-export const lastDueRunOf = ({ open, ended }: Schedule): number =>
+export const findLastRunDueTime = ({ open, ended }: Schedule): number =>
   Math.max(
     open?.dueUnixMs ?? 0,
     ...ended.map(({ dueUnixMs = 0, result }) => (result.state === 'missed' ? 0 : dueUnixMs)),

@@ -15,7 +15,7 @@ import { LIMITS } from '../base/index.ts'
 import { type Answer, accepted, refused } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { RequestId } from './commands.ts'
-import { ANSWERS_PER_PAGE, pageKey, pageOf } from './rows.ts'
+import { ANSWERS_PER_PAGE, answerPageKey, answerPageNumber } from './rows.ts'
 import type { Tables } from './tables.ts'
 
 /** The maximum number of pages with answers of one session, counted from the page that contains `answeredBelow`. */
@@ -38,7 +38,7 @@ export function recallAnswer(context: ApplyContext, request: RequestId): Answer 
   if (!isKnown || sequence < session.answeredBelow) {
     return refused('authority.session_expired', { max: LIMITS.sessionsMax })
   }
-  const page = tables.answers.get(pageKey(request.session, pageOf(sequence)))
+  const page = tables.answers.get(answerPageKey(request.session, answerPageNumber(sequence)))
   const remembered = page?.find((one) => one.sequence === sequence)
   if (remembered !== undefined) return remembered.answer
   if (sequence - request.answeredBelow >= LIMITS.sessionInFlightMax) return refused('authority.overloaded')
@@ -54,7 +54,7 @@ export function rememberAnswer(context: ApplyContext, request: RequestId, answer
   if (answeredBelow > session.answeredBelow) {
     dropAnswers(tables, request.session, session.answeredBelow, answeredBelow)
   }
-  const key = pageKey(request.session, pageOf(sequence))
+  const key = answerPageKey(request.session, answerPageNumber(sequence))
   const page = tables.answers.get(key) ?? []
   const place = page.findLastIndex((one) => one.sequence < sequence) + 1
   tables.answers.put(key, page.toSpliced(place, 0, { sequence, answer }))
@@ -65,10 +65,10 @@ export function rememberAnswer(context: ApplyContext, request: RequestId, answer
 
 /** Forgets the answers of a session below `to`. There are none below `from`. */
 function dropAnswers(tables: Tables, session: string | number, from: number, to: number): void {
-  const first = pageOf(from)
-  const last = Math.min(pageOf(to), first + PAGES_PER_SESSION - 1)
+  const first = answerPageNumber(from)
+  const last = Math.min(answerPageNumber(to), first + PAGES_PER_SESSION - 1)
   for (let number = first; number <= last; number++) {
-    const key = pageKey(session, number)
+    const key = answerPageKey(session, number)
     const page = tables.answers.get(key)
     if (page === undefined) continue
     const kept = page.findIndex(({ sequence }) => sequence >= to)

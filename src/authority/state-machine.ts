@@ -31,20 +31,20 @@ import { decodeProposal } from './command-codec.ts'
 import type { AuthorityCommand, Proposal, RosterEntry } from './commands.ts'
 import { deriveSnapshotEvents } from './install.ts'
 import { expireLeases, grantLease, releaseLease, renewLease, revokeLease } from './lease-commands.ts'
-import { executeLegacy } from './legacy-execute.ts'
+import { applyLegacyCommand } from './legacy-execute.ts'
 import type { LegacyView } from './legacy-state.ts'
-import { LOG_FEATURES, type LogFeatures, unknownFeatureIn, unknownNameIn } from './log-features.ts'
-import { admitPeer, createInvite, foundScope } from './roster-commands.ts'
+import { findUnknownFeature, LOG_FEATURES, type LogFeatures, readUnknownTypeName } from './log-features.ts'
+import { admitFounder, admitPeer, createInvite } from './roster-commands.ts'
 import type { Invite, Lease } from './rows.ts'
-import { executeSchedule, recordTakeover } from './schedule-commands.ts'
+import { applyScheduleCommand, recordTakeover } from './schedule-commands.ts'
 import { isScheduleCommand, type Schedule } from './schedule-rows.ts'
 import { openSession, recallAnswer, rememberAnswer } from './sessions.ts'
 import { encodeSnapshot } from './snapshot.ts'
 import type { RecordChange, SavedState } from './state-store.ts'
 import { Tables } from './tables.ts'
-import { beginTakeoverWait, type TakeoverWait, takeoverWaitIn } from './takeover-wait.ts'
+import { beginTakeoverWait, findTakeoverWait, type TakeoverWait } from './takeover-wait.ts'
 
-export interface Applied {
+export interface AppliedEntryResult {
   readonly answer: Answer
   readonly events: readonly AuthorityEvent[]
   /** Why the entry was not applied. */
@@ -64,7 +64,7 @@ export class AuthorityStateMachine {
   constructor(saved: SavedState, knows = LOG_FEATURES) {
     this.applied = saved.appliedIndex
     this.knows = knows
-    this.unknown = unknownFeatureIn(saved.records, knows)
+    this.unknown = findUnknownFeature(saved.records, knows)
     if (this.unknown !== undefined) return
     try {
       this.tables.restore(saved.records)
@@ -91,7 +91,7 @@ export class AuthorityStateMachine {
    * executed, is skipped. It is on every disk, so an error here would stop every replica at each start (ADR 0026). An
    * entry that only a newer version can read is not skipped: see `outdatedBy`.
    */
-  apply(index: LogIndex, term: Term, data: Uint8Array): Applied {
+  apply(index: LogIndex, term: Term, data: Uint8Array): AppliedEntryResult {
     assert(this.unknown === undefined, `entry ${index} needs a newer version`)
     const before = this.applied
     this.moveTo(index)
@@ -100,7 +100,7 @@ export class AuthorityStateMachine {
     } catch (thrown) {
       if (thrown instanceof InvariantError) throw thrown
       const error = toCodedError(thrown)
-      this.unknown = unknownNameIn(error)
+      this.unknown = readUnknownTypeName(error)
       if (this.unknown !== undefined) this.applied = before
       return { answer: refused(error.code, error.details), events: [], error }
     }
@@ -113,7 +113,7 @@ export class AuthorityStateMachine {
     throw new CodedError('wire.unknown_type', { what: 'feature', got: feature })
   }
 
-  private execute(index: LogIndex, term: Term, proposal: Proposal): Applied {
+  private execute(index: LogIndex, term: Term, proposal: Proposal): AppliedEntryResult {
     const context: ApplyContext = { tables: this.tables, index, term, proposal, events: [] }
     const { request } = proposal
     if (request === undefined) return { answer: execute(context, proposal.command), events: context.events }
@@ -164,12 +164,12 @@ export class AuthorityStateMachine {
 
   /** Present while the leader that took over waits for the expiry of leases that its log may lack. */
   get takeoverWait(): Lease | undefined {
-    return takeoverWaitIn(this.tables)
+    return findTakeoverWait(this.tables)
   }
 
   /** @throws CodedError `wire.unknown_type` when a snapshot uses a feature that this version does not know. */
   check(records: ReadonlyMap<string, Uint8Array>): void {
-    const feature = unknownFeatureIn(records, this.knows)
+    const feature = findUnknownFeature(records, this.knows)
     if (feature !== undefined) throw new CodedError('wire.unknown_type', { what: 'feature', got: feature })
   }
 
@@ -272,11 +272,13 @@ function execute(context: ApplyContext, command: AuthorityCommand): Answer {
     case 'roster.admit':
       return admitPeer(context, command)
     case 'roster.found':
-      return foundScope(context, command)
+      return admitFounder(context, command)
     case 'feature.enable':
       context.tables.features.put(command.feature, true)
       return accepted()
     default:
-      return isScheduleCommand(command) ? executeSchedule(context, command) : executeLegacy(context, command)
+      return isScheduleCommand(command)
+        ? applyScheduleCommand(context, command)
+        : applyLegacyCommand(context, command)
   }
 }

@@ -9,16 +9,16 @@ import type { RosterEntry } from './commands.ts'
 import { LegacyState } from './legacy-state.ts'
 import {
   type AnswerPage,
+  answerPageKey,
+  answerPageNumber,
   answersFormat,
-  decodeSession1,
+  decodeVersion1Session,
   featureFormat,
   type Invite,
   inviteFormat,
-  isVersion1,
+  isVersion1Row,
   type Lease,
   leaseFormat,
-  pageKey,
-  pageOf,
   rosterFormat,
   type Session,
   sessionFormat,
@@ -31,7 +31,7 @@ export class Tables {
   readonly leases = new Table<Lease>('lease', leaseFormat)
   /** By the index of their opening entry, in the order of their last use. */
   readonly sessions = new Table<Session>('session', sessionFormat)
-  /** By `pageKey`. */
+  /** By `answerPageKey`. */
   readonly answers = new Table<AnswerPage>('answers', answersFormat)
   readonly invites = new Table<Invite>('invite', inviteFormat)
   readonly roster = new Table<RosterEntry>('roster', rosterFormat)
@@ -108,16 +108,16 @@ export class Tables {
         reason: 'no table takes it',
       })
     }
-    if (table === this.sessions && isVersion1(value)) this.splitSession1(key, value)
+    if (table === this.sessions && isVersion1Row(value)) this.splitSession1(key, value)
     else table.restore(key, value)
   }
 
   /** Migrates a session of version 0.1, which contained its answers. */
   private splitSession1(key: string, value: Uint8Array): void {
-    const { session, answers } = decodeSession1(value)
+    const { session, answers } = decodeVersion1Session(value)
     this.sessions.migrate(key, session)
     for (const answer of [...answers].sort((left, right) => left.sequence - right.sequence)) {
-      const page = pageKey(key, pageOf(answer.sequence))
+      const page = answerPageKey(key, answerPageNumber(answer.sequence))
       this.answers.put(page, [...(this.answers.get(page) ?? []), answer])
     }
   }

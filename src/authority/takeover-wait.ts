@@ -22,7 +22,7 @@ export interface TakeoverWait {
 export const isTakeoverWait = ({ scopeKey, client }: Lease): boolean =>
   scopeKey === KEY && client === undefined
 
-export function takeoverWaitIn(tables: Tables): Lease | undefined {
+export function findTakeoverWait(tables: Tables): Lease | undefined {
   const lease = tables.leaseOf(KEY)
   return lease !== undefined && isTakeoverWait(lease) ? lease : undefined
 }
@@ -33,7 +33,7 @@ export function takeoverWaitIn(tables: Tables): Lease | undefined {
  */
 export function beginTakeoverWait(tables: Tables, index: LogIndex, wait: TakeoverWait): void {
   const leaseId = index as number as LeaseId
-  const former = takeoverWaitIn(tables)
+  const former = findTakeoverWait(tables)
   if (former !== undefined) tables.leases.delete(former.leaseId)
   const ttlMs = Math.max(wait.ttlMs, former?.ttlMs ?? 0)
   tables.addLease({ leaseId, scopeKey: KEY, grantor: wait.holder, renewals: 0, ...wait, ttlMs })

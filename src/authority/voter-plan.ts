@@ -1,6 +1,6 @@
 /** The input and the output of the autopilot. */
 import type { PeerId } from '../base/index.ts'
-import type { Health } from './peer-health.ts'
+import type { PeerHealthState } from './peer-health.ts'
 
 /**
  * - `auto`: votes when the mesh needs another voter.
@@ -17,7 +17,7 @@ export type VoterPolicy = 'auto' | 'always' | 'never'
  */
 export type MachineKind = 'desktop' | 'laptop' | 'outdated' | 'other'
 
-export interface CandidateView extends Health {
+export interface VoterCandidate extends PeerHealthState {
   readonly peer: PeerId
   /** The node id, for use in messages. */
   readonly name: string
@@ -27,7 +27,7 @@ export interface CandidateView extends Health {
   readonly kind: MachineKind
 }
 
-export interface VoterView {
+export interface AutopilotInput {
   /** The leader, which runs the autopilot. It counts as connected and caught up. */
   readonly self: PeerId
   readonly voters: readonly PeerId[]
@@ -37,7 +37,7 @@ export interface VoterView {
   /**
    * Every admitted peer, including the leader. A peer that is missing here is no longer admitted and loses its place.
    */
-  readonly peers: readonly CandidateView[]
+  readonly peers: readonly VoterCandidate[]
 }
 
 export interface AutopilotOptions {

@@ -12,12 +12,12 @@
  * The number depends only on facts that all leaders share. Distance is not among them, because a machine is far from one
  * leader and near another.
  */
-import type { CandidateView } from './voter-plan.ts'
+import type { VoterCandidate } from './voter-plan.ts'
 
 /** More voters would make every commit slower, to tolerate failures that do not occur in a personal mesh. */
 const VOTERS_MAX = 5
 
-type Machine = Pick<CandidateView, 'kind'>
+type Machine = Pick<VoterCandidate, 'kind'>
 
 /** The largest odd number of voters out of `count`: 0, 1, 3 or 5. */
 export function oddVoterCount(count: number): number {
@@ -26,7 +26,7 @@ export function oddVoterCount(count: number): number {
 }
 
 /** How many of these machines vote when laptops rank last. */
-export function seatsWithLaptopsLast(machines: readonly Machine[]): number {
+export function countVotersPreferringDesktops(machines: readonly Machine[]): number {
   const others = machines.filter((machine) => !isLaptop(machine)).length
   return oddVoterCount(others === 2 ? Math.min(machines.length, 3) : others)
 }

@@ -1,8 +1,8 @@
 /** The status sentence that says how many machines vote, how many of them may be offline, and what would improve that. */
-import type { CandidateView } from './voter-plan.ts'
-import { isDesktop, isLaptop, isOutdated, seatsWithLaptopsLast } from './voter-seats.ts'
+import type { VoterCandidate } from './voter-plan.ts'
+import { countVotersPreferringDesktops, isDesktop, isLaptop, isOutdated } from './voter-seats.ts'
 
-interface MemberFacts extends Pick<CandidateView, 'name' | 'policy' | 'isWitness' | 'kind' | 'isConnected'> {
+interface MemberFacts extends Pick<VoterCandidate, 'name' | 'policy' | 'isWitness' | 'kind' | 'isConnected'> {
   readonly isAdmitted: boolean
   readonly isVoter: boolean
 }
@@ -32,7 +32,7 @@ function describeSoleVoter(
 /** `undefined` unless laptops are the reason for a single voter, or one of them is about to lose its vote. */
 function laptopAdvice(voter: MemberFacts, eligible: readonly MemberFacts[]): string | undefined {
   const desktop = eligible.find(isDesktop)
-  if (desktop === undefined || eligible.some(isOutdated) || seatsWithLaptopsLast(eligible) > 1)
+  if (desktop === undefined || eligible.some(isOutdated) || countVotersPreferringDesktops(eligible) > 1)
     return undefined
   if (isLaptop(voter))
     return `it has a battery, so the vote moves to ${desktop.name} as soon as that machine is connected and up to date`

@@ -34,5 +34,5 @@ export function findShortResource(
 }
 
 /** Whether the reason means that the worker has enough cores and memory in total, but they are currently reserved. */
-export const isShortage = (reason: string | undefined): reason is 'cores_taken' | 'memory_taken' =>
+export const isReservationShortage = (reason: string | undefined): reason is 'cores_taken' | 'memory_taken' =>
   reason === 'cores_taken' || reason === 'memory_taken'

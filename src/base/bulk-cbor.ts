@@ -7,7 +7,7 @@ export const BULK_BYTES_MIN = 0x1_0000
 const BYTES_32 = 0x5a
 const HEAD_BYTES = 5
 
-export function bulkHead(length: number): Uint8Array {
+export function encodeBulkHeader(length: number): Uint8Array {
   const head = Buffer.allocUnsafe(HEAD_BYTES)
   head.writeUInt32BE(length, head.writeUInt8(BYTES_32))
   return head

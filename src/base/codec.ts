@@ -5,10 +5,10 @@
 import { decode as cborDecode, encode as cborEncode } from 'cborg'
 import { z } from 'zod'
 import { assert, present } from './assert.ts'
-import { BULK_BYTES_MIN, BulkTokenizer, bulkHead } from './bulk-cbor.ts'
+import { BULK_BYTES_MIN, BulkTokenizer, encodeBulkHeader } from './bulk-cbor.ts'
 import { CodedError } from './errors.ts'
 import { decodePlain, encodePlain } from './plain-cbor.ts'
-import { type DecodeCount, mayContainBom, TextTokenizer, textEncoders } from './text-marks.ts'
+import { createBomEncoders, type DecodeCount, mayContainBom, TextTokenizer } from './text-marks.ts'
 
 const DECODE_OPTIONS = {
   strict: true,
@@ -35,7 +35,7 @@ export function encode(value: unknown, readings: DecodeCount = 1): Uint8Array {
   const short = cborEncode(value, ENCODE_OPTIONS)
   const bytes =
     readings > 0 && mayContainBom(short)
-      ? cborEncode(value, { ...ENCODE_OPTIONS, typeEncoders: textEncoders(readings) })
+      ? cborEncode(value, { ...ENCODE_OPTIONS, typeEncoders: createBomEncoders(readings) })
       : short
   // For some lengths cborg returns a Buffer. Convert it, because `Buffer.slice` shares memory where `Uint8Array.slice` copies.
   return bytes.constructor === Uint8Array
@@ -51,7 +51,7 @@ export function encodeZeroCopy(message: object): readonly Uint8Array[] {
   const head = present(others[0], 'the head of a map')
   assert(head < SHORT_MAP_MAX, 'a message has few fields')
   others[0] = head + 1
-  return [Buffer.concat([others, encode('bytes'), bulkHead(bytes.length)]), bytes]
+  return [Buffer.concat([others, encode('bytes'), encodeBulkHeader(bytes.length)]), bytes]
 }
 
 /**

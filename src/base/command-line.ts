@@ -1,5 +1,5 @@
 /** Quotes arguments so that they can be pasted into a shell. */
-export function commandLine(argv: readonly string[]): string {
+export function quoteForShell(argv: readonly string[]): string {
   return argv
     .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`))
     .join(' ')

@@ -132,4 +132,4 @@ export const EVENT_TYPES = {
 export type EventKind = keyof typeof EVENT_KINDS
 export type EventType = keyof typeof EVENT_TYPES
 /** The part of a type before the colon. */
-export type KindOf<Type extends EventType> = Type extends `${infer Kind}:${string}` ? Kind : never
+export type EventKindOf<Type extends EventType> = Type extends `${infer Kind}:${string}` ? Kind : never

@@ -50,4 +50,4 @@ export const PROTOCOL_FEATURES = {
 export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES
 
 /** The protocol feature of a task option in `resources.extra`. */
-export const optionFeature = (name: string): string => `option:${name}`
+export const featureNameForOption = (name: string): string => `option:${name}`

@@ -5,7 +5,7 @@
 export {
   addAmounts,
   findShortResource,
-  isShortage,
+  isReservationShortage,
   NO_AMOUNT,
   type ResourceAmount,
   reservationOf,
@@ -24,7 +24,7 @@ export {
 } from './codec.ts'
 export { collectGarbage } from './collect-garbage.ts'
 export { findLimitBlockers, hasLimits, isLimitBlocker, type LimitBlocker } from './command-limits.ts'
-export { commandLine } from './command-line.ts'
+export { quoteForShell } from './command-line.ts'
 export {
   CodedError,
   type ErrorCode,
@@ -35,8 +35,8 @@ export {
   isErrorWithCode,
   toCodedError,
 } from './errors.ts'
-export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventType, type KindOf } from './event-types.ts'
-export { optionFeature, PROTOCOL_FEATURES, type ProtocolFeature } from './features.ts'
+export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventKindOf, type EventType } from './event-types.ts'
+export { featureNameForOption, PROTOCOL_FEATURES, type ProtocolFeature } from './features.ts'
 export { describeFileError } from './file-error.ts'
 export { isForwarded, isLocalHost } from './forwarded.ts'
 export { LAUNCHER_FIELDS, LAUNCHER_TOKEN, pickLauncher } from './group-launcher.ts'
@@ -44,13 +44,12 @@ export * from './ids.ts'
 export { LIMITS } from './limits.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'
 export { countStreamedBytes } from './passing-buffers.ts'
-export { firstDifference, isPlainData, refuseUnstorable } from './plain-data.ts'
+export { findFirstDifference, isPlainData, refuseUnstorable } from './plain-data.ts'
 export { Random } from './random.ts'
 export { REASONS, type Reason } from './reasons.ts'
 export {
   acceptsGpuKind,
   type Demand,
-  demandSchema,
   GPU_KIND_CHOICES,
   GPU_KINDS,
   type GpuKind,
@@ -59,6 +58,7 @@ export {
   QUEUE_MODES,
   type Resources,
   resourcesSchema,
+  taskRequirementsSchema,
   WORK_TYPES,
   type WorkType,
   workTypeOf,

@@ -22,7 +22,7 @@ export function isPlainData(value: unknown, depth: number): boolean {
  * The path of the first difference between two values of plain data and bytes, such as `demand.resources`; `undefined` when they are equal. A field
  * with the value `undefined` counts as missing.
  */
-export function firstDifference(left: unknown, right: unknown): string | undefined {
+export function findFirstDifference(left: unknown, right: unknown): string | undefined {
   if (left === right) return undefined
   if (typeof left !== 'object' || typeof right !== 'object' || left === null || right === null) return ''
   if (left instanceof Uint8Array && right instanceof Uint8Array)
@@ -30,7 +30,7 @@ export function firstDifference(left: unknown, right: unknown): string | undefin
   if (Array.isArray(left) !== Array.isArray(right)) return ''
   const [ours, theirs] = [left, right] as [Record<string, unknown>, Record<string, unknown>]
   for (const name in ours) {
-    const found = firstDifference(ours[name], theirs[name])
+    const found = findFirstDifference(ours[name], theirs[name])
     if (found !== undefined) return found === '' ? name : `${name}.${found}`
   }
   for (const name in theirs) if (theirs[name] !== undefined && ours[name] === undefined) return name

@@ -45,7 +45,7 @@ const declaredResourcesSchema = z.object({
   max_memory_mib: z.int().min(LIMITS.commandMemoryMibMin).max(LIMITS.commandMemoryMibMax).optional(),
   /** The processes of a command together get the CPU time of at most this many cores. */
   max_cores: z.number().min(LIMITS.commandCoresMin).max(LIMITS.commandCoresMax).optional(),
-  /** The values of task options that features declare. Only nodes that list `optionFeature(name)` get such a task. */
+  /** The values of task options that features declare. Only nodes that list `featureNameForOption(name)` get such a task. */
   extra: z
     .record(
       z.string().max(LIMITS.idBytesMax),
@@ -83,7 +83,7 @@ export type WorkType = keyof typeof WORK_TYPES
 
 export const QUEUE_MODES = ['parallel', 'interrupt', 'collect'] as const
 
-export const demandSchema = z.object({
+export const taskRequirementsSchema = z.object({
   resources: resourcesSchema.optional(),
   /** The default is `inference` for a task with GPUs, and `agent` for any other. */
   workType: z.enum(Object.keys(WORK_TYPES) as WorkType[]).optional(),
@@ -98,7 +98,7 @@ export const demandSchema = z.object({
   /** The task's result can run code in the caller, so machines with the role worker are excluded. Only the submitter reads this. */
   adminsOnly: z.boolean().optional(),
 })
-export type Demand = Readonly<z.output<typeof demandSchema>>
+export type Demand = Readonly<z.output<typeof taskRequirementsSchema>>
 
 export const workTypeOf = ({ workType, resources = {} }: Demand): WorkType =>
   workType ?? ((resources.gpus ?? 0) > 0 ? 'inference' : 'agent')

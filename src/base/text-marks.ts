@@ -17,7 +17,7 @@ export const mayContainBom = (bytes: Uint8Array): boolean =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(MARK_BYTES)
 
 /** An option for cborg's `encode`. */
-export const textEncoders = (readings: DecodeCount): NonNullable<EncodeOptions['typeEncoders']> => ({
+export const createBomEncoders = (readings: DecodeCount): NonNullable<EncodeOptions['typeEncoders']> => ({
   string: (text: string) =>
     text.charCodeAt(0) === MARK_CODE ? new Token(Type.string, MARK.repeat(readings) + text) : null,
 })

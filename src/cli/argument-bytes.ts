@@ -11,7 +11,7 @@ const REPLACEMENT = '\ufffd'
  * @param bytesOf reads the raw command line of this process; `undefined` where the system does not keep one.
  * @throws CodedError `input.not_utf8` for the first argument that is not UTF-8.
  */
-export function checkArguments(argv: readonly string[], bytesOf: () => Buffer | undefined): void {
+export function checkArgumentsAreUtf8(argv: readonly string[], bytesOf: () => Buffer | undefined): void {
   if (!argv.some((word) => word.includes(REPLACEMENT))) return
   // In latin1 every byte is one character, so nothing is lost.
   const words = bytesOf()?.toString('latin1').split('\0').slice(0, -1).slice(-argv.length) ?? []

@@ -42,9 +42,9 @@ export async function applyArrayOptions(
   const warning = placeholderWarning(kind, request.argv)
   if (warning !== undefined) await cli.say(`populi: warning: ${warning}\n`)
   if (each !== undefined) {
-    const { commandForLines, readLines } = await import('./each-lines.ts')
-    const argv = commandForLines(request.argv)
-    const lines = await readLines(cli.io, each)
+    const { prepareEachCommand, readEachList } = await import('./each-lines.ts')
+    const argv = prepareEachCommand(request.argv)
+    const lines = await readEachList(cli.io, each)
     return { ...request, argv, array: { indices: [[1, lines.length]], atOnce, lines } }
   }
   if (array !== undefined) {

@@ -1,7 +1,7 @@
 /** The program `populi`, from its arguments to an exit code. It uses the process only through `CliIo`, so that tests can run it. */
 
 import { Command, CommanderError } from 'commander'
-import { checkArguments } from './argument-bytes.ts'
+import { checkArgumentsAreUtf8 } from './argument-bytes.ts'
 import { addMeshOptions, Cli, type CliFeature } from './command.ts'
 import { addAdmin } from './commands/admin.ts'
 import { addAttach } from './commands/attach.ts'
@@ -36,7 +36,7 @@ import { addUp } from './commands/up.ts'
 import { addVersion } from './commands/version.ts'
 import { addWait } from './commands/wait.ts'
 import type { CliDeps } from './deps.ts'
-import { calledName, reportError, reportUsage } from './errors.ts'
+import { findCalledCommandName, reportError, reportUsageError } from './errors.ts'
 import { commandTexts, resolveSubcommand } from './help/command-text.ts'
 import { formatHelp } from './help/layout.ts'
 import type { CliIo } from './io.ts'
@@ -77,15 +77,16 @@ export async function main(
     callsRun(argv) ? FOR_RUN : undefined,
   )
   try {
-    checkArguments(argv, io.commandLine)
+    checkArgumentsAreUtf8(argv, io.commandLine)
     await program.parseAsync(withHelpOption(program, argv), { from: 'user' })
     await Promise.all(written)
     return cli.exitCode
   } catch (thrown) {
-    if (!(thrown instanceof CommanderError)) return reportError(thrown, cli, calledName(program, argv))
+    if (!(thrown instanceof CommanderError))
+      return reportError(thrown, cli, findCalledCommandName(program, argv))
     return Promise.all(written)
-      .then(() => reportUsage(thrown, cli, program, argv))
-      .catch((failed: unknown) => reportError(failed, cli, calledName(program, argv)))
+      .then(() => reportUsageError(thrown, cli, program, argv))
+      .catch((failed: unknown) => reportError(failed, cli, findCalledCommandName(program, argv)))
   }
 }
 
@@ -130,7 +131,7 @@ export function buildProgram(
       writeErr: (text) => write('stderr', text),
       getOutHelpWidth: () => cli.io.stdout.columns ?? 100,
       getErrHelpWidth: () => cli.io.stderr.columns ?? 100,
-      // `reportUsage` prints these errors in the same form as all others.
+      // `reportUsageError` prints these errors in the same form as all others.
       outputError: () => undefined,
     })
   for (const add of adders) add(cli, program)

@@ -16,9 +16,9 @@ import { allTaskOptions, type TaskOption, type TaskOptionsOwner } from '../node/
 import type { CliDeps } from './deps.ts'
 import { type CommandText, commandTexts, HELP_GROUPS } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
-import { dataDirectory } from './options.ts'
-import { type MeshOptions, meshNotice, resolveMeshOptions } from './profiles.ts'
-import { type Paint, paintFor } from './render/paint.ts'
+import { resolveDataDirectory } from './options.ts'
+import { formatProfileNotice, type MeshOptions, resolveMeshOptions } from './profiles.ts'
+import { createPainter, type Paint } from './render/paint.ts'
 
 const LINE_FEED = 0x0a
 
@@ -69,12 +69,12 @@ export class Cli {
   /** The `--profile` or `--data-dir` arguments that a suggested command needs to reach this node. */
   get meshWords(): readonly string[] {
     if (this.profile !== undefined) return ['--profile', this.profile]
-    return this.dataDir === dataDirectory(undefined, this.io) ? [] : ['--data-dir', this.dataDir]
+    return this.dataDir === resolveDataDirectory(undefined, this.io) ? [] : ['--data-dir', this.dataDir]
   }
 
   /** Colours and width for tables on standard output. */
   get display(): { readonly paint: Paint; readonly width: number | undefined } {
-    return { paint: paintFor(this.io, this.io.stdout), width: this.io.stdout.columns }
+    return { paint: createPainter(this.io, this.io.stdout), width: this.io.stdout.columns }
   }
 
   /** Prints the answer of a command: `value` as JSON, or the text that `render` makes of it. */
@@ -131,7 +131,8 @@ export function addCommand<Options>(
         cli.dataDir = mesh.dataDir
         cli.profile = mesh.profile
         cli.isDataDirGiven = (typed.dataDir ?? mesh.profile) !== undefined
-        const notice = cli.json || options.quiet ? undefined : meshNotice(command.name(), mesh, cli.io)
+        const notice =
+          cli.json || options.quiet ? undefined : formatProfileNotice(command.name(), mesh, cli.io)
         if (notice !== undefined) await cli.say(notice)
       }
       await run(options as Options, command.args)

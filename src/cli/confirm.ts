@@ -23,11 +23,11 @@ export async function confirmWithUser(
       accepts: '--yes as well, because this cannot be taken back',
     })
   // Imported lazily, because these modules would slow down the start of every command.
-  const [{ askYesOrNo }, { Terminal }] = await Promise.all([
+  const [{ askYesOrNo }, { TerminalPrompter }] = await Promise.all([
     import('./setup/questions.ts'),
     import('./setup/terminal.ts'),
   ])
-  const person = new Terminal(cli, 'the command')
+  const person = new TerminalPrompter(cli, 'the command')
   try {
     await person.tell(text)
     if (await askYesOrNo(person, question, false)) return true

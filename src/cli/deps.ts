@@ -17,7 +17,7 @@ import type {
   readStoppedNodeInfo,
   rejoinStore,
 } from '../node/index.ts'
-import type { Membership } from './render/role.ts'
+import type { RoleWithExpiry } from './render/role.ts'
 import type { ServiceManager } from './service/service-manager.ts'
 
 /** The functions of the node that the commands call. Tests replace them. */
@@ -73,7 +73,7 @@ interface NewNode {
   readonly settings?: ConfigFlags
 }
 
-export interface EnrolledNode extends Membership {
+export interface EnrolledNode extends RoleWithExpiry {
   readonly nodeId: string
   readonly scopeId: string
   readonly peerId: string

@@ -1,14 +1,14 @@
 /** Prints errors for people: one sentence and one hint, without a stack trace. */
 import type { Command, CommanderError } from 'commander'
-import { type CodedError, commandLine, toCodedError } from '../base/index.ts'
+import { type CodedError, quoteForShell, toCodedError } from '../base/index.ts'
 import { findClosestWord } from '../base/values/index.ts'
 import { toJson } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
-import { commandTexts, commandWordsOf, resolveSubcommand, withSubcommands } from './help/command-text.ts'
+import { commandTexts, commandWordsOf, flattenCommandTree, resolveSubcommand } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
 import { withLocalAdvice } from './local-advice.ts'
 import type { MeshOptions } from './profiles.ts'
-import { paintFor } from './render/paint.ts'
+import { createPainter } from './render/paint.ts'
 import { printable } from './render/text.ts'
 
 /** The exit code for wrong use of the command line, as in `ERRORS`. */
@@ -37,10 +37,10 @@ export async function reportError(thrown: unknown, cli: Cli, called: string): Pr
 }
 
 const lines = (io: CliIo, sentence: string, hint: string): string =>
-  `${paintFor(io, io.stderr)('red', 'populi:')} ${printable(sentence)}\n${detailLine(io, 'hint', hint)}`
+  `${createPainter(io, io.stderr)('red', 'populi:')} ${printable(sentence)}\n${detailLine(io, 'hint', hint)}`
 
 const detailLine = (io: CliIo, label: string, text: string): string =>
-  `  ${paintFor(io, io.stderr)('dim', `${label}:`)} ${printable(text)}\n`
+  `  ${createPainter(io, io.stderr)('dim', `${label}:`)} ${printable(text)}\n`
 
 /** An option from a `populi.project.toml` may be the reason why a call is wrong or was refused. */
 function projectLine({ io, project }: Cli, { code, exitCode }: CodedError): string {
@@ -63,7 +63,7 @@ function profileLine({ io, profile }: Cli, { code, hint }: CodedError): string {
  * Reports a mistake that commander found in the arguments. Commander also ends `--help` and `--version` by throwing, and those are not errors.
  * @param argv as they were given to `program`.
  */
-export async function reportUsage(
+export async function reportUsageError(
   thrown: CommanderError,
   cli: Cli,
   program: Command,
@@ -85,7 +85,7 @@ export async function reportUsage(
 }
 
 /** The name of the command that `argv` calls, such as `populi admin retire`. */
-export const calledName = (program: Command, argv: readonly string[]): string =>
+export const findCalledCommandName = (program: Command, argv: readonly string[]): string =>
   nameOf(commandPath(program, argv))
 
 const nameOf = (path: readonly Command[]): string => path.map((command) => command.name()).join(' ')
@@ -126,13 +126,13 @@ function guessedLines(program: Command): readonly string[] {
   const [parent, [typed = '', ...args]] = resolveSubcommand(program, program.args)
   const { dataDir, profile } = program.opts<MeshOptions>()
   const mesh = [...(dataDir ? ['--data-dir', dataDir] : []), ...(profile ? ['--profile', profile] : [])]
-  const found = withSubcommands(parent).flatMap((command) => {
+  const found = flattenCommandTree(parent).flatMap((command) => {
     const guesses = Object.entries(commandTexts.get(command)?.guessedAs ?? {})
     const fits = command.registeredArguments.length > 0 || (args[0]?.startsWith('-') ?? true)
     // A subcommand may have been typed without its parent, as in `quarantine attic`.
     const meant =
       command.name() === typed && fits ? args : guesses.find(([name]) => name === typed)?.[1](args)
-    const line = meant && commandLine([...commandWordsOf(command), ...mesh, ...meant])
+    const line = meant && quoteForShell([...commandWordsOf(command), ...mesh, ...meant])
     return line === undefined || command === parent ? [] : [{ line, isNear: command.parent === parent }]
   })
   const near = found.filter(({ isNear }) => isNear)

@@ -19,7 +19,7 @@ type End = Pick<TaskView, 'state' | 'reason' | 'exitCode' | 'signal' | 'errorCod
  * The exit code for a task that has ended. It is 0 only for a completed task, because a cancelled command may exit with 0 although its work
  * is not done.
  */
-export function exitCodeOf({ state, reason, exitCode, signal, errorCode, folder }: End): number {
+export function exitCodeOfTask({ state, reason, exitCode, signal, errorCode, folder }: End): number {
   // A completed task whose results were not downloaded exits non-zero, so that a script that needs them stops.
   const ofMembers = folder?.unfetched?.expected ? 'net.peer_unreachable' : undefined
   const missing = folder?.home?.state === 'waiting' ? folder.home.error?.code : ofMembers

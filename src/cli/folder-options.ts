@@ -3,8 +3,8 @@ import { relative, sep } from 'node:path'
 import { CodedError } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { absolutePath, type CliIo } from './io.ts'
-import { homeOf } from './project/find-project.ts'
-import type { Setup } from './project/read-project.ts'
+import { resolveHomeFolder } from './project/find-project.ts'
+import type { ProjectSetup } from './project/read-project.ts'
 
 export interface FolderOptions {
   readonly files?: boolean
@@ -18,7 +18,7 @@ export interface FolderOptions {
   /** The folder with a `populi.project.toml`, which is uploaded instead of the current one. */
   readonly projectFolder?: {
     readonly path: string
-    readonly setup: Setup | undefined
+    readonly setup: ProjectSetup | undefined
     /** Paths in the project file's `with` that do not exist yet. */
     readonly unmade: readonly string[]
   }
@@ -54,7 +54,7 @@ export function buildFolderRequest(
     })
   const here = absolutePath(io, '.')
   const { path = here, setup, unmade = [] } = projectFolder ?? {}
-  if (path === sep || `${homeOf(io)}${sep}`.startsWith(`${path}${sep}`))
+  if (path === sep || `${resolveHomeFolder(io)}${sep}`.startsWith(`${path}${sep}`))
     throw new CodedError('files.whole_home', { path })
   const pattern = keep.find((one) => /[*?]/.test(relative(path, absolutePath(io, one))))
   if (pattern !== undefined)

@@ -9,12 +9,12 @@ export { addCommand, addMeshOptions, addParentCommand, Cli, type CliFeature } fr
 export { COMPLETION_SCRIPTS } from './commands/completion.ts'
 export { stopNode } from './commands/down.ts'
 export { printLog } from './commands/logs.ts'
-export { userOf } from './commands/service.ts'
+export { currentUserName } from './commands/service.ts'
 export { addSwitchScopeOptions, type SwitchScopeOptions, setKillSwitch } from './commands/switch.ts'
 export { canPromptUser, confirmWithUser } from './confirm.ts'
 export type { CliDeps, CliNode } from './deps.ts'
 export { nodeLogPath } from './detached-node.ts'
-export { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from './exit-code.ts'
+export { EXIT_FAILED, exitCodeOfSignal, exitCodeOfTask } from './exit-code.ts'
 export { TransferProgressLine } from './files-line.ts'
 export {
   COMMON_OPTIONS,
@@ -22,10 +22,10 @@ export {
   type CompletionSource,
   commandTexts,
   commandWordsOf,
-  withSubcommands,
+  flattenCommandTree,
 } from './help/command-text.ts'
 export { groupedCommands } from './help/layout.ts'
-export { absolutePath, type CliIo, type Sink, streamSink } from './io.ts'
+export { absolutePath, type CliIo, createStreamSink, type OutputSink } from './io.ts'
 export { withLocalAdvice } from './local-advice.ts'
 export { checkNodeSupportsOptions, checkNodeSupportsRequest } from './older-node.ts'
 export {
@@ -41,10 +41,10 @@ export {
 } from './options.ts'
 export { warnAboutUnreplacedPaths } from './path-warnings.ts'
 export { DEV_PROFILE, devDataDirectory, type MeshOptions, resolveMeshOptions } from './profiles.ts'
-export { homeOf } from './project/find-project.ts'
-export { OptionValues } from './project/option-values.ts'
+export { resolveHomeFolder } from './project/find-project.ts'
+export { TomlOptionParser } from './project/option-values.ts'
 export { applyProjectOptions } from './project/project-options.ts'
 export type { ServiceView } from './service/service-manager.ts'
 export { needsShell, wrapInShell } from './shell-command.ts'
-export { addTaskFlags, buildRequest, startsInNamedPath, type TaskFlags } from './task-request.ts'
+export { addTaskFlags, buildRunRequest, startsInNamedPath, type TaskFlags } from './task-request.ts'
 export { promptWithoutEcho } from './unseen-input.ts'

@@ -10,7 +10,7 @@ import { hasBattery, ownArgumentBytes } from '../os/index.ts'
 import { exitCodeOfSignal } from './exit-code.ts'
 import { createLocalTerminal, type LocalTerminal } from './home-terminal.ts'
 import type { PassedInput } from './passed-input.ts'
-import { hasUnreadInput, processInput } from './process-input.ts'
+import { hasUnreadInput, openForwardedStdin } from './process-input.ts'
 
 export interface CliIo {
   readonly env: Readonly<Record<string, string | undefined>>
@@ -22,14 +22,14 @@ export interface CliIo {
   commandLine(): Buffer | undefined
   readonly stdin: AsyncIterable<Uint8Array>
   readonly terminal: LocalTerminal
-  /** See `processInput`. */
+  /** See `openForwardedStdin`. */
   passedInput(isTyped: boolean): Promise<PassedInput | undefined>
   /** Whether piped or redirected data is waiting on standard input. The data is not consumed. */
   hasUnreadInput(): Promise<boolean>
   /** Whether a person can type answers on standard input. */
   readonly isStdinTerminal: boolean
-  readonly stdout: Sink
-  readonly stderr: Sink
+  readonly stdout: OutputSink
+  readonly stderr: OutputSink
   interfaces(): readonly OwnInterface[]
   hasBattery(): boolean
   /** @returns whether a browser seems to have opened the link. */
@@ -52,7 +52,7 @@ export type EndingSignal = (typeof ENDING_SIGNALS)[number]
  */
 const REPETITION_MS = 300
 
-export interface Sink {
+export interface OutputSink {
   readonly isTerminal: boolean
   /** The width of the terminal; `undefined` when the output is not a terminal. */
   readonly columns: number | undefined
@@ -71,7 +71,7 @@ interface ProcessIo extends CliIo {
   end(exitCode: number): never
 }
 
-export function processIo(): ProcessIo {
+export function createProcessIo(): ProcessIo {
   let caught: { readonly signal: EndingSignal; readonly at: number } | undefined
   return {
     env: process.env,
@@ -87,12 +87,12 @@ export function processIo(): ProcessIo {
     hasUnreadInput,
     isStdinTerminal: isatty(0),
     terminal: createLocalTerminal(),
-    passedInput: processInput,
+    passedInput: openForwardedStdin,
     interfaces: ownInterfaces,
     hasBattery,
     openInBrowser: async (link) => (await import('./browser.ts')).openInBrowser(link),
-    stdout: streamSink(process.stdout, 'standard output'),
-    stderr: streamSink(process.stderr, 'standard error'),
+    stdout: createStreamSink(process.stdout, 'standard output'),
+    stderr: createStreamSink(process.stderr, 'standard error'),
     now: () => Date.now(),
     pause: (ms) => setTimeout(ms),
     onInterrupt: (handler) => {
@@ -133,10 +133,10 @@ function currentFolder(): string {
   }
 }
 
-export function streamSink(
+export function createStreamSink(
   stream: Writable & { readonly isTTY?: boolean; readonly columns?: number },
   name: string,
-): Sink {
+): OutputSink {
   // Each write reports its own failure. An unhandled `error` event would end the process.
   stream.on('error', () => undefined)
   return {

@@ -1,5 +1,5 @@
 /** Adapts the hint of an error to the current data directory, so that the suggested command works as printed. */
-import { CodedError, commandLine } from '../base/index.ts'
+import { CodedError, quoteForShell } from '../base/index.ts'
 import type { Cli } from './command.ts'
 import { isOutOfMesh } from './setup/membership.ts'
 
@@ -21,7 +21,7 @@ export async function withLocalAdvice(cli: Cli, error: CodedError): Promise<Code
   // `reportError` prints a separate line about `--profile`.
   if (cli.profile !== undefined || cli.meshWords.length === 0) return error
   const hint = error.hint.replace(COMMAND, (whole, words: string) =>
-    /--(data-dir|profile)/.test(words) ? whole : `\`populi ${words} ${commandLine(cli.meshWords)}\``,
+    /--(data-dir|profile)/.test(words) ? whole : `\`populi ${words} ${quoteForShell(cli.meshWords)}\``,
   )
   return CodedError.fromShape({ code, message: error.message, hint }, details)
 }

@@ -85,7 +85,9 @@ export const reasonOption = createOptionParser(
   textKind(`1 to ${LIMITS.orderReasonCharsMax} characters`, LIMITS.orderReasonCharsMax),
 )
 
-export const kindOption = repeatableOption(choiceOption('--kind', Object.keys(EVENT_KINDS) as EventKind[]))
+export const eventKindOption = repeatableOption(
+  choiceOption('--kind', Object.keys(EVENT_KINDS) as EventKind[]),
+)
 
 /** Collects the variables of several `--env` options of a schedule. The last value of a name counts. */
 export function envOption(
@@ -103,12 +105,12 @@ export function envOption(
 }
 
 /** The data directory: the option, the environment, or the default of the XDG base directories. */
-export function dataDirectory(given: string | undefined, io: CliIo): string {
+export function resolveDataDirectory(given: string | undefined, io: CliIo): string {
   const chosen = given || io.env['POPULI_DATA_DIR']
-  return chosen ? absolutePath(io, chosen) : usualDataDirectory(io)
+  return chosen ? absolutePath(io, chosen) : defaultDataDirectory(io)
 }
 
-export const usualDataDirectory = ({ env }: CliIo): string =>
+export const defaultDataDirectory = ({ env }: CliIo): string =>
   join(env['XDG_DATA_HOME'] || join(env['HOME'] || homedir(), '.local', 'share'), 'populi')
 
 export const attemptOption = numberOption('--attempt', Number.MAX_SAFE_INTEGER, 1)

@@ -1,7 +1,7 @@
 /** Lets tasks call `populi` when it is not on the node's `PATH`, as after an installation into another folder. */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { commandLine } from '../base/index.ts'
+import { quoteForShell } from '../base/index.ts'
 import { findRelaunchCommand } from './service/program.ts'
 
 /**
@@ -17,7 +17,7 @@ export function addPopuliToPath(dataDir: string, env: NodeJS.ProcessEnv): () => 
   return () => {
     try {
       mkdirSync(folder, { recursive: true, mode: 0o700 })
-      const script = `#!/bin/sh\nexec ${commandLine(findRelaunchCommand().argv)} "$@"\n`
+      const script = `#!/bin/sh\nexec ${quoteForShell(findRelaunchCommand().argv)} "$@"\n`
       writeFileSync(join(folder, 'populi'), script, { mode: 0o700 })
     } catch {
       // The node must start even on a full disk. Only tasks that call `populi` fail then.

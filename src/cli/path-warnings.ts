@@ -1,5 +1,5 @@
 /** Warns when `@photos` in a command looks like a named path but will not be replaced. */
-import { pathNameIn, pathVariable } from '../base/values/index.ts'
+import { parsePathReference, pathVariableName } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 
@@ -15,7 +15,7 @@ export async function warnAboutUnreplacedPaths(
   const left = new Set(
     [...argv, ...Object.values(env)].flatMap((word) => {
       const names = Array.from(word.matchAll(MENTION), ([, name = '']) => name)
-      return asked.includes(pathNameIn(word) ?? '') ? names.slice(1) : names
+      return asked.includes(parsePathReference(word) ?? '') ? names.slice(1) : names
     }),
   )
   if (cli.json || left.size === 0) return
@@ -25,7 +25,7 @@ export async function warnAboutUnreplacedPaths(
     const missing = schedule === undefined ? `--path ${name}` : `path = "${name}"`
     if (asked.includes(name))
       await cli.say(
-        `${stays} it is inside quotes or a longer text; a shell finds the path in "$${pathVariable(name)}"\n`,
+        `${stays} it is inside quotes or a longer text; a shell finds the path in "$${pathVariableName(name)}"\n`,
       )
     else if (known.includes(name)) await cli.say(`${stays} \`${missing}\` is missing\n`)
   }

@@ -17,7 +17,7 @@ const isNullDevice = (stat: Stats): boolean =>
  * @param isTyped whether the user asked for interactive input. Otherwise stdin is not forwarded when it is a terminal.
  * @returns `undefined` when there is no input to forward.
  */
-export async function processInput(isTyped: boolean): Promise<PassedInput | undefined> {
+export async function openForwardedStdin(isTyped: boolean): Promise<PassedInput | undefined> {
   const stat = statOf(STDIN)
   if (stat === undefined || stat.isDirectory() || isNullDevice(stat)) return undefined
   if (isatty(STDIN)) return isTyped ? streamedInput(process.stdin) : undefined

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { CodedError, tryOrUndefined } from '../base/index.ts'
 import { parseValueOrThrow, Refused, wordKind } from '../base/values/index.ts'
 import type { CliIo } from './io.ts'
-import { dataDirectory, usualDataDirectory } from './options.ts'
+import { defaultDataDirectory, resolveDataDirectory } from './options.ts'
 
 const DEFAULT_PROFILE = 'default'
 export const DEV_PROFILE = 'dev'
@@ -26,7 +26,7 @@ interface Profile {
 }
 
 /** Profiles are stored next to the default data directory, not inside it, because leaving a mesh moves that directory. */
-const profilesFolder = (io: CliIo): string => `${usualDataDirectory(io)}-profiles`
+const profilesFolder = (io: CliIo): string => `${defaultDataDirectory(io)}-profiles`
 
 /** A folder named `.populi` is never uploaded with a task. */
 export const devDataDirectory = (project: string): string => join(project, '.populi', DEV_PROFILE)
@@ -39,7 +39,7 @@ export function resolveMeshOptions(
   const isTyped = Boolean(typed.dataDir) || typed.profile !== undefined
   const set = { dataDir: io.env['POPULI_DATA_DIR'], profile: io.env['POPULI_PROFILE'] || undefined }
   const { dataDir, profile: name } = isTyped ? typed : set
-  if (name === undefined) return { dataDir: dataDirectory(dataDir, io) }
+  if (name === undefined) return { dataDir: resolveDataDirectory(dataDir, io) }
   const [field, other] = isTyped ? ['--profile', '--data-dir'] : ['POPULI_PROFILE', 'POPULI_DATA_DIR']
   if (dataDir)
     throw new CodedError('input.invalid', { field, got: name, accepts: `either ${field} or ${other}` })
@@ -50,7 +50,7 @@ export function resolveMeshOptions(
 }
 
 /** The profiles whose folders exist. */
-export function profilesOf(io: CliIo): readonly Profile[] {
+export function listProfiles(io: CliIo): readonly Profile[] {
   const named = tryOrUndefined(() => readdirSync(profilesFolder(io)))?.filter(
     (name) => NAME.read(name) === name,
   )
@@ -61,7 +61,7 @@ export function profilesOf(io: CliIo): readonly Profile[] {
 }
 
 function folderOf(profile: string, io: CliIo): string | undefined {
-  if (profile === DEFAULT_PROFILE) return usualDataDirectory(io)
+  if (profile === DEFAULT_PROFILE) return defaultDataDirectory(io)
   return profile === DEV_PROFILE
     ? tryOrUndefined(() => findDevDataDir(io.cwd, io))
     : join(profilesFolder(io), profile)
@@ -86,10 +86,14 @@ const READ_ONLY_COMMANDS: ReadonlySet<string> = new Set([
  * profiles exist.
  * @param verb the last word of the command's name.
  */
-export function meshNotice(verb: string, { profile, dataDir }: MeshOptions, io: CliIo): string | undefined {
+export function formatProfileNotice(
+  verb: string,
+  { profile, dataDir }: MeshOptions,
+  io: CliIo,
+): string | undefined {
   if (READ_ONLY_COMMANDS.has(verb)) return undefined
   const isOneOfSeveral = (): boolean =>
-    dataDir === usualDataDirectory(io) && profilesOf(io).some((one) => one.profile !== DEFAULT_PROFILE)
+    dataDir === defaultDataDirectory(io) && listProfiles(io).some((one) => one.profile !== DEFAULT_PROFILE)
   if (profile === undefined && !isOneOfSeveral()) return undefined
   return `populi: using the mesh of the profile ${profile ?? DEFAULT_PROFILE}\n`
 }

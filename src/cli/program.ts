@@ -8,7 +8,7 @@ import { main } from './cli.ts'
 import { collectGarbageWhenIdle } from './collect-at-rest.ts'
 import type { CliDeps } from './deps.ts'
 import { startDetached, startLogRotation } from './detached-node.ts'
-import { processIo } from './io.ts'
+import { createProcessIo } from './io.ts'
 import { addPopuliToPath } from './own-command.ts'
 import { startSupervisedNode } from './service/supervised.ts'
 import { createServiceManager } from './service/this-machine.ts'
@@ -63,5 +63,5 @@ const deps: CliDeps = {
 }
 
 // All output was written before `main` returned, so the process can end at once, even if a second Ctrl-C left work behind.
-const io = processIo()
+const io = createProcessIo()
 io.end(await main(process.argv.slice(2), io, deps, FEATURES))

@@ -1,14 +1,14 @@
-import type { Sink } from './io.ts'
+import type { OutputSink } from './io.ts'
 import { cutText } from './render/text.ts'
 
 const CLEAR = '\r\x1b[K'
 
 /** One line that is redrawn in place. Nothing is written unless the output is a terminal. */
 export class ProgressLine {
-  private readonly sink: Sink
+  private readonly sink: OutputSink
   private isShown = false
 
-  constructor(sink: Sink) {
+  constructor(sink: OutputSink) {
     this.sink = sink
   }
 

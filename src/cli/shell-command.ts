@@ -1,5 +1,5 @@
 /** Commands start without a shell. These functions recognise one that was written for a shell. */
-import { commandLine } from '../base/index.ts'
+import { quoteForShell } from '../base/index.ts'
 
 /** Words that only a shell understands in place of a program name: `NAME=value`, `~/program`, `$HOME/program`, and shell commands. */
 const FOR_SHELLS =
@@ -18,6 +18,6 @@ export const needsShell = ([program = '', ...rest]: readonly string[]): boolean 
 
 /** Such as `sh -c 'ls | wc'`. */
 export function wrapInShell([program = '', ...rest]: readonly string[]): string {
-  const line = [program, ...(rest.length === 0 ? [] : [commandLine(rest)])].join(' ')
-  return commandLine(['sh', '-c', line])
+  const line = [program, ...(rest.length === 0 ? [] : [quoteForShell(rest)])].join(' ')
+  return quoteForShell(['sh', '-c', line])
 }

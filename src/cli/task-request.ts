@@ -2,14 +2,14 @@
 
 import { type Command, Option } from 'commander'
 import { CodedError, LIMITS, needsNvidia, unixMs } from '../base/index.ts'
-import { pathNameIn } from '../base/values/index.ts'
+import { parsePathReference } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import {
-  isTakenBy,
+  entryAcceptsOption,
   optionName,
   type TaskEntry,
   type TaskOption,
-  writeField,
+  writeOptionField,
 } from '../node/task-options/index.ts'
 import type { ArrayOptions } from './array-options.ts'
 import type { Cli } from './command.ts'
@@ -51,7 +51,8 @@ export function addTaskFlags(
   command: Command,
   entry: TaskEntry,
 ): Command {
-  for (const option of taskOptions) if (isTakenBy(entry, option)) command.addOption(buildFlag(option))
+  for (const option of taskOptions)
+    if (entryAcceptsOption(entry, option)) command.addOption(buildFlag(option))
   return command
 }
 
@@ -63,7 +64,7 @@ export const addTaskArguments = (cli: Cli, command: Command, entry: TaskEntry): 
     .passThroughOptions()
 
 /** Secrets, arrays and dependencies need I/O, so the callers add them. @throws CodedError `input.invalid` */
-export function buildRequest(
+export function buildRunRequest(
   { io, taskOptions }: Pick<Cli, 'io' | 'taskOptions'>,
   options: TaskFlags,
   argv: readonly string[],
@@ -95,7 +96,7 @@ export function buildRequest(
   for (const option of taskOptions.filter(({ isDerived }) => !isDerived)) {
     const given: unknown = Object(options)[parsedFlagKey(option)]
     const value = option.flag.startsWith('--no-') ? given === false : given
-    if (value !== undefined && value !== false) writeField(request, option, value)
+    if (value !== undefined && value !== false) writeOptionField(request, option, value)
   }
   const { resources = {} } = request.demand ?? {}
   if (resources.gpu_kind === 'amd' && needsNvidia(resources))
@@ -108,7 +109,7 @@ export function buildRequest(
 }
 
 export const startsInNamedPath = ({ cwd = '', path = [] }: TaskFlags): boolean =>
-  cwd.startsWith('@') && path.includes(pathNameIn(cwd) ?? '')
+  cwd.startsWith('@') && path.includes(parsePathReference(cwd) ?? '')
 
 /** The trace context of the caller. The node ignores a malformed one (W3C Trace Context §3.2). */
 function traceparentOf({ env }: CliIo): string | undefined {

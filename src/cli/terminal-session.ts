@@ -3,11 +3,11 @@ import { CodedError, type TaskId, toCodedError } from '../base/index.ts'
 import type { LogEvent, RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 import { RunSession } from './commands/run-session.ts'
-import { exitCodeOf } from './exit-code.ts'
+import { exitCodeOfTask } from './exit-code.ts'
 import type { RawModeTerminal } from './home-terminal.ts'
 import { type PassedInput, streamedInput } from './passed-input.ts'
 import { formatTaskEndClause } from './render/task.ts'
-import { type Escape, interceptEscapeKeys, KeystrokeBuffer } from './typed-keys.ts'
+import { type EscapeAction, interceptEscapeKeys, KeystrokeBuffer } from './typed-keys.ts'
 
 type Asked = Omit<RunRequest, 'cwd' | 'timeoutMs'> & Partial<Pick<RunRequest, 'cwd' | 'timeoutMs'>>
 
@@ -89,7 +89,7 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
       window.close(result.exitCode === undefined)
       if (result.exitCode === undefined || result.mayBeRunning === true)
         await cli.say(`populi: task ${formatTaskEndClause(result)}\n`)
-      return exitCodeOf(result)
+      return exitCodeOfTask(result)
     } catch (thrown) {
       if (left.signal.aborted) {
         window.close(true)
@@ -112,15 +112,15 @@ class Window {
   readonly keys: KeystrokeBuffer | undefined
   /** Standard input that does not come from the terminal. */
   readonly input: PassedInput | undefined
-  readonly escaped: Promise<Escape>
+  readonly escaped: Promise<EscapeAction>
   isLeftOpen = false
   private terminal: RawModeTerminal | undefined
 
   private constructor(given: PassedInput | undefined, isTyped: boolean, terminal: RawModeTerminal) {
-    const { promise, resolve } = Promise.withResolvers<Escape>()
+    const { promise, resolve } = Promise.withResolvers<EscapeAction>()
     this.escaped = promise
     this.terminal = terminal
-    const leave = (how: Escape): void => {
+    const leave = (how: EscapeAction): void => {
       this.isLeftOpen = how === 'leave-open'
       resolve(how)
     }

@@ -5,11 +5,11 @@
 
 const [TILDE, DOT, D, LF, CR] = Buffer.from('~.d\n\r')
 
-export type Escape = 'end' | 'leave-open'
+export type EscapeAction = 'end' | 'leave-open'
 
 export async function* interceptEscapeKeys(
   pieces: AsyncIterable<Uint8Array>,
-  leave: (how: Escape) => void,
+  leave: (how: EscapeAction) => void,
 ): AsyncGenerator<Uint8Array> {
   let isLineStart = true
   let isHeld = false

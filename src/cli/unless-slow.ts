@@ -4,5 +4,5 @@ import { setTimeout } from 'node:timers/promises'
 const TIMEOUT_MS = 1000
 
 /** Awaits an optional result. Returns `undefined` on failure or timeout. */
-export const unlessSlow = <Value>(answer: Promise<Value>): Promise<Value | undefined> =>
+export const awaitBestEffort = <Value>(answer: Promise<Value>): Promise<Value | undefined> =>
   Promise.race([answer.catch(() => undefined), setTimeout(TIMEOUT_MS, undefined, { ref: false })])

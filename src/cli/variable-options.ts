@@ -50,7 +50,7 @@ export const plainVariables = ({ env = {} }: Layer): Record<string, string> =>
   Object.fromEntries(Object.entries(env).flatMap(([name, value]) => (value === null ? [] : [[name, value]])))
 
 /** @throws CodedError `secret.not_in_shell`, `secret.env_file_*`, `input.not_text`, `limit.exceeded` */
-export async function variablesOf(io: CliIo, options: VariableOptions): Promise<Variables> {
+export async function resolveTaskVariables(io: CliIo, options: VariableOptions): Promise<Variables> {
   const all = [...(await collect(io, [options.projectVariables ?? {}, options]))]
   const secret = all.filter(([, { source }]) => source !== undefined)
   const field = (of: typeof all, key: keyof Variable): Record<string, string> =>
@@ -63,12 +63,12 @@ export async function variablesOf(io: CliIo, options: VariableOptions): Promise<
 }
 
 /** An env file in the folder of a task is not uploaded, because its copies would outlast the task. `--with` overrides that. */
-export async function withVariables<Request extends Pick<RunRequest, 'folder'>>(
+export async function addTaskVariables<Request extends Pick<RunRequest, 'folder'>>(
   io: CliIo,
   options: VariableOptions,
   request: Request,
 ): Promise<Request & Variables> {
-  const variables = await variablesOf(io, options)
+  const variables = await resolveTaskVariables(io, options)
   const { folder } = request
   const files = [options.projectVariables, options].flatMap((layer) => layer?.envFile ?? [])
   if (folder === undefined) return { ...request, ...variables }
@@ -81,7 +81,7 @@ export async function withVariables<Request extends Pick<RunRequest, 'folder'>>(
 
 /**
  * The secret values for `populi retry`: from the command line, or else from the task's original sources.
- * @throws as `variablesOf`, and CodedError `input.invalid`
+ * @throws as `resolveTaskVariables`, and CodedError `input.invalid`
  */
 export async function collectRetrySecrets(
   cli: Cli,
@@ -112,7 +112,7 @@ async function typedSecrets(cli: Cli, taskId: TaskId, options: VariableOptions):
       got: mayBeValue(stray) ? '…' : stray,
       accepts: `a secret of the task, which has ${Object.keys(secrets).join(', ') || 'none'}`,
     })
-  const { secretValues = {} } = await variablesOf(cli.io, options)
+  const { secretValues = {} } = await resolveTaskVariables(cli.io, options)
   return Object.entries(secretValues).filter(([name]) => Object.hasOwn(secrets, name))
 }
 

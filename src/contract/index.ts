@@ -9,7 +9,7 @@ export { findInvitesInText, INVITE_CHECKSUM_BYTES, INVITE_LENGTH_BYTES } from '.
 export { FLOAT_MAX } from './json-schema.ts'
 export { LEGACY_FEATURES_HEADER, LEGACY_ROUTES, type LegacyRoute, type RouteGroup } from './legacy-routes.ts'
 export type { deliverRequest } from './legacy-shapes.ts'
-export { openApiDocument } from './openapi.ts'
+export { buildOpenApiDocument } from './openapi.ts'
 export { rawJson } from './raw-json.ts'
 export { REFUSALS, type Refusal, ROUTE_REFUSALS } from './refusals.ts'
 export {

@@ -15,15 +15,15 @@ const UNSIGNED = {
 } as const
 
 /** The schemas of `shape` and its nested shapes, keyed by their `$ref` names. */
-export function componentsOf(shape: ObjectShape): ReadonlyMap<string, Schema> {
+export function collectComponentSchemas(shape: ObjectShape): ReadonlyMap<string, Schema> {
   const inner = [...shape.fields.values()].flatMap(({ shape: of }) => {
     const item = of.kind === 'list' ? of.of : of
-    return item.kind === 'object' ? [...componentsOf(item)] : []
+    return item.kind === 'object' ? [...collectComponentSchemas(item)] : []
   })
   return new Map([[shape.name, objectSchema(shape)], ...inner])
 }
 
-export const refTo = ({ name }: ObjectShape): Schema => ({ $ref: `#/components/schemas/${name}` })
+export const buildSchemaRef = ({ name }: ObjectShape): Schema => ({ $ref: `#/components/schemas/${name}` })
 
 function objectSchema({ fields }: ObjectShape): Schema {
   const required = [...fields].filter(([, field]) => field.presence === 'required').map(([name]) => name)
@@ -68,6 +68,6 @@ function schemaOf(shape: Shape): Schema {
     case 'counts':
       return { type: 'object', additionalProperties: { type: 'integer', minimum: 0 } }
     case 'object':
-      return refTo(shape)
+      return buildSchemaRef(shape)
   }
 }

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import { errorBodySchema } from './error-body.ts'
-import { componentsOf, refTo, type Schema } from './json-schema.ts'
+import { buildSchemaRef, collectComponentSchemas, type Schema } from './json-schema.ts'
 import { LEGACY_ROUTES, type LegacyRoute } from './legacy-routes.ts'
 import { REFUSALS, type Refusal } from './refusals.ts'
 import { ROUTES } from './routes.ts'
@@ -13,10 +13,10 @@ const ABOUT = `The HTTP interface of Populi Mesh, which is the same at every nod
 
 Every route also has these answers. After the token was checked, an unknown path is answered with 404, and a wrong method with 405 and \`Allow\`, both without a body. Malformed HTTP is answered with 400, a request that is too slow with 408, and headers that are too long with 431; the connection is then closed.`
 
-export function openApiDocument(): Schema {
+export function buildOpenApiDocument(): Schema {
   const routes: readonly LegacyRoute[] = Object.values(LEGACY_ROUTES)
   const shapes = routes.flatMap(({ request, answer }) => [request, answer].flatMap((shape) => shape ?? []))
-  const schemas = new Map(shapes.flatMap((shape) => [...componentsOf(shape)]))
+  const schemas = new Map(shapes.flatMap((shape) => [...collectComponentSchemas(shape)]))
   return {
     openapi: '3.1.0',
     info: { title: 'Populi Mesh', version: '1.0.0', description: ABOUT, license: { name: 'Apache-2.0' } },
@@ -75,9 +75,11 @@ function operation(route: LegacyRoute): Schema {
   return {
     summary,
     ...(group !== 'open' && { security: [{ bearerAuth: [] }] }),
-    ...(request !== undefined && { requestBody: { required: true, content: json(refTo(request)) } }),
+    ...(request !== undefined && { requestBody: { required: true, content: json(buildSchemaRef(request)) } }),
     responses: {
-      ...(answer === undefined ? { 204: response('Done') } : { 200: response('Done', json(refTo(answer))) }),
+      ...(answer === undefined
+        ? { 204: response('Done') }
+        : { 200: response('Done', json(buildSchemaRef(answer))) }),
       ...refusalsOf(route),
     },
   }

@@ -22,7 +22,7 @@ const LOCALE_FILES = ['/etc/locale.conf', '/etc/default/locale']
  * @param chosen the owner's settings, which override the account's.
  * @param node the node's environment, which commands inherit.
  */
-export function commandDefaults(
+export function readCommandDefaults(
   chosen: { readonly env: Readonly<Record<string, string>>; readonly cwd: string | undefined },
   node: NodeJS.ProcessEnv = process.env,
   localeFiles: readonly string[] = LOCALE_FILES,

@@ -17,7 +17,7 @@ import {
 import { join } from 'node:path'
 import { type ExecutionId, MiB } from '../base/index.ts'
 import { CGROUPS_FOLDER, controlGroupOf } from '../os/index.ts'
-import type { CommandLimits, MemoryShortage } from './execution.ts'
+import type { CommandLimits, OomKillCause } from './execution.ts'
 
 /** The kernel's default period for the CPU quota in `cpu.max`. */
 const PERIOD_MICROS = 100_000
@@ -62,7 +62,7 @@ export class CommandCgroup {
   }
 
   /** `undefined` when the kernel has killed no process of the group for lack of memory. */
-  get shortage(): MemoryShortage | undefined {
+  get shortage(): OomKillCause | undefined {
     if (this.counter('memory.events', 'oom_kill') === 0) return undefined
     return this.counter('memory.events', 'oom') > 0 ? 'limit' : 'machine'
   }

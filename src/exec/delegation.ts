@@ -13,15 +13,15 @@ import { promisify } from 'node:util'
 import { LIMITS, type LimitBlocker, type Logger } from '../base/index.ts'
 import { CGROUPS_FOLDER, controlGroupOf } from '../os/index.ts'
 
-export interface Delegation {
+export interface CgroupDelegation {
   /** The folder of the delegated group; `undefined` when there is none. */
   readonly folder: string | undefined
   readonly blockers: readonly LimitBlocker[]
 }
 
-export const NO_DELEGATION: Delegation = { folder: undefined, blockers: ['limits_need_service'] }
+export const NO_DELEGATION: CgroupDelegation = { folder: undefined, blockers: ['limits_need_service'] }
 
-/** The system access that `claimDelegation` needs. Tests substitute a fake. */
+/** The system access that `claimDelegatedCgroup` needs. Tests substitute a fake. */
 export interface CgroupHost {
   readonly groupsFolder: string
   ownGroup(): string | undefined
@@ -38,7 +38,10 @@ const THIS_MACHINE: CgroupHost = {
 const CONTROLLERS = ['memory', 'cpu'] as const
 
 /** Call this before the node starts other processes. Never rejects, because a node can work without resource limits. */
-export async function claimDelegation(logger: Logger, host: CgroupHost = THIS_MACHINE): Promise<Delegation> {
+export async function claimDelegatedCgroup(
+  logger: Logger,
+  host: CgroupHost = THIS_MACHINE,
+): Promise<CgroupDelegation> {
   if (!existsSync(join(host.groupsFolder, 'cgroup.controllers')))
     return { folder: undefined, blockers: ['limits_need_cgroup_v2'] }
   try {
@@ -68,7 +71,7 @@ async function isDelegated(group: string, host: CgroupHost): Promise<boolean> {
   )
 }
 
-function prepare(folder: string): Delegation {
+function prepare(folder: string): CgroupDelegation {
   const wordsOf = (file: string): readonly string[] =>
     readFileSync(join(folder, file), 'latin1').match(/\S+/g) ?? []
   const given = CONTROLLERS.filter((name) => wordsOf('cgroup.controllers').includes(name))

@@ -82,7 +82,7 @@ export interface CommandLimits {
 }
 
 /** The cause of an OOM kill: the command reached its own limit, or the whole machine ran out of memory. */
-export type MemoryShortage = 'limit' | 'machine'
+export type OomKillCause = 'limit' | 'machine'
 
 /** The input side of a running command. */
 export interface CommandInputSink {
@@ -137,16 +137,16 @@ export interface ExecutionEnd {
   /** The known processes of the execution, main process first. Used to check whether the GPU driver still has work for them. */
   readonly processes?: readonly ProcessIdentity[]
   /** With cause `exited`: the processes that the command left running and that were therefore killed. */
-  readonly left?: readonly LeftProcess[]
+  readonly left?: readonly LeftoverProcess[]
   /** If `quiet` is false: the processes that could not be killed, if known. */
-  readonly remaining?: readonly RemainingProcess[]
+  readonly remaining?: readonly UnkillableProcess[]
   /**
    * With `spawn-failed`: `exec.not_found`, `exec.spawn_failed`, `function.not_loaded`; with `guardian-lost`: `exec.guardian_lost`;
    * with `exited`, when a function failed: `function.failed`, `function.host_lost`, `limit.exceeded`.
    */
   readonly error?: ErrorShape
   /** The kernel killed a process for lack of memory. This is known only of commands with limits. */
-  readonly shortage?: MemoryShortage
+  readonly shortage?: OomKillCause
   readonly usage?: CommandUsage
   /** The guardian has seen the container's processes, so it would also detect any that survive. */
   readonly sawContainer?: boolean
@@ -154,13 +154,13 @@ export interface ExecutionEnd {
   readonly valueJson?: string
 }
 
-export interface LeftProcess {
+export interface LeftoverProcess {
   readonly pid: number
   /** The program and its arguments, cut to `leftCommandCharsMax`. */
   readonly command: string
 }
 
-export interface RemainingProcess extends LeftProcess {
+export interface UnkillableProcess extends LeftoverProcess {
   /** The process runs as another user, such as root, so this account cannot kill it. */
   readonly isProtected: boolean
 }
@@ -194,7 +194,7 @@ export interface Execution {
 }
 
 /** An execution whose input the node writes. */
-export interface FedExecution extends Execution {
+export interface ExecutionWithInput extends Execution {
   /**
    * Writes to the command's input under a new deadline: both reach the command or neither does. Call it only after the
    * command has started. It has no effect once the command was told to end.

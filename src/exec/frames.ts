@@ -42,7 +42,7 @@ export class FrameWriter {
 }
 
 /** Encodes a frame into a single buffer, for callers without a `FrameWriter`. @throws CodedError `limit.exceeded` */
-export function frameOf(message: object): Uint8Array {
+export function encodePipeFrame(message: object): Uint8Array {
   return Buffer.concat(partsOf(message))
 }
 
@@ -56,7 +56,7 @@ function partsOf(message: object): readonly Uint8Array[] {
   return [header, ...body]
 }
 
-/** Splits a stream of bytes into the frames that `frameOf` made. */
+/** Splits a stream of bytes into the frames that `encodePipeFrame` made. */
 export function createFrameSplitter(onFrame: (frame: Uint8Array) => void): (piece: Buffer) => void {
   const frames = new FrameSplitter()
   return (piece) => frames.push(piece, onFrame)

@@ -22,12 +22,12 @@ import {
   isSignalForbidden,
   type ProcessIdentity,
   type ProcessInfo,
-  readStatus,
+  readProcessStatus,
   sendSignal,
   setSessionNice,
 } from '../os/index.ts'
 import type { CommandContainers } from './containers/guardian-side.ts'
-import type { ExecutionDeadline, LeftProcess } from './execution.ts'
+import type { ExecutionDeadline, LeftoverProcess } from './execution.ts'
 import { InputPump } from './input-pump.ts'
 import { interruptGroup } from './interrupt.ts'
 import { executionMarker } from './markers.ts'
@@ -82,7 +82,7 @@ export class GuardedExecution {
   private cause: EndCause | undefined
   private interruption: Interruption | undefined
   private killing = false
-  private left: readonly LeftProcess[] = []
+  private left: readonly LeftoverProcess[] = []
 
   constructor(
     command: RunCommand,
@@ -324,8 +324,8 @@ export class GuardedExecution {
 }
 
 /** Lists the leftover processes, omitting children of listed ones and the sandbox's PID 1, which only waits for the others. */
-function namesOf(all: readonly ProcessInfo[]): readonly LeftProcess[] {
-  const found = all.filter(({ pid }) => readStatus(pid)?.name !== 'bwrap')
+function namesOf(all: readonly ProcessInfo[]): readonly LeftoverProcess[] {
+  const found = all.filter(({ pid }) => readProcessStatus(pid)?.name !== 'bwrap')
   const pids = new Set(found.map(({ pid }) => pid))
   return found
     .filter(({ parent }) => !pids.has(parent))

@@ -12,13 +12,13 @@ import {
 } from '../base/index.ts'
 import { assertSupportedSystem, type ProcessIdentity } from '../os/index.ts'
 import type { CommandDefaults } from './command-defaults.ts'
-import type { Execution, ExecutionSpec, FedExecution, OutputReader } from './execution.ts'
+import type { Execution, ExecutionSpec, ExecutionWithInput, OutputReader } from './execution.ts'
 import { GuardianProcess } from './guardian-process.ts'
 import { ExecutionJournal } from './journal.ts'
-import { endLeftovers, type GuardedWork, type Leftover, type LeftoversInit } from './leftovers.ts'
+import { endLeftovers, type GuardedWork, type LeftoverExecution, type LeftoversInit } from './leftovers.ts'
 import { computeOwnerId, executionOfProcess } from './markers.ts'
 import { NodeGuard } from './node-guard.ts'
-import { type ProcessOwner, processOwner } from './process-owner.ts'
+import { findProcessOwner, type ProcessOwner } from './process-owner.ts'
 import {
   executionIdSchema,
   type GuardianCommand,
@@ -34,7 +34,7 @@ interface InheritedCommand {
   readonly guardian: GuardianProcess
   readonly leader: ProcessIdentity
   /** Resolves when the guardian has died and the command was ended without it. */
-  readonly lost: Promise<Leftover | undefined>
+  readonly lost: Promise<LeftoverExecution | undefined>
 }
 
 interface GuardianClientInit {
@@ -88,7 +88,7 @@ export class GuardianClient implements Survivors {
    *   next start.
    * @throws CodedError `exec.unsupported_system`, `exec.guardian_lost`, `store.write_failed`
    */
-  async start(): Promise<readonly Leftover[]> {
+  async start(): Promise<readonly LeftoverExecution[]> {
     assert(this.phase === 'new', 'a guardian client starts once')
     assertSupportedSystem()
     const { logger, delegated } = this.init
@@ -188,7 +188,7 @@ export class GuardianClient implements Survivors {
   }
 
   /** An earlier guardian exits by itself when its last command is released. Otherwise it was lost. */
-  private async endCommandsOf(guardian: GuardianProcess): Promise<readonly Leftover[]> {
+  private async endCommandsOf(guardian: GuardianProcess): Promise<readonly LeftoverExecution[]> {
     const traces = [...this.inherited].flatMap(([executionId, one]) =>
       one.guardian === guardian ? { executionId, leader: one.leader } : [],
     )
@@ -201,7 +201,7 @@ export class GuardianClient implements Survivors {
     return endLeftovers(init, traces, this.workApartFrom(traces)).catch(() => [])
   }
 
-  private workApartFrom(lost: readonly Pick<Leftover, 'executionId'>[]): GuardedWork {
+  private workApartFrom(lost: readonly Pick<LeftoverExecution, 'executionId'>[]): GuardedWork {
     const ids = new Set(lost.map(({ executionId }) => executionId))
     return {
       // A guardian that this node is just starting is known only as its child.
@@ -223,7 +223,7 @@ export class GuardianClient implements Survivors {
 
   /** Classifies a process as the node, a task, foreign or gone. Tasks are recognised only after `start`. */
   ownerOfProcess(pid: number): ProcessOwner {
-    return processOwner(pid, this.leftoversInit?.owner ?? '')
+    return findProcessOwner(pid, this.leftoversInit?.owner ?? '')
   }
 
   /**
@@ -242,11 +242,11 @@ export class GuardianClient implements Survivors {
   }
 
   /** Like `run`, for a command that gets its input through `feed`. */
-  runFed(spec: ExecutionSpec, reader: OutputReader): FedExecution {
+  runFed(spec: ExecutionSpec, reader: OutputReader): ExecutionWithInput {
     return this.launch(spec, reader, true)
   }
 
-  private launch(spec: ExecutionSpec, reader: OutputReader, fed: boolean): FedExecution {
+  private launch(spec: ExecutionSpec, reader: OutputReader, fed: boolean): ExecutionWithInput {
     assert(this.phase !== 'new', 'start the guardian client before it runs commands')
     if (this.phase === 'stopping') throw new CodedError('node.stopping')
     const { executionId } = spec

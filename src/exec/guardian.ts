@@ -8,7 +8,7 @@ import {
 } from '../base/index.ts'
 import { isAlive, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
 import type { CommandStarter } from './command-starter.ts'
-import { CommandContainers, createGuardianEngineCall, isMonitor } from './containers/guardian-side.ts'
+import { CommandContainers, createGuardianEngineCall, isConmonProcess } from './containers/guardian-side.ts'
 import { StartedContainers, wrappersFolder } from './containers/wrappers.ts'
 import { GuardedExecution, POLL_MS } from './guarded-execution.ts'
 import type { ExecutionJournal } from './journal.ts'
@@ -217,7 +217,7 @@ export class Guardian {
 
   /** Attributes an orphan to the given execution only if it can belong to no other. */
   private ownerOfOrphan(orphan: ProcessInfo, executionId: ExecutionId): OrphanOwner {
-    if (isMonitor(orphan) && [...this.executions.values()].some(({ containers }) => containers.exist))
+    if (isConmonProcess(orphan) && [...this.executions.values()].some(({ containers }) => containers.exist))
       return 'strange'
     const others = [...this.executions].flatMap(([id, other]) => (id === executionId ? [] : other))
     const claims = [...others, ...this.lingering].map((other) => other.claims(orphan))

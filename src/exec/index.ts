@@ -11,9 +11,9 @@
  * `containers/` runs commands in containers, and ends those that commands start themselves.
  * `functions/` runs the functions that a program registered at its node.
  */
-export { commandDefaults } from './command-defaults.ts'
+export { readCommandDefaults } from './command-defaults.ts'
 export { Containers } from './containers/containers.ts'
-export { claimDelegation, type Delegation, NO_DELEGATION } from './delegation.ts'
+export { type CgroupDelegation, claimDelegatedCgroup, NO_DELEGATION } from './delegation.ts'
 export {
   type CommandInputSink,
   type CommandUsage,
@@ -25,7 +25,7 @@ export {
   type InputSource,
   NO_DEADLINE,
   type OutputReader,
-  type RemainingProcess,
+  type UnkillableProcess,
 } from './execution.ts'
 export {
   checkFunctionName,
@@ -34,11 +34,11 @@ export {
   FunctionRegistry,
   type FunctionSpec,
   isFunctionHost,
-  jsonText,
+  stringifyJsonOrThrow,
 } from './functions/index.ts'
 export { GuardianClient } from './guardian-client.ts'
 export { endSurvivors } from './guardian-process.ts'
-export type { Leftover } from './leftovers.ts'
+export type { LeftoverExecution } from './leftovers.ts'
 export { LoginPath } from './login-path.ts'
 export { executionOfProcess } from './markers.ts'
 export type { ProcessOwner } from './process-owner.ts'

@@ -1,5 +1,5 @@
 /** Sends INT to the process group of a command, as Ctrl-C does in a terminal (ADR 0073). */
-import { type ProcessIdentity, type ProcessInfo, readStatus, sendSignal } from '../os/index.ts'
+import { type ProcessIdentity, type ProcessInfo, readProcessStatus, sendSignal } from '../os/index.ts'
 
 /**
  * These programs forward INT to their child and wait for it; `uv` does so only when its input is not a terminal. The child
@@ -14,7 +14,7 @@ const FORWARDERS: ReadonlySet<string | undefined> = new Set(['uv', 'timeout'])
 export function interruptGroup(group: number, found: readonly ProcessInfo[]): readonly ProcessIdentity[] {
   const members = found
     .filter((info) => info.group === group)
-    .map((info) => ({ ...info, ...readStatus(info.pid) }))
+    .map((info) => ({ ...info, ...readProcessStatus(info.pid) }))
   const parents = new Set(members.map(({ parent }) => parent))
   const targets = members.filter(({ pid, name }) => !(FORWARDERS.has(name) && parents.has(pid)))
   // Only a signal to the whole group also reaches a process that was started a moment ago.

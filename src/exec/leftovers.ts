@@ -2,11 +2,11 @@ import type { ExecutionId, Logger } from '../base/index.ts'
 import type { ProcessIdentity, ProcessInfo } from '../os/index.ts'
 import { CommandCgroup } from './command-group.ts'
 import {
-  closeGate,
-  containerNameOf,
+  buildContainerName,
   containersFolder,
-  gateMarkOf,
+  gateMountSuffix,
   listFolderOrEmpty,
+  removeContainerGate,
 } from './containers/places.ts'
 import type { ExecutionJournal, StartedExecution } from './journal.ts'
 import { executionMarker, ownerMarker } from './markers.ts'
@@ -14,7 +14,7 @@ import type { ProcessTable } from './process-table.ts'
 import { endProcesses, ProcessSearch } from './termination.ts'
 
 /** An execution that was still running when its guardian was lost. */
-export interface Leftover {
+export interface LeftoverExecution {
   readonly executionId: ExecutionId
   /** Whether all of the execution's processes are proven to have exited. */
   readonly quiet: boolean
@@ -51,25 +51,25 @@ export async function endLeftovers(
   { journal, directory, owner, logger, delegated }: LeftoversInit,
   traces: readonly ExecutionTrace[] | undefined,
   guarded: GuardedWork,
-): Promise<Leftover[]> {
+): Promise<LeftoverExecution[]> {
   const recorded = journal.load((path) => logger.warn({ path }, 'a damaged record of a command was removed'))
   const byId = new Map<ExecutionId, ExecutionTrace>(traces?.map((trace) => [trace.executionId, trace]))
   const spared = guarded.executions()
   for (const record of recorded)
     if (!spared.includes(record.executionId)) byId.set(record.executionId, record)
-  const sparedContainers = spared.map((executionId) => containerNameOf(owner, executionId))
+  const sparedContainers = spared.map((executionId) => buildContainerName(owner, executionId))
   // On a running node, close only the lost executions' gates, because other containers may be meant for the next guardian.
-  const lost = Array.from(byId.keys(), (executionId) => containerNameOf(owner, executionId))
+  const lost = Array.from(byId.keys(), (executionId) => buildContainerName(owner, executionId))
   const containers = listFolderOrEmpty(containersFolder(directory)).filter((name) =>
     traces === undefined ? !sparedContainers.includes(name) : lost.includes(name),
   )
-  const areClosed = containers.map((name) => closeGate(directory, name)).every(Boolean)
+  const areClosed = containers.map((name) => removeContainerGate(directory, name)).every(Boolean)
   // This search comes first: while the parents live, it also finds children that cleared their environment.
   const everything = endProcesses(
     new ProcessSearch({
       leader: undefined,
       marker: ownerMarker(owner),
-      mounts: containers.map(gateMarkOf),
+      mounts: containers.map(gateMountSuffix),
       spares: (info, table) => isGuarded(info, table, guarded),
       groupOutlivesLeader: false,
     }),

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { realpathSync } from 'node:fs'
 import { type ExecutionId, isSecretVariable } from '../base/index.ts'
-import { environmentOf, folderIdentity } from '../os/index.ts'
+import { folderIdentity, readProcessVariables } from '../os/index.ts'
 
 /**
  * Marks in the environment. A process inherits them, whatever session or group it moves to and whichever process adopts
@@ -78,7 +78,7 @@ export function buildMarkerVariables(
 export const readGuardianOwnerId = (): string => process.env[EXECUTION_OWNER] ?? ''
 
 export function executionOfProcess(pid: number): string | undefined {
-  return environmentOf(pid, EXECUTION_MARK)?.[0]?.slice(EXECUTION_MARK.length)
+  return readProcessVariables(pid, EXECUTION_MARK)?.[0]?.slice(EXECUTION_MARK.length)
 }
 
 /**

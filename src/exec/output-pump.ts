@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream'
 import { LIMITS } from '../base/index.ts'
 import type { OutputStream } from './execution.ts'
-import { creditOf } from './protocol.ts'
+import { computeOutputCredit } from './protocol.ts'
 
 /**
  * Carries the output of one command from its two pipes to the node, under a window: at most
@@ -77,7 +77,7 @@ export class OutputPump {
     if (stream !== this.gatheredFrom) this.sendGathered()
     this.gatheredFrom = stream
     this.gathered.push(piece)
-    this.gatheredCredit += creditOf(piece)
+    this.gatheredCredit += computeOutputCredit(piece)
     if (this.unacknowledged === 0 || this.gatheredCredit >= LIMITS.execPieceBytesMax) this.sendGathered()
   }
 
@@ -87,7 +87,7 @@ export class OutputPump {
     const piece = this.gathered.length === 1 ? first : Buffer.concat(this.gathered)
     this.gathered = []
     this.gatheredCredit = 0
-    this.unacknowledged += creditOf(piece)
+    this.unacknowledged += computeOutputCredit(piece)
     this.send(this.gatheredFrom, piece)
   }
 

@@ -1,10 +1,10 @@
-import { environmentOf, isInFirstPidNamespace, readProcess } from '../os/index.ts'
+import { isInFirstPidNamespace, readProcess, readProcessVariables } from '../os/index.ts'
 import { MARK_PREFIX, ownerMarker } from './markers.ts'
 
 /** The node itself, a task that it runs, any other process, or a process that has ended. */
 export type ProcessOwner = 'node' | 'task' | 'foreign' | 'gone'
 
-/** The facts that `processOwner` decides from. Tests supply their own. */
+/** The facts that `findProcessOwner` decides from. Tests supply their own. */
 export interface ProcessFacts {
   /**
    * `undefined` where the kernel shows no such process: it has ended, is hidden by `hidepid`, or runs outside this
@@ -27,7 +27,7 @@ const SYSTEM_FACTS: ProcessFacts = {
       return (thrown as NodeJS.ErrnoException).code !== 'ESRCH'
     }
   },
-  isMarked: (pid, marker) => environmentOf(pid, MARK_PREFIX)?.includes(marker) === true,
+  isMarked: (pid, marker) => readProcessVariables(pid, MARK_PREFIX)?.includes(marker) === true,
   get sharesPids() {
     return isInFirstPidNamespace()
   },
@@ -37,7 +37,11 @@ const SYSTEM_FACTS: ProcessFacts = {
  * Determines who owns a pid that the GPU driver reported. Descendants of the guardian are tasks, even if they have overwritten their
  * environment. Unreadable processes count as foreign, and so do task processes started by a daemon, such as a container runtime.
  */
-export function processOwner(pid: number, owner: string, facts: ProcessFacts = SYSTEM_FACTS): ProcessOwner {
+export function findProcessOwner(
+  pid: number,
+  owner: string,
+  facts: ProcessFacts = SYSTEM_FACTS,
+): ProcessOwner {
   if (pid === process.pid) return 'node'
   const info = facts.read(pid)
   if (info === undefined) return facts.exists(pid) || !facts.sharesPids ? 'foreign' : 'gone'

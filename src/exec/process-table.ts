@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { environmentOf, listProcesses, type ProcessInfo, readProcess } from '../os/index.ts'
+import { listProcesses, type ProcessInfo, readProcess, readProcessVariables } from '../os/index.ts'
 import { EXECUTION_MARK, MARK_PREFIX } from './markers.ts'
 
 /** A snapshot of the machine's processes. Each one's markers are read lazily, at most once. */
@@ -50,7 +50,7 @@ export class ProcessTable {
   }
 
   private readMarks(pid: number): readonly string[] | undefined {
-    const marks = environmentOf(pid, MARK_PREFIX)
+    const marks = readProcessVariables(pid, MARK_PREFIX)
     if ((marks ?? []).length === 0 && readProcess(pid)?.alive !== true) this.complete = false
     this.marks.set(pid, marks)
     return marks

@@ -186,7 +186,7 @@ export type GuardianEvent = z.output<typeof eventSchema>
 export type EndedEvent = z.output<typeof endedSchema>
 
 /** The flow-control credit that a chunk of output costs. The fixed overhead limits how many tiny chunks can be in flight. */
-export function creditOf(piece: Uint8Array): number {
+export function computeOutputCredit(piece: Uint8Array): number {
   return piece.length + PIECE_OVERHEAD_BYTES
 }
 

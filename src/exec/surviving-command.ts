@@ -1,7 +1,7 @@
 /** The guardian's memory of a command that outlives its node: everything that the node has not made durable yet. It does no I/O. */
 import { type BootMs, LIMITS } from '../base/index.ts'
 import {
-  creditOf,
+  computeOutputCredit,
   type EndedEvent,
   type GuardianEvent,
   type OutputProgress,
@@ -45,8 +45,8 @@ export class SurvivingCommand {
   onEvent(event: GuardianEvent, now: BootMs): void {
     if (event.kind === 'output') {
       this.pieces.push(event)
-      this.heldCredit += creditOf(event.bytes)
-      this.owedCredit += creditOf(event.bytes)
+      this.heldCredit += computeOutputCredit(event.bytes)
+      this.owedCredit += computeOutputCredit(event.bytes)
     } else if (event.kind === 'input-read') this.input.readBytes = event.bytes
     else if (event.kind === 'ended') this.ended = { event, at: now }
     if (this.isAttached) this.init.send(event)
@@ -77,7 +77,7 @@ export class SurvivingCommand {
       ends[stream] += bytes.length
       if (ends[stream] + this.init.terms.overlapBytes > stored[stream]) return true
       this.replayFrom[stream] = ends[stream]
-      this.heldCredit -= creditOf(bytes)
+      this.heldCredit -= computeOutputCredit(bytes)
       return false
     })
   }

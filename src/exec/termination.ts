@@ -53,7 +53,7 @@ export interface ProcessCriteria {
    */
   readonly groupOutlivesLeader: boolean
   readonly controlGroup?: CommandCgroup | undefined
-  /** See `gateMarkOf`. */
+  /** See `gateMountSuffix`. */
   readonly mounts?: readonly string[]
   /** Processes that an earlier search found and could not end. */
   readonly known?: readonly ProcessIdentity[]
@@ -106,7 +106,9 @@ export class ProcessSearch {
     const isClear =
       this.criteria.controlGroup?.isEmpty !== false &&
       orphans.every(([info, owner]) => owner !== 'unclear' || ours.has(info)) &&
-      !table.processes.some((info) => !ours.has(info) && mayBelongTo(this.criteria.leader, info, table))
+      !table.processes.some(
+        (info) => !ours.has(info) && isUnreadableGroupMember(this.criteria.leader, info, table),
+      )
     // The set grows during this loop, so that children of children are visited too.
     for (const info of ours) for (const child of table.childrenOf(info.pid)) ours.add(child)
     const found = [...ours].filter((info) => info.alive && info.pid !== process.pid)
@@ -164,7 +166,7 @@ export class ProcessSearch {
 }
 
 /** Whether the process has unreadable markers and is in the group or session of a leader that has exited. */
-export function mayBelongTo(
+export function isUnreadableGroupMember(
   leader: ProcessIdentity | undefined,
   info: ProcessInfo,
   table: Pick<ProcessTable, 'get' | 'isUnreadable'>,

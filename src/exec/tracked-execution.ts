@@ -11,13 +11,13 @@ import type {
   ExecutionDeadline,
   ExecutionEnd,
   ExecutionSpec,
-  FedExecution,
+  ExecutionWithInput,
   OutputReader,
   OutputStream,
 } from './execution.ts'
 import type { StartedExecution } from './journal.ts'
-import type { ExecutionTrace, Leftover } from './leftovers.ts'
-import { creditOf, type EndedEvent, type GuardianCommand } from './protocol.ts'
+import type { ExecutionTrace, LeftoverExecution } from './leftovers.ts'
+import { computeOutputCredit, type EndedEvent, type GuardianCommand } from './protocol.ts'
 
 export interface TrackedExecutionInit {
   readonly spec: ExecutionSpec
@@ -31,7 +31,7 @@ export interface TrackedExecutionInit {
 }
 
 /** One execution as the node sees it: waits for a guardian, passes its output on, and reports its end. */
-export class TrackedExecution implements FedExecution {
+export class TrackedExecution implements ExecutionWithInput {
   readonly executionId: ExecutionId
   readonly started: Promise<{ readonly pid: number }>
   readonly ended: Promise<ExecutionEnd>
@@ -190,7 +190,7 @@ export class TrackedExecution implements FedExecution {
   }
 
   /** Called when the guardian died during the execution. `leftover` is the result of the node's own cleanup. */
-  onGuardianLost(leftover: Leftover | undefined): void {
+  onGuardianLost(leftover: LeftoverExecution | undefined): void {
     const error = new CodedError('exec.guardian_lost').toShape()
     const { quiet, processes } = leftover ?? { quiet: false, processes: [] }
     this.finish({ exitCode: undefined, signal: undefined, cause: 'guardian-lost', quiet, processes, error })
@@ -218,7 +218,7 @@ export class TrackedExecution implements FedExecution {
     for (let piece = this.pieces.shift(); piece !== undefined; piece = this.pieces.shift()) {
       const [stream, bytes] = piece
       if (!this.readerFailed) await this.read(stream, bytes)
-      const credit = creditOf(bytes)
+      const credit = computeOutputCredit(bytes)
       this.init.send({ kind: 'acknowledge', executionId: this.executionId, credit })
     }
     this.isDelivering = false

@@ -1,6 +1,6 @@
 /**
  * Reads the GPUs of the `amdgpu` driver from sysfs: `/sys/class/drm` for the cards, and the topology of KFD, the driver's compute
- * interface for ROCm. Only `sensorsOf` reads files that wake a sleeping card.
+ * interface for ROCm. Only `readAmdSensors` reads files that wake a sleeping card.
  */
 
 import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
@@ -37,7 +37,7 @@ export const parseKernelFields = (text: string): ReadonlyMap<string, string> =>
   new Map(Array.from(text.matchAll(/^([\w-]+)[=: \t]+(.*)$/gm), ([, name = '', value = '']) => [name, value]))
 
 /** The folders of the PCI devices that `amdgpu` drives. */
-export const amdFolders = (root: string): readonly string[] =>
+export const listAmdDeviceFolders = (root: string): readonly string[] =>
   listMatchingEntries(join(root, DRM), /^card\d+$/)
     .map((card) => join(root, DRM, card, 'device'))
     .filter((folder) => parseKernelFields(readKernelText(folder, 'uevent')).get('DRIVER') === 'amdgpu')
@@ -74,10 +74,10 @@ export interface AmdCard {
 }
 
 /** Sorted by PCI address. */
-export function amdCards(root: string): readonly AmdCard[] {
+export function readAmdCards(root: string): readonly AmdCard[] {
   const nodes = kfdNodes(root)
   const folders = new Map(
-    amdFolders(root).map((folder) => [
+    listAmdDeviceFolders(root).map((folder) => [
       parseKernelFields(readKernelText(folder, 'uevent')).get('PCI_SLOT_NAME') ?? '',
       folder,
     ]),
@@ -91,7 +91,7 @@ export function amdCards(root: string): readonly AmdCard[] {
       return { address, folder, kfd, uniqueId: (own && hexId(BigInt(`0x${own}`))) || kfd?.uniqueId }
     })
   // ROCm counts only the GPUs whose render node it can open.
-  const counted = nodes.filter(({ renderNode }) => mayOpen(join(root, 'dev/dri', renderNode)))
+  const counted = nodes.filter(({ renderNode }) => hasReadWriteAccess(join(root, 'dev/dri', renderNode)))
   return found.slice(0, LIMITS.gpuDevicesMax).map(({ address, folder, kfd, uniqueId }): AmdCard => {
     const isUnique = uniqueId !== undefined && found.filter((one) => one.uniqueId === uniqueId).length === 1
     const uuid = isUnique ? `GPU-${uniqueId}` : address
@@ -171,12 +171,12 @@ function filesOf(root: string, folder: string | undefined, kfd: KfdNode | undefi
     folder === undefined ? [] : listMatchingEntries(join(folder, 'drm'), /^renderD\d+$/)
   if (render === undefined) return undefined
   const paths = [...(kfd === undefined ? [] : [join(root, 'dev/kfd')]), join(root, 'dev/dri', render)]
-  if (!paths.every(mayOpen)) return undefined
+  if (!paths.every(hasReadWriteAccess)) return undefined
   return paths.map((path) => ({ path, group: statSync(path, { throwIfNoEntry: false })?.gid ?? 0 }))
 }
 
 /** Only checks permissions, because opening the file would wake the card. */
-export function mayOpen(path: string): boolean {
+export function hasReadWriteAccess(path: string): boolean {
   try {
     accessSync(path, constants.R_OK | constants.W_OK)
     return true
@@ -192,7 +192,7 @@ export interface Sensors {
   readonly microwatts: number | undefined
 }
 
-export function sensorsOf(folder: string): Sensors {
+export function readAmdSensors(folder: string): Sensors {
   const [monitor = ''] = listMatchingEntries(join(folder, 'hwmon'), /^hwmon\d+$/)
   const sensor = (name: string): number | undefined => readKernelNumber(folder, 'hwmon', monitor, name)
   return {

@@ -4,18 +4,18 @@ import { join } from 'node:path'
 import { LIMITS } from '../base/index.ts'
 import {
   type AmdCard,
-  amdCards,
   parseKernelFields,
+  readAmdCards,
+  readAmdSensors,
   readKernelNumber,
   readKernelText,
   type Sensors,
-  sensorsOf,
 } from './amd-cards.ts'
 import {
   type DrmClient,
-  drmClients,
   KFD_PROCESSES,
   parseKernelSize,
+  readDrmClients,
   readKfdProcessMemory,
 } from './amd-processes.ts'
 import { buildDeviceWithoutFacts, type Device, type DriverSample } from './driver-sample.ts'
@@ -46,8 +46,8 @@ export class AmdDriver {
   /** @param isForProof only KFD's process list is needed, so open files and sensors are not read again. */
   sample(isForProof = false): DriverSample {
     const at = this.now()
-    if (!isForProof) this.clients = drmClients(this.root)
-    const cards = amdCards(this.root)
+    if (!isForProof) this.clients = readDrmClients(this.root)
+    const cards = readAmdCards(this.root)
     for (const card of cards) this.seen.set(card.address, { device: this.deviceOf(card, isForProof), at })
     for (const [address, last] of this.seen) if (at - last.at > LIMITS.gpuLostMsMax) this.seen.delete(address)
     const devices = [...this.seen]
@@ -104,7 +104,7 @@ export class AmdDriver {
     const last = this.sensors.get(address)
     const maySleep = readKernelText(folder, 'power/control') === 'auto' && !isComputing && !last?.busyPercent
     if (maySleep && last !== undefined && this.now() - last.readAt < IDLE_SENSORS_EVERY_MS) return
-    this.sensors.set(address, { ...sensorsOf(folder), readAt: this.now() })
+    this.sensors.set(address, { ...readAmdSensors(folder), readAt: this.now() })
   }
 
   private usersOf(

@@ -54,7 +54,7 @@ export interface DrmClient {
 }
 
 /** A DRM client shared by several processes is attributed to the highest pid, because logind opens it for the compositor. */
-export function drmClients(root: string): readonly DrmClient[] {
+export function readDrmClients(root: string): readonly DrmClient[] {
   const clients = new Map<string, DrmClient>()
   for (const { pid, descriptor } of listOpenDrmDevices(root)) {
     const fields = parseKernelFields(readKernelText(root, 'proc', pid, 'fdinfo', descriptor))

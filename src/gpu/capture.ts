@@ -9,14 +9,14 @@ import {
   AMDGPU_IDS_PATHS,
   DRM,
   findAmdNameRows,
+  hasReadWriteAccess,
   KFD_NODES,
   listMatchingEntries,
-  mayOpen,
   parseKernelFields,
   readKernelText,
 } from './amd-cards.ts'
 import { KFD_PROCESSES, listOpenDrmDevices } from './amd-processes.ts'
-import { AmdClient, DriverClient } from './driver-client.ts'
+import { AmdClient, NvidiaClient } from './driver-client.ts'
 import type { Device, DriverSample } from './driver-sample.ts'
 
 export interface GpuCapture {
@@ -67,7 +67,7 @@ export async function captureGpus(settings: {
   readonly gpuSystemRoot: string
 }): Promise<GpuCapture> {
   const root = settings.gpuSystemRoot
-  const nvml = new DriverClient({ library: settings.nvmlLibrary, logger: silentLogger })
+  const nvml = new NvidiaClient({ library: settings.nvmlLibrary, logger: silentLogger })
   const amdgpu = new AmdClient({ root, logger: silentLogger })
   const [nvidia, amd] = await Promise.all([nvml.sample(), amdgpu.sample()])
   nvml.stop()
@@ -107,7 +107,9 @@ function readTree(root: string, aliases: Aliases): { readonly files: Entries; re
     ...opened.map(({ pid }) => pid),
   ])
   const files: Entries = [
-    ...find(DEVICE_FILES).flatMap((path) => (mayOpen(join(root, path)) ? [[path, ''] as const] : [])),
+    ...find(DEVICE_FILES).flatMap((path) =>
+      hasReadWriteAccess(join(root, path)) ? [[path, ''] as const] : [],
+    ),
     ...AMDGPU_IDS_PATHS.map(
       (path) =>
         [path, pciIds.flatMap((id) => findAmdNameRows(readKernelText(root, path), id)).join('\n')] as const,

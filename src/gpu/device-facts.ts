@@ -132,7 +132,7 @@ export type FactResults<Table extends FactTable> = {
   readonly [Name in keyof Table]: ReturnType<Table[Name]['ask']>
 }
 
-export const schemasOf = <Table extends FactTable>(table: Table) =>
+export const pickFactSchemas = <Table extends FactTable>(table: Table) =>
   Object.fromEntries(Object.entries(table).map(([name, { schema }]) => [name, schema])) as {
     [Name in keyof Table]: Table[Name]['schema']
   }
@@ -147,7 +147,7 @@ export const queryDeviceFacts = <Table extends FactTable>(
   ) as FactResults<Table>
 
 /** `nvmlMemory_v2_t`: version, total, reserved, free, used. `nvmlMemory_t`: total, free, used. */
-export function memoryOf(library: NvmlLibrary, device: DeviceHandle): Fact<Memory> {
+export function queryDeviceMemory(library: NvmlLibrary, device: DeviceHandle): Fact<Memory> {
   const detailed = new BigUint64Array([MEMORY_VERSION, 0n, 0n, 0n, 0n])
   if (library.call('nvmlDeviceGetMemoryInfo_v2', device, detailed) === NVML_SUCCESS) {
     const [, totalBytes = 0, reservedBytes = 0, freeBytes = 0] = Array.from(detailed, Number)

@@ -14,7 +14,7 @@ import { readKernelText } from './amd-cards.ts'
 export type DevicePower = 'always-on' | 'awake' | 'asleep'
 
 /** @param root prefix for `/proc` and `/sys`, which tests replace. */
-export function devicePower(root = '/'): DevicePower {
+export function readNvidiaPowerState(root = '/'): DevicePower {
   const states = addresses(root).map((address) => {
     const file = (name: string): string => readKernelText(root, 'sys/bus/pci/devices', address, 'power', name)
     if (file('control') !== 'auto') return 'always-on'

@@ -11,8 +11,8 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS, type Logger } from '../base/index.ts'
-import { amdFolders } from './amd-cards.ts'
-import { type DevicePower, devicePower } from './device-power.ts'
+import { listAmdDeviceFolders } from './amd-cards.ts'
+import { type DevicePower, readNvidiaPowerState } from './device-power.ts'
 import type { DriverSample } from './driver-sample.ts'
 import { ProbeProcess, type ProbeSource } from './probe-process.ts'
 
@@ -134,14 +134,14 @@ class ProbeClient {
 }
 
 /** NVIDIA's driver. */
-export class DriverClient extends ProbeClient {
+export class NvidiaClient extends ProbeClient {
   /** `library` overrides the system's NVML library, and is used even if no kernel driver is loaded. */
   constructor({ library, ...init }: ProbeClientInit & { readonly library: string | undefined }) {
     super(init, {
       source: { library: library ?? DEFAULT_LIBRARY, kernelFolder: KERNEL_FOLDER },
       isLoaded: () =>
         library !== undefined || existsSync(join(KERNEL_FOLDER, 'version')) || existsSync(WSL_DEVICE),
-      power: () => devicePower(),
+      power: () => readNvidiaPowerState(),
     })
   }
 }
@@ -151,7 +151,7 @@ export class AmdClient extends ProbeClient {
     super(init, {
       source: { amdRoot: root },
       // A running probe reports a card that has vanished as lost.
-      isLoaded: (hasProbe) => hasProbe || amdFolders(root).length > 0,
+      isLoaded: (hasProbe) => hasProbe || listAmdDeviceFolders(root).length > 0,
       // The AMD probe avoids waking a sleeping card, so polling costs no power.
       power: () => 'always-on',
     })

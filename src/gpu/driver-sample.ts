@@ -1,7 +1,7 @@
 /** The result of one poll of the driver. */
 import { z } from 'zod'
 import { LIMITS } from '../base/index.ts'
-import { DYNAMIC_DEVICE_FACTS, memorySchema, STATIC_DEVICE_FACTS, schemasOf } from './device-facts.ts'
+import { DYNAMIC_DEVICE_FACTS, memorySchema, pickFactSchemas, STATIC_DEVICE_FACTS } from './device-facts.ts'
 import { count, fact, type MissingFact, text } from './fact.ts'
 
 const processSchema = z.strictObject({
@@ -47,8 +47,8 @@ const factsSchema = z.strictObject({
    * present.
    */
   index: count,
-  ...schemasOf(STATIC_DEVICE_FACTS),
-  ...schemasOf(DYNAMIC_DEVICE_FACTS),
+  ...pickFactSchemas(STATIC_DEVICE_FACTS),
+  ...pickFactSchemas(DYNAMIC_DEVICE_FACTS),
   /** The fraction of time in which tensor cores were active, from 0 to 1. */
   tensorActive: fact(z.number()),
   memory: memorySchema,

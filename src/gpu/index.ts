@@ -3,11 +3,11 @@
  * process, so that one that hangs blocks neither the node nor the other driver. If a driver or its library is missing or too
  * old, the result says so with a reason.
  *
- *   DriverClient ── ProbeProcess ══ IPC ══ probe-main ── NvmlDriver ── NvmlLibrary (koffi) ── libnvidia-ml.so.1
+ *   NvidiaClient ── ProbeProcess ══ IPC ══ probe-main ── NvmlDriver ── NvmlLibrary (koffi) ── libnvidia-ml.so.1
  *   AmdClient    ── ProbeProcess ══ IPC ══ probe-main ── AmdDriver ── /sys and /proc
  */
 export { captureGpus, type GpuCapture } from './capture.ts'
 export type { DevicePower } from './device-power.ts'
-export { AmdClient, DriverClient } from './driver-client.ts'
+export { AmdClient, NvidiaClient } from './driver-client.ts'
 export type { Device, DeviceProcess, DriverSample } from './driver-sample.ts'
 export { findSystemGpus, type SystemGpu } from './system-gpus.ts'

@@ -14,8 +14,8 @@ import { LIMITS, tryOrUndefined } from '../base/index.ts'
 import {
   DYNAMIC_DEVICE_FACTS,
   type FactResults,
-  memoryOf,
   queryDeviceFacts,
+  queryDeviceMemory,
   STATIC_DEVICE_FACTS,
 } from './device-facts.ts'
 import { buildDeviceWithoutFacts, type Device, type DriverSample, type MigInstance } from './driver-sample.ts'
@@ -24,7 +24,7 @@ import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import { NvmlEvents } from './nvml-events.ts'
 import { NvmlGpm } from './nvml-gpm.ts'
 import { type NvmlFunction, type NvmlLibrary, openNvml } from './nvml-library.ts'
-import { processesOf } from './nvml-processes.ts'
+import { queryDeviceProcesses } from './nvml-processes.ts'
 import {
   type DeviceHandle,
   formatNvmlError,
@@ -33,7 +33,7 @@ import {
   toMissingFact,
   truncateGpuText,
 } from './nvml-query.ts'
-import { nvlinksOf, queryPciPaths } from './nvml-topology.ts'
+import { queryNvlinkTargets, queryPciPaths } from './nvml-topology.ts'
 
 export interface NvmlSource {
   /** A path, or a name that the loader searches for. */
@@ -195,7 +195,7 @@ function inspect(
     )
     const staticFacts = {
       ...queryDeviceFacts(STATIC_DEVICE_FACTS, library, handle),
-      nvlinks: nvlinksOf(library, handle),
+      nvlinks: queryNvlinkTargets(library, handle),
       paths: queryPciPaths(library, handle, others),
     }
     known = {
@@ -212,9 +212,9 @@ function inspect(
   }
   return {
     index,
-    memory: memoryOf(library, handle),
-    processes: processesOf(library, 'nvmlDeviceGetComputeRunningProcesses', handle),
-    graphics: processesOf(library, 'nvmlDeviceGetGraphicsRunningProcesses', handle),
+    memory: queryDeviceMemory(library, handle),
+    processes: queryDeviceProcesses(library, 'nvmlDeviceGetComputeRunningProcesses', handle),
+    graphics: queryDeviceProcesses(library, 'nvmlDeviceGetGraphicsRunningProcesses', handle),
     mig: migOf(library, handle),
     xids: known.xids,
     ...known.staticFacts,
@@ -245,8 +245,8 @@ function migOf(library: NvmlLibrary, device: DeviceHandle): Device['mig'] {
         uuid: queryNvmlText(library, 'nvmlDeviceGetUUID', instance),
         name: queryNvmlText(library, 'nvmlDeviceGetName', instance),
         number: queryNvmlNumber(library, 'nvmlDeviceGetGpuInstanceId', instance),
-        memory: memoryOf(library, instance),
-        processes: processesOf(library, 'nvmlDeviceGetComputeRunningProcesses', instance),
+        memory: queryDeviceMemory(library, instance),
+        processes: queryDeviceProcesses(library, 'nvmlDeviceGetComputeRunningProcesses', instance),
       },
     ]
   })

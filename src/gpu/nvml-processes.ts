@@ -22,7 +22,7 @@ const UNTOUCHED = 0xa5
 /** `NVML_VALUE_NOT_AVAILABLE` */
 const NOT_AVAILABLE = 0xffff_ffff_ffff_ffffn
 
-export function processesOf(
+export function queryDeviceProcesses(
   library: NvmlLibrary,
   name: 'nvmlDeviceGetComputeRunningProcesses' | 'nvmlDeviceGetGraphicsRunningProcesses',
   device: DeviceHandle,

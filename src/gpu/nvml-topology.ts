@@ -29,7 +29,7 @@ const PATHS: ReadonlyMap<number, (typeof PCI_PATHS)[number]> = new Map([
 ])
 
 /** Returns the targets of all active NVLinks. */
-export function nvlinksOf(library: NvmlLibrary, device: DeviceHandle): Device['nvlinks'] {
+export function queryNvlinkTargets(library: NvmlLibrary, device: DeviceHandle): Device['nvlinks'] {
   const ends = new Set<string>()
   for (let link = 0; link < LINKS_MAX; link++) {
     const isUp = new Uint32Array(1)

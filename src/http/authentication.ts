@@ -9,9 +9,9 @@ import type { Socket } from 'node:net'
 import { type Clock, isForwarded, isLocalHost } from '../base/index.ts'
 import { REFUSALS } from '../contract/index.ts'
 import { CALLERS, type Caller, type Role } from './caller.ts'
-import { jwtCaller } from './jwt.ts'
+import { authenticateJwt } from './jwt.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
-import { signatureCaller } from './node-signature.ts'
+import { authenticateSignature } from './node-signature.ts'
 import { Refused } from './reply.ts'
 
 /** The secrets that credentials are compared with. They are trimmed and never empty. */
@@ -46,7 +46,7 @@ export class Authentication {
 
   constructor(parts: AuthenticationParts) {
     this.parts = parts
-    this.isProtected = isProtected(parts)
+    this.isProtected = hasConfiguredCredentials(parts)
     this.tokens = ORDER.flatMap((role) => {
       const token = parts.secrets.tokens[role]
       return token === undefined ? [] : [[Buffer.from(token), role] as const]
@@ -61,13 +61,13 @@ export class Authentication {
       if (socket !== undefined && (await mayBeGuest?.(socket))) throw new Refused(REFUSALS.guest)
       if (isOwnAccount === undefined) return caller
       // A proxy such as `tailscale serve` runs as root but forwards requests from other machines, so its account proves nothing.
-      if (socket !== undefined && !isRelayed(headers) && (await isOwnAccount(socket))) return caller
+      if (socket !== undefined && !isProxiedRequest(headers) && (await isOwnAccount(socket))) return caller
       throw new Refused(REFUSALS.otherAccount)
     }
     const bearer = bearerOf(headers.authorization)
     const caller =
       bearer === undefined
-        ? await signatureCaller(path, headers, this.parts)
+        ? await authenticateSignature(path, headers, this.parts)
         : await this.bearerCaller(bearer)
     if (caller === undefined) throw new Refused(REFUSALS.unauthorized)
     return caller
@@ -82,14 +82,16 @@ export class Authentication {
     const role = roles[0]?.[1]
     if (role !== undefined) return CALLERS[role]
     const { secrets, mesh, clock } = this.parts
-    return secrets.jwtSecret === undefined ? undefined : jwtCaller(bearer, secrets.jwtSecret, { mesh, clock })
+    return secrets.jwtSecret === undefined
+      ? undefined
+      : authenticateJwt(bearer, secrets.jwtSecret, { mesh, clock })
   }
 }
 
 /**
  * Whether any credential is configured. Without one every caller may do everything, which is allowed on loopback only.
  */
-export const isProtected = ({ secrets, signatureKeys }: Credentials): boolean =>
+export const hasConfiguredCredentials = ({ secrets, signatureKeys }: Credentials): boolean =>
   signatureKeys.size > 0 ||
   secrets.jwtSecret !== undefined ||
   Object.values(secrets.tokens).some((token) => token !== undefined)
@@ -97,11 +99,11 @@ export const isProtected = ({ secrets, signatureKeys }: Credentials): boolean =>
 const LOCAL_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i
 
 /** Whether the Host header is missing, `localhost` or an IP address, rather than a domain name. */
-export const isLocalName = (host: string | undefined): boolean =>
+export const isLocalhostOrIpHost = (host: string | undefined): boolean =>
   host === undefined || host === '' || LOCAL_HOST.test(host)
 
 /** Whether a request on loopback comes from another machine, through a reverse proxy or Tailscale in userspace. */
-export const isRelayed = (headers: IncomingHttpHeaders): boolean =>
+export const isProxiedRequest = (headers: IncomingHttpHeaders): boolean =>
   isForwarded(headers) || !isLocalHost(headers.host || 'localhost')
 
 /**
@@ -111,7 +113,7 @@ export const isRelayed = (headers: IncomingHttpHeaders): boolean =>
  * @throws Refused 403
  */
 function openCaller(host: string | undefined): Caller {
-  if (!isLocalName(host)) throw new Refused(REFUSALS.otherHost)
+  if (!isLocalhostOrIpHost(host)) throw new Refused(REFUSALS.otherHost)
   return CALLERS.mesh
 }
 

@@ -7,7 +7,7 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import { type Clock, LIMITS, type UnixMs, unixMs } from '../base/index.ts'
 import { LEGACY_ROUTES, REFUSALS, ROUTE_REFUSALS } from '../contract/index.ts'
 import type { FacadeSecrets } from './authentication.ts'
-import { toWire } from './json-writer.ts'
+import { toLegacyJson } from './json-writer.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
@@ -40,7 +40,7 @@ export function bootstrapHandler(
     if (meshToken === undefined) throw new Refused(refusals.noMeshToken)
     const forgetAt = expiresUnixMs ?? unixMs(LIMITS.orderTimeUnixMsMax)
     if (!(await mesh.useOnce(key, forgetAt))) throw new Refused(refusals.used)
-    return toWire(LEGACY_ROUTES.bootstrap.answer, { mesh_token: meshToken, scope_id: scopeId })
+    return toLegacyJson(LEGACY_ROUTES.bootstrap.answer, { mesh_token: meshToken, scope_id: scopeId })
   }
 }
 

@@ -5,7 +5,7 @@
 import type { Server, Socket } from 'node:net'
 import { LIMITS } from '../base/index.ts'
 
-export class Connections {
+export class ConnectionLimiter {
   /**
    * Idle connections, the longest idle first. The key is the client's address and port, because a TLS connection has
    * two sockets.

@@ -1,7 +1,7 @@
 /** All routes of a façade, with their handlers. */
 
 import type { Clock, Logger, UnixMs } from '../base/index.ts'
-import { LEGACY_ROUTES, openApiDocument, ROUTES } from '../contract/index.ts'
+import { buildOpenApiDocument, LEGACY_ROUTES, ROUTES } from '../contract/index.ts'
 import { auditedHandlers, type HttpAudit } from './audited-handlers.ts'
 import type { Credentials } from './authentication.ts'
 import { bootstrapHandler } from './bootstrap-handler.ts'
@@ -91,7 +91,7 @@ const openApi: Endpoint = {
   ...ROUTES.openapi,
   // The document is created at the first request, because few nodes are ever asked for it.
   answer: () => {
-    document ??= JSON.stringify(openApiDocument())
+    document ??= JSON.stringify(buildOpenApiDocument())
     return { status: 200, type: 'application/json', body: document }
   },
 }

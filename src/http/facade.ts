@@ -5,12 +5,12 @@ import { assert, CodedError, LIMITS } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import type { RouteName } from '../contract/index.ts'
 import { refusePortShadowing } from '../os/index.ts'
-import { Authentication, isProtected } from './authentication.ts'
+import { Authentication, hasConfiguredCredentials } from './authentication.ts'
 import { ByteBudget } from './byte-budget.ts'
-import { Connections } from './connections.ts'
+import { ConnectionLimiter } from './connections.ts'
 import { buildFacadeEndpoints, type EndpointParts } from './endpoints.ts'
 import { listenError } from './listen-error.ts'
-import { urlsOf } from './listen-urls.ts'
+import { listServerUrls } from './listen-urls.ts'
 import { Listener, type ListenerParts } from './listener.ts'
 import { type Rate, RateLimit } from './rate-limit.ts'
 import { createServer } from './server.ts'
@@ -76,14 +76,14 @@ class HttpFacade implements Facade {
       authentication: legacy && new Authentication({ ...legacy, clock, isOwnAccount, mayBeGuest }),
       rateLimit: rate && new RateLimit(clock, rate, LIMITS.facadeClientsMax),
       budget: new ByteBudget(LIMITS.facadeBodiesBytesMax),
-      connections: new Connections(),
+      connections: new ConnectionLimiter(),
     }
   }
 
   async listen({ host, port, isLegacyOptional = false }: Where): Promise<void> {
     assert(!this.running.has(host), 'the façade listens once on each address')
     const { legacy, tls, clock, logger } = this.parts
-    const isOpen = legacy !== undefined && !isProtected(legacy) && !isLoopback(host)
+    const isOpen = legacy !== undefined && !hasConfiguredCredentials(legacy) && !isLoopback(host)
     if (isOpen && !isLegacyOptional) throw new CodedError('http.no_secret', { address: `${host}:${port}` })
     const { connections } = this.shared
     const listener = new Listener({
@@ -124,7 +124,7 @@ class HttpFacade implements Facade {
     const scheme = this.parts.tls === undefined ? 'http' : 'https'
     const own = this.parts.ownAddresses?.() ?? []
     return [...this.running]
-      .flatMap(([host, { port }]) => urlsOf(scheme, host, port, own))
+      .flatMap(([host, { port }]) => listServerUrls(scheme, host, port, own))
       .sort((one, other) => rankOf(one) - rankOf(other))
   }
 

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { REFUSALS } from '../contract/index.ts'
 import type { ByteBudget } from './byte-budget.ts'
 import { CALLERS, type Caller } from './caller.ts'
-import type { Connections } from './connections.ts'
+import type { ConnectionLimiter } from './connections.ts'
 import type { EndpointRequest } from './endpoint.ts'
 import { rateLimitKeyOf } from './rate-limit.ts'
 import { Refused } from './reply.ts'
@@ -14,7 +14,7 @@ export class ClientGone extends Error {}
 
 export interface HttpCallParts {
   readonly budget: ByteBudget
-  readonly connections: Connections
+  readonly connections: ConnectionLimiter
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
 }
 

@@ -4,10 +4,10 @@
  */
 
 export { auditedEnrol } from './audited-handlers.ts'
-export { type Credentials, type FacadeSecrets, isProtected } from './authentication.ts'
+export { type Credentials, type FacadeSecrets, hasConfiguredCredentials } from './authentication.ts'
 export { blake3Hex } from './blake3.ts'
 export { ByteBudget } from './byte-budget.ts'
-export { Connections } from './connections.ts'
+export { ConnectionLimiter } from './connections.ts'
 export type { LegacyOptions } from './endpoints.ts'
 export type { EnrolHandler } from './enrol-endpoint.ts'
 export { createFacade, type Facade, type FacadeParts } from './facade.ts'
@@ -21,7 +21,7 @@ export type {
   StoredMessage,
 } from './legacy-mesh.ts'
 export { listenError } from './listen-error.ts'
-export { dedupeKeyOf } from './mail-handlers.ts'
+export { buildDedupeKey } from './mail-handlers.ts'
 export type { MetricsHandler, MetricsParts } from './metrics-endpoints.ts'
 export { readBody } from './request-body.ts'
 export { HTTP_SERVER_TIMEOUTS } from './server.ts'

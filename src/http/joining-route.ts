@@ -4,7 +4,7 @@ import { CodedError, type Logger, toCodedError } from '../base/index.ts'
 import type { ErrorBody } from '../contract/index.ts'
 import type { EndpointRequest } from './endpoint.ts'
 import { jsonReply, type Reply } from './reply.ts'
-import { isJsonType, utf8Text } from './request-body.ts'
+import { decodeStrictUtf8, isJsonType } from './request-body.ts'
 
 interface Accepted<Schema extends z.ZodType> {
   readonly bodyBytesMax: number
@@ -30,7 +30,7 @@ async function jsonOf(call: EndpointRequest, max: number): Promise<unknown> {
   if (body === 'too-long')
     throw new CodedError('limit.exceeded', { what: 'the request body', got: 'too long', max: `${max} bytes` })
   try {
-    return JSON.parse(utf8Text(body) ?? '')
+    return JSON.parse(decodeStrictUtf8(body) ?? '')
   } catch {
     // The error of `JSON.parse` quotes the body, so it is not passed on.
     throw new CodedError('wire.malformed', { what: 'request body', reason: 'not JSON' })

@@ -5,7 +5,7 @@
  */
 import { type Field, type ObjectShape, rawJson, type Shape, type ValueOf } from '../contract/index.ts'
 
-export function toWire<const Of extends ObjectShape>(shape: Of, value: object): ValueOf<Of> {
+export function toLegacyJson<const Of extends ObjectShape>(shape: Of, value: object): ValueOf<Of> {
   return writtenObject(shape, value) as ValueOf<Of>
 }
 

@@ -11,7 +11,7 @@ import { object, required, text, unsigned } from '../contract/index.ts'
 import { CALLERS, type Caller } from './caller.ts'
 import { readJson } from './json-reader.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
-import { utf8Text } from './request-body.ts'
+import { decodeStrictUtf8 } from './request-body.ts'
 
 const claimsShape = object('JwtClaims', {
   role: required(text),
@@ -25,7 +25,7 @@ const LEEWAY_SECONDS = 60
 const REMEMBERED_MS = 600_000
 
 /** @returns `undefined` for a token that is invalid, used or expired. */
-export async function jwtCaller(
+export async function authenticateJwt(
   token: string,
   secret: string,
   { mesh, clock }: { readonly mesh: Pick<LegacyMesh, 'useOnce'>; readonly clock: Clock },
@@ -50,7 +50,7 @@ async function signedPayload(token: string, secret: string): Promise<string | un
   const { compactVerify, errors } = await import('jose')
   try {
     const { payload } = await compactVerify(token, Buffer.from(secret), { algorithms: ['HS256'] })
-    return utf8Text(Buffer.from(payload))
+    return decodeStrictUtf8(Buffer.from(payload))
   } catch (thrown) {
     if (thrown instanceof errors.JOSEError) return undefined
     throw thrown

@@ -11,7 +11,7 @@ import {
 import type { Endpoint, EndpointRequest } from './endpoint.ts'
 import { readJson } from './json-reader.ts'
 import { jsonReply, NO_CONTENT, Refused, type Reply, refusalReply } from './reply.ts'
-import { isJsonType, utf8Text } from './request-body.ts'
+import { decodeStrictUtf8, isJsonType } from './request-body.ts'
 
 type Routes = typeof LEGACY_ROUTES
 type Body<Of, Without> = Of extends ObjectShape ? ValueOf<Of> : Without
@@ -57,7 +57,7 @@ async function jsonBody(call: EndpointRequest, shape: ObjectShape, bytesMax: num
   if (!isJsonType(call.contentType)) throw new Refused(REFUSALS.contentType)
   const body = await call.body(bytesMax)
   if (body === 'too-long') throw new Refused(REFUSALS.bodyTooLarge)
-  const text = utf8Text(body)
+  const text = decodeStrictUtf8(body)
   if (text === undefined) throw new Refused(REFUSALS.notJson, 'invalid UTF-8')
   const read = readJson(shape, text)
   if ('value' in read) return read.value

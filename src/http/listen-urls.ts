@@ -6,7 +6,7 @@ import { isLoopback, isWildcard } from '../base/values/index.ts'
  * `::`) there is one for each of `own`, the addresses of this machine. An address that the machine does not have any
  * more has no URL.
  */
-export function urlsOf(
+export function listServerUrls(
   scheme: 'http' | 'https',
   host: string,
   port: number,

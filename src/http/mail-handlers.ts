@@ -11,7 +11,7 @@ const PAGE_DEFAULT = 64
 const PAGE_MAX = 256
 
 /** Builds `NewMessage.dedupeKey`, which clients can see. @param key the sender's own key. */
-export const dedupeKeyOf = (sender: string, receiver: string, key: string): string =>
+export const buildDedupeKey = (sender: string, receiver: string, key: string): string =>
   [sender, receiver, key].join('\u001f')
 
 export function mailHandlers(
@@ -38,7 +38,7 @@ export function mailHandlers(
         type: request.message_type,
         payload: request.payload,
         priority: request.priority,
-        dedupeKey: key === '' ? undefined : dedupeKeyOf(sender, receiver, key),
+        dedupeKey: key === '' ? undefined : buildDedupeKey(sender, receiver, key),
         privacyClass: request.privacy_class,
         payloadBlake3Hex: request.payload_blake3_hex,
         workerSignature: request.worker_ed25519_sig_b64,

@@ -2,7 +2,13 @@
 import { type Clock, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import { REFUSALS, ROUTES } from '../contract/index.ts'
-import { Authentication, type Credentials, isLocalName, isProtected, isRelayed } from './authentication.ts'
+import {
+  Authentication,
+  type Credentials,
+  hasConfiguredCredentials,
+  isLocalhostOrIpHost,
+  isProxiedRequest,
+} from './authentication.ts'
 import type { Endpoint, EndpointRequest } from './endpoint.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { jsonReply, Refused, type Reply } from './reply.ts'
@@ -67,11 +73,12 @@ async function admit(
   const { remoteAddress, headers } = call
   const isOnLoopback = isLoopback(remoteAddress)
   const mayBeGuest = isOnLoopback && (await call.mayBeGuest())
-  if (mayBeGuest && !isProtected(credentials)) throw new Refused(REFUSALS.guest)
-  const isHere = isOnLoopback && !mayBeGuest && !(isProtected(credentials) && isRelayed(headers))
+  if (mayBeGuest && !hasConfiguredCredentials(credentials)) throw new Refused(REFUSALS.guest)
+  const isHere =
+    isOnLoopback && !mayBeGuest && !(hasConfiguredCredentials(credentials) && isProxiedRequest(headers))
   // The Host check stops DNS rebinding: a web page can reach loopback, but only under a foreign host name.
-  if (isHere && isLocalName(headers.host)) return
-  if (!isHere && !isProtected(credentials))
+  if (isHere && isLocalhostOrIpHost(headers.host)) return
+  if (!isHere && !hasConfiguredCredentials(credentials))
     throw new Refused(
       REFUSALS.unauthorized,
       ': set VOX_MESH_TOKEN on this node, and send the same text as a bearer token',

@@ -18,7 +18,7 @@ const SKEW_SECONDS = 300
 const NODE_ID_HEX = 32
 
 /** @throws Refused 403 for a key that is not listed. */
-export async function signatureCaller(
+export async function authenticateSignature(
   path: string,
   headers: IncomingHttpHeaders,
   {

@@ -1,7 +1,7 @@
 /** Handlers for the list of nodes, and for nodes that join, report and leave over HTTP. */
 import type { Clock } from '../base/index.ts'
 import { LEGACY_ROUTES, ROUTE_REFUSALS, type ValueOf } from '../contract/index.ts'
-import { toWire } from './json-writer.ts'
+import { toLegacyJson } from './json-writer.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { LegacyMesh, LegacyNodeRecord } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
@@ -30,7 +30,7 @@ export function registryHandlers(
   return {
     nodes: async () => {
       const [nodes, stats] = await Promise.all([mesh.nodes(), mesh.queueStats()])
-      const written = nodes.map((node) => toWire(record, node))
+      const written = nodes.map((node) => toLegacyJson(record, node))
       const oldest = staleAfterMs > 0 ? clock.wall() - staleAfterMs : 0
       return {
         schema_version: 1,
@@ -38,8 +38,8 @@ export function registryHandlers(
         queue_depth: stats.count,
       }
     },
-    join: async (said) => toWire(record, await mesh.join(registration(said))),
-    heartbeat: async (said) => toWire(record, await mesh.heartbeat(registration(said))),
+    join: async (said) => toLegacyJson(record, await mesh.join(registration(said))),
+    heartbeat: async (said) => toLegacyJson(record, await mesh.heartbeat(registration(said))),
     leave: async ({ id }) => {
       if (!(await mesh.leave(id))) throw new Refused(ROUTE_REFUSALS.leave.unknown)
     },

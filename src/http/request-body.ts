@@ -53,5 +53,5 @@ export const isJsonType = (contentType: string | undefined): boolean =>
  * Decodes the body; `undefined` if it is not valid UTF-8. A byte order mark is kept, so the text is then not valid
  * JSON.
  */
-export const utf8Text = (body: Buffer): string | undefined =>
+export const decodeStrictUtf8 = (body: Buffer): string | undefined =>
   isUtf8(body) ? body.toString('utf8') : undefined

@@ -5,7 +5,7 @@
 import type { RequestListener, Server, ServerOptions } from 'node:http'
 import type { Socket } from 'node:net'
 import { LIMITS, type Logger } from '../base/index.ts'
-import type { Connections } from './connections.ts'
+import type { ConnectionLimiter } from './connections.ts'
 import type { Listener } from './listener.ts'
 import type { Certificate } from './tls.ts'
 
@@ -25,7 +25,7 @@ const OPTIONS: ServerOptions = {
 /** Creates the server. It does not listen yet. */
 export function createServer(parts: {
   readonly listener: Listener
-  readonly connections: Connections
+  readonly connections: ConnectionLimiter
   /** `undefined` for plain HTTP. */
   readonly certificate: Certificate | undefined
   readonly logger: Logger

@@ -4,7 +4,6 @@ import { setTimeout as pause } from 'node:timers/promises'
 import {
   CodedError,
   type Demand,
-  demandSchema,
   LIMITS,
   type Logger,
   type NodeId,
@@ -14,6 +13,7 @@ import {
   resourcesSchema,
   type ScopeId,
   taskId,
+  taskRequirementsSchema,
   unixMs,
 } from '../base/index.ts'
 import {
@@ -24,7 +24,12 @@ import {
   findMatchingName,
   parseValueOrThrow,
 } from '../base/values/index.ts'
-import { checkFunctionName, type FunctionHandler, jsonText, type OutputReader } from '../exec/index.ts'
+import {
+  checkFunctionName,
+  type FunctionHandler,
+  type OutputReader,
+  stringifyJsonOrThrow,
+} from '../exec/index.ts'
 import { ALL_CALLS, FEATURES } from '../features/index.ts'
 import type { OverviewView } from '../features/overview/spec.ts'
 import { unknownKeyError } from '../node/config/index.ts'
@@ -40,14 +45,14 @@ import {
   buildTaskWork,
   checkRequestedNode,
   type EmbeddableNode,
-  fallbackOf,
   type NewTask,
+  resolveFallbackPolicy,
   startNode,
 } from '../node/index.ts'
 import { allTaskOptions, optionName, TASK_NAME_KIND } from '../node/task-options/index.ts'
 import type { Fallback, Work } from '../task/index.ts'
 import { type CommandResult, type MeshTask, SubmittedMeshTask } from './mesh-task.ts'
-import { flagsOf, type NodeSettings } from './settings.ts'
+import { convertSettingsToFlags, type NodeSettings } from './settings.ts'
 
 export interface NodeOptions {
   /**
@@ -174,7 +179,7 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   const { dataDir, settings = {}, functions = {}, logger } = options
   const running = await startNode({
     dataDir,
-    flags: flagsOf(settings),
+    flags: convertSettingsToFlags(settings),
     features: FEATURES,
     program: { functions, logger },
   })
@@ -299,7 +304,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
       channel: 'program',
       demand,
       attached: call.attached ?? true,
-      ...fallbackOf({ ...call, demand }, this.nodeId),
+      ...resolveFallbackPolicy({ ...call, demand }, this.nodeId),
       ...(!mayRunHere && { fallback: call.fallback ?? 'none' }),
       traceparent: call.traceparent,
       deadlineUnixMs:
@@ -348,9 +353,9 @@ function warnOfUnused(call: object): void {
 }
 
 function parseRequirements(demand: Demand = {}): Demand {
-  refuseMisspelt(demand, Object.keys(demandSchema.shape), 'the demand of a task')
+  refuseMisspelt(demand, Object.keys(taskRequirementsSchema.shape), 'the demand of a task')
   refuseMisspelt(demand.resources ?? {}, Object.keys(resourcesSchema.in.shape), 'the resources of a task')
-  const { data, error } = demandSchema.safeParse(demand)
+  const { data, error } = taskRequirementsSchema.safeParse(demand)
   if (data !== undefined) return data
   const { path = [], message: accepts = '' } = error.issues[0] ?? {}
   const got = path.reduce<unknown>((value, key) => Object(value)[key], demand)
@@ -361,7 +366,9 @@ function functionWork({ function: name, input, timeoutMs }: FunctionCall): Work 
   checkFunctionName(name)
   const timeout =
     timeoutMs === undefined ? {} : { timeout_ms: parseValueOrThrow(TIMEOUT, 'timeoutMs', timeoutMs) }
-  return { function: { name, input_json: jsonText(input, `input of function ${name}`), ...timeout } }
+  return {
+    function: { name, input_json: stringifyJsonOrThrow(input, `input of function ${name}`), ...timeout },
+  }
 }
 
 function commandWork({ command: argv, cwd, env = {}, timeoutMs }: CommandCall): Work {

@@ -1,14 +1,14 @@
 /** The functions that make a data directory, and the settings that a program may give, for a node with all features. */
 
 import type { CodedError } from '../base/index.ts'
-import type { Settings, ValuesOf } from '../base/values/index.ts'
+import type { Settings, SettingValues } from '../base/values/index.ts'
 import { FEATURES, type FeatureSettings } from '../features/index.ts'
 import { allSettings, type ConfigFlags, type SETTINGS, unknownKeyError } from '../node/config/index.ts'
 import type { MadeFolder } from '../node/index.ts'
 import * as core from '../node/index.ts'
 
 const noValuesOf = <Table extends Settings>(): {
-  readonly [Name in keyof Table]?: ValuesOf<Table>[Name] | undefined
+  readonly [Name in keyof Table]?: SettingValues<Table>[Name] | undefined
 } => ({})
 /** This constant exists only for its inferred type, which the compiler inlines. That way the library's declarations do not import the types of the features and their packages. */
 const NO_SETTINGS = noValuesOf<typeof SETTINGS & FeatureSettings>()
@@ -44,7 +44,7 @@ export const joinNode = (
  * Converts settings to flags, so that they get the same validation as on the command line.
  * @throws CodedError `config.unknown_key` for a name misspelled in untyped code.
  */
-export function flagsOf(settings: NodeSettings): ConfigFlags {
+export function convertSettingsToFlags(settings: NodeSettings): ConfigFlags {
   const known = Object.keys(allSettings(FEATURES))
   const unknown = Object.keys(settings).find((name) => !known.includes(name))
   if (unknown !== undefined) throw unknownKeyError(unknown, 'the settings of createNode', known)

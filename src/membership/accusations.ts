@@ -5,15 +5,15 @@
 import { type BootMs, bootMs, type Incarnation, LIMITS } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
-import type { Evidence } from './gossip.ts'
+import type { FailureEvidence } from './gossip.ts'
 import type { Member } from './member.ts'
 
 interface Accusation {
   readonly incarnation: Incarnation
-  readonly what: Evidence | 'dead'
+  readonly what: FailureEvidence | 'dead'
 }
 
-export class Accusations {
+export class AccusationBatcher {
   private readonly context: Context
   /** One accusation per member: `dead` replaces a suspicion. */
   private waiting = new Map<Member, Accusation>()
@@ -25,7 +25,7 @@ export class Accusations {
     this.context = context
   }
 
-  add(member: Member, what: Evidence | 'dead'): void {
+  add(member: Member, what: FailureEvidence | 'dead'): void {
     this.waiting.set(member, { incarnation: member.incarnation, what })
   }
 

@@ -11,10 +11,14 @@ export interface AdminState {
 }
 
 /** Reason codes for a node that gets no new work. */
-export type Blocker = 'quarantined' | 'retired' | 'maintenance'
+export type AdminBlockReason = 'quarantined' | 'retired' | 'maintenance'
 
 /** The most severe reason why the node gets no new work. `undefined` when it may get work. */
-export function blockerOf({ isQuarantined, isRetired, maintenance }: AdminState): Blocker | undefined {
+export function findNewWorkBlocker({
+  isQuarantined,
+  isRetired,
+  maintenance,
+}: AdminState): AdminBlockReason | undefined {
   if (isQuarantined) return 'quarantined'
   if (isRetired) return 'retired'
   return maintenance === undefined ? undefined : 'maintenance'
@@ -25,9 +29,9 @@ export const isFrozen = ({ hasFreezeOrder }: AdminState, fleetRole: string | nul
   hasFreezeOrder === true || fleetRole === 'legacy'
 
 /** The reason why running work must end with its present lease. `undefined` when it may continue. */
-export function runningWorkBlockerOf(adminState: AdminState, now: UnixMs): Blocker | undefined {
+export function findRunningWorkBlocker(adminState: AdminState, now: UnixMs): AdminBlockReason | undefined {
   const { isQuarantined, isRetired } = adminState
-  if (isQuarantined || isRetired) return blockerOf(adminState)
+  if (isQuarantined || isRetired) return findNewWorkBlocker(adminState)
   return isDrainOver(adminState, now) ? 'maintenance' : undefined
 }
 

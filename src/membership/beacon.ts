@@ -23,7 +23,7 @@ import type { NodeRecord } from './node-record.ts'
 import { heartbeatIntervalMs } from './options.ts'
 import { diffNodeRecords } from './record-change.ts'
 import { encodeRecordForSigning, type SignedRecord } from './signed-record.ts'
-import type { Table } from './table.ts'
+import type { MembershipTable } from './table.ts'
 import { checkEncodedSize } from './wire-fields.ts'
 
 /** The sustained interval between early heartbeats, as a fraction of the regular interval. */
@@ -34,9 +34,9 @@ const GREETINGS = 2
 
 export type SignRecord = (statement: Uint8Array) => Uint8Array
 
-export class Beacon {
+export class HeartbeatPublisher {
   private readonly context: Context
-  private readonly table: Table
+  private readonly table: MembershipTable
   private readonly sign: SignRecord
   private readonly timer = new Timer(() => this.beat())
   /** This node's present record. The published one, with version and signature, is in this node's row of the table. */
@@ -55,7 +55,7 @@ export class Beacon {
   /** The rate limit for early heartbeats: each one moves this time forward, and `plan` limits how far ahead it may be. */
   private usedUntil: BootMs = bootMs(0)
 
-  constructor(context: Context, table: Table, generation: number, sign: SignRecord) {
+  constructor(context: Context, table: MembershipTable, generation: number, sign: SignRecord) {
     this.context = context
     this.table = table
     this.sign = sign

@@ -46,7 +46,7 @@ const heartbeatSchema = z.object({
 const accusedSchema = z.object({ peer: peerSchema, incarnation: incarnationSchema })
 
 const evidenceSchema = z.enum(['silence', 'closed'])
-export type Evidence = z.output<typeof evidenceSchema>
+export type FailureEvidence = z.output<typeof evidenceSchema>
 
 /**
  * "These members do not answer me." Other nodes repeat it when they see the same. Each report counts once per sender.

@@ -4,21 +4,21 @@
  */
 import type { Incarnation, PeerId } from '../base/index.ts'
 import type { Context } from './context.ts'
-import type { Evidence, Heartbeat, Leave } from './gossip.ts'
+import type { FailureEvidence, Heartbeat, Leave } from './gossip.ts'
 import { generationOf, isPlausibleIncarnation } from './incarnation.ts'
 import { recordDirectMessage } from './link-faults.ts'
 import type { Member } from './member.ts'
-import type { Records } from './records.ts'
+import type { NodeRecordExchange } from './records.ts'
 import type { Suspicions } from './suspicions.ts'
-import type { Table } from './table.ts'
+import type { MembershipTable } from './table.ts'
 
 export class MemberUpdateHandler {
   private readonly context: Context
-  private readonly table: Table
-  private readonly records: Records
+  private readonly table: MembershipTable
+  private readonly records: NodeRecordExchange
   private readonly suspicions: Suspicions
 
-  constructor(context: Context, table: Table, records: Records, suspicions: Suspicions) {
+  constructor(context: Context, table: MembershipTable, records: NodeRecordExchange, suspicions: Suspicions) {
     this.context = context
     this.table = table
     this.records = records
@@ -60,7 +60,7 @@ export class MemberUpdateHandler {
     } else this.context.ignored.stale += 1
   }
 
-  suspect(from: Member, peer: PeerId, incarnation: Incarnation, evidence: Evidence): void {
+  suspect(from: Member, peer: PeerId, incarnation: Incarnation, evidence: FailureEvidence): void {
     const member = this.table.other(peer)
     if (member === undefined) return
     if (

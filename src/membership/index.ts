@@ -5,12 +5,12 @@
  */
 
 export {
+  type AdminBlockReason,
   type AdminState,
-  type Blocker,
-  blockerOf,
+  findNewWorkBlocker,
+  findRunningWorkBlocker,
   isDrainOver,
   isFrozen,
-  runningWorkBlockerOf,
 } from './admin-state.ts'
 export { ClockCheck, type ClockSample } from './clock-check.ts'
 export type {
@@ -29,14 +29,14 @@ export { Membership } from './membership.ts'
 export { hasUnreliableClock, knowsFeature, type NodeRecord, nodeRecordSchema } from './node-record.ts'
 export { MEMBERSHIP_PRESETS, type MembershipOptions, membershipTimings } from './options.ts'
 export {
-  encodeStatement,
+  decodeAdminOrder,
+  encodeOrderStatement,
   isOrderField,
   ORDER_ID_BYTES,
   type Order,
   type OrderField,
   type OrderStatement,
   orderId,
-  readOrder,
   type SignedOrder,
   signedOrderSchema,
 } from './order.ts'

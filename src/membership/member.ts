@@ -21,7 +21,7 @@ import type { Timer } from './agenda.ts'
 import type { LinkFault, MemberStatus, MemberView } from './events.ts'
 import { peerHash } from './peer-hash.ts'
 import type { Probe } from './probe.ts'
-import type { RoundTrip } from './rtt.ts'
+import type { RoundTripEstimator } from './rtt.ts'
 import type { SignedRecord } from './signed-record.ts'
 import type { Suspicion } from './suspicion.ts'
 
@@ -71,7 +71,7 @@ export class Member {
   lastPing = 0
   /** The member gets longer timeouts until this time, because it refuted a suspicion, or has just started and not yet answered this node. */
   busyUntil: BootMs | undefined
-  roundTrip: RoundTrip | undefined
+  roundTrip: RoundTripEstimator | undefined
   probe: Probe | undefined
   suspicion: Suspicion | undefined
   tombstone: Timer | undefined

@@ -12,8 +12,8 @@
  * hung event loop, and could come after the first late message.
  */
 import { assert, type BootMs, type PeerId, unreachable } from '../base/index.ts'
-import { Accusations } from './accusations.ts'
-import { Beacon, type SignRecord } from './beacon.ts'
+import { AccusationBatcher } from './accusations.ts'
+import { HeartbeatPublisher, type SignRecord } from './beacon.ts'
 import { Context, type ContextInit } from './context.ts'
 import type {
   IgnoredMessages,
@@ -25,12 +25,12 @@ import type {
 import type { GossipMessage } from './gossip.ts'
 import { MemberUpdateHandler } from './hearing.ts'
 import type { Member } from './member.ts'
-import { Records, type VerifyRecord } from './records.ts'
-import { Relays } from './relays.ts'
+import { NodeRecordExchange, type VerifyRecord } from './records.ts'
+import { ProbeRelays } from './relays.ts'
 import type { StreamMessage } from './stream-messages.ts'
 import { Suspicions } from './suspicions.ts'
 import { AntiEntropy } from './sync.ts'
-import { Table } from './table.ts'
+import { MembershipTable } from './table.ts'
 
 interface MembershipInit extends ContextInit {
   /** Higher than in any earlier generation of this node; the driver keeps it on disk. At least 1. */
@@ -48,12 +48,12 @@ const INTRODUCED_CONNECTIONS = 3
 
 export class Membership {
   private readonly context: Context
-  private readonly table: Table
-  private readonly accusations: Accusations
+  private readonly table: MembershipTable
+  private readonly accusations: AccusationBatcher
   private readonly suspicions: Suspicions
-  private readonly relays: Relays
-  private readonly records: Records
-  private readonly beacon: Beacon
+  private readonly relays: ProbeRelays
+  private readonly records: NodeRecordExchange
+  private readonly beacon: HeartbeatPublisher
   private readonly updates: MemberUpdateHandler
   private readonly antiEntropy: AntiEntropy
   private connections = 0
@@ -66,13 +66,13 @@ export class Membership {
     this.lateAt = init.now
     this.context = new Context(init)
     const { context } = this
-    this.table = new Table(context, init.roster)
+    this.table = new MembershipTable(context, init.roster)
     const { table } = this
-    this.accusations = new Accusations(context)
+    this.accusations = new AccusationBatcher(context)
     this.suspicions = new Suspicions(context, table, this.accusations)
-    this.relays = new Relays(context, table, this.suspicions.prober)
-    this.records = new Records(context, table, init.verifyRecord)
-    this.beacon = new Beacon(context, table, init.life, init.signRecord)
+    this.relays = new ProbeRelays(context, table, this.suspicions.prober)
+    this.records = new NodeRecordExchange(context, table, init.verifyRecord)
+    this.beacon = new HeartbeatPublisher(context, table, init.life, init.signRecord)
     const { beacon, records, suspicions } = this
     this.updates = new MemberUpdateHandler(context, table, records, suspicions)
     this.antiEntropy = new AntiEntropy(context, table, beacon, records, suspicions)

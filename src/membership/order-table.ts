@@ -10,7 +10,7 @@
  * machine are removed, and not accepted again. An earlier order that one of them had replaced is restored by the next sync with a table
  * that still has it.
  */
-import { firstDifference, LIMITS, type PeerId, type UnixMs } from '../base/index.ts'
+import { findFirstDifference, LIMITS, type PeerId, type UnixMs } from '../base/index.ts'
 import type { AdminState } from './admin-state.ts'
 import { type Expulsion, type ExpulsionVerdict, judgeExpulsions } from './expulsions.ts'
 import { compareTimes, HybridClock, type HybridTime } from './hybrid-clock.ts'
@@ -215,4 +215,5 @@ const keyOf = ({ subject, field, issuer }: About): string =>
 const rowKeyOf = ({ subject, field, id }: OrderRow): string =>
   field === 'expel' ? `${subject}/${field}/${id.join('.')}` : `${subject}/${field}`
 
-const isSame = (left: Uint8Array, right: Uint8Array): boolean => firstDifference(left, right) === undefined
+const isSame = (left: Uint8Array, right: Uint8Array): boolean =>
+  findFirstDifference(left, right) === undefined

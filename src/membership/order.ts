@@ -75,12 +75,12 @@ export interface Order {
 }
 
 /** The bytes to be signed. @throws CodedError `limit.exceeded` */
-export function encodeStatement(statement: OrderStatement): Uint8Array {
+export function encodeOrderStatement(statement: OrderStatement): Uint8Array {
   return checkEncodedSize(encode(statement), LIMITS.orderBytesMax, 'an admin order')
 }
 
 /** @throws CodedError `wire.malformed`, `input.invalid` */
-export function readOrder(signed: SignedOrder): Order {
+export function decodeAdminOrder(signed: SignedOrder): Order {
   return { says: decode(statementSchema, signed.statement, 'admin order'), signed }
 }
 

@@ -17,9 +17,9 @@ import type { Context } from './context.ts'
 import { firstIncarnation, generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { Probe } from './probe.ts'
-import { RoundTrip } from './rtt.ts'
+import { RoundTripEstimator } from './rtt.ts'
 import type { Ack, Ping, PingReq, Relayed } from './stream-messages.ts'
-import type { Table } from './table.ts'
+import type { MembershipTable } from './table.ts'
 
 /** The fraction of a probe's remaining time after which a nack is sent. The rest allows for the nack's delivery. */
 const NACK_PART = 0.8
@@ -36,7 +36,7 @@ export interface ProbeOutcomes {
 
 export class Prober {
   private readonly context: Context
-  private readonly table: Table
+  private readonly table: MembershipTable
   private readonly outcomes: ProbeOutcomes
   private readonly underWay = new Map<number, Member>()
   private readonly turn = new Timer(() => this.takeTurn())
@@ -44,7 +44,7 @@ export class Prober {
   private next = 0
   private lastNumber = 0
 
-  constructor(context: Context, table: Table, outcomes: ProbeOutcomes) {
+  constructor(context: Context, table: MembershipTable, outcomes: ProbeOutcomes) {
     this.context = context
     this.table = table
     this.outcomes = outcomes
@@ -133,7 +133,7 @@ export class Prober {
   private measure(member: Member, { sentAt, isInTurn }: Probe): void {
     const { context } = this
     const sampleMs = context.now - sentAt
-    if (member.roundTrip === undefined) member.roundTrip = new RoundTrip(sampleMs)
+    if (member.roundTrip === undefined) member.roundTrip = new RoundTripEstimator(sampleMs)
     else member.roundTrip.add(sampleMs)
     if (member.incarnation === firstIncarnation(generationOf(member.incarnation)))
       member.busyUntil = undefined

@@ -9,7 +9,7 @@
  *
  * Two values are equal when their canonical encodings are, because the encoding is signed and sent.
  */
-import { CodedError, encode, firstDifference, LIMITS, validateDecoded } from '../base/index.ts'
+import { CodedError, encode, findFirstDifference, LIMITS, validateDecoded } from '../base/index.ts'
 import type { RecordChange } from './gossip.ts'
 import { type NodeRecord, nodeRecordSchema } from './node-record.ts'
 
@@ -47,5 +47,5 @@ function fieldsOf(record: NodeRecord): [string, unknown][] {
 function isSame(one: unknown, other: unknown): boolean {
   if (one === other) return true
   if (typeof one !== 'object' || typeof other !== 'object') return false
-  return firstDifference(encode(one), encode(other)) === undefined
+  return findFirstDifference(encode(one), encode(other)) === undefined
 }

@@ -11,16 +11,16 @@ import { generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { applyRecordChange } from './record-change.ts'
 import { encodeRecordForSigning, type SignedRecord } from './signed-record.ts'
-import type { Table } from './table.ts'
+import type { MembershipTable } from './table.ts'
 
 export type VerifyRecord = (peer: PeerId, statement: Uint8Array, signature: Uint8Array) => boolean
 
-export class Records {
+export class NodeRecordExchange {
   private readonly context: Context
-  private readonly table: Table
+  private readonly table: MembershipTable
   private readonly verify: VerifyRecord
 
-  constructor(context: Context, table: Table, verify: VerifyRecord) {
+  constructor(context: Context, table: MembershipTable, verify: VerifyRecord) {
     this.context = context
     this.table = table
     this.verify = verify

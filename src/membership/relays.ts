@@ -11,7 +11,7 @@ import type { Context } from './context.ts'
 import type { Member } from './member.ts'
 import type { Prober } from './prober.ts'
 import type { Ack, Ping, PingReq } from './stream-messages.ts'
-import type { Table } from './table.ts'
+import type { MembershipTable } from './table.ts'
 
 interface Relay {
   readonly asker: Member
@@ -21,14 +21,14 @@ interface Relay {
   readonly timer: Timer
 }
 
-export class Relays {
+export class ProbeRelays {
   private readonly context: Context
-  private readonly table: Table
+  private readonly table: MembershipTable
   private readonly prober: Prober
   /** Keyed by the sequence number of this node's ping. */
   private readonly underWay = new Map<number, Relay>()
 
-  constructor(context: Context, table: Table, prober: Prober) {
+  constructor(context: Context, table: MembershipTable, prober: Prober) {
     this.context = context
     this.table = table
     this.prober = prober

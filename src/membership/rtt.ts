@@ -11,7 +11,7 @@ const BETA = 1 / 4
 const VARIATIONS = 4
 const RECENT = 8
 
-export class RoundTrip {
+export class RoundTripEstimator {
   /** SRTT in RFC 6298. */
   smoothedMs: number
   /** RTTVAR in RFC 6298. */

@@ -13,7 +13,7 @@
 import type { BootMs, PeerId } from '../base/index.ts'
 import type { Timer } from './agenda.ts'
 import type { ChangeCause } from './events.ts'
-import type { Evidence } from './gossip.ts'
+import type { FailureEvidence } from './gossip.ts'
 import type { MembershipOptions } from './options.ts'
 
 /** Larger than any sensible `confirmationsMax`, so further accusers could not shorten the suspicion timeout. */
@@ -25,9 +25,9 @@ export class Suspicion {
   /** Fires when this node should report its finding, unless enough other nodes have done so. */
   readonly reportTimer: Timer
   /** Other members that reported the suspicion, with the strongest evidence of each. */
-  readonly accusers = new Map<PeerId, Evidence>()
+  readonly accusers = new Map<PeerId, FailureEvidence>()
   /** The result of this node's own probes; absent while it only knows the reports of others. */
-  evidence: Evidence | undefined
+  evidence: FailureEvidence | undefined
   /** When the suspicion timeout started on this node. */
   since: BootMs
   /** The number of other members that could confirm. */
@@ -45,7 +45,7 @@ export class Suspicion {
   }
 
   /** @returns whether the accusation is new. */
-  accuse(by: PeerId, evidence: Evidence): boolean {
+  accuse(by: PeerId, evidence: FailureEvidence): boolean {
     const before = this.accusers.get(by)
     if (before === 'closed' || before === evidence) return false
     if (before === undefined && this.accusers.size >= ACCUSERS_KEPT) return false
@@ -59,7 +59,7 @@ export class Suspicion {
   }
 
   /** The number of other nodes that reported this evidence or stronger. */
-  confirmations(evidence: Evidence): number {
+  confirmations(evidence: FailureEvidence): number {
     if (evidence === 'silence') return this.accusers.size
     let closed = 0
     for (const said of this.accusers.values()) if (said === 'closed') closed += 1

@@ -17,17 +17,17 @@
  * In each case a higher incarnation ends the suspicion (`Table.learn`).
  */
 import { type BootMs, bootMs, type Incarnation } from '../base/index.ts'
-import type { Accusations } from './accusations.ts'
+import type { AccusationBatcher } from './accusations.ts'
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
 import type { ChangeCause } from './events.ts'
-import type { Evidence } from './gossip.ts'
+import type { FailureEvidence } from './gossip.ts'
 import { clearLinkFault, recordLinkFailure } from './link-faults.ts'
 import type { Member } from './member.ts'
 import type { Probe } from './probe.ts'
 import { type ProbeOutcomes, Prober } from './prober.ts'
 import { minSuspicionTimeoutMs, Suspicion } from './suspicion.ts'
-import type { Table } from './table.ts'
+import type { MembershipTable } from './table.ts'
 
 /** The maximum number of simultaneous probes of members that are not neighbours. Each needs a connection of its own. */
 const NON_NEIGHBOUR_PROBES_MAX = 8
@@ -39,10 +39,10 @@ const REPORT_SPREAD = 0.25
 export class Suspicions implements ProbeOutcomes {
   readonly prober: Prober
   private readonly context: Context
-  private readonly table: Table
-  private readonly accusations: Accusations
+  private readonly table: MembershipTable
+  private readonly accusations: AccusationBatcher
 
-  constructor(context: Context, table: Table, accusations: Accusations) {
+  constructor(context: Context, table: MembershipTable, accusations: AccusationBatcher) {
     this.context = context
     this.table = table
     this.accusations = accusations
@@ -78,7 +78,7 @@ export class Suspicions implements ProbeOutcomes {
   }
 
   /** Handles a report that `by` gets no answer from `member`. @returns whether the report is new. */
-  suspected(member: Member, incarnation: Incarnation, evidence: Evidence, by: Member): boolean {
+  suspected(member: Member, incarnation: Incarnation, evidence: FailureEvidence, by: Member): boolean {
     if (isObsolete(member, incarnation)) return false
     if (!this.isFresh(member, incarnation))
       this.table.learn(member, { incarnation, status: 'suspect' }, 'told', by.peer)
@@ -171,7 +171,7 @@ export class Suspicions implements ProbeOutcomes {
   }
 
   /** Reports the suspicion. Unlike in SWIM, if there are more witnesses than needed, each first waits briefly for the others' reports. */
-  private scheduleReport(member: Member, suspicion: Suspicion, evidence: Evidence): void {
+  private scheduleReport(member: Member, suspicion: Suspicion, evidence: FailureEvidence): void {
     const { random } = this.context
     const options = this.context.timeoutsFor(member)
     const crowd = Math.max(0, 1 - (suspicion.needed(options) + 1) / (suspicion.witnesses + 1))

@@ -14,26 +14,32 @@
  */
 import { LIMITS, type PeerId } from '../base/index.ts'
 import { Timer } from './agenda.ts'
-import type { Beacon } from './beacon.ts'
+import type { HeartbeatPublisher } from './beacon.ts'
 import type { Context } from './context.ts'
 import { generationOf, isPlausibleIncarnation } from './incarnation.ts'
 import { type Member, overrules } from './member.ts'
 import { syncIntervalMs } from './options.ts'
-import type { Records } from './records.ts'
+import type { NodeRecordExchange } from './records.ts'
 import type { Row, Rows, Sync } from './stream-messages.ts'
 import type { Suspicions } from './suspicions.ts'
-import type { Table } from './table.ts'
+import type { MembershipTable } from './table.ts'
 import { bucketOf } from './table-hash.ts'
 
 export class AntiEntropy {
   private readonly context: Context
-  private readonly table: Table
-  private readonly beacon: Beacon
-  private readonly records: Records
+  private readonly table: MembershipTable
+  private readonly beacon: HeartbeatPublisher
+  private readonly records: NodeRecordExchange
   private readonly suspicions: Suspicions
   private readonly timer = new Timer(() => this.takeTurn())
 
-  constructor(context: Context, table: Table, beacon: Beacon, records: Records, suspicions: Suspicions) {
+  constructor(
+    context: Context,
+    table: MembershipTable,
+    beacon: HeartbeatPublisher,
+    records: NodeRecordExchange,
+    suspicions: Suspicions,
+  ) {
     this.context = context
     this.table = table
     this.beacon = beacon

@@ -13,7 +13,7 @@ import { Rings } from './neighbours.ts'
 import type { SignedRecord } from './signed-record.ts'
 import { TableHash } from './table-hash.ts'
 
-export class Table {
+export class MembershipTable {
   readonly hash = new TableHash()
   /** In the order of the roster. */
   members: readonly Member[] = []

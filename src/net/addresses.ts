@@ -66,7 +66,7 @@ export const stripPeerId = (address: Multiaddr | string): string =>
   multiaddr(address).decapsulateCode(CODE_P2P).toString()
 
 /** Host and port of a TCP multiaddr; `undefined` for any other text. */
-export function endpointOf(text: string): { readonly host: string; readonly port: number } | undefined {
+export function parseTcpEndpoint(text: string): { readonly host: string; readonly port: number } | undefined {
   const address = parsed(text)
   if (address === undefined || !isTcp(address)) return undefined
   const { host, port = 0 } = getNetConfig(address)
@@ -79,7 +79,9 @@ export const tcpAddress = (host: string, port: number): string =>
 
 /** Whether a peer with these addresses is known to run on another machine. */
 export function isOnOtherMachine(addresses: readonly string[]): boolean {
-  const hosts = addresses.flatMap((text) => endpointOf(text)?.host ?? []).filter((host) => isIP(host) !== 0)
+  const hosts = addresses
+    .flatMap((text) => parseTcpEndpoint(text)?.host ?? [])
+    .filter((host) => isIP(host) !== 0)
   const isHere = (remote: string): boolean =>
     classifyLinkPath({ remote, local: undefined, isRelayed: false }) === 'loopback'
   return hosts.length > 0 && !hosts.some(isHere)

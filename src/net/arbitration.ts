@@ -11,7 +11,7 @@
  */
 import type { PeerId } from '../base/index.ts'
 
-export const isChooser = (self: PeerId, peer: PeerId): boolean => self < peer
+export const isConnectionChooser = (self: PeerId, peer: PeerId): boolean => self < peer
 
 interface Candidate {
   /** The side that dialled, seen from the chooser. */

@@ -13,7 +13,7 @@ import type { Stream } from '@libp2p/interface'
 import { CodedError, countStreamedBytes, KiB, LIMITS } from '../base/index.ts'
 import type { ActiveStreams } from './active-streams.ts'
 import type { Traffic } from './counters.ts'
-import { joinParts } from './parts.ts'
+import { joinWriteBuffers } from './parts.ts'
 import type { WindowPool } from './window-pool.ts'
 import type { Writer, WriteScheduler } from './write-turns.ts'
 
@@ -190,7 +190,7 @@ export class ByteStream extends Duplex implements Writer {
   private sendFrame(kind: keyof typeof KINDS, value: number, data: readonly Uint8Array[] = []): boolean {
     const header = Buffer.allocUnsafe(HEADER_BYTES)
     header.writeUInt32BE(value, header.writeUInt8(KINDS[kind]))
-    const frame = joinParts([header, ...data])
+    const frame = joinWriteBuffers([header, ...data])
     countStreamedBytes('out', frame.length)
     this.shares.traffic.bytesSent += frame.length
     try {

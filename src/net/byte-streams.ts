@@ -9,7 +9,7 @@ import { ActiveStreams } from './active-streams.ts'
 import { ByteStream, type SharedStreamState } from './byte-stream.ts'
 import type { Traffic } from './counters.ts'
 import type { Host } from './host.ts'
-import { peerIdOf } from './identity.ts'
+import { fromLibp2pPeerId } from './identity.ts'
 import type { Link } from './link.ts'
 import type { LinkTable } from './link-table.ts'
 import { byteStreamProtocol } from './protocols.ts'
@@ -65,7 +65,7 @@ export class ByteStreams {
   }
 
   private accept(stream: Stream, connection: Connection): void {
-    const peer = peerIdOf(connection.remotePeer)
+    const peer = fromLibp2pPeerId(connection.remotePeer)
     const link = peer === undefined ? undefined : this.links.connectedTo(peer)
     if (link?.connection === connection && this.handler !== undefined && this.pool.take())
       this.handler(link.peer, this.wrap(stream, link))

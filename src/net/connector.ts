@@ -14,10 +14,10 @@
  */
 import { type BootMs, type Clock, LIMITS, type Logger, type PeerId, type Random } from '../base/index.ts'
 import { parsePeerAddress } from './addresses.ts'
-import { isChooser } from './arbitration.ts'
+import { isConnectionChooser } from './arbitration.ts'
 import { backoffMs } from './backoff.ts'
 import type { Counters } from './counters.ts'
-import { reasonOf } from './failure.ts'
+import { describeLibp2pError } from './failure.ts'
 import type { LastLink } from './link-table.ts'
 import type { NetSettings } from './settings.ts'
 
@@ -217,7 +217,7 @@ export class Connector {
 
   private pauseMs(target: Target): number {
     const { self, random, settings } = this.init
-    const goesFirst = isChooser(self, target.peer) || !this.isNeighbour(target.peer)
+    const goesFirst = isConnectionChooser(self, target.peer) || !this.isNeighbour(target.peer)
     const graceMs = goesFirst ? 0 : settings.dialGraceMs
     if (target.failures === 0) return graceMs * (1 + random.float() / 2)
     const spreadMs = Math.max(settings.redialMsUsual, this.missing().length * PAUSE_MS_PER_MISSING_PEER)
@@ -229,7 +229,7 @@ export class Connector {
   private quickPauseMs({ peer }: Target): number {
     const { self, random, settings } = this.init
     const halfMs = settings.quickRedialMsMax / 2
-    return (isChooser(self, peer) ? 0 : halfMs) + random.float() * halfMs
+    return (isConnectionChooser(self, peer) ? 0 : halfMs) + random.float() * halfMs
   }
 
   /** Dials once. Success is judged by `hasConnection`, because the peer may still refuse a dial that has resolved. */
@@ -243,7 +243,10 @@ export class Connector {
       await this.dial(target, controller.signal)
     } catch (failure) {
       this.init.counters.count('dialFailures')
-      this.init.logger.debug({ peer, failures: target.failures, reason: reasonOf(failure) }, 'a dial failed')
+      this.init.logger.debug(
+        { peer, failures: target.failures, reason: describeLibp2pError(failure) },
+        'a dial failed',
+      )
     }
     target.dialling = undefined
     if (this.init.hasConnection(peer)) return

@@ -11,7 +11,7 @@ import { kindOfInterface } from '../os/index.ts'
 import type { InterfaceTable } from './interfaces/index.ts'
 import { sharesNetwork } from './link-path.ts'
 
-export interface Detour {
+export interface VpnDetour {
   /** The interface through which messages leave. */
   readonly through: string
   /** The interface whose network contains the address. */
@@ -25,7 +25,7 @@ export async function detectVpnDetour(
   host: string,
   interfaces: InterfaceTable = networkInterfaces(),
   localTowards: (host: string) => Promise<string | undefined> = localAddressTowards,
-): Promise<Detour | undefined> {
+): Promise<VpnDetour | undefined> {
   const direct = Object.entries(interfaces).filter(
     ([name, infos]) => kindOfInterface(name) !== 'overlay' && sharesNetwork(host, { [name]: infos }),
   )

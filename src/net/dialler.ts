@@ -10,7 +10,7 @@ import { getNetConfig } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { type CodedError, raceStaggered, toCodedError } from '../base/index.ts'
 import { nearestFirst } from './nearness.ts'
-import { connectThroughProxy, type Route, routesTo } from './proxy/index.ts'
+import { connectThroughProxy, listProxyRoutes, type Route } from './proxy/index.ts'
 import type { NetSettings } from './settings.ts'
 
 type TransportFactory = ReturnType<typeof tcp>
@@ -61,7 +61,7 @@ export class Dialler {
       transport.dial = (given, init) =>
         raceStaggered(
           (this.addresses.get(given.toString()) ?? [given]).flatMap((address) =>
-            routesTo(getNetConfig(address).host, this.proxy).map((route) => ({ address, route })),
+            listProxyRoutes(getNetConfig(address).host, this.proxy).map((route) => ({ address, route })),
           ),
           async ({ address, ...proxied }, signal, answers) => {
             // A socket is destroyed whenever the signal that it was opened with aborts, even later. So the timer is

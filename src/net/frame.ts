@@ -13,7 +13,7 @@
  */
 import type { Uint8ArrayList } from 'uint8arraylist'
 import { assert } from '../base/index.ts'
-import { joinParts } from './parts.ts'
+import { joinWriteBuffers } from './parts.ts'
 
 const LENGTH_BYTES = 4
 const CREDIT_WORD_BYTES = 4
@@ -31,7 +31,7 @@ export function encodeFrames(messages: readonly Uint8Array[]): Uint8ArrayList {
     length.writeUInt32BE(message.byteLength)
     return [length, message]
   })
-  return joinParts(parts)
+  return joinWriteBuffers(parts)
 }
 
 export type FrameViolation = 'zero_length' | 'too_long' | 'no_credit'

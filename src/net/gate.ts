@@ -5,7 +5,7 @@
  */
 import type { ConnectionGater, PeerId as Libp2pPeerId } from '@libp2p/interface'
 import type { PeerId } from '../base/index.ts'
-import { peerIdOf } from './identity.ts'
+import { fromLibp2pPeerId } from './identity.ts'
 
 interface GateInit {
   readonly self: PeerId
@@ -16,7 +16,7 @@ interface GateInit {
 
 export function connectionGate({ self, mayConnect, onRefused }: GateInit): ConnectionGater {
   const isStranger = (remote: Libp2pPeerId): boolean => {
-    const peer = peerIdOf(remote)
+    const peer = fromLibp2pPeerId(remote)
     return peer === undefined || !mayConnect(peer)
   }
   const denies = (direction: 'inbound' | 'outbound') => (remote: Libp2pPeerId) => {

@@ -12,7 +12,7 @@ import { type GossipSub, type Message, TopicValidatorResult } from '@libp2p/goss
 import type { Connection, Stream } from '@libp2p/interface'
 import { type Clock, CodedError, type PeerId, type ScopeId } from '../base/index.ts'
 import type { Counters } from './counters.ts'
-import { peerIdOf } from './identity.ts'
+import { fromLibp2pPeerId } from './identity.ts'
 import type { Link } from './link.ts'
 import { gossipTopic } from './protocols.ts'
 import type { NetSettings } from './settings.ts'
@@ -135,5 +135,5 @@ function missingPart(connection: Connection, isSubscriber: boolean): string | un
 }
 
 function authorOf(message: Message): PeerId | undefined {
-  return message.type === 'signed' ? peerIdOf(message.from) : undefined
+  return message.type === 'signed' ? fromLibp2pPeerId(message.from) : undefined
 }

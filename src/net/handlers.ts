@@ -1,7 +1,7 @@
 /** The node's handlers for messages, gossip and peer events. A handler's error is logged and does not reach the network code. */
 import { assert, InvariantError, type Logger, type PeerId, present } from '../base/index.ts'
 import type { Counters } from './counters.ts'
-import { reasonOf } from './failure.ts'
+import { describeLibp2pError } from './failure.ts'
 import type { LogThrottle } from './log-throttle.ts'
 import type { PeerEvent } from './peer-facts.ts'
 import { PROTOCOLS, type Protocol } from './protocols.ts'
@@ -86,7 +86,7 @@ export class Handlers {
     this.init.counters.count('handlerFailures')
     this.init.throttle.warn(
       `${what} ${peer}`,
-      { peer, what, reason: reasonOf(failure) },
+      { peer, what, reason: describeLibp2pError(failure) },
       'a handler of messages failed',
     )
   }

@@ -27,6 +27,6 @@ export function peerIdOfSeed(seed: Uint8Array): PeerId {
 }
 
 /** Converts a peer id of libp2p. Returns `undefined` for a key that is not Ed25519, which is never admitted. */
-export function peerIdOf(peer: Libp2pPeerId): PeerId | undefined {
+export function fromLibp2pPeerId(peer: Libp2pPeerId): PeerId | undefined {
   return peer.type === 'Ed25519' ? peerId(peer.toString()) : undefined
 }

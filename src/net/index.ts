@@ -12,7 +12,7 @@
  *
  * Start reading at `mesh-network.ts`. Why libp2p is used this way: `docs/decisions/0001-libp2p-3-and-its-packages.md`.
  */
-export { endpointOf, tcpAddress } from './addresses.ts'
+export { parseTcpEndpoint, tcpAddress } from './addresses.ts'
 export type { Traffic } from './counters.ts'
 export { findFreePort } from './free-port.ts'
 export { peerIdOfSeed } from './identity.ts'

@@ -55,7 +55,7 @@ export function classifyLinkPath(ends: LinkEnds, interfaces: InterfaceTable = ne
   return 'internet'
 }
 
-export function localEndOf({
+export function findLocalInterface({
   remote,
   local,
 }: LinkEnds): { address: string; interfaceName: string } | undefined {

@@ -8,9 +8,9 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { type BootMs, type Clock, CodedError, type PeerId } from '../base/index.ts'
 import { AbuseLedger } from './abuse-ledger.ts'
-import { isChooser, shouldReplaceConnection } from './arbitration.ts'
+import { isConnectionChooser, shouldReplaceConnection } from './arbitration.ts'
 import type { CounterName } from './counters.ts'
-import { peerIdOf } from './identity.ts'
+import { fromLibp2pPeerId } from './identity.ts'
 import { Link, type LinkDeps, type Violation } from './link.ts'
 import { rankOfConnection } from './nearness.ts'
 import { PROTOCOLS, type Protocol } from './protocols.ts'
@@ -86,13 +86,13 @@ export class LinkTable {
   onConnection(connection: Connection): void {
     const peer = this.admit(connection)
     if (peer === undefined || connection.status !== 'open') return
-    if (!isChooser(this.init.self, peer)) this.await(peer, connection)
+    if (!isConnectionChooser(this.init.self, peer)) this.await(peer, connection)
     else if (this.prefers(peer, connection)) this.use(peer, connection)
     else this.drop(connection)
   }
 
   onConnectionClosed(connection: Connection): void {
-    const peer = peerIdOf(connection.remotePeer)
+    const peer = fromLibp2pPeerId(connection.remotePeer)
     if (peer === undefined) return
     const wasAwaited = this.stopAwaiting(peer, connection)
     const entry = this.entries.get(peer)
@@ -108,7 +108,7 @@ export class LinkTable {
     const peer = this.admit(connection)
     if (peer === undefined || connection.status !== 'open') return
     if (this.linkOn(peer, connection) === undefined) {
-      if (isChooser(this.init.self, peer)) {
+      if (isConnectionChooser(this.init.self, peer)) {
         stream.abort(
           new CodedError('operation.cancelled', { what: 'a stream on a connection that is not used' }),
         )
@@ -121,7 +121,7 @@ export class LinkTable {
 
   /** Returns the remote peer if it may connect. Otherwise closes the connection. */
   private admit(connection: Connection): PeerId | undefined {
-    const peer = peerIdOf(connection.remotePeer)
+    const peer = fromLibp2pPeerId(connection.remotePeer)
     if (peer !== undefined && this.mayConnect(peer)) return peer
     refuse(connection, 'the peer is not admitted')
     return undefined

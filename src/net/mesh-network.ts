@@ -12,7 +12,7 @@ import { ByteStreams } from './byte-streams.ts'
 import { Connector } from './connector.ts'
 import { Counters, type Traffic } from './counters.ts'
 import { Dialler } from './dialler.ts'
-import { reasonOf } from './failure.ts'
+import { describeLibp2pError } from './failure.ts'
 import { connectionGate } from './gate.ts'
 import { Gossip } from './gossip.ts'
 import { type GossipHandler, Handlers, type MessageHandler, type PeerHandler } from './handlers.ts'
@@ -22,7 +22,7 @@ import { reachableAddresses } from './interfaces/index.ts'
 import type { Link } from './link.ts'
 import { readLinkEnds } from './link-ends.ts'
 import { LinkMonitor } from './link-monitor.ts'
-import { classifyLinkPath, localEndOf } from './link-path.ts'
+import { classifyLinkPath, findLocalInterface } from './link-path.ts'
 import { LinkTable } from './link-table.ts'
 import { lookUpPeerAddresses } from './locate.ts'
 import { LogThrottle } from './log-throttle.ts'
@@ -168,7 +168,7 @@ export class MeshNetwork {
     try {
       await running.host.stop()
     } catch (failure) {
-      this.logger.warn({ reason: reasonOf(failure) }, 'the peer network did not stop cleanly')
+      this.logger.warn({ reason: describeLibp2pError(failure) }, 'the peer network did not stop cleanly')
     }
   }
 
@@ -394,7 +394,7 @@ export class MeshNetwork {
       const path = classifyLinkPath(ends)
       // Tailscale in userspace mode (no network interface) forwards connections from other machines to loopback.
       const isForwarded = path === 'loopback' && isOnOtherMachine(this.connector.addressesOf(link.peer))
-      const facts = { remoteAddress: ends.remote, local: localEndOf(ends) }
+      const facts = { remoteAddress: ends.remote, local: findLocalInterface(ends) }
       this.facts.set(link, { ...facts, path: isForwarded ? 'overlay' : path })
     }
     void this.identify(link)
@@ -411,7 +411,7 @@ export class MeshNetwork {
     } catch (failure) {
       // No retry is needed: without identify gossip has no streams, and its watchdog repairs that.
       this.stats.count('identifyFailures')
-      this.logger.debug({ peer, reason: reasonOf(failure) }, 'identify failed')
+      this.logger.debug({ peer, reason: describeLibp2pError(failure) }, 'identify failed')
     }
   }
 }

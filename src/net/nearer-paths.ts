@@ -9,8 +9,8 @@
  * Unanswered dials are retried with exponential back-off, which is reset when the addresses at either end change.
  */
 import { type BootMs, bootMs, type Clock, type Logger, type PeerId, type Random } from '../base/index.ts'
-import { endpointOf } from './addresses.ts'
-import { reasonOf } from './failure.ts'
+import { parseTcpEndpoint } from './addresses.ts'
+import { describeLibp2pError } from './failure.ts'
 import type { Link } from './link.ts'
 import { isLostConnectionRank } from './nearness.ts'
 
@@ -101,7 +101,7 @@ export class PathUpgrader {
       .addressesOf(peer)
       .filter((address) =>
         link.isSilent
-          ? spared === undefined || endpointOf(address)?.host !== spared
+          ? spared === undefined || parseTcpEndpoint(address)?.host !== spared
           : init.rankOfAddress(address) < rank,
       )
     if (nearer.length === 0) return
@@ -110,7 +110,7 @@ export class PathUpgrader {
       await init.dial(nearer)
       init.logger.info({ peer }, 'a better path to a peer was found')
     } catch (failure) {
-      init.logger.debug({ peer, reason: reasonOf(failure) }, 'no better path to a peer')
+      init.logger.debug({ peer, reason: describeLibp2pError(failure) }, 'no better path to a peer')
     } finally {
       this.dialling.delete(peer)
     }

@@ -14,7 +14,7 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 import { CodedError, countStreamedBytes, LIMITS, type Logger, type Random } from '../base/index.ts'
 import { backoffMs } from './backoff.ts'
 import type { Counters, Traffic } from './counters.ts'
-import { reasonOf } from './failure.ts'
+import { describeLibp2pError } from './failure.ts'
 import { CreditAccount, type CreditViolation, encodeFrames } from './frame.ts'
 import type { NetSettings } from './settings.ts'
 import type { Writer, WriteScheduler } from './write-turns.ts'
@@ -105,7 +105,7 @@ export class OutboundStream implements Writer {
       }
       this.listen(stream)
     } catch (failure) {
-      this.retry(reasonOf(failure))
+      this.retry(describeLibp2pError(failure))
     }
   }
 
@@ -123,7 +123,7 @@ export class OutboundStream implements Writer {
       if (isCurrent()) this.retry('the receiver ended the stream')
     })
     stream.addEventListener('close', ({ error }) => {
-      if (isCurrent()) this.retry(error === undefined ? 'the stream closed' : reasonOf(error))
+      if (isCurrent()) this.retry(error === undefined ? 'the stream closed' : describeLibp2pError(error))
     })
     this.timer = setTimeout(
       () => this.retry('the receiver did not answer'),
@@ -188,7 +188,7 @@ export class OutboundStream implements Writer {
       return hasSpace ? part.byteLength : 0
     } catch (failure) {
       this.init.counters.count('messagesDropped', messages.length)
-      this.retry(reasonOf(failure))
+      this.retry(describeLibp2pError(failure))
       return 0
     }
   }

@@ -5,7 +5,7 @@ import { KiB } from '../base/index.ts'
 const PART_BYTES_MIN = 16 * KiB
 
 /** Combines buffers into one libp2p write. Small parts are copied. Large ones are not, so they must not change afterwards. */
-export function joinParts(parts: Uint8Array[]): Uint8ArrayList {
+export function joinWriteBuffers(parts: Uint8Array[]): Uint8ArrayList {
   const list = Uint8ArrayList.fromUint8Arrays(parts)
   return list.byteLength < parts.length * PART_BYTES_MIN ? new Uint8ArrayList(list.subarray()) : list
 }

@@ -4,7 +4,7 @@ import { getNetConfig, isLoopback } from '@libp2p/utils'
 import type { PeerId } from '../base/index.ts'
 import { readArpTable } from '../os/index.ts'
 import { parsePeerAddress } from './addresses.ts'
-import { type Detour, detectVpnDetour } from './detour.ts'
+import { detectVpnDetour, type VpnDetour } from './detour.ts'
 import { isOnSameNetwork } from './nearby.ts'
 import type { LinkFacts } from './peer-facts.ts'
 import type { Route } from './proxy/index.ts'
@@ -13,7 +13,7 @@ import { type AddressProbeResult, probeNodeAddress } from './try-address.ts'
 export interface PeerProbeResult extends AddressProbeResult {
   /** Whether the address is on the same network as this machine. */
   readonly isNear: boolean
-  readonly detour?: Detour | undefined
+  readonly detour?: VpnDetour | undefined
   /** The MAC address that the local neighbour table lists for this address. Set only if the probe failed. */
   readonly mac?: string | undefined
 }

@@ -12,7 +12,7 @@ import { getNetConfig } from '@libp2p/utils'
 import { LIMITS, present } from '../base/index.ts'
 import { mtuOf } from '../os/index.ts'
 import { parseListenAddress } from './addresses.ts'
-import { connectThroughProxy, type Route, routesTo } from './proxy/index.ts'
+import { connectThroughProxy, listProxyRoutes, type Route } from './proxy/index.ts'
 
 /**
  * - `works`: short and long messages arrive. `long_lost`: only short ones do.
@@ -55,7 +55,7 @@ export async function probeNodeAddress(
 ): Promise<AddressProbeResult> {
   const { host, port = 0 } = getNetConfig(parseListenAddress(address, 'address'))
   const trials = await Promise.all(
-    routesTo(host, proxy).map((route) => tryRoute({ host, port, route }, stepMs)),
+    listProxyRoutes(host, proxy).map((route) => tryRoute({ host, port, route }, stepMs)),
   )
   return trials.find(({ outcome }) => outcome === 'works') ?? present(trials[0], 'a route to each host')
 }

@@ -2,7 +2,7 @@
 
 import { CodedError, LIMITS, PROTOCOL_FEATURES } from '../base/index.ts'
 import { sizeOfRanges } from '../base/values/index.ts'
-import type { Delegation } from '../exec/index.ts'
+import type { CgroupDelegation } from '../exec/index.ts'
 import { auditedEnrol, createFacade, type Facade } from '../http/index.ts'
 import { answerMdnsQueries } from '../mdns/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
@@ -15,7 +15,7 @@ import { needsPolkitRule, type TakeSleepLock, takeSleepLock } from './awake/slee
 import type { WholeConfig } from './config/load-config.ts'
 import { Control } from './control/control.ts'
 import { CORE_CALLS } from './control/core-calls.ts'
-import { withheldFields } from './devices/withheld-devices.ts'
+import { buildWithheldRecordFields } from './devices/withheld-devices.ts'
 import { createLastSeenLookup } from './events/event-log.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import type { Host, NodeFeature } from './host.ts'
@@ -23,16 +23,16 @@ import { markAsLeft } from './identity/index.ts'
 import { storeOrDeleteRootKey } from './identity/key-file.ts'
 import { recordSigner } from './identity/record-signer.ts'
 import { Enrolment } from './joining/enrolment.ts'
-import { readInviteState, ShownInvite } from './joining/shown-invite.ts'
+import { readInviteState, WordInviteServer } from './joining/shown-invite.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import { ListenerManager } from './listening.ts'
 import { LocalControl } from './local/local-control.ts'
 import { saveGeneration } from './members/generation-store.ts'
 import { ExpulsionCommands } from './mesh/expelling.ts'
 import { MeshNode } from './mesh/mesh-node.ts'
-import { createNetwork, followMeshSwitch, keepConnected } from './networking.ts'
+import { applyMeshSwitch, createNetwork, trackPeerAddresses } from './networking.ts'
 import type { OpenedNode } from './open-node.ts'
-import { AllowedNetworks, unusedAddresses } from './policy/networks.ts'
+import { AllowedNetworks, listUnusedOverlayAddresses } from './policy/networks.ts'
 import { createSwitchControl } from './policy/switching.ts'
 import { ROLE_TABLE } from './roles/role-table.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
@@ -43,7 +43,7 @@ interface Given {
   readonly features: readonly NodeFeature[]
   readonly readConfig: () => WholeConfig
   readonly lifecycle: Lifecycle
-  readonly delegation: Delegation
+  readonly delegation: CgroupDelegation
 }
 
 export type ComposedNode = Host & {
@@ -81,7 +81,7 @@ export async function composeNode(
   const awake = createKeepAwake(opened, node, takeSleepLock)
   const listening = new ListenerManager(opened)
   const { search, networks } = connect(opened, { node, network, listening, readConfig })
-  const switchControl = createSwitchControl(opened, node, network, () => followMeshSwitch(network, listening))
+  const switchControl = createSwitchControl(opened, node, network, () => applyMeshSwitch(network, listening))
   const core = new LocalControl({
     ...opened,
     ...execution,
@@ -158,7 +158,7 @@ function connect(
   parts: Pick<Host, 'node' | 'network' | 'listening' | 'readConfig'>,
 ): Pick<Host, 'search' | 'networks'> {
   const { node, network, listening } = parts
-  const { search, updatePeers } = keepConnected(network, node, opened)
+  const { search, updatePeers } = trackPeerAddresses(network, node, opened)
   const apply = async (): Promise<void> => {
     updatePeers()
     await listening.pollNow()
@@ -171,7 +171,7 @@ interface Adapters {
   readonly protocolFeatures: string[]
   readonly network: MeshNetwork
   readonly execution: ExecutionParts
-  readonly delegation: Delegation
+  readonly delegation: CgroupDelegation
   readonly facadeUrls: () => readonly string[]
 }
 
@@ -208,7 +208,7 @@ function ownRecord(
   runningTasks: number,
 ): NodeRecord {
   const isAdmin = registry.isAdmin(identity.peerId)
-  const unused = unusedAddresses(config)
+  const unused = listUnusedOverlayAddresses(config)
   return {
     id: identity.nodeId,
     ...execution.machineFields(),
@@ -233,7 +233,7 @@ function ownRecord(
     ...(config.isVoterPolicySet && { voter_policy_set: true }),
     witness: isAdmin && config.witness,
     features: protocolFeatures,
-    ...withheldFields(execution.devices.withheld()),
+    ...buildWithheldRecordFields(execution.devices.withheld()),
   }
 }
 
@@ -258,11 +258,15 @@ function createEnrolment(
   })
 }
 
-function createShownInvite(opened: OpenedNode, node: MeshNode, urls: () => readonly string[]): ShownInvite {
+function createShownInvite(
+  opened: OpenedNode,
+  node: MeshNode,
+  urls: () => readonly string[],
+): WordInviteServer {
   const { identity, registry, logger } = opened
   const { expulsions, authority } = node
   const known = { self: identity.peerId, machine: authority.machine, registry, expulsions }
-  return new ShownInvite({
+  return new WordInviteServer({
     ...opened,
     urls,
     inviteState: (invite) => readInviteState(invite, known),

@@ -3,19 +3,19 @@
 import { join } from 'node:path'
 import { GPU_KINDS, toCodedError } from '../base/index.ts'
 import {
+  type CgroupDelegation,
   Containers,
-  commandDefaults,
-  type Delegation,
   FunctionRegistry,
   GuardianClient,
   LoginPath,
+  readCommandDefaults,
 } from '../exec/index.ts'
-import { AmdClient, DriverClient } from '../gpu/index.ts'
+import { AmdClient, NvidiaClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
 import { combineDeviceWatches, DeviceWatch, type DeviceWatches } from './devices/device-watch.ts'
-import { Gpus } from './devices/gpus.ts'
-import { MachineRecord } from './devices/machine-record.ts'
-import { systemMeter } from './devices/system-meter.ts'
+import { GpuManager } from './devices/gpus.ts'
+import { MachineRecordBuilder } from './devices/machine-record.ts'
+import { createSystemMeter } from './devices/system-meter.ts'
 import type { OpenedNode } from './open-node.ts'
 import { MeteredExecutor } from './worker/metered-executor.ts'
 import { GpuReleaseExecutor } from './worker/proven-executor.ts'
@@ -31,9 +31,9 @@ export interface ExecutionParts {
   /** `undefined` when the owner has set `PATH` for all commands. */
   readonly loginPath: LoginPath | undefined
   readonly devices: DeviceWatches
-  readonly gpus: Gpus
+  readonly gpus: GpuManager
   /** The machine's fields in this node's record. */
-  readonly machineFields: () => ReturnType<MachineRecord['fields']>
+  readonly machineFields: () => ReturnType<MachineRecordBuilder['fields']>
   readonly executor: GpuReleaseExecutor
   readonly containers: Containers
   readonly images: ContainerImages
@@ -43,10 +43,10 @@ export interface ExecutionParts {
 }
 
 /** Only constructs the components. `start-node.ts` starts them. */
-export function createExecutionParts(init: OpenedNode, delegation: Delegation): ExecutionParts {
+export function createExecutionParts(init: OpenedNode, delegation: CgroupDelegation): ExecutionParts {
   const { config, clock, scheduler } = init
   const execLogger = init.logger.child({ room: 'exec' })
-  const defaults = commandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd })
+  const defaults = readCommandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd })
   const loginPath =
     defaults.env['PATH'] === undefined
       ? new LoginPath({ env: { ...process.env, ...defaults.env }, logger: execLogger })
@@ -67,7 +67,7 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
     logger: execLogger,
   })
   const { gpus, devices } = createGpus(init, guardian)
-  const machine = new MachineRecord(config)
+  const machine = new MachineRecordBuilder(config)
   const metered = new MeteredExecutor({
     executor: containers,
     scheduler,
@@ -78,7 +78,7 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
     loginPath,
     containers,
     images: containers.images,
-    meter: systemMeter(config, scheduler, metered),
+    meter: createSystemMeter(config, scheduler, metered),
     devices,
     gpus,
     machineFields: () => ({
@@ -98,10 +98,10 @@ function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionP
   const failed = (thrown: unknown): void => init.fatal(toCodedError(thrown))
   const common = { clock, logger, meta: init.stores.meta, events, failed, self: identity.nodeId }
   const drivers = {
-    nvidia: new DriverClient({ library: config.nvmlLibrary, logger }),
+    nvidia: new NvidiaClient({ library: config.nvmlLibrary, logger }),
     amd: new AmdClient({ root: config.gpuSystemRoot, logger }),
   }
-  const gpus: Gpus = new Gpus({
+  const gpus: GpuManager = new GpuManager({
     ...common,
     ownerOf: (pid) => guardian.ownerOfProcess(pid),
     withheld: () => devices.withheld(),
@@ -121,7 +121,7 @@ function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionP
         kind,
         driver: drivers[kind],
         desktopMib: config.gpuDesktopMib,
-        livesAs: (pid) => readProcess(pid)?.startTicks,
+        startTicksOf: (pid) => readProcess(pid)?.startTicks,
         pollEveryMs: config.gpuLookEveryMs,
         onSample: (poll) => gpus.observe(poll, kind),
         onWithheld: (finding) => gpus.heldChanged(finding),

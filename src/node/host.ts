@@ -9,7 +9,7 @@ import type { Control } from './control/control.ts'
 import type { ExecutionParts } from './execution-parts.ts'
 import type { ListenerManager } from './listening.ts'
 import type { LocalControl } from './local/local-control.ts'
-import type { MemberSearch } from './members/member-search.ts'
+import type { PeerAddressDiscovery } from './members/member-search.ts'
 import type { Hooks } from './mesh/hooks.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
@@ -22,7 +22,7 @@ export interface Host extends OpenedNode, ExecutionParts {
   readonly node: MeshNode
   readonly network: MeshNetwork
   readonly listening: ListenerManager
-  readonly search: MemberSearch
+  readonly search: PeerAddressDiscovery
   readonly networks: AllowedNetworks
   readonly awake: Pick<KeepAwake, 'during' | 'hasBeenDenied'>
   readonly switchControl: SwitchControl
@@ -64,7 +64,7 @@ export interface NodeFeature<Of extends Calls = Calls, Service = unknown>
 }
 
 /** The parts that a feature needs to serve other machines under the access rules. */
-export const peerContextOf = ({
+export const buildPeerContext = ({
   node,
   network,
   config,

@@ -11,11 +11,11 @@ export { isSleepLockDenied, needsPolkitRule } from './awake/sleep-locks.ts'
 export { ControlServer } from './control/control-server.ts'
 export { type ArchivedFolder, archiveDataDir, readStoppedNodeInfo } from './data-dir/archive.ts'
 export {
-  credentialOf,
   eventsPath,
   initNode,
   joinNode,
   type MadeFolder,
+  readMeshCredential,
   saveSettingsFromFlags,
   servesOtherAccounts,
   storePath,
@@ -24,16 +24,16 @@ export { checkDataDirAccess } from './data-dir/folder-access.ts'
 export { checkStore, isStoreInUse, rejoinStore } from './data-dir/store-care.ts'
 export { FOREIGN_USE_COOLDOWN_MS } from './devices/foreign-use.ts'
 export {
+  type ClassifiedGpuProcess,
   classifyGpuProcesses,
   exceedsDesktopMemory,
   formatGpuProcess,
-  type GpuUser,
 } from './devices/gpu-users.ts'
-export { gpusOfMesh } from './devices/gpu-views.ts'
-export { Gpus } from './devices/gpus.ts'
-export { type Gpu, processesOn } from './devices/inventory.ts'
-export type { ModelUse, OfferedGpu } from './devices/offered-gpus.ts'
-export { gpusOfRecord } from './devices/recorded-gpu.ts'
+export { buildMeshGpuViews } from './devices/gpu-views.ts'
+export { GpuManager } from './devices/gpus.ts'
+export { type Gpu, listProcessesOnGpu } from './devices/inventory.ts'
+export type { OfferedGpu, UnloadableModelServers } from './devices/offered-gpus.ts'
+export { listRecordedGpus } from './devices/recorded-gpu.ts'
 export { EventCounts } from './events/event-counts.ts'
 export { EventLog } from './events/event-log.ts'
 export type { TaskTracer } from './events/event-sources.ts'
@@ -41,19 +41,19 @@ export {
   Histogram,
   type Labels,
   type MetricFamily,
-  type Outcomes,
+  type OutcomeCounts,
   type Sample,
   samplesByOutcome,
 } from './events/metric-family.ts'
 export type { EventSink } from './events/node-events.ts'
-export { CAUSED_BY_VARIABLE, causeOf, nameOfWork } from './events/task-facts.ts'
-export { type FeatureParts, type Host, type NodeFeature, peerContextOf } from './host.ts'
-export { saveEndedInvites } from './joining/expulsion-duties.ts'
+export { CAUSED_BY_VARIABLE, nameOfWork, readCausingRules } from './events/task-facts.ts'
+export { buildPeerContext, type FeatureParts, type Host, type NodeFeature } from './host.ts'
+export { saveInvalidatedInvites } from './joining/expulsion-duties.ts'
 export { exchangeWordsForInvite } from './joining/invite-for-words.ts'
 export { ListenerManager } from './listening.ts'
 export { errorToBanner } from './local/banners.ts'
 export { countMembers } from './local/views.ts'
-export { warningsOf } from './local/warnings.ts'
+export { listNodeWarnings } from './local/warnings.ts'
 export { AddressTable, saveAddresses } from './members/address-table.ts'
 export { loadOrders, saveOrders } from './members/create-orders.ts'
 export { generationAfterLoss, saveGeneration } from './members/generation-store.ts'
@@ -70,35 +70,40 @@ export { ExpulsionCommands } from './mesh/expelling.ts'
 export { type GuestRules, HookSet } from './mesh/hooks.ts'
 export type { MeshNodeInit } from './mesh/mesh-node.ts'
 export { MeshNode } from './mesh/mesh-node.ts'
-export { followMeshSwitch } from './networking.ts'
+export { applyMeshSwitch } from './networking.ts'
 export type { OpenedNode } from './open-node.ts'
 export { Rpc } from './peers/rpc.ts'
 export { WallClocks } from './peers/wall-clocks.ts'
 export {
   ACCESS_CHECK_MS,
+  type AccessRuleContext,
+  findInboundAccessError,
+  findOutboundAccessError,
   KEEP_CONNECTED_MS,
   type PeerContext,
-  type RuleContext,
   refusalByAdminOrder,
-  refusalToServe,
-  refusalToUse,
 } from './policy/access-rules.ts'
 export { lendWhileStopped, switchWhileStopped } from './policy/at-rest.ts'
 export { SwitchControl } from './policy/switch-control.ts'
 export { Switches } from './policy/switches.ts'
 export { type EmbeddableNode, startNode } from './start-node.ts'
-export { knownReason } from './submitter/candidates.ts'
-export { stateText } from './submitter/explaining.ts'
-export { batchFields, type NewTask } from './submitter/new-task.ts'
+export { parseKnownReason } from './submitter/candidates.ts'
+export { describeTaskState } from './submitter/explaining.ts'
+export { buildBatchTaskFields, type NewTask } from './submitter/new-task.ts'
 export { PlacementQueue } from './submitter/placement-queue.ts'
-export { checkRequestedNode, fallbackOf, placementTaskOf, policyOf } from './submitter/placing.ts'
+export {
+  buildPlacementPolicy,
+  buildPlacementTask,
+  checkRequestedNode,
+  resolveFallbackPolicy,
+} from './submitter/placing.ts'
 export { buildRetryRequest } from './submitter/repeated-task.ts'
 export { Submission } from './submitter/submission.ts'
 export { COPIED_LOG_PREFIX, Submitter } from './submitter/submitter.ts'
-export { type ResultDownloads, SETTLING_MS } from './submitter/submitter-context.ts'
-export { type TaskIds, unpredictableTaskIds } from './submitter/task-ids.ts'
+export { PEER_SETTLING_MS, type ResultDownloads } from './submitter/submitter-context.ts'
+export { type TaskIdGenerator, unpredictableTaskIds } from './submitter/task-ids.ts'
 export { findTailOffset, readNextLogPart, readTaskLog } from './submitter/task-log-reader.ts'
-export { gapText } from './submitter/task-output.ts'
+export { encodeOutputGapNotice } from './submitter/task-output.ts'
 export { NO_SECRETS, type SecretsOwner, type TaskSecrets, withSecretsKept } from './submitter/task-secrets.ts'
 export { taskView } from './submitter/task-views.ts'
 export { buildTaskWork, checkWorkSize, workspaceIdOf } from './submitter/task-work.ts'
@@ -117,7 +122,7 @@ export {
 } from './transport/ports.ts'
 export { PACKAGE_URL, VERSION } from './version.ts'
 export { executionIdOf } from './worker/execution-spec.ts'
-export { shortPeer } from './worker/reservations.ts'
+export { abbreviatePeerId } from './worker/reservations.ts'
 export { Worker } from './worker/worker.ts'
 export type { WorkerAttempt } from './worker/worker-attempt.ts'
 export type { Executor, TaskFiles } from './worker/worker-context.ts'

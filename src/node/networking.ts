@@ -4,7 +4,7 @@ import type { Facade } from '../http/index.ts'
 import { MeshNetwork, tcpAddress } from '../net/index.ts'
 import type { NodeConfig } from './config/index.ts'
 import type { AddressListener, ListenerManager } from './listening.ts'
-import { MemberSearch } from './members/member-search.ts'
+import { PeerAddressDiscovery } from './members/member-search.ts'
 import { LEAVE_GRACE_MS } from './mesh/expulsion-effects.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
@@ -26,18 +26,18 @@ export function createNetwork(opened: OpenedNode): MeshNetwork {
 }
 
 /** Keeps the network updated with the roster's peers and their candidate addresses. @returns the address search, and a function that forces an update. */
-export function keepConnected(
+export function trackPeerAddresses(
   network: MeshNetwork,
   { addresses }: MeshNode,
   opened: OpenedNode,
-): { readonly search: MemberSearch; readonly updatePeers: () => void } {
+): { readonly search: PeerAddressDiscovery; readonly updatePeers: () => void } {
   const { registry, identity, scheduler } = opened
   network.setNeighbours([])
   const updatePeers = (): void => {
     const others = registry.list().filter(({ peer }) => peer !== identity.peerId)
     network.setPeers(others.map(({ peer }) => ({ peer, addresses: search.addressesOf(peer) })))
   }
-  const search = new MemberSearch({ ...opened, network, addresses, onChanged: updatePeers })
+  const search = new PeerAddressDiscovery({ ...opened, network, addresses, onChanged: updatePeers })
   addresses.onChanged(updatePeers)
   registry.onGone(() => scheduler.after(LEAVE_GRACE_MS, () => network.enforceGate()))
   updatePeers()
@@ -45,7 +45,7 @@ export function keepConnected(
 }
 
 /** Closes or resumes all connections after the `mesh` switch is toggled, or an absence begins or ends. */
-export async function followMeshSwitch(network: MeshNetwork, listening: ListenerManager): Promise<void> {
+export async function applyMeshSwitch(network: MeshNetwork, listening: ListenerManager): Promise<void> {
   network.enforceGate()
   await listening.pollNow()
   network.dialAgain()

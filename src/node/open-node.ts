@@ -8,8 +8,8 @@ import { type MetaStore, type NodeStores, openStores } from '../store/index.ts'
 import { createLogger } from '../telemetry/index.ts'
 import { Audit } from './audit/audit.ts'
 import { type WholeConfig, warnAboutUnusedVariables } from './config/index.ts'
-import { credentialOf, eventsPath, storePath } from './data-dir/folder.ts'
-import { FolderWatch } from './data-dir/folder-watch.ts'
+import { eventsPath, readMeshCredential, storePath } from './data-dir/folder.ts'
+import { DataDirWatch } from './data-dir/folder-watch.ts'
 import { EventLog } from './events/event-log.ts'
 import { credentialExpiryOf, type Identity, loadIdentity, roleOfCredential } from './identity/index.ts'
 import type { Lifecycle } from './lifecycle.ts'
@@ -63,7 +63,7 @@ export async function openNode(
     onFull: (error) => logger.error({ err: error }, 'the disk is full, and the node waits for free space'),
   })
   lifecycle.onStop(() => stores.close())
-  const watch = new FolderWatch(dataDir)
+  const watch = new DataDirWatch(dataDir)
   const events = await EventLog.open(eventsPath(dataDir), { clock, logger })
   lifecycle.onStop(() => events.close())
   const registry = createRegistry(identity, stores.meta, logger)
@@ -124,7 +124,7 @@ function createRegistry(identity: Identity, meta: MetaStore, logger: Logger): Me
 
 /** Reads the credential of a roster entry for the member registry. @throws CodedError `credential.invalid` */
 export function verifyRosterEntry(identity: Identity, entry: RosterEntry): CredentialFacts {
-  const credential = credentialOf(identity, entry)
+  const credential = readMeshCredential(identity, entry)
   const { peerId, nodeId, notBeforeUnixMs, notAfterUnixMs, issuer } = credential
   if (peerId !== entry.peer || nodeId !== entry.nodeId)
     throw new CodedError('credential.invalid', { peer: entry.peer, reason: `it was issued to ${nodeId}` })

@@ -7,11 +7,11 @@
 import { resolve } from 'node:path'
 import { type Logger, toCodedError } from '../base/index.ts'
 import {
-  claimDelegation,
+  claimDelegatedCgroup,
   endSurvivors,
   type FunctionHandler,
   type FunctionRegistry,
-  type Leftover,
+  type LeftoverExecution,
   NO_DELEGATION,
 } from '../exec/index.ts'
 import { type ComposedNode, composeNode } from './compose.ts'
@@ -70,7 +70,7 @@ export async function startNode(options: {
   try {
     const opened = await openNode(dataDir, config, features, lifecycle, program?.logger)
     // An embedded node does not claim the cgroup, which belongs to the host program.
-    const delegation = program === undefined ? await claimDelegation(opened.logger) : NO_DELEGATION
+    const delegation = program === undefined ? await claimDelegatedCgroup(opened.logger) : NO_DELEGATION
     const composed = await composeNode(opened, { features, readConfig, lifecycle, delegation })
     for (const [name, handler] of Object.entries(program?.functions ?? {}))
       composed.functions.register(name, handler)
@@ -141,7 +141,7 @@ async function bringUp(
 async function startGuardian(
   { guardian, containers, loginPath, config }: ComposedNode,
   lifecycle: Lifecycle,
-): Promise<readonly Leftover[]> {
+): Promise<readonly LeftoverExecution[]> {
   lifecycle.onStop(() => loginPath?.stop())
   // Only a lending machine runs the login profile at startup. Others run it when their owner runs a command locally.
   if (config.remote.lends) void loginPath?.refresh()

@@ -2,7 +2,7 @@
 
 export { availableMemoryBytes, readCpuQuotaTimes, usableCores, usableMemoryBytes } from './capacity.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
-export { hasMount, innerPidOf } from './linux/namespaced.ts'
+export { hasMount, readPidInContainer } from './linux/namespaced.ts'
 export {
   type InterfaceKind,
   kindOfInterface,
@@ -34,7 +34,6 @@ export {
   CGROUPS_FOLDER,
   commandLineOf,
   controlGroupOf,
-  environmentOf,
   folderIdentity,
   hasChildren,
   isAlive,
@@ -43,18 +42,19 @@ export {
   type ProcessIdentity,
   type ProcessInfo,
   readProcess,
-  readStatus,
+  readProcessStatus,
+  readProcessVariables,
   sendSignal,
   setSessionNice,
 } from './linux/processes.ts'
 export {
   clientPortsOf,
   describeSocketHolder,
-  desktopSocket,
   findClientSocket,
   findClientUid,
+  findDesktopSocket,
   findSocketPid,
-  isHeldInOwnNamespace,
+  isSocketInOwnPidNamespace,
   listeningPorts,
   listenScopeOf,
 } from './linux/sockets.ts'

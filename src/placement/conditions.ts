@@ -5,8 +5,8 @@
 
 import { formatSize, REASONS, type Reason } from '../base/index.ts'
 import { capacityConditions } from './capacity.ts'
-import { chooseGpusForTask, type Device, filterAcceptedGpus, kindOf } from './devices.ts'
-import { labelsMissing } from './labels.ts'
+import { chooseGpusForTask, type Device, filterAcceptedGpus, readGpuKind } from './devices.ts'
+import { findMissingLabels } from './labels.ts'
 import { GPU_HELD_REASONS } from './passing.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
 
@@ -38,11 +38,11 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
   const largest = Math.max(0, ...filterAcceptedGpus(resources, gpus).map(({ memoryMib }) => memoryMib))
   const size = gib(vram) === gib(largest) ? (mib: number) => `${mib} MiB` : gib
-  const kinds = [...Map.groupBy(gpus, kindOf)].map(
+  const kinds = [...Map.groupBy(gpus, readGpuKind)].map(
     ([kind, { length }]) => `${length} of \`--gpu-kind ${kind}\``,
   )
   const wanted = resources.gpu_kind === 'any' ? 'one kind' : `kind ${resources.gpu_kind ?? 'nvidia'}`
-  const missing = labelsMissing(labels, resources.labels).map((label) => `\`${label}\``)
+  const missing = findMissingLabels(labels, resources.labels).map((label) => `\`${label}\``)
   const unnamed = resources.paths?.filter((name) => !machine?.paths?.includes(name)) ?? []
   return {
     ...(candidate.isRemoteOff === true && {

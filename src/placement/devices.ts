@@ -32,11 +32,11 @@ interface Fit {
   readonly left: number
 }
 
-export const kindOf = ({ kind = 'nvidia' }: Pick<Device, 'kind'>): GpuKind => kind
+export const readGpuKind = ({ kind = 'nvidia' }: Pick<Device, 'kind'>): GpuKind => kind
 
 /** The GPUs of the kinds that the task accepts. */
 export const filterAcceptedGpus = (resources: Resources, gpus: readonly Device[]): readonly Device[] =>
-  gpus.filter((device) => acceptsGpuKind(resources, kindOf(device)))
+  gpus.filter((device) => acceptsGpuKind(resources, readGpuKind(device)))
 
 /** Chooses GPUs of one kind for a task; `undefined` when not enough are free. */
 export function chooseGpusForTask(resources: Resources, gpus: readonly Device[]): Fit | undefined {
@@ -52,12 +52,12 @@ export function chooseGpusForTask(resources: Resources, gpus: readonly Device[])
 }
 
 /** All reasons against the GPUs of a machine; empty when the task can have its GPUs now. This runs for every task and node, so cheap checks come first. */
-export function deviceObjections(resources: Resources, gpus: readonly Device[]): readonly Reason[] {
+export function findGpuObjections(resources: Resources, gpus: readonly Device[]): readonly Reason[] {
   const { gpus: count = 0 } = resources
   if (count === 0) return []
   if (gpus.length < count) return ['gpu_missing']
   const each = GPU_KINDS.filter((kind) => acceptsGpuKind(resources, kind))
-    .map((kind) => gpus.filter((device) => kindOf(device) === kind))
+    .map((kind) => gpus.filter((device) => readGpuKind(device) === kind))
     .filter((set) => set.length >= count)
     .map((set) => objectionsToKind(resources, set))
   const [nearest] = each.toSorted((one, other) => distanceOf(one) - distanceOf(other))
@@ -114,7 +114,7 @@ function whyNot(device: Device, { min_vram_mib: vram = 0, share_gpu }: Resources
 function linkedSets(gpus: readonly Device[], resources: Resources): readonly (readonly Device[])[] {
   const { gpus: count = 0, same_nvlink } = resources
   if (resources.gpu_kind === 'any' && same_nvlink !== true)
-    return GPU_KINDS.map((kind) => gpus.filter((device) => kindOf(device) === kind))
+    return GPU_KINDS.map((kind) => gpus.filter((device) => readGpuKind(device) === kind))
   if (same_nvlink !== true || count < 2) return [gpus]
   const groups = Map.groupBy(gpus, ({ nvlinkGroup }) => nvlinkGroup)
   groups.delete(undefined)
@@ -122,7 +122,8 @@ function linkedSets(gpus: readonly Device[], resources: Resources): readonly (re
 }
 
 /** An AMD APU is several times slower than a discrete GPU. NVIDIA's unified-memory devices are built for compute and do not count. */
-export const isApu = (device: Device): boolean => device.isSystemMemory === true && kindOf(device) === 'amd'
+export const isApu = (device: Device): boolean =>
+  device.isSystemMemory === true && readGpuKind(device) === 'amd'
 
 /** Prefers shared GPUs, then cards to APUs, then small ones. GPUs on probation come last. */
 function compareDevices(one: Device, other: Device): number {

@@ -1,7 +1,7 @@
 import { acceptsGpuKind, findLimitBlockers, hasLimits, type Reason } from '../base/index.ts'
 import { capacityObjection, isAtTaskLimit } from './capacity.ts'
-import { deviceObjections, filterAcceptedGpus } from './devices.ts'
-import { labelsMissing } from './labels.ts'
+import { filterAcceptedGpus, findGpuObjections } from './devices.ts'
+import { findMissingLabels } from './labels.ts'
 import type { Candidate, Machine, PlacementPolicy, PlacementTask } from './plan.ts'
 import { isVersionAtLeast } from './version.ts'
 import { isWorkTypeAllowed, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from './work-types.ts'
@@ -103,7 +103,7 @@ function objectToMachine(found: Reason[], task: PlacementTask, candidate: Candid
   if (isAtTaskLimit(task, candidate)) found.push('worker_full')
   const lack = cpus < (resources.cpus ?? 0) ? 'cores_missing' : capacityObjection(task, candidate)
   if (lack !== undefined) found.push(lack)
-  if (labelsMissing(labels, resources.labels).length > 0) found.push('label_missing')
+  if (findMissingLabels(labels, resources.labels).length > 0) found.push('label_missing')
   if (resources.image !== undefined && engine === undefined)
     found.push(candidate.knowsImages === true ? 'engine_missing' : 'images_missing')
   if (resources.image !== undefined && isEngineDown === true) found.push('engine_down')
@@ -119,5 +119,5 @@ function objectToMachine(found: Reason[], task: PlacementTask, candidate: Candid
   if (!isVersionAtLeast(driver, resources.min_driver)) found.push('driver_too_old')
   if (!isVersionAtLeast(cuda, resources.min_cuda)) found.push('cuda_too_old')
   if (reservedFor !== undefined && reservedFor !== id) found.push('reserved_for_earlier')
-  found.push(...deviceObjections(resources, gpus))
+  found.push(...findGpuObjections(resources, gpus))
 }

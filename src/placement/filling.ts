@@ -1,6 +1,6 @@
 /** Finds the machines that array members can fill, and the workers at which a waiting task queues. */
 
-import { isShortage, type NodeId, type PeerId, type Reason, reservationOf } from '../base/index.ts'
+import { isReservationShortage, type NodeId, type PeerId, type Reason, reservationOf } from '../base/index.ts'
 import { findObjections } from './eligibility.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
 
@@ -61,12 +61,12 @@ export function findWorkersToQueueAt(
   return candidates.flatMap((one) => {
     const { isCounted = false, isContested, shortage } = one.capacity ?? {}
     if (!isCounted || (isSmallest && !isContested && shortage === undefined)) return []
-    return findObjections(task, one, policy).every(isShortage) ? one.peer : []
+    return findObjections(task, one, policy).every(isReservationShortage) ? one.peer : []
   })
 }
 
 /** For an unplaced task, the node closest to eligible, provided that it lacks only free cores or memory. */
 export const findNearestBusyNode = (choice: PlacementChoice): NodeId | undefined =>
-  choice.surface === 'none' && choice.nearest?.reasons.every(isShortage) === true
+  choice.surface === 'none' && choice.nearest?.reasons.every(isReservationShortage) === true
     ? choice.nearest.nodeId
     : undefined

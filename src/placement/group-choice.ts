@@ -3,7 +3,7 @@ import { present } from '../base/index.ts'
 import { findObjections } from './eligibility.ts'
 import { isTransientReason } from './passing.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
-import { comparePreference, pointsOf, scoreOf } from './score.ts'
+import { comparePreference, scoreCandidate, sumScorePoints } from './score.ts'
 
 export function chooseGroup(
   task: PlacementTask,
@@ -16,7 +16,7 @@ export function chooseGroup(
     .filter(({ against }) => against.every(isTransientReason))
     .map((one) => ({
       ...one,
-      points: one.against.length === 0 ? pointsOf(scoreOf(task, one.candidate, policy)) : 0,
+      points: one.against.length === 0 ? sumScorePoints(scoreCandidate(task, one.candidate, policy)) : 0,
     }))
     .sort((one, other) => one.against.length - other.against.length || comparePreference(task, one, other))
     .slice(0, size)

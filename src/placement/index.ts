@@ -1,15 +1,15 @@
 /** placement: a pure core that chooses the node for a task, with the reasons for and against every candidate. */
 
 export { describeLargestMachine, withReservation } from './capacity.ts'
-export { chooseGpusForTask, type Device, deviceObjections, kindOf } from './devices.ts'
+export { chooseGpusForTask, type Device, findGpuObjections, readGpuKind } from './devices.ts'
 export { explainPlacement } from './explain.ts'
 export { countEligibleCores, findNearestBusyNode, findWorkersToQueueAt } from './filling.ts'
 export { resolveGpuKind } from './gpu-kind.ts'
 export { canAnswerSoon, type ModelCandidate, type ModelVerdict, rankModels } from './model-choice.ts'
-export { gpusToClear, hasModelOnGpu, serverToStop } from './model-space.ts'
+export { chooseGpusToUnload, chooseServerToStop, hasModelOnGpu } from './model-space.ts'
 export { compareModelVariants, pickReferenceServer, type VariantFacts } from './model-variants.ts'
 export { isTransientReason } from './passing.ts'
-export { choose, mayRunOn, place } from './place.ts'
+export { choosePlacement, mayRunOn, planPlacement } from './place.ts'
 export type {
   Candidate,
   Capacity,
@@ -23,10 +23,16 @@ export type {
 export { explainBlockingSettings } from './switches.ts'
 export {
   fairShareWeightOf,
-  placeWaiting,
+  placeWaitingTasks,
   type SessionShare,
   type TaskAwaitingPlacement,
-  withGpusOf,
+  withTaskGpusTaken,
 } from './waiting.ts'
 export { machinesToWake } from './waking.ts'
-export { isWorkTypeAllowed, SURFACES, type Surface, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from './work-types.ts'
+export {
+  CONNECTION_KINDS,
+  type ConnectionKind,
+  isWorkTypeAllowed,
+  WORK_TYPE_MATRIX,
+  WORK_TYPE_RULES,
+} from './work-types.ts'

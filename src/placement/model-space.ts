@@ -1,16 +1,16 @@
 /** Decides which models to unload from a GPU or from memory. A model is unloaded only if that lets other work start. */
 import type { PeerId } from '../base/index.ts'
 import { chooseGpusForTask, type Device } from './devices.ts'
-import { choose } from './place.ts'
+import { choosePlacement } from './place.ts'
 import type { Candidate, PlacementPolicy } from './plan.ts'
-import { type TaskAwaitingPlacement, withTask } from './waiting.ts'
+import { type TaskAwaitingPlacement, withTaskPlaced } from './waiting.ts'
 
 const isServing = ({ reason }: Device): boolean => reason === 'gpu_serving'
 
 export const hasModelOnGpu = ({ machine }: Candidate): boolean => machine?.gpus.some(isServing) === true
 
 /** @param waiting unplaced tasks, in scheduling order. @returns uuids of GPUs, by node. */
-export function gpusToClear(
+export function chooseGpusToUnload(
   waiting: readonly Pick<TaskAwaitingPlacement, 'task' | 'exclude'>[],
   candidates: readonly Candidate[],
   policy: Omit<PlacementPolicy, 'exclude'>,
@@ -18,7 +18,7 @@ export function gpusToClear(
   const nodes = candidates.map(withoutModels)
   const wanted = new Map<PeerId, readonly string[]>()
   for (const { task, exclude } of waiting) {
-    const choice = choose(task, nodes, { ...policy, exclude })
+    const choice = choosePlacement(task, nodes, { ...policy, exclude })
     const at = nodes.findIndex(({ peer }) => choice.surface !== 'none' && peer === choice.peer)
     const node = nodes[at]
     if (node?.machine === undefined) continue
@@ -30,7 +30,7 @@ export function gpusToClear(
         isServing(gpu) && taken.has(gpu.uuid) ? [gpu.uuid] : [],
       ) ?? []
     if (uuids.length > 0) wanted.set(node.peer, [...new Set([...(wanted.get(node.peer) ?? []), ...uuids])])
-    nodes[at] = withTask(node, task)
+    nodes[at] = withTaskPlaced(node, task)
   }
   return wanted
 }
@@ -54,7 +54,7 @@ interface ServerInMemory {
  * The next server to stop so that a server needing `mib` can start. Busy and recently used servers stay if they fit the budget. Free
  * memory alone is misleading, because the kernel counts mapped weights as cache.
  */
-export function serverToStop<Server extends ServerInMemory>(
+export function chooseServerToStop<Server extends ServerInMemory>(
   mib: number,
   running: readonly Server[],
   memory: { readonly budgetMib: number; readonly freeMib: number },

@@ -20,14 +20,20 @@ import type {
   PlacementTask,
   Verdict,
 } from './plan.ts'
-import { comparePreference, pointsOf, type RankedCandidate, scoreOf, WORSE_SCORE_REASONS } from './score.ts'
+import {
+  comparePreference,
+  type RankedCandidate,
+  scoreCandidate,
+  sumScorePoints,
+  WORSE_SCORE_REASONS,
+} from './score.ts'
 
 /**
  * Chooses the named node if `task.on` is set. Otherwise it chooses the best eligible other node, or this node if there is none.
  *
  * @param candidates all nodes of the mesh. Exactly one of them must be `self`.
  */
-export function choose(
+export function choosePlacement(
   task: PlacementTask,
   candidates: readonly Candidate[],
   given: PlacementPolicy,
@@ -41,7 +47,7 @@ export function choose(
     if (candidate.self) selves += 1
     const against = findObjections(task, candidate, policy)
     if (against.length === 0) {
-      const ranked = { candidate, points: pointsOf(scoreOf(task, candidate, policy)) }
+      const ranked = { candidate, points: sumScorePoints(scoreCandidate(task, candidate, policy)) }
       if (best === undefined || comparePreference(task, ranked, best) < 0) best = ranked
     } else if (best === undefined && against.every(isTransientReason)) {
       const blocked = { candidate, against }
@@ -61,13 +67,13 @@ export function choose(
 }
 
 /** Returns the decision with a verdict on every candidate. */
-export function place(
+export function planPlacement(
   task: PlacementTask,
   candidates: readonly Candidate[],
   given: PlacementPolicy,
 ): PlacementPlan {
   const policy = policyFor(task, candidates, given)
-  const choice = choose(task, candidates, policy)
+  const choice = choosePlacement(task, candidates, policy)
   const chosen = choice.surface === 'none' ? undefined : candidates.find(({ peer }) => peer === choice.peer)
   // A node that fits a group is reported as eligible even while the group is incomplete.
   const isInGroup = ({ peer }: Candidate): boolean =>
@@ -126,7 +132,7 @@ function verdictOn(
     return { peer, nodeId, eligible: false, reasons: against, conditions, score: undefined }
   }
   const reasons = candidate === chosen ? [why] : whyNotChosen(task, candidate, chosen, policy)
-  const score = scoreOf(task, candidate, policy)
+  const score = scoreCandidate(task, candidate, policy)
   return { peer, nodeId, eligible: true, reasons, conditions: [], score }
 }
 
@@ -174,9 +180,9 @@ function whyNotChosen(
   policy: PlacementPolicy,
 ): readonly Reason[] {
   if (candidate.self && task.typedOn === undefined) return ['local_is_last_resort']
-  const own = scoreOf(task, candidate, policy)
-  const best = scoreOf(task, chosen, policy)
-  if (pointsOf(own) === pointsOf(best)) return ['equal_to_chosen']
+  const own = scoreCandidate(task, candidate, policy)
+  const best = scoreCandidate(task, chosen, policy)
+  if (sumScorePoints(own) === sumScorePoints(best)) return ['equal_to_chosen']
   return WORSE_SCORE_REASONS.flatMap(([part, reason]) => (own[part] > best[part] ? [reason] : []))
 }
 

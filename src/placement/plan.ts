@@ -9,7 +9,7 @@ import type {
   WorkType,
 } from '../base/index.ts'
 import type { Device } from './devices.ts'
-import type { Surface } from './work-types.ts'
+import type { ConnectionKind } from './work-types.ts'
 
 /** The properties of a task that placement uses. */
 export interface PlacementTask {
@@ -143,7 +143,7 @@ export interface Candidate {
   readonly filesFreeBytes: number | undefined
   /** Functions that the node offers, according to its record. */
   readonly functions: readonly string[]
-  readonly surface: Surface
+  readonly surface: ConnectionKind
   /** Round-trip time of probes; `undefined` when it was not measured. */
   readonly rttMs: number | undefined
   /** The setting `remote.lending` of the node, according to its record. */
@@ -207,7 +207,7 @@ type Machines = readonly Pick<Candidate, 'peer' | 'nodeId'>[]
 /** A decision without the verdicts. */
 export type PlacementChoice =
   | {
-      readonly surface: Surface
+      readonly surface: ConnectionKind
       readonly peer: PeerId
       readonly nodeId: NodeId
       readonly reason: Reason

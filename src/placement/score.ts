@@ -47,7 +47,7 @@ const APU_POINTS = 20
 /** The GPU had errors recently, so any other GPU is preferred. */
 const PROBATION_POINTS = 100
 
-export function scoreOf(
+export function scoreCandidate(
   { resources }: PlacementTask,
   { runningTasks, surface, rttMs = 0, lending, machine, capacity }: Candidate,
   { isScored }: PlacementPolicy,
@@ -77,7 +77,7 @@ function fitOf(resources: Resources, gpus: readonly Device[]): number {
   )
 }
 
-export const pointsOf = ({ load, link, fit, owner }: Score): number => load + link + fit + owner
+export const sumScorePoints = ({ load, link, fit, owner }: Score): number => load + link + fit + owner
 
 /** Negative when `a` is preferred. The order is total, so the result is never 0 for two different peers. */
 export function comparePreference(

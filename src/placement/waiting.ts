@@ -14,7 +14,7 @@ import { LIMITS, type PeerId, present, type TaskId } from '../base/index.ts'
 import { withReservation } from './capacity.ts'
 import { chooseGpusForTask, type Device } from './devices.ts'
 import { reservesWithoutGpus } from './filling.ts'
-import { choose } from './place.ts'
+import { choosePlacement } from './place.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
 
 export interface TaskAwaitingPlacement {
@@ -40,7 +40,7 @@ interface Turn {
 }
 
 /** Tries to place all waiting tasks in scheduling order. @param shares by session; a missing session has no share yet. */
-export function placeWaiting(
+export function placeWaitingTasks(
   waiting: readonly TaskAwaitingPlacement[],
   candidates: readonly Candidate[],
   policy: Omit<PlacementPolicy, 'exclude'>,
@@ -60,7 +60,7 @@ export function placeWaiting(
     const next = present(queue.pop(), 'the first of a line')
     if (queue.length === 0) queues.delete(queue)
     const { task, session, exclude, waitedMs } = next
-    const choice = choose(task, nodes, { ...policy, exclude })
+    const choice = choosePlacement(task, nodes, { ...policy, exclude })
     turns.push({ waiting: next, choice })
     if (choice.surface !== 'none') {
       const { atWork } = currentShares.get(session) ?? NO_SHARE
@@ -70,7 +70,7 @@ export function placeWaiting(
       })
     }
     for (const [at, node] of nodesOf(choice, nodes)) {
-      if (choice.surface !== 'none') nodes[at] = withTask(node, task)
+      if (choice.surface !== 'none') nodes[at] = withTaskPlaced(node, task)
       else if (waitedMs >= LIMITS.passedOverMsMax && !reserved.has(node.peer) && !reservesWithoutGpus(task)) {
         reserved.set(node.peer, task.id)
         nodes[at] = { ...node, reservedFor: task.id }
@@ -96,13 +96,13 @@ function nodesOf(
 export const fairShareWeightOf = ({ resources }: PlacementTask): number => Math.max(1, resources.gpus ?? 0)
 
 /** The node as it will be when it also runs the task. */
-export function withTask(node: Candidate, task: PlacementTask): Candidate {
+export function withTaskPlaced(node: Candidate, task: PlacementTask): Candidate {
   const { capacity } = node
-  return { ...withGpusOf(node, task), ...(capacity && { capacity: withReservation(capacity, task) }) }
+  return { ...withTaskGpusTaken(node, task), ...(capacity && { capacity: withReservation(capacity, task) }) }
 }
 
-/** Like `withTask`, but without reserving the task's cores and memory. */
-export function withGpusOf(node: Candidate, { resources }: PlacementTask): Candidate {
+/** Like `withTaskPlaced`, but without reserving the task's cores and memory. */
+export function withTaskGpusTaken(node: Candidate, { resources }: PlacementTask): Candidate {
   const { machine } = node
   const runningTasks = node.runningTasks + 1
   if (machine === undefined) return { ...node, runningTasks }

@@ -1,8 +1,8 @@
 /** Chooses the sleeping machines to wake for tasks that no node can take now. */
 import type { PeerId } from '../base/index.ts'
-import { choose } from './place.ts'
+import { choosePlacement } from './place.ts'
 import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
-import { withTask } from './waiting.ts'
+import { withTaskPlaced } from './waiting.ts'
 
 /** A machine that is already waking is filled first, so that one task never wakes a second machine. */
 export function machinesToWake(
@@ -15,15 +15,15 @@ export function machinesToWake(
   let nodes = candidates.map((node) => (node.sleep?.state === 'waking' ? awake(node) : node))
   for (const task of unplaced) {
     if (!nodes.some(isAsleep)) break
-    let choice = choose(task, nodes, policy)
+    let choice = choosePlacement(task, nodes, policy)
     if (choice.surface === 'none') {
       const allAwake = nodes.map((node) => (isAsleep(node) ? awake(node) : node))
-      choice = choose(task, allAwake, policy)
+      choice = choosePlacement(task, allAwake, policy)
     }
     if (choice.surface === 'none') continue
     const chosen = new Set((choice.group ?? [choice]).map(({ peer }) => peer))
     wanted.push(...nodes.filter((node) => chosen.has(node.peer) && isAsleep(node)).map(({ peer }) => peer))
-    nodes = nodes.map((node) => (chosen.has(node.peer) ? withTask(awake(node), task) : node))
+    nodes = nodes.map((node) => (chosen.has(node.peer) ? withTaskPlaced(awake(node), task) : node))
   }
   return wanted
 }

@@ -5,13 +5,13 @@
 import type { Reason, WorkType } from '../base/index.ts'
 
 /** Kinds of connections to a node. */
-export const SURFACES = {
+export const CONNECTION_KINDS = {
   local: 'the node where the task was submitted',
   lan: 'the same machine or your own local network',
   overlay: 'over networks of others: WireGuard, Tailscale, the internet or a relay',
   cloud: 'a rented machine (`node.provider`), over any connection',
 } as const
-export type Surface = keyof typeof SURFACES
+export type ConnectionKind = keyof typeof CONNECTION_KINDS
 
 /** The meaning of each cell, and the reason against a node that does not satisfy it. Without lease gating, no task runs on another node at all. */
 export const WORK_TYPE_RULES = {
@@ -34,7 +34,7 @@ type Rule = keyof typeof WORK_TYPE_RULES
  * Training over an overlay is gated, because it transfers more data than its owner may expect and its lease depends on a third-party
  * network. Collectives may not use an overlay, because they are as slow as their slowest connection.
  */
-export const WORK_TYPE_MATRIX: Readonly<Record<WorkType, Readonly<Record<Surface, Rule>>>> = {
+export const WORK_TYPE_MATRIX: Readonly<Record<WorkType, Readonly<Record<ConnectionKind, Rule>>>> = {
   agent: { local: 'allowed', lan: 'lease_gated', overlay: 'lease_gated', cloud: 'pilot' },
   inference: { local: 'allowed', lan: 'lease_gated', overlay: 'lease_gated', cloud: 'pilot' },
   training: { local: 'allowed', lan: 'lease_gated', overlay: 'gated', cloud: 'pilot' },
@@ -43,7 +43,7 @@ export const WORK_TYPE_MATRIX: Readonly<Record<WorkType, Readonly<Record<Surface
 
 export function isWorkTypeAllowed(
   workType: WorkType,
-  surface: Surface,
+  surface: ConnectionKind,
   { gatesOpen, isNamed }: { readonly gatesOpen: boolean; readonly isNamed: boolean },
 ): boolean {
   const rule = WORK_TYPE_MATRIX[workType][surface]

@@ -58,12 +58,12 @@ import { Pledges } from './pledges.ts'
 import type { NotLeader, ProposeResult, ReadResult, TransferResult } from './proposal.ts'
 import { confirmReads, requestRead } from './reading.ts'
 import type { Ready, Role, RoleChange } from './ready.ts'
-import { answerStale, findProtocolViolation } from './reception.ts'
+import { answerStaleTerm, findProtocolViolation } from './reception.ts'
 import { hasMessagesToSend, sendMessages, sendSnapshot } from './replication.ts'
 import { restoreRaftState } from './restore.ts'
 import type { RaftState } from './state.ts'
 import { HANDLED } from './state.ts'
-import { type RaftStatus, statusOf } from './status.ts'
+import { buildRaftStatus, type RaftStatus } from './status.ts'
 import { type Takeover, takeOver } from './takeover.ts'
 import { continueTransfer, startTransfer } from './transfer.ts'
 import { RaftWriteTracker } from './writes.ts'
@@ -181,7 +181,7 @@ export class RaftCore {
     if (refusal !== undefined) return { outcome: 'refused', reason: refusal }
     this.pledges.hear(message)
     if (state.isOverloaded) return { outcome: 'ignored', reason: 'overloaded' }
-    if (message.term < state.term) return answerStale(state, message)
+    if (message.term < state.term) return answerStaleTerm(state, message)
     const asksForVote =
       message.type === 'pre-vote-request' || (message.type === 'vote-request' && !message.isTransfer)
     if (asksForVote && state.isLeaderLeaseInForce) return { outcome: 'ignored', reason: 'leader-lease' }
@@ -333,7 +333,7 @@ export class RaftCore {
   }
 
   get status(): RaftStatus {
-    return statusOf(this.state, this.leadership)
+    return buildRaftStatus(this.state, this.leadership)
   }
 
   private get leadership(): Leadership | undefined {

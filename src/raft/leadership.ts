@@ -1,5 +1,5 @@
 import { type LogIndex, logIndex, type PeerId } from '../base/index.ts'
-import { Progress, type SendingRules } from './progress.ts'
+import { FollowerProgress, type SendingRules } from './progress.ts'
 import type { ReadId } from './proposal.ts'
 
 /** A read that waits until a quorum has answered heartbeat `round`. */
@@ -19,7 +19,7 @@ interface Transfer {
 /** The state that a server has only while it leads (figure 2, "volatile state on leaders"). */
 export class Leadership {
   /** The replication progress of every other member. */
-  readonly progress = new Map<PeerId, Progress>()
+  readonly progress = new Map<PeerId, FollowerProgress>()
   /**
    * No configuration is proposed before this index is committed. It is the index of the last proposed configuration,
    * and at first that of the first entry of the term. So only one change is under way at a time, and none begins before
@@ -61,6 +61,6 @@ export class Leadership {
   ): void {
     for (const peer of this.progress.keys()) if (!others.has(peer)) this.progress.delete(peer)
     for (const peer of others)
-      if (!this.progress.has(peer)) this.progress.set(peer, new Progress(nextIndex, isActive, rules))
+      if (!this.progress.has(peer)) this.progress.set(peer, new FollowerProgress(nextIndex, isActive, rules))
   }
 }

@@ -17,7 +17,7 @@ import { Leadership } from './leadership.ts'
 import { entryBytes } from './log.ts'
 import type { ProposalRefusal, ProposeResult } from './proposal.ts'
 import { hasQuorum, quorumIndex } from './quorum.ts'
-import { hasWork, heartbeatInterval, heartbeatPaceOf, sendAppends } from './replication.ts'
+import { hasLeaderWork, heartbeatInterval, heartbeatPaceOf, sendAppends } from './replication.ts'
 import type { RaftState } from './state.ts'
 import { tickTransfer } from './transfer.ts'
 
@@ -68,7 +68,7 @@ function countIdleness(state: RaftState, leadership: Leadership): void {
   const { progress } = leadership
   // A silent follower may be switched off for the night, so the leader does not wait for it.
   const isSomeoneBehind = [...progress.values()].some((each) => each.active && !each.isCaughtUp(state.log))
-  if (hasWork(state, leadership) || isSomeoneBehind) {
+  if (hasLeaderWork(state, leadership) || isSomeoneBehind) {
     leadership.idleElapsed = 0
     leadership.idleIndex = state.log.lastIndex
   } else leadership.idleElapsed++

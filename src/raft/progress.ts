@@ -52,7 +52,7 @@ interface Inflight {
   readonly bytes: number
 }
 
-export class Progress implements ProgressView {
+export class FollowerProgress implements ProgressView {
   matchIndex: LogIndex = logIndex(0)
   nextIndex: LogIndex
   mode: ProgressView['mode'] = 'probe'

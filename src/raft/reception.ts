@@ -51,7 +51,7 @@ function isReadable(configuration: Uint8Array): boolean {
  * Handles a message of an older term. A request is answered with the current term, so that a server that is behind, or
  * a leader that was replaced, finds out ("reply false if term < currentTerm"). An answer is dropped.
  */
-export function answerStale(state: RaftState, message: RaftMessage): StepResult {
+export function answerStaleTerm(state: RaftState, message: RaftMessage): StepResult {
   const reply = state.envelopeTo(message.from)
   const answers = state.messagesAfterPersist
   const rejection = (rejectedIndex: LogIndex): RaftMessage => ({

@@ -8,7 +8,7 @@ import { type LogIndex, logIndex, type PeerId, present } from '../base/index.ts'
 import { encodeConfiguration } from './configuration-codec.ts'
 import type { Leadership } from './leadership.ts'
 import { entryBytes } from './log.ts'
-import type { Progress } from './progress.ts'
+import type { FollowerProgress } from './progress.ts'
 import type { RaftState } from './state.ts'
 
 /**
@@ -17,7 +17,7 @@ import type { RaftState } from './state.ts'
  */
 export function heartbeatPaceOf(state: RaftState, leadership: Leadership): number {
   const { idleAfterTicks, idlePace } = state.options
-  const isIdle = leadership.idleElapsed >= idleAfterTicks && !hasWork(state, leadership)
+  const isIdle = leadership.idleElapsed >= idleAfterTicks && !hasLeaderWork(state, leadership)
   return isIdle ? idlePace : 1
 }
 
@@ -31,7 +31,7 @@ export function heartbeatInterval(state: RaftState, leadership: Leadership): num
 }
 
 /** Whether the leader has new entries since it became idle, pending reads, or a transfer in progress. */
-export function hasWork({ log }: RaftState, { idleIndex, reads, transfer }: Leadership): boolean {
+export function hasLeaderWork({ log }: RaftState, { idleIndex, reads, transfer }: Leadership): boolean {
   return log.lastIndex !== idleIndex || reads.length > 0 || transfer !== undefined
 }
 
@@ -94,7 +94,7 @@ function sendHeartbeats(state: RaftState, leadership: Leadership): void {
   }
 }
 
-function sendAppend(state: RaftState, peer: PeerId, progress: Progress): void {
+function sendAppend(state: RaftState, peer: PeerId, progress: FollowerProgress): void {
   const { log } = state
   const snapshot = progress.snapshotUnderWay
   const prevIndex = snapshot?.index ?? logIndex(progress.nextIndex - 1)

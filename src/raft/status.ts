@@ -46,7 +46,7 @@ export interface RaftStatus {
 const NO_PROGRESS: RaftStatus['progress'] = new Map()
 
 /** @param leadership present when this server leads. */
-export function statusOf(state: RaftState, leadership: Leadership | undefined): RaftStatus {
+export function buildRaftStatus(state: RaftState, leadership: Leadership | undefined): RaftStatus {
   const { log } = state
   return {
     self: state.self,

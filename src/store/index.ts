@@ -14,7 +14,7 @@ export type { ListedMetaStore, MetaStore } from './meta.ts'
 export {
   type NodeStores,
   type OpenOptions,
-  openLogs,
+  openOutputLogs,
   openStores,
   openStoresOnEngine,
   withOutputs,

@@ -14,7 +14,7 @@
 import { z } from 'zod'
 import { encode } from '../base/index.ts'
 import { SECTIONS, type Section, singletonKey } from './keyspace.ts'
-import { decodePayload, type SealedRecord, seal, unseal } from './record.ts'
+import { decodeCheckedRecord, decodePayload, encodeCheckedRecord, type SealedRecord } from './record.ts'
 
 export interface Fingerprint {
   readonly count: number
@@ -46,13 +46,13 @@ export function emptyLedger(): Ledger {
 export function sealLedger({ batch, sections }: Ledger): SealedRecord {
   const numbers = [batch]
   for (const section of SECTIONS) numbers.push(sections[section].count, sections[section].digest)
-  return seal(singletonKey('ledger'), encode(numbers))
+  return encodeCheckedRecord(singletonKey('ledger'), encode(numbers))
 }
 
 /** @throws CodedError `store.corrupt` */
 export function unsealLedger(path: string, key: Uint8Array, value: Uint8Array, format: number): Ledger {
   const what = 'the ledger'
-  const { payload } = unseal(path, what, key, value)
+  const { payload } = decodeCheckedRecord(path, what, key, value)
   if (format === 1) {
     const { batch, sections } = decodePayload(path, what, firstFormatSchema, payload)
     return { batch, sections: sectionsFrom((section) => sections[section] ?? EMPTY_FINGERPRINT) }

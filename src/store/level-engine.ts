@@ -15,7 +15,7 @@ import type { Engine, Operation, Visitor } from './engine.ts'
 import { readErrorMessage, writeFailedError } from './file-errors.ts'
 import { translateLevelOpenError } from './level-errors.ts'
 import { hasDatabase, readLevelFolder } from './level-folder.ts'
-import { type MarkFile, markPath, openMarkFile } from './mark-file.ts'
+import { highWaterMarkPath, type MarkFile, openMarkFile } from './mark-file.ts'
 import { corruptStoreError, throwOnDamage } from './record.ts'
 
 const OPTIONS = {
@@ -45,7 +45,7 @@ export async function openLevelEngine(path: string, create: boolean, space: Disk
   else if (mark.found !== undefined && mark.found > 0)
     throw corruptStoreError(
       path,
-      `the database is missing, although ${markPath(path)} counts ${mark.found} batches in it`,
+      `the database is missing, although ${highWaterMarkPath(path)} counts ${mark.found} batches in it`,
     )
   else if (!create) throw new CodedError('store.absent', { path })
   const database = await space.untilWritten(() => openLevel(path, { createIfMissing: create }))

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { hasErrorCode, writeFailedError } from './file-errors.ts'
 import { readLogFile } from './log-file.ts'
 import { type Manifest, readManifest } from './manifest-file.ts'
-import { markPath } from './mark-file.ts'
+import { highWaterMarkPath } from './mark-file.ts'
 import { corruptStoreError, type OnDamage, throwIfPermissionDenied } from './record.ts'
 import { readTable } from './table-file.ts'
 
@@ -28,7 +28,7 @@ export async function hasDatabase(path: string): Promise<boolean> {
 /** Removes a database and its mark, as if there had never been one. No process may have it open. */
 export async function removeStores(path: string): Promise<void> {
   await rm(path, { recursive: true, force: true })
-  await rm(markPath(path), { force: true })
+  await rm(highWaterMarkPath(path), { force: true })
 }
 
 /**

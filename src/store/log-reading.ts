@@ -9,8 +9,8 @@ import type { Entry, HardState } from '../raft/index.ts'
 import type { RecordSource } from './engine.ts'
 import { parseEntryKey, SECTION_KEY_PREFIX } from './keyspace.ts'
 import type { Fingerprint } from './ledger.ts'
-import { decodeRun, type StoredBase } from './log-records.ts'
-import { catchStoreDamage, corruptStoreError, type OnDamage, unseal } from './record.ts'
+import { decodeEntryRun, type StoredBase } from './log-records.ts'
+import { catchStoreDamage, corruptStoreError, decodeCheckedRecord, type OnDamage } from './record.ts'
 
 interface LogParts {
   readonly base: StoredBase
@@ -127,8 +127,8 @@ class LogWalk {
     const { path } = this
     const { base, visitRun, visit, visitObsolete } = this.reading
     const { first, key, value } = run
-    const record = unseal(path, what, key, value)
-    const { previous, entries } = decodeRun(path, what, record)
+    const record = decodeCheckedRecord(path, what, key, value)
+    const { previous, entries } = decodeEntryRun(path, what, record)
     if (first + entries.length <= base.index + 1) {
       // The run was compacted, and the run that should follow it is missing.
       this.link = link

@@ -70,7 +70,7 @@ const FIELDS_BYTES = 9
 const ENTRY_BYTES = FIELDS_BYTES + 4
 
 /** Encodes consecutive entries as one checksummed record. CBOR is avoided because entries make up most of what a voter writes. */
-export function sealRun(entries: readonly Entry[], previous: number): SealedRecord {
+export function encodeEntryRun(entries: readonly Entry[], previous: number): SealedRecord {
   let bytesInAll = CHECK_BYTES
   for (const { data } of entries) bytesInAll += ENTRY_BYTES + data.length
   const draft = new RecordDraft(ENTRY_KEY_BYTES, bytesInAll)
@@ -96,7 +96,11 @@ interface LinkedEntries {
 }
 
 /** @throws CodedError `store.corrupt` */
-export function decodeRun(path: string, what: string, { version, payload }: CheckedRecord): LinkedEntries {
+export function decodeEntryRun(
+  path: string,
+  what: string,
+  { version, payload }: CheckedRecord,
+): LinkedEntries {
   if (version === 1) {
     const { previous, ...entry } = decodePayload(path, what, firstEntrySchema, payload)
     return { previous, entries: [entry] }

@@ -38,7 +38,7 @@ interface MarkContents {
 }
 
 /** The mark file is kept next to the database folder, so that damaging or restoring one does not affect the other. */
-export const markPath = (path: string): string => `${path}.mark`
+export const highWaterMarkPath = (path: string): string => `${path}.mark`
 
 /** @returns `undefined` when there is no such file. @throws CodedError `store.corrupt` when it cannot be read. */
 export async function readMarkFile(path: string): Promise<MarkContents | undefined> {
@@ -67,10 +67,10 @@ export async function readMarkFile(path: string): Promise<MarkContents | undefin
  * @throws CodedError `store.corrupt` when there is a mark but none of its slots can be read.
  */
 export async function openMarkFile(path: string): Promise<MarkFile> {
-  const contents = await readMarkFile(markPath(path))
+  const contents = await readMarkFile(highWaterMarkPath(path))
   if (contents !== undefined && contents.count === undefined)
-    throw corruptStoreError(markPath(path), 'no slot of the high-water mark can be read')
-  return new MarkFile(markPath(path), contents?.count)
+    throw corruptStoreError(highWaterMarkPath(path), 'no slot of the high-water mark can be read')
+  return new MarkFile(highWaterMarkPath(path), contents?.count)
 }
 
 export class MarkFile implements HighWaterMark {

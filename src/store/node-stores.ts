@@ -21,7 +21,7 @@ import { corruptStoreError } from './record.ts'
 import { RecordSet } from './record-set.ts'
 import { RejoinMarker, type RejoinReason } from './rejoin-marker.ts'
 import { StateRecords } from './state-records.ts'
-import { checkHighWaterMark, migrate, readHead, writeHead } from './store-head.ts'
+import { checkHighWaterMark, migrateStoreFormat, readStoreHead, writeStoreHead } from './store-head.ts'
 
 /** All data that one node keeps. */
 export interface NodeStores {
@@ -113,13 +113,13 @@ export async function openOutputs(
   const space = DiskBudget.of(dirname(path), onFull)
   const folder = (end: string) => new OutputFolder(join(dirname(path), 'output', end))
   const files = { submitter: folder('submitter'), worker: folder('worker') }
-  return { space, outputs: await openLogs(files, space, onProblem) }
+  return { space, outputs: await openOutputLogs(files, space, onProblem) }
 }
 
 type Ends<Value> = { readonly [End in 'submitter' | 'worker']: Value }
 
 /** Reads only the names and sizes of the files. */
-export async function openLogs(
+export async function openOutputLogs(
   files: Ends<OutputFiles>,
   space: DiskBudget,
   onProblem: OpenOptions['onProblem'],
@@ -140,12 +140,12 @@ export function withOutputs(stores: Opened['stores'], outputs: Ends<SegmentedLog
 
 export async function openStoresOnEngine(engine: Engine, options: OpenOptions): Promise<Opened> {
   try {
-    const head = await readHead(engine)
+    const head = await readStoreHead(engine)
     if (head === undefined) return await assemble(engine, await begin(engine, options))
     checkHighWaterMark(engine.path, head, engine.mark.found)
     const opened = await assemble(engine, head.ledger)
     await engine.mark.start(head.ledger.batch)
-    await migrate(opened.writer, head)
+    await migrateStoreFormat(opened.writer, head)
     return opened
   } catch (thrown) {
     await engine.close()
@@ -156,7 +156,7 @@ export async function openStoresOnEngine(engine: Engine, options: OpenOptions): 
 /** Initialises an empty database. @throws CodedError `store.corrupt` if `create` is false, or the high-water mark shows earlier writes. */
 async function begin(engine: Engine, { create }: OpenOptions): Promise<Ledger> {
   if (!create || (engine.mark.found ?? 0) > 0) throw corruptStoreError(engine.path, 'all records are missing')
-  return await writeHead(engine)
+  return await writeStoreHead(engine)
 }
 
 async function assemble(engine: Engine, ledger: Ledger): Promise<Opened> {

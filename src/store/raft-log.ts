@@ -15,10 +15,10 @@ import {
   decodeBase,
   decodeHardState,
   encodeBase,
+  encodeEntryRun,
   encodeHardState,
   NEVER_COMPACTED,
   type StoredBase,
-  sealRun,
 } from './log-records.ts'
 import { throwOnDamage } from './record.ts'
 import { RecordSet } from './record-set.ts'
@@ -204,7 +204,7 @@ export class RaftLog implements LogStore {
     const runs: EntryRun[] = []
     const operations: Operation[] = []
     for (const written of inRuns(entries)) {
-      const { key, value, check } = sealRun(written, previous)
+      const { key, value, check } = encodeEntryRun(written, previous)
       operations.push({ type: 'put', key, value })
       const run = { first: present(written[0], 'an entry').index, previous, check }
       runs.push(run)

@@ -17,7 +17,7 @@ import { writeFailedError } from './file-errors.ts'
 import { openLevelEngine, requireDatabaseUnlocked } from './level-engine.ts'
 import { removeStores } from './level-folder.ts'
 import { LevelSnapshot } from './level-snapshot.ts'
-import { markPath, syncFolder } from './mark-file.ts'
+import { highWaterMarkPath, syncFolder } from './mark-file.ts'
 import { openOutputs, openStoresOnEngine } from './node-stores.ts'
 import type { NamedSection } from './section-reader.ts'
 import { checkStores, readIntactRecords, type StoreReport, tryReadStoreHead } from './store-check.ts'
@@ -56,7 +56,7 @@ export async function rebuildForRejoin(path: string): Promise<RebuildReport> {
     await writeSalvagedRecords(await openLevelEngine(fresh, true, space), kept)
     movedTo = await moveAway(path)
   }
-  await moveIfThere(markPath(fresh), markPath(path))
+  await moveIfThere(highWaterMarkPath(fresh), highWaterMarkPath(path))
   await moveIfThere(fresh, path)
   await syncFolder(dirname(path))
   return { movedTo, store: await checkStores(path), lost }
@@ -105,9 +105,10 @@ async function fill(journal: JournalStore, records: ReadonlyMap<string, Uint8Arr
  */
 async function moveAway(path: string): Promise<string | undefined> {
   let number = 1
-  while ((await exists(damaged(path, number))) || (await exists(markPath(damaged(path, number))))) number += 1
+  while ((await exists(damaged(path, number))) || (await exists(highWaterMarkPath(damaged(path, number)))))
+    number += 1
   const moved = damaged(path, number)
-  await moveIfThere(markPath(path), markPath(moved))
+  await moveIfThere(highWaterMarkPath(path), highWaterMarkPath(moved))
   return (await moveIfThere(path, moved)) ? moved : undefined
 }
 

@@ -10,7 +10,7 @@ import type { Change } from './batch-writer.ts'
 import type { Engine, Operation } from './engine.ts'
 import { namedKey } from './keyspace.ts'
 import type { Fingerprint, Ledger } from './ledger.ts'
-import { seal, throwOnDamage } from './record.ts'
+import { encodeCheckedRecord, throwOnDamage } from './record.ts'
 import { mixBits, type NamedSection, readSection } from './section-reader.ts'
 
 /** `value: undefined` removes the record. */
@@ -70,7 +70,7 @@ export class RecordSet {
         operations.push({ type: 'del', key })
         marks.push(undefined)
       } else {
-        const record = seal(key, value)
+        const record = encodeCheckedRecord(key, value)
         operations.push({ type: 'put', key, value: record.value })
         marks.push(mixBits(record.check))
       }

@@ -53,7 +53,7 @@ export class RecordDraft {
 }
 
 /** Wraps a payload, in CBOR or the caller's own format, in a checksummed record. */
-export function seal(key: Uint8Array, payload: Uint8Array): SealedRecord {
+export function encodeCheckedRecord(key: Uint8Array, payload: Uint8Array): SealedRecord {
   const draft = new RecordDraft(key.length, payload.length)
   draft.bytes.set(key)
   draft.bytes.set(payload, draft.payloadAt)
@@ -64,7 +64,12 @@ export function seal(key: Uint8Array, payload: Uint8Array): SealedRecord {
  * @param path, what identify the record in errors.
  * @throws CodedError `store.corrupt` on a checksum mismatch, `store.version` when a newer program wrote the record.
  */
-export function unseal(path: string, what: string, key: Uint8Array, value: Uint8Array): CheckedRecord {
+export function decodeCheckedRecord(
+  path: string,
+  what: string,
+  key: Uint8Array,
+  value: Uint8Array,
+): CheckedRecord {
   if (value.length < HEADER_BYTES) throw corruptStoreError(path, what)
   const view = new DataView(value.buffer, value.byteOffset)
   const version = view.getUint8(0)

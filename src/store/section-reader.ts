@@ -2,7 +2,13 @@
 import type { RecordSource } from './engine.ts'
 import { parseKeyName, SECTION_KEY_PREFIX, type Section } from './keyspace.ts'
 import type { Fingerprint } from './ledger.ts'
-import { type CheckedRecord, catchStoreDamage, corruptStoreError, type OnDamage, unseal } from './record.ts'
+import {
+  type CheckedRecord,
+  catchStoreDamage,
+  corruptStoreError,
+  decodeCheckedRecord,
+  type OnDamage,
+} from './record.ts'
 
 /** The name of each section's records in error messages. */
 const NOUNS: Readonly<Record<Exclude<Section, 'entries'>, string>> = {
@@ -40,7 +46,7 @@ export async function readSection(
     catchStoreDamage(countDamage, () => {
       const name = parseKeyName(key)
       if (name === undefined) throw corruptStoreError(path, `the name of a ${noun} is not text`)
-      const record = unseal(path, name === '' ? noun : `${noun} ${name}`, key, value)
+      const record = decodeCheckedRecord(path, name === '' ? noun : `${noun} ${name}`, key, value)
       visit(name, record)
       digest = (digest ^ mixBits(record.check)) >>> 0
     })

@@ -9,11 +9,11 @@ import { hasDatabase, sumFileSizes } from './level-folder.ts'
 import { LevelSnapshot } from './level-snapshot.ts'
 import { checkLogConsistency, readEntries } from './log-reading.ts'
 import { decodeBase, decodeHardState, NEVER_COMPACTED } from './log-records.ts'
-import { markPath, readMarkFile } from './mark-file.ts'
+import { highWaterMarkPath, readMarkFile } from './mark-file.ts'
 import { catchStoreDamage, corruptStoreError, type OnDamage } from './record.ts'
 import { type NamedSection, readSection } from './section-reader.ts'
 import { decodeApplied } from './state-records.ts'
-import { checkHighWaterMark, readHead, type StoreHead } from './store-head.ts'
+import { checkHighWaterMark, readStoreHead, type StoreHead } from './store-head.ts'
 
 /** Fields that cannot be read are absent. */
 export interface StoreReport {
@@ -103,7 +103,7 @@ export async function tryReadStoreHead(
   onDamage: OnDamage,
 ): Promise<StoreHead | undefined> {
   try {
-    const head = await readHead(snapshot)
+    const head = await readStoreHead(snapshot)
     if (head === undefined) throw corruptStoreError(snapshot.path, 'all records are missing')
     catchStoreDamage(onDamage, () => checkHighWaterMark(snapshot.path, head, mark))
     return head
@@ -115,7 +115,7 @@ export async function tryReadStoreHead(
 }
 
 async function readMark(path: string, onDamage: OnDamage): Promise<number | undefined> {
-  const contents = await readMarkFile(markPath(path))
+  const contents = await readMarkFile(highWaterMarkPath(path))
   for (const copy of contents?.damage ?? []) onDamage(corruptStoreError(path, `the high-water mark: ${copy}`))
   return contents?.count
 }

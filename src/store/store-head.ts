@@ -11,7 +11,7 @@ import type { BatchWriter } from './batch-writer.ts'
 import type { Engine, Operation, RecordSource } from './engine.ts'
 import { SECTION_KEY_PREFIX, singletonKey } from './keyspace.ts'
 import { emptyLedger, type Ledger, sealLedger, unsealLedger } from './ledger.ts'
-import { corruptStoreError, decodePayload, seal, unseal } from './record.ts'
+import { corruptStoreError, decodeCheckedRecord, decodePayload, encodeCheckedRecord } from './record.ts'
 
 /** Version of the layout as a whole: keys, sections, ledger, mark. */
 const FORMAT_VERSION = 2
@@ -24,11 +24,16 @@ export interface StoreHead {
 }
 
 /** Returns `undefined` when the store is empty. @throws CodedError `store.version`, `store.corrupt` */
-export async function readHead(source: RecordSource): Promise<StoreHead | undefined> {
+export async function readStoreHead(source: RecordSource): Promise<StoreHead | undefined> {
   const { path } = source
   let format: number | undefined
   await source.scan(SECTION_KEY_PREFIX.format, (key, value) => {
-    format = decodePayload(path, FORMAT, formatSchema, unseal(path, FORMAT, key, value).payload).format
+    format = decodePayload(
+      path,
+      FORMAT,
+      formatSchema,
+      decodeCheckedRecord(path, FORMAT, key, value).payload,
+    ).format
     if (format > FORMAT_VERSION)
       throw new CodedError('store.version', { path, got: format, max: FORMAT_VERSION })
   })
@@ -60,7 +65,7 @@ export function checkHighWaterMark(
 }
 
 /** Writes the first batch of a new store. @throws CodedError `store.write_failed` */
-export async function writeHead(engine: Engine): Promise<Ledger> {
+export async function writeStoreHead(engine: Engine): Promise<Ledger> {
   const ledger = emptyLedger()
   await engine.mark.start(ledger.batch)
   const { key, value } = sealLedger(ledger)
@@ -69,12 +74,12 @@ export async function writeHead(engine: Engine): Promise<Ledger> {
 }
 
 /** @throws CodedError `store.write_failed` */
-export async function migrate(writer: BatchWriter, { format }: StoreHead): Promise<void> {
+export async function migrateStoreFormat(writer: BatchWriter, { format }: StoreHead): Promise<void> {
   if (format < FORMAT_VERSION) await writer.write({ operations: [putFormat()], accept: () => ({}) })
 }
 
 function putFormat(): Operation {
-  const { key, value } = seal(singletonKey('format'), encode({ format: FORMAT_VERSION }))
+  const { key, value } = encodeCheckedRecord(singletonKey('format'), encode({ format: FORMAT_VERSION }))
   return { type: 'put', key, value }
 }
 

@@ -24,7 +24,7 @@ export const attemptKey = (idempotencyKey: string, name: AttemptName): string =>
 export const isSameAttempt = (one: AttemptName, other: AttemptName): boolean =>
   attemptLabel(one) === attemptLabel(other)
 
-export const attemptNameIn = (fields: AttemptFields): AttemptName => ({
+export const readAttemptName = (fields: AttemptFields): AttemptName => ({
   leaseId: fields.exec_lease_id,
   serial: fields.attempt_serial,
 })
@@ -37,4 +37,4 @@ export const attemptFields = (idempotencyKey: string, { leaseId, serial }: Attem
 
 /** Copies the fields that identify the attempt, for a reply to `message`. */
 export const copyAttemptFields = (message: AttemptFields): AttemptFields =>
-  attemptFields(message.idempotency_key, attemptNameIn(message))
+  attemptFields(message.idempotency_key, readAttemptName(message))

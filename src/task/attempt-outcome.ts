@@ -7,7 +7,12 @@
 
 import type { Reason } from '../base/index.ts'
 import { describeSleepCause } from './after-sleep.ts'
-import { countStop, explainNoRestart, isContainerProblem, mayStartNewAttempt } from './beginning-again.ts'
+import {
+  explainNoRestart,
+  isContainerProblem,
+  mayStartNewAttempt,
+  recordMeshCausedStop,
+} from './beginning-again.ts'
 import type { FallbackWait } from './fallback-wait.ts'
 import { nextRetry } from './holds.ts'
 import { type EndCause, isTaskEndingCause, type Outcome } from './messages.ts'
@@ -15,7 +20,7 @@ import type { NewestAttempt } from './newest-attempt.ts'
 import type { TaskResultMessage } from './offer-events.ts'
 import { LATE_REPORT_MS } from './run-states.ts'
 import type { TaskRecorder } from './task-recorder.ts'
-import { filesOf, isGroupRankWork } from './work.ts'
+import { isGroupRankWork, readUploadedFolder } from './work.ts'
 
 interface OutcomeParts {
   readonly recorder: TaskRecorder
@@ -142,11 +147,13 @@ export class AttemptOutcome {
     if (attempt.needsReport) return this.endsUnproven(outcome)
     this.recordHowItEnded(outcome)
     const isAfterSleep = this.describeSleep(outcome) !== undefined
-    recorder.update(countStop(recorder.record, outcome, isAfterSleep))
+    recorder.update(recordMeshCausedStop(recorder.record, outcome, isAfterSleep))
     // The task's files or image were still being transferred, so the command has not started.
     const { work, demand } = recorder.record
     const isUnbegun =
-      (filesOf(work) ?? demand.resources?.image) !== undefined && !attempt.current.started && outcome.quiet
+      (readUploadedFolder(work) ?? demand.resources?.image) !== undefined &&
+      !attempt.current.started &&
+      outcome.quiet
     if (isUnbegun && mayStartNewAttempt(recorder.record))
       return this.parts.place({ detail: this.describeStop(outcome) })
     if (attempt.isAtHome) return this.onLocalEnd(outcome)

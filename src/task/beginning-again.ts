@@ -6,7 +6,7 @@
 import { type ErrorCode, LIMITS, type Reason } from '../base/index.ts'
 import type { EndCause, Outcome } from './messages.ts'
 import type { TaskRecord } from './task-record.ts'
-import { filesOf, isGroupRankWork, isInteractiveOrNested } from './work.ts'
+import { isGroupRankWork, isInteractiveOrNested, readUploadedFolder } from './work.ts'
 
 /** End causes that come from the mesh, not from a user or the task itself. */
 const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
@@ -46,18 +46,20 @@ export const waitsForRequestedNode = ({ mayBind, attached, on, work }: TaskRecor
 const LOSSES: ReadonlySet<Reason | undefined> = new Set(['worker_lost', 'machine_slept', 'lease_expired'])
 
 /** Whether the worker itself has reported that a restart or shutdown ended the attempt. */
-export const wasRestarted = ({ attempt }: TaskRecord): boolean =>
+export const wasEndedByWorkerRestart = ({ attempt }: TaskRecord): boolean =>
   attempt?.outcome?.cause === 'worker-restarted' || attempt?.outcome?.cause === 'node-stopping'
 
 /** Whether a task pinned to a machine restarts there after a loss. A command that has started is rerun only with retries or a checkpoint. */
 export function restartsOnRequestedNode(record: TaskRecord): boolean {
   const { attempt, reason, retries, work } = record
   if (!waitsForRequestedNode(record) || !LOSSES.has(reason) || attempt?.isRevoked === true) return false
-  return attempt?.isUnbegun === true || retries !== undefined || filesOf(work)?.checkpoint !== undefined
+  return (
+    attempt?.isUnbegun === true || retries !== undefined || readUploadedFolder(work)?.checkpoint !== undefined
+  )
 }
 
 /** Adds the end cause to `stops` if the mesh caused it. @param isAfterSleep the worker or the submitter slept. @returns the changed fields. */
-export function countStop(
+export function recordMeshCausedStop(
   { stops }: TaskRecord,
   { cause, quiet }: Outcome,
   isAfterSleep: boolean,

@@ -39,7 +39,7 @@ interface BindFacts {
 }
 
 /** @returns `undefined` while the task is better off with a lease, which lets it move when its worker is lost. */
-export function bindCauseOf(
+export function decideBindCause(
   {
     fallback,
     on,

@@ -6,7 +6,7 @@
 import { LIMITS, type Reason, unixMs } from '../base/index.ts'
 import { formatLocalTime } from '../base/values/index.ts'
 import { BIND_CAUSES, type BindCause } from './binding.ts'
-import { mayRunText } from './earlier-attempts.ts'
+import { describePossibleRun } from './earlier-attempts.ts'
 import type { FallbackWait } from './fallback-wait.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
 import type { BindingReview } from './submitter-events.ts'
@@ -74,7 +74,7 @@ export class BoundAttempt {
   abandon(state: 'cancelled' | 'failed', reason: Reason, why: string): void {
     const { nodeId } = this.attempt.current
     this.recorder.update({ isAbandoned: true })
-    this.recorder.finish(state, { reason, error: `${why}; ${mayRunText(nodeId)}` })
+    this.recorder.finish(state, { reason, error: `${why}; ${describePossibleRun(nodeId)}` })
   }
 
   /**

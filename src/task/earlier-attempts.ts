@@ -3,7 +3,7 @@
  * (promise P2). A worker that returns delivers the rest of the output, and keeps the files until somebody fetches them.
  */
 import { LIMITS, type PeerId } from '../base/index.ts'
-import { attemptNameIn, isSameAttempt } from './attempt-name.ts'
+import { isSameAttempt, readAttemptName } from './attempt-name.ts'
 import type { Outcome, TaskMessage } from './messages.ts'
 import { cancelMessage, resultAckMessage } from './submitter-messages.ts'
 import type { DownloadState, EarlierAttempt, TaskRecord } from './task-record.ts'
@@ -22,7 +22,7 @@ export function archiveAttempt(recorder: TaskRecorder): void {
 
 /** Fencing: a message of another attempt, or one that arrives after the end, does not change the state of the task. */
 export function takeLateMessage(recorder: TaskRecorder, from: PeerId, message: TaskMessage): void {
-  const name = attemptNameIn(message)
+  const name = readAttemptName(message)
   const earlier = recorder.record.earlier?.find((one) => one.peer === from && isSameAttempt(one, name))
   if (message.type === 'remote_task_result') {
     if (earlier !== undefined && earlier.outcome === undefined)
@@ -52,10 +52,12 @@ function takeOutcome(recorder: TaskRecorder, { number, nodeId }: EarlierAttempt,
   const { isAbandoned, attempt, error = '' } = recorder.record
   if (isAbandoned !== true || attempt?.number !== number || !outcome.quiet) return
   const how = outcome.cause === 'exited' ? ` with ${outcome.signal ?? `exit code ${outcome.exitCode}`}` : ''
-  recorder.update({ error: error.replace(mayRunText(nodeId), `${nodeId} has since reported its end${how}`) })
+  recorder.update({
+    error: error.replace(describePossibleRun(nodeId), `${nodeId} has since reported its end${how}`),
+  })
 }
 
-export const mayRunText = (node: string): string =>
+export const describePossibleRun = (node: string): string =>
   `the command may run on ${node} until that machine is back`
 
 export function recordEarlierFiles(recorder: TaskRecorder, number: number, home: DownloadState): void {
@@ -65,7 +67,7 @@ export function recordEarlierFiles(recorder: TaskRecorder, number: number, home:
 }
 
 /** The earlier attempts whose files are still at their workers. */
-export const withUnfetchedFiles = ({ earlier = [] }: TaskRecord): readonly EarlierAttempt[] =>
+export const listAttemptsWithUnfetchedFiles = ({ earlier = [] }: TaskRecord): readonly EarlierAttempt[] =>
   earlier.filter(({ outcome, home }) => (outcome?.files?.files ?? 0) > 0 && home?.state !== 'home')
 
 /** Whether a task has ended without proof that all its processes have terminated. */

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { bootMs, CodedError, LIMITS, type PeerId, resourcesSchema, type UnixMs } from '../base/index.ts'
-import { attemptNameIn } from './attempt-name.ts'
+import { readAttemptName } from './attempt-name.ts'
 import type { Envelope, TaskMessageOf } from './messages.ts'
 import type { OfferRecord } from './offer-record.ts'
 import { withSecretValues } from './secrets.ts'
@@ -27,7 +27,7 @@ export function offerFromEnvelope(envelope: Envelope, submitter: PeerId, now: Ta
     idempotencyKey: envelope.idempotency_key,
     taskId: envelope.task_id,
     submitter,
-    ...attemptNameIn(envelope),
+    ...readAttemptName(envelope),
     isBound: envelope.bound,
     ttlMs: envelope.lease_ttl_ms,
     leaseStart: envelope.lease_start,
@@ -58,7 +58,7 @@ export function offerFromCancel(cancel: TaskMessageOf<'remote_task_cancel'>, sub
     idempotencyKey: cancel.idempotency_key,
     taskId: cancel.task_id,
     submitter,
-    ...attemptNameIn(cancel),
+    ...readAttemptName(cancel),
     state: 'new',
     starts: 0,
     runs: [],

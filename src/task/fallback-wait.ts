@@ -8,9 +8,9 @@
  * is over. A detached task runs locally without a lease only if it is bound (ADR 0013, ADR 0070).
  */
 import type { Reason } from '../base/index.ts'
-import { mayStartNewAttempt, restartsOnRequestedNode, wasRestarted } from './beginning-again.ts'
+import { mayStartNewAttempt, restartsOnRequestedNode, wasEndedByWorkerRestart } from './beginning-again.ts'
 import { BIND_CAUSES, type Binding } from './binding.ts'
-import { mayRunText } from './earlier-attempts.ts'
+import { describePossibleRun } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
 import { type NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
 import type { UnleasedAttemptTerms } from './submitter-events.ts'
@@ -150,7 +150,7 @@ export class FallbackWait {
     const mayMove = fallback === 'local' || (fallback === 'wait' && on === undefined)
     const mayGoOn = (mayMove || restartsOnRequestedNode(record)) && mayStartNewAttempt(record)
     const { peer, nodeId, bound, outcome, isReportedLate } = this.attempt.current
-    const isRestart = record.mayBind === true && wasRestarted(record)
+    const isRestart = record.mayBind === true && wasEndedByWorkerRestart(record)
     const isBack = isRestart && (outcome?.cause === 'worker-restarted' || isReportedLate === true)
     // The user of a bound task was told that the submitter may be switched off, so avoid moving the work to the submitter.
     const isPlaced =
@@ -173,7 +173,7 @@ export class FallbackWait {
     if (!attached || bound !== 'unreliable_clock' || outcome !== undefined || isUnbegun === true) return false
     const why = `it does not begin again, because ${BIND_CAUSES[bound]}`
     this.recorder.update({ isAbandoned: true })
-    this.recorder.finish('failed', { reason, error: `${error}; ${why}; ${mayRunText(nodeId)}` })
+    this.recorder.finish('failed', { reason, error: `${error}; ${why}; ${describePossibleRun(nodeId)}` })
     return true
   }
 

@@ -3,14 +3,14 @@ import { LIMITS, type Reason, type UnixMs, unixMs } from '../base/index.ts'
 import { formatDuration } from '../base/values/index.ts'
 import type { Outcome } from './messages.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
-import { isArrayRunning, progressText } from './task-array.ts'
+import { formatArrayProgress, isArrayRunning } from './task-array.ts'
 import type { TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
-export const isHeld = ({ after = [], retries, array }: TaskRecord): boolean =>
+export const isTaskOnHold = ({ after = [], retries, array }: TaskRecord): boolean =>
   after.length > 0 || retries?.atUnixMs !== undefined || array !== undefined
 
-export function holdOf({
+export function describeTaskHold({
   after = [],
   retries,
   array,
@@ -20,7 +20,7 @@ export function holdOf({
     const more = after.length === 1 ? '' : ` and ${after.length - 1} more`
     return { reason: 'dependency_unfinished', detail: `waits for task ${first.taskId}${more}` }
   }
-  if (array !== undefined) return { reason: 'array_at_work', detail: progressText(array) }
+  if (array !== undefined) return { reason: 'array_at_work', detail: formatArrayProgress(array) }
   if (retries?.atUnixMs === undefined) return undefined
   const retry = retries.failedOn.length
   return {
@@ -50,7 +50,7 @@ export function nextRetry(
 }
 
 /** @returns whether a hold has ended, so that the task is to be placed. */
-export function endsHold(
+export function applyHoldEvent(
   recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: 'hold-checked' | 'dependency-ended' }>,
 ): boolean {

@@ -10,11 +10,11 @@ export {
   attemptFields,
   attemptKey,
   attemptLabel,
-  attemptNameIn,
   copyAttemptFields,
+  readAttemptName,
 } from './attempt-name.ts'
-export { BIND_CAUSES, type Binding, bindCauseOf } from './binding.ts'
-export { mayBeRunning, withUnfetchedFiles } from './earlier-attempts.ts'
+export { BIND_CAUSES, type Binding, decideBindCause } from './binding.ts'
+export { listAttemptsWithUnfetchedFiles, mayBeRunning } from './earlier-attempts.ts'
 export { deadlineLeftMs, offerFromCancel, offerFromEnvelope } from './envelope.ts'
 export {
   type GroupRendezvous,
@@ -22,7 +22,7 @@ export {
   rankStatusAnswerSchema,
   rankStatusRequestSchema,
 } from './group-messages.ts'
-export { holdOf, isHeld } from './holds.ts'
+export { describeTaskHold, isTaskOnHold } from './holds.ts'
 export type { JournalRecord, JournalStore, JournalWrite } from './journal-store.ts'
 export {
   type ClockReading,
@@ -53,8 +53,14 @@ export {
 export { OfferedTask } from './offered-task.ts'
 export type { OutputLog, OutputLogs, OutputPiece } from './output-log.ts'
 export { readableRecords } from './record-codec.ts'
-export { cancelLatencyMs, type RunChange, ranMsOf } from './run-states.ts'
-export { hasSecrets, redactSecretSources, type SecretValues, secretsIn, secretsToMask } from './secrets.ts'
+export { cancelLatencyMs, computeRunDurationMs, type RunChange } from './run-states.ts'
+export {
+  hasSecrets,
+  listSecretValues,
+  redactSecretSources,
+  type SecretValues,
+  secretsToMask,
+} from './secrets.ts'
 export { findSessionPredecessors, isPastPlacement, isReplaced, runsInSessionOrder } from './session-order.ts'
 export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'
@@ -68,16 +74,16 @@ export type {
 export {
   arrayIndexAt,
   arrayMemberLabelAt,
+  arrayMemberPosition,
   countArrayMembersByState,
+  deriveMemberTaskId,
   hasMembersToCreate,
   isArrayRunning,
   listIncompleteIndices,
-  memberId,
   newArray,
-  positionOf,
 } from './task-array.ts'
 export { addMemberDownload, sumDownloads } from './task-folder.ts'
-export { blockerOfMember, formatGroupMachines, isInRound, membersOf } from './task-group.ts'
+export { findRankBlocker, formatGroupMachines, hasActiveGroupRound, listGroupRanks } from './task-group.ts'
 export {
   type Attempt,
   asksForResources,
@@ -96,26 +102,26 @@ export {
   type TaskSpec,
 } from './task-record.ts'
 export {
+  deriveSpanId,
   newTraceparent,
+  parseTraceId,
+  parseTraceparent,
   runSpanId,
   runTraceparent,
-  spanIdOf,
   type TraceContext,
-  traceContextOf,
-  traceIdOf,
 } from './trace.ts'
 export {
   type Command,
   commandOf,
   type FunctionCall,
-  filesOf,
   functionOf,
   type GroupMember,
+  type GroupRankInfo,
   hasTerminal,
   isGroupRankWork,
   isInteractiveOrNested,
-  type Membership,
-  membershipOf,
+  readGroupRankInfo,
+  readUploadedFolder,
   timeoutMsOf,
   type UploadedFolder,
   type Work,

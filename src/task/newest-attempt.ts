@@ -19,7 +19,7 @@ import { archiveAttempt } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
 import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { buildAttemptStartNotice } from './new-beginning.ts'
-import { missingBefore, receiveOutput, recoverOutput } from './received-output.ts'
+import { countMissingOutputBytes, receiveOutput, recoverOutput } from './received-output.ts'
 import type { UnleasedAttemptTerms } from './submitter-events.ts'
 import {
   cancelMessage,
@@ -243,7 +243,7 @@ export class NewestAttempt {
 
   /** The worker printed this many bytes and sends no more. The bytes that did not arrive are lost. */
   endOutput(outputBytes: number): void {
-    const missing = missingBefore(this.current, outputBytes)
+    const missing = countMissingOutputBytes(this.current, outputBytes)
     if (missing === 0) return
     this.change({ outputBytes })
     this.recorder.do({ type: 'output-missing', bytes: missing })

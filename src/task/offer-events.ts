@@ -30,7 +30,7 @@ export type TaskResultMessage = TaskMessageOf<'remote_task_result'>
 export type WorkerEffect =
   | { readonly type: 'journal' }
   /** Like `journal`, but no other effect depends on when it is written. */
-  | { readonly type: 'note' }
+  | { readonly type: 'journal-later' }
   | { readonly type: 'execute' }
   | { readonly type: 'end-execution' }
   | { readonly type: 'interrupt-execution' }

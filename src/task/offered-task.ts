@@ -38,7 +38,13 @@ import { type AttemptFields, attemptFields } from './attempt-name.ts'
 import { isTaskEndingCause, type Outcome, type TaskMessage } from './messages.ts'
 import type { TaskResultMessage, WorkerEffect, WorkerEvent } from './offer-events.ts'
 import type { OfferRecord } from './offer-record.ts'
-import { cancelLatencyMs, LATE_REPORT_MS, type RunChange, type RunState, ranMsOf } from './run-states.ts'
+import {
+  cancelLatencyMs,
+  computeRunDurationMs,
+  LATE_REPORT_MS,
+  type RunChange,
+  type RunState,
+} from './run-states.ts'
 import { STOP_CAUSE_OUTCOMES, type StopCause } from './stop-causes.ts'
 
 export class OfferedTask {
@@ -113,7 +119,7 @@ export class OfferedTask {
     const { state } = this.current
     if (state === 'ended') this.report()
     else if (state === 'new') {
-      this.become('starting', isJournalledFirst(this.current) ? 'journal' : 'note')
+      this.become('starting', isJournalledFirst(this.current) ? 'journal' : 'journal-later')
       this.effects.push({ type: 'execute' })
     } else if (state !== 'finished') this.reportStarted()
   }
@@ -124,7 +130,7 @@ export class OfferedTask {
     if (this.current.state !== 'starting' && this.current.state !== 'ending') return
     this.current = { ...this.current, starts: 1, pid }
     this.enter('start')
-    this.become(this.current.state === 'ending' ? 'ending' : 'running', 'note')
+    this.become(this.current.state === 'ending' ? 'ending' : 'running', 'journal-later')
     this.reportStarted()
   }
 
@@ -152,7 +158,7 @@ export class OfferedTask {
     this.enter('cancel_requested')
     this.current = { ...this.current, stopCause: 'cancelled' }
     this.effects.push({ type: 'interrupt-execution' })
-    this.become('ending', 'note')
+    this.become('ending', 'journal-later')
   }
 
   private onStop(cause: StopCause): void {
@@ -166,7 +172,7 @@ export class OfferedTask {
         if (isCancel) this.enter('cancel_requested')
         this.current = { ...this.current, stopCause: cause }
         this.effects.push({ type: 'end-execution' })
-        return this.become('ending', 'note')
+        return this.become('ending', 'journal-later')
       case 'ending':
         // The execution is already ending and keeps its cause. The request is recorded all the same, so that the time
         // until the cancel took effect is known.
@@ -205,7 +211,7 @@ export class OfferedTask {
 
   private conclude(end: Outcome): void {
     const { leaseId, runs } = this.current
-    const ranMs = ranMsOf(runs, this.eventAt)
+    const ranMs = computeRunDurationMs(runs, this.eventAt)
     const outcome = ranMs === undefined ? end : { ...end, ranMs }
     this.current = {
       ...this.current,
@@ -213,7 +219,7 @@ export class OfferedTask {
       endNumber: this.nextEnd(),
     }
     this.enter(runStateOf(outcome))
-    this.become('ended', 'note')
+    this.become('ended', 'journal-later')
     this.report()
     if (this.keepsLease) this.effects.push({ type: 'keep-lease' })
     else if (leaseId !== undefined && outcome.quiet) this.effects.push({ type: 'release-lease', leaseId })
@@ -300,7 +306,7 @@ export class OfferedTask {
     this.effects.push({ type: 'send', message })
   }
 
-  private become(state: OfferRecord['state'], write: 'journal' | 'note'): void {
+  private become(state: OfferRecord['state'], write: 'journal' | 'journal-later'): void {
     this.current = { ...this.current, state }
     this.effects.push({ type: write })
   }

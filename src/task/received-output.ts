@@ -21,12 +21,12 @@ export function receiveOutput(
 ): Received {
   const known = Math.min(chunk.length, Math.max(0, attempt.outputBytes - offset))
   const outputBytes = Math.max(attempt.outputBytes, offset + chunk.length)
-  const missing = missingBefore(attempt, offset)
+  const missing = countMissingOutputBytes(attempt, offset)
   return { attempt: { ...attempt, outputBytes }, missing, chunk: chunk.subarray(known) }
 }
 
 /** The number of bytes before `offset` that were not received. They will not arrive any more. */
-export const missingBefore = ({ outputBytes }: Attempt, offset: number): number =>
+export const countMissingOutputBytes = ({ outputBytes }: Attempt, offset: number): number =>
   Math.max(0, offset - outputBytes)
 
 /** Restores `outputBytes` after a restart. `outputEnd` is where the log ends on disk; the attempt began there or earlier. */

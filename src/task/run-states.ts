@@ -31,7 +31,7 @@ export function cancelLatencyMs(changes: readonly RunChange[]): number | undefin
 }
 
 /** The time from the last start to `end`, in milliseconds. `undefined` when nothing was started. */
-export function ranMsOf(changes: readonly RunChange[], end: UnixMs): number | undefined {
+export function computeRunDurationMs(changes: readonly RunChange[], end: UnixMs): number | undefined {
   const start = changes.findLast(({ state }) => state === 'start')
   return start && Math.max(0, Math.round(end - start.atUnixMs))
 }

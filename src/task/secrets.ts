@@ -46,7 +46,7 @@ export function withoutSecretValues(work: Work): Work {
 }
 
 /** The names and values of the secrets in work returned by `withSecretValues`. */
-export function secretsIn(work: Work | undefined): readonly (readonly [string, string])[] {
+export function listSecretValues(work: Work | undefined): readonly (readonly [string, string])[] {
   const { env = {} } = (work && commandOf(work)) ?? {}
   return secretNamesOf(work).flatMap((name) => (Object.hasOwn(env, name) ? [[name, env[name] ?? '']] : []))
 }
@@ -66,5 +66,5 @@ export function secretsToMask(work: Work | undefined): readonly (readonly [strin
     isFile(secrets[name]) &&
     !SECRET_NAME.test(name) &&
     value.split(/[\s/:.,_-]+/).every((word) => ORDINARY_WORD.test(word))
-  return secretsIn(work).filter((secret) => !isSetting(secret))
+  return listSecretValues(work).filter((secret) => !isSetting(secret))
 }

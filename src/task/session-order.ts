@@ -1,6 +1,6 @@
 /** The queue modes: what a new task means for the unfinished tasks of its session, and which of them it has to wait for. */
 import type { TaskId } from '../base/index.ts'
-import { isHeld } from './holds.ts'
+import { isTaskOnHold } from './holds.ts'
 import type { TaskRecord } from './task-record.ts'
 
 /** Whether the task runs only when the earlier ones of its session have ended. */
@@ -13,7 +13,7 @@ export const isPastPlacement = ({ state }: TaskRecord): boolean => state !== 'qu
 export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
   if (older.demand.session !== newer.demand.session) return false
   if (newer.demand.queue === 'interrupt') return true
-  const isWaiting = !isPastPlacement(older) && older.starts === 0 && !isHeld(older)
+  const isWaiting = !isPastPlacement(older) && older.starts === 0 && !isTaskOnHold(older)
   return newer.demand.queue === 'collect' && isWaiting && requestKeyOf(older) === requestKeyOf(newer)
 }
 
@@ -35,7 +35,8 @@ export function findSessionPredecessors(unfinished: readonly TaskRecord[]): Read
   const held = new Map<TaskId, TaskId>()
   for (const record of unfinished.filter((one) => !hasTurn(one))) {
     const before = last.get(record.demand.session)
-    if (before !== undefined && runsInSessionOrder(record) && !isHeld(record)) held.set(record.taskId, before)
+    if (before !== undefined && runsInSessionOrder(record) && !isTaskOnHold(record))
+      held.set(record.taskId, before)
     last.set(record.demand.session, record.taskId)
   }
   return held

@@ -18,7 +18,7 @@
  */
 
 import {
-  isShortage,
+  isReservationShortage,
   type LeaseId,
   type PeerId,
   type Reason,
@@ -26,22 +26,22 @@ import {
   unreachable,
 } from '../base/index.ts'
 import { attributeLossToSleep } from './after-sleep.ts'
-import { type AttemptName, attemptNameIn, isSameAttempt } from './attempt-name.ts'
+import { type AttemptName, isSameAttempt, readAttemptName } from './attempt-name.ts'
 import { AttemptOutcome } from './attempt-outcome.ts'
 import { isContainerProblem, mayStartNewAttempt, waitsForRequestedNode } from './beginning-again.ts'
 import { BoundAttempt } from './bound-attempt.ts'
 import { archiveAttempt, recordEarlierFiles, takeLateMessage } from './earlier-attempts.ts'
 import { FallbackWait } from './fallback-wait.ts'
-import { endsHold } from './holds.ts'
+import { applyHoldEvent } from './holds.ts'
 import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
 import type { Shortage, SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
 import { isArrayRunning, onArrayEvent } from './task-array.ts'
 import { recordFolder } from './task-folder.ts'
-import { beginRound, isInRound, onRoundEvent } from './task-group.ts'
+import { beginRound, hasActiveGroupRound, onRoundEvent } from './task-group.ts'
 import type { TaskRecord } from './task-record.ts'
 import { TaskRecorder } from './task-recorder.ts'
-import { isGroupRankWork, membershipOf } from './work.ts'
+import { isGroupRankWork, readGroupRankInfo } from './work.ts'
 
 /** After this many refusals by workers, the task falls back to its submitter. */
 const PLACEMENTS_MAX = 3
@@ -57,7 +57,7 @@ type EventOf<Type extends SubmitterEvent['type']> = Extract<SubmitterEvent, { ty
 type PlaceOptions = { detail?: string; patient?: boolean; short?: Shortage }
 type TaskFilesMessage = TaskMessageOf<'remote_task_files'>
 
-const hasMembers = (record: TaskRecord): boolean => isArrayRunning(record) || isInRound(record)
+const hasMembers = (record: TaskRecord): boolean => isArrayRunning(record) || hasActiveGroupRound(record)
 
 export class SubmittedTask {
   private readonly recorder: TaskRecorder
@@ -100,7 +100,7 @@ export class SubmittedTask {
     this.recorder.begin(now)
     if (event.type === 'files-home' && event.attempt !== undefined)
       recordEarlierFiles(this.recorder, event.attempt, event.home)
-    else if (event.type === 'folder-noted') recordFolder(this.recorder, event.change)
+    else if (event.type === 'folder-updated') recordFolder(this.recorder, event.change)
     else if (this.recorder.isEnded) this.afterEnd(event)
     else this.dispatch(event)
     if (this.recorder.isEnded && this.record.outcome === undefined) archiveAttempt(this.recorder)
@@ -152,17 +152,17 @@ export class SubmittedTask {
         return this.onInterrupt()
       case 'hold-checked':
       case 'dependency-ended':
-        return endsHold(this.recorder, event) ? this.place({}) : undefined
+        return applyHoldEvent(this.recorder, event) ? this.place({}) : undefined
       case 'member-made':
       case 'member-ended':
       case 'members-checked':
         return onArrayEvent(this.recorder, event)
       case 'round-agreed':
-      case 'round-noted':
+      case 'round-reported':
       case 'round-ended':
         return onRoundEvent(this.recorder, event, (why) => this.place(why))
       case 'files-home':
-      case 'folder-noted':
+      case 'folder-updated':
         return undefined
       case 'recovered':
         return hasMembers(this.record) ? undefined : this.onRecovered(event.outputEnd)
@@ -174,7 +174,7 @@ export class SubmittedTask {
   /** A rank of a group is created with a fixed machine and skips placement. */
   private onSubmitted(): void {
     this.recorder.enter('queued', {})
-    const group = membershipOf(this.record.work)
+    const group = readGroupRankInfo(this.record.work)
     const machine = group?.members[group.rank]
     if (machine === undefined) this.place({})
     else this.onPlaced({ type: 'placed', ...machine, reason: 'requested_node' })
@@ -336,7 +336,7 @@ export class SubmittedTask {
   private isOfThisAttempt(from: PeerId, message: TaskMessage): boolean {
     const { state, attempt } = this.record
     const wasOffered = state === 'offered' || state === 'running' || state === 'fallback'
-    return wasOffered && attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))
+    return wasOffered && attempt?.peer === from && isSameAttempt(attempt, readAttemptName(message))
   }
 
   /** A worker refuses an offer only when it knows nothing of the attempt, so no process of the attempt runs on that worker. */
@@ -348,7 +348,7 @@ export class SubmittedTask {
     // A worker journals an attempt that is bound by its offer before it starts the command.
     const isUnbegun = isFirst || (!started && !attached && bound === 'named_node')
     if (this.giveUpUnexecuted(isUnbegun)) return
-    if (isUnbegun && isShortage(detail)) return this.waitInLine(detail)
+    if (isUnbegun && isReservationShortage(detail)) return this.waitInLine(detail)
     const isHome = this.attempt.isAtHome && !this.isPlacedAnew
     const mayTryAgain = isHome && !attached && mayStartNewAttempt(this.record)
     if (mayTryAgain) return this.place({ detail: `refused by this node: ${detail}` })

@@ -86,7 +86,7 @@ export type SubmitterEvent =
       readonly home?: DownloadState | undefined
     }
   | {
-      readonly type: 'folder-noted'
+      readonly type: 'folder-updated'
       readonly change: Pick<
         NonNullable<TaskRecord['folder']>,
         'git' | 'checkpoint' | 'warnings' | 'home' | 'unfetched'
@@ -94,7 +94,7 @@ export type SubmitterEvent =
     }
   /** All ranks of the group have their leases, GPUs and files, and can reach each other. */
   | { readonly type: 'round-agreed'; readonly meeting: GroupRendezvous }
-  | { readonly type: 'round-noted'; readonly detail: string }
+  | { readonly type: 'round-reported'; readonly detail: string }
   /** All ranks created in this round have ended. */
   | {
       readonly type: 'round-ended'
@@ -181,7 +181,7 @@ export type OrderedEffect =
   /** The task entered a state, which is reported to the user. */
   | { readonly type: 'changed'; readonly change: TaskChange }
   /** Only the history has changed. */
-  | { readonly type: 'noted'; readonly change: TaskChange }
+  | { readonly type: 'history-added'; readonly change: TaskChange }
   /** The download state of the result files was recorded. `attempt` is set for the files of an earlier attempt. */
   | { readonly type: 'files-recorded'; readonly attempt?: number }
   | { readonly type: 'cancelling' }

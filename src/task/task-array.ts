@@ -27,10 +27,11 @@ export const isArrayRunning = ({ state, reason }: TaskRecord): boolean =>
   state === 'queued' && reason === 'array_at_work'
 
 /** Derived from the array's id, so that a restarted node finds an existing member instead of creating a duplicate. */
-export const memberId = (array: TaskId, position: number): TaskId =>
+export const deriveMemberTaskId = (array: TaskId, position: number): TaskId =>
   taskId(String(Number(array) + 1 + position))
 
-export const positionOf = (array: TaskId, member: TaskId): number => Number(member) - Number(array) - 1
+export const arrayMemberPosition = (array: TaskId, member: TaskId): number =>
+  Number(member) - Number(array) - 1
 
 /** Caches each range's first position, followed by the array's size. Lists can be long: `0-200000:2` has one range per member. */
 const starts = new WeakMap<Ranges, readonly number[]>()
@@ -76,7 +77,7 @@ export function countArrayMembersByState(
   return { size: sizeOf(array), completed: array.next - unfinished - failed, failed, unfinished }
 }
 
-export function progressText(array: TaskArray): string {
+export function formatArrayProgress(array: TaskArray): string {
   const { size, completed, failed } = countArrayMembersByState(array)
   return `has ${completed} of ${size} members completed${failed === 0 ? '' : `, and ${failed} without success`}`
 }

@@ -9,7 +9,7 @@
  */
 import { LIMITS, present, type Reason, type TaskId } from '../base/index.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
-import { memberId } from './task-array.ts'
+import { deriveMemberTaskId } from './task-array.ts'
 import { sumDownloads } from './task-folder.ts'
 import type { DownloadState, TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
@@ -19,14 +19,14 @@ type Group = NonNullable<TaskRecord['group']>
 type RoundEnded = Extract<SubmitterEvent, { type: 'round-ended' }>
 type Place = (why: { readonly detail: string; readonly patient: boolean }) => void
 
-export const isInRound = ({ group, state }: TaskRecord): boolean =>
+export const hasActiveGroupRound = ({ group, state }: TaskRecord): boolean =>
   group !== undefined && (state === 'leasing' || state === 'running')
 
 /** The members of the present round, or of the last one of a group that has ended, by rank. */
-export const membersOf = ({ group }: TaskRecord): readonly GroupMember[] => group?.members ?? []
+export const listGroupRanks = ({ group }: TaskRecord): readonly GroupMember[] => group?.members ?? []
 
 export const formatGroupMachines = (record: TaskRecord): string =>
-  membersOf(record)
+  listGroupRanks(record)
     .map(({ nodeId }) => nodeId)
     .join(', ')
 
@@ -38,7 +38,8 @@ export function beginRound(
   reason: Reason,
 ): void {
   const group = groupOf(recorder)
-  const idOf = (rank: number): TaskId => memberId(recorder.record.taskId, group.rounds * group.size + rank)
+  const idOf = (rank: number): TaskId =>
+    deriveMemberTaskId(recorder.record.taskId, group.rounds * group.size + rank)
   const members = machines.map((machine, rank) => ({ ...machine, taskId: idOf(rank) }))
   recorder.update({ group: { ...group, members, rounds: group.rounds + 1 } })
   recorder.mustWrite()
@@ -50,13 +51,13 @@ export function onRoundEvent(
   event: Extract<SubmitterEvent, { type: `round-${string}` }>,
   place: Place,
 ): void {
-  if (event.type === 'round-noted') return recorder.addHistory({ detail: event.detail })
+  if (event.type === 'round-reported') return recorder.addHistory({ detail: event.detail })
   if (event.type === 'round-ended') return endRound(recorder, event, place)
   recorder.update({ group: { ...groupOf(recorder), meeting: event.meeting } })
   recorder.addRunState('start')
   // A restarted submitter must know that commands may have started.
   recorder.mustWrite()
-  const ranks = membersOf(recorder.record).map(({ nodeId }, rank) => `rank ${rank} on ${nodeId}`)
+  const ranks = listGroupRanks(recorder.record).map(({ nodeId }, rank) => `rank ${rank} on ${nodeId}`)
   recorder.enter('running', { detail: ranks.join(', ') })
 }
 
@@ -74,7 +75,7 @@ function endRound(recorder: TaskRecorder, { members, blocker }: RoundEnded, plac
 }
 
 /** Why a rank that has not started blocks its round; `undefined` while it may still agree to start. */
-export function blockerOfMember(member: TaskRecord): RoundEnded['blocker'] {
+export function findRankBlocker(member: TaskRecord): RoundEnded['blocker'] {
   const { state, cancelRequested, outcome, stops, attempt, error, on } = member
   if (cancelRequested) return { text: `its member on ${on} was cancelled`, isLasting: true }
   if (state === 'leasing' || state === 'offered') return undefined

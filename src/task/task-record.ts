@@ -1,12 +1,12 @@
 import { z } from 'zod'
 import {
-  demandSchema,
   type LeaseId,
   type NodeId,
   type PeerId,
   type Reason,
   TASK_STATES,
   type TaskId,
+  taskRequirementsSchema,
   type UnixMs,
 } from '../base/index.ts'
 import type { Ranges } from '../base/values/index.ts'
@@ -238,7 +238,7 @@ const recordSchema = z.object({
   on: z.string().optional(),
   /** With `--fallback wait`: the node that had to stop the task, and for which it waits. */
   returnsTo: z.string().optional(),
-  demand: demandSchema.default({}),
+  demand: taskRequirementsSchema.default({}),
   /**
    * An attached task has a client reading its output, and holds a lease from its submitter as well as the authority's. A detached task
    * continues while its submitter is offline.

@@ -80,7 +80,7 @@ export class TaskRecorder {
 
   /** Adds to the history without a change of state or reason. */
   addHistory(why: TaskChangeReason): void {
-    this.effects.push({ type: 'noted', change: this.inHistory(this.current.state, why) })
+    this.effects.push({ type: 'history-added', change: this.inHistory(this.current.state, why) })
   }
 
   /** Records what an attempt waits for, once per state and not at every try. */

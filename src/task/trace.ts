@@ -10,8 +10,8 @@ const TRACE_ID_WORDS = 4
 const SPAN_ID_WORDS = 2
 
 /** Returns `undefined` when the text is no valid traceparent, so there is no trace to continue. */
-export function traceIdOf(traceparent: string | undefined): string | undefined {
-  return traceContextOf(traceparent)?.traceId
+export function parseTraceId(traceparent: string | undefined): string | undefined {
+  return parseTraceparent(traceparent)?.traceId
 }
 
 /** Starts a new trace. It is always sampled, because tasks are few. */
@@ -26,7 +26,7 @@ export interface TraceContext {
 }
 
 /** Returns `undefined` when the text is no valid traceparent. */
-export function traceContextOf(traceparent: string | undefined): TraceContext | undefined {
+export function parseTraceparent(traceparent: string | undefined): TraceContext | undefined {
   const [, traceId, spanId = '', flags = ''] = TRACEPARENT.exec(traceparent ?? '') ?? []
   return traceId === undefined
     ? undefined
@@ -36,7 +36,7 @@ export function traceContextOf(traceparent: string | undefined): TraceContext | 
 /**
  * The id of one span of a task: two 32-bit hashes in the manner of FNV-1a. Nodes of different versions must compute the same id.
  */
-export function spanIdOf(taskId: string | number, stage: string): string {
+export function deriveSpanId(taskId: string | number, stage: string): string {
   const text = `${stage} ${taskId}`
   let [high, low] = [0x811c9dc5, 0x811c9dc5]
   for (let at = 0; at < text.length; at += 1) {
@@ -49,7 +49,7 @@ export function spanIdOf(taskId: string | number, stage: string): string {
 
 /** The id of the span of one attempt. */
 export const runSpanId = (taskId: string | number, leaseId: LeaseId | undefined): string =>
-  spanIdOf(taskId, `run ${leaseId ?? 'local'}`)
+  deriveSpanId(taskId, `run ${leaseId ?? 'local'}`)
 
 /** The traceparent that the command of an attempt gets, or `undefined` when the task has no valid one. */
 export function runTraceparent(attempt: {

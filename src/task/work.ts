@@ -49,7 +49,7 @@ const membershipSchema = z.object({
   rank: z.number().int().nonnegative(),
   members: groupMembersSchema,
 })
-export type Membership = z.output<typeof membershipSchema>
+export type GroupRankInfo = z.output<typeof membershipSchema>
 
 const commandSchema = z.object({
   argv: z.tuple([z.string().min(1)], z.string()),
@@ -114,11 +114,11 @@ export const hasTerminal = (work: Work): boolean => commandOf(work)?.terminal !=
 export const isInteractiveOrNested = (work: Work): boolean =>
   hasTerminal(work) || commandOf(work)?.inside !== undefined
 
-export const filesOf = (work: Work): UploadedFolder | undefined => commandOf(work)?.files
+export const readUploadedFolder = (work: Work): UploadedFolder | undefined => commandOf(work)?.files
 
-export const membershipOf = (work: Work): Membership | undefined => commandOf(work)?.group
+export const readGroupRankInfo = (work: Work): GroupRankInfo | undefined => commandOf(work)?.group
 
-export const isGroupRankWork = (work: Work): boolean => membershipOf(work) !== undefined
+export const isGroupRankWork = (work: Work): boolean => readGroupRankInfo(work) !== undefined
 
 export function functionOf(work: Work): FunctionCall | undefined {
   return 'function' in work ? work.function : undefined

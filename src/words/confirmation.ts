@@ -18,11 +18,15 @@ export const buildCpaceInputs = (words: Words, session: Uint8Array): CpaceInputs
 export const buildCpaceMessage = (share: Uint8Array): CpaceMessage => ({ share, data: NOTHING })
 
 /** The initiator's confirmation tag, as recommended in section "Key confirmation" of the CPace draft. */
-export function proofOf(session: Uint8Array, key: Uint8Array, first: CpaceMessage): Uint8Array {
+export function computeConfirmationTag(
+  session: Uint8Array,
+  key: Uint8Array,
+  first: CpaceMessage,
+): Uint8Array {
   const macKey = sha512(concatByteArrays(utf8('CPaceMac'), session, key))
   return hmac(sha512, macKey, concatLengthPrefixed(first.share, first.data))
 }
 
 /** Derives a 32-byte key that encrypts a single message from the responder. */
-export const sealKeyOf = (session: Uint8Array, key: Uint8Array): Uint8Array =>
+export const deriveInviteSealKey = (session: Uint8Array, key: Uint8Array): Uint8Array =>
   hkdf(sha512, key, session, PURPOSE, KEY_BYTES)

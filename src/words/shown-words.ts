@@ -1,5 +1,10 @@
 import { CodedError, LIMITS } from '../base/index.ts'
-import { buildCpaceInputs, buildCpaceMessage, proofOf, sealKeyOf } from './confirmation.ts'
+import {
+  buildCpaceInputs,
+  buildCpaceMessage,
+  computeConfirmationTag,
+  deriveInviteSealKey,
+} from './confirmation.ts'
 import { computeCpaceShare, deriveCpaceKey } from './cpace.ts'
 import type { Words } from './word-text.ts'
 
@@ -56,7 +61,7 @@ export class WordExchangeResponder {
     const open = [...this.exchanges.values()].filter(({ isConfirmed }) => !isConfirmed).length
     this.isSpoilt = open + this.wrongProofs >= LIMITS.wordsGuessesMax
     this.refuseIfVoid()
-    const [proof, sealKey] = [proofOf(session, key, first), sealKeyOf(session, key)]
+    const [proof, sealKey] = [computeConfirmationTag(session, key, first), deriveInviteSealKey(session, key)]
     this.exchanges.set(nameOf(opening), { answer, proof, sealKey, isConfirmed: false })
     return answer
   }

@@ -1,4 +1,9 @@
-import { buildCpaceInputs, buildCpaceMessage, proofOf, sealKeyOf } from './confirmation.ts'
+import {
+  buildCpaceInputs,
+  buildCpaceMessage,
+  computeConfirmationTag,
+  deriveInviteSealKey,
+} from './confirmation.ts'
 import { computeCpaceShare, deriveCpaceKey } from './cpace.ts'
 import type { Words } from './word-text.ts'
 
@@ -23,6 +28,9 @@ export class WordExchangeInitiator {
       { own: this.#scalar, other: answer },
       { first, second: buildCpaceMessage(answer) },
     )
-    return { proof: proofOf(this.session, key, first), sealKey: sealKeyOf(this.session, key) }
+    return {
+      proof: computeConfirmationTag(this.session, key, first),
+      sealKey: deriveInviteSealKey(this.session, key),
+    }
   }
 }

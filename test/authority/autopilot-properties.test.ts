@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
+  type AutopilotInput,
   type AutopilotOptions,
-  type CandidateView,
   type MachineKind,
   PeerHealth,
   planVoters,
+  type VoterCandidate,
   type VoterPlan,
   type VoterPolicy,
-  type VoterView,
 } from '../../src/authority/index.ts'
 import { type BootMs, bootMs, type PeerId, Random } from '../../src/base/index.ts'
 
@@ -20,7 +20,7 @@ const since = fc.integer({ min: 0, max: 12_000 }).map((ago) => bootMs(NOW - ago)
 const policy = fc.constantFrom<VoterPolicy>('auto', 'auto', 'auto', 'always', 'never')
 const kind = fc.constantFrom<MachineKind>('desktop', 'desktop', 'laptop', 'laptop', 'laptop', 'other')
 
-interface Drawn extends Omit<CandidateView, 'peer' | 'name'> {
+interface Drawn extends Omit<VoterCandidate, 'peer' | 'name'> {
   readonly place: 'voter' | 'learner' | 'neither'
   readonly isAdmitted: boolean
 }
@@ -38,9 +38,9 @@ const drawn: fc.Arbitrary<Drawn> = fc.record({
 })
 
 /** Any view that a leader may have: it votes, is admitted and sees itself. */
-const anyView: fc.Arbitrary<VoterView> = fc
+const anyView: fc.Arbitrary<AutopilotInput> = fc
   .tuple(fc.record({ policy, kind, since }), fc.array(drawn, { maxLength: 8 }))
-  .map(([self, others]): VoterView => {
+  .map(([self, others]): AutopilotInput => {
     const named = others.map((other, at) => ({ ...other, peer: `peer-${at + 1}` as PeerId }))
     const peersAt = (place: Drawn['place']) =>
       named.filter((other) => other.place === place).map(({ peer }) => peer)
@@ -74,16 +74,16 @@ const anyView: fc.Arbitrary<VoterView> = fc
     }
   })
 
-const find = (view: VoterView, peer: PeerId) => view.peers.find((one) => one.peer === peer)
-const policyOf = (one: CandidateView | undefined): VoterPolicy =>
+const find = (view: AutopilotInput, peer: PeerId) => view.peers.find((one) => one.peer === peer)
+const policyOf = (one: VoterCandidate | undefined): VoterPolicy =>
   one === undefined ? 'never' : one.isWitness ? 'always' : one.policy
-const isHealthy = (view: VoterView, peer: PeerId): boolean =>
+const isHealthy = (view: AutopilotInput, peer: PeerId): boolean =>
   peer === view.self || find(view, peer)?.caughtUpSince !== undefined
-const awayMs = (one: CandidateView | undefined): number =>
+const awayMs = (one: VoterCandidate | undefined): number =>
   one === undefined ? Number.POSITIVE_INFINITY : one.isConnected ? 0 : NOW - one.connectionSince
 
 /** The view after the plan was carried out, as the next leader sees it. */
-function after(view: VoterView, plan: VoterPlan): VoterView {
+function after(view: AutopilotInput, plan: VoterPlan): AutopilotInput {
   if (plan.type === 'none') return view
   if (plan.type === 'transfer') return { ...view, self: plan.to }
   const heir = plan.voters.includes(view.self) ? view.self : plan.voters.find((peer) => isHealthy(view, peer))
@@ -171,7 +171,7 @@ describe('from any view', () => {
   it('the same facts in another order give the same plan', () => {
     fc.assert(
       fc.property(anyView, (view) => {
-        const turned: VoterView = {
+        const turned: AutopilotInput = {
           ...view,
           voters: [...view.voters].reverse(),
           learners: [...view.learners].reverse(),
@@ -204,7 +204,7 @@ describe('from any view', () => {
 /** Machines that come and go, and a leader that plans every 20 ms and carries the plan out. */
 class Mesh {
   readonly changes: string[] = []
-  view: VoterView
+  view: AutopilotInput
   readonly isUp = new Map<PeerId, boolean>()
   now: BootMs = bootMs(0)
   private readonly health = new PeerHealth()

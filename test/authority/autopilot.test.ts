@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest'
 import {
+  type AutopilotInput,
   type AutopilotOptions,
   planVoters,
   type VoterPlan,
-  type VoterView,
 } from '../../src/authority/index.ts'
 import { bootMs, LIMITS, type PeerId } from '../../src/base/index.ts'
 
 const OPTIONS: AutopilotOptions = { stabilizationMs: 100, deadVoterDelayMs: 1000, shrinkDelayMs: 10_000 }
 const NOW = 100_000
 
-type Peer = VoterView['peers'][number]
+type Peer = AutopilotInput['peers'][number]
 
 /** A machine that has long been connected and caught up, unless `about` says otherwise. */
 function machine(name: string, about: Partial<Peer> = {}): Peer {
@@ -41,12 +41,12 @@ const never = (name: string): Peer => machine(name, { policy: 'never' })
 const always = (name: string): Peer => machine(name, { policy: 'always' })
 
 /** `a` leads. Each letter is a machine. */
-function view(voters: string, learners: string, peers: readonly Peer[], self = 'a'): VoterView {
+function view(voters: string, learners: string, peers: readonly Peer[], self = 'a'): AutopilotInput {
   return { self: peer(self), voters: list(voters), learners: list(learners), isPending: false, peers }
 }
 
 /** The plan as text: `abc + d` for voters and learners. */
-function plan(given: VoterView): string {
+function plan(given: AutopilotInput): string {
   return short(planVoters(given, bootMs(NOW), OPTIONS))
 }
 
@@ -120,7 +120,7 @@ describe('machines that join', () => {
     const names = Array.from({ length: LIMITS.raftLearnersMax + 1 }, (_, at) => String(at).padStart(3, '0'))
     const peers = [machine('a'), ...names.map((name) => never(name))]
     const learners = names.slice(1).map(peer)
-    const full: VoterView = { ...view('a', '', peers), learners }
+    const full: AutopilotInput = { ...view('a', '', peers), learners }
     expect(plan(full)).toBe('none')
     const absent = peers.map((one) =>
       one.name === names[1] ? away(one.name, 2000, { policy: 'never' }) : one,
@@ -271,7 +271,7 @@ describe('laptops', () => {
   const laptop = (name: string): Peer => machine(name, { kind: 'laptop' })
   const asleep = (name: string, forMs: number): Peer => away(name, forMs, { kind: 'laptop' })
   const other = (name: string): Peer => machine(name, { kind: 'other' })
-  const truth = (given: VoterView) => planVoters(given, bootMs(NOW), OPTIONS).truth
+  const truth = (given: AutopilotInput) => planVoters(given, bootMs(NOW), OPTIONS).truth
   const household = [laptop('a'), machine('b'), laptop('c')]
 
   it('2 machines: the only vote moves from a laptop to a desktop when that is stable, and stays there', () => {
@@ -373,7 +373,7 @@ describe('the plan', () => {
   })
 
   it('gives its reasons', () => {
-    const why = (given: VoterView) => {
+    const why = (given: AutopilotInput) => {
       const made = planVoters(given, bootMs(NOW), OPTIONS)
       return made.type === 'none' ? undefined : made.why
     }
@@ -391,7 +391,7 @@ describe('the plan', () => {
   })
 
   it('says how many machines may be away', () => {
-    const truth = (given: VoterView) => planVoters(given, bootMs(NOW), OPTIONS).truth
+    const truth = (given: AutopilotInput) => planVoters(given, bootMs(NOW), OPTIONS).truth
     const alone = 'a is the only voter: while it is away, no node can get a lease'
     expect(truth(view('a', '', [machine('a')]))).toBe(
       `${alone}; with two more machines, there would be three voters`,

@@ -1,7 +1,7 @@
 import { encode as encode01 } from 'cborg'
 import { describe, expect, it } from 'vitest'
 import { AuthorityStateMachine } from '../../src/authority/index.ts'
-import { legacyPeer, parseLegacyJoinIndex } from '../../src/authority/legacy-peer.ts'
+import { buildLegacyPeerId, parseLegacyJoinIndex } from '../../src/authority/legacy-peer.ts'
 import { LIMITS, logIndex, peerId } from '../../src/base/index.ts'
 import { LegacyReplica } from './legacy-support.ts'
 import { A, codeOf, idOf } from './support.ts'
@@ -32,7 +32,7 @@ describe('nodes that joined over HTTP', () => {
     const records = new Map([[`legacy/${name}`, stored]])
     const machine = new AuthorityStateMachine({ appliedIndex: logIndex(5), records })
     expect([...machine.legacy.nodes.values()]).toMatchObject([{ nodeId: name, record: { id: name } }])
-    expect(machine.peerOf(name)).toBe(legacyPeer(logIndex(5)))
+    expect(machine.peerOf(name)).toBe(buildLegacyPeerId(logIndex(5)))
   })
 
   it('a join replaces the record; fields that it leaves out are gone', () => {
@@ -135,7 +135,7 @@ describe('nodes that joined over HTTP', () => {
 describe('the peer id of a legacy node', () => {
   it('is valid for all readers of peer ids, and shows the entry that it is made from', () => {
     for (const index of [1, 10, 907, 1_000_000, Number.MAX_SAFE_INTEGER]) {
-      const peer = legacyPeer(logIndex(index))
+      const peer = buildLegacyPeerId(logIndex(index))
       expect(peerId(peer)).toBe(peer)
       expect(parseLegacyJoinIndex(peer)).toBe(index)
     }

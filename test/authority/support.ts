@@ -1,7 +1,7 @@
 import type { AuthorityCommand, Proposal } from '../../src/authority/commands.ts'
 import {
   type Answer,
-  type Applied,
+  type AppliedEntryResult,
   AuthorityStateMachine,
   encodeProposal,
   type RecordChange,
@@ -23,7 +23,7 @@ export class Replica {
   machine = new AuthorityStateMachine({ appliedIndex: logIndex(0), records: new Map() })
   readonly log: { term: number; data: Uint8Array }[] = []
   /** The result of each entry of the log. */
-  readonly applied: Applied[] = []
+  readonly applied: AppliedEntryResult[] = []
   readonly records = new Map<string, Uint8Array>()
   term = 1
   wallMs = 1_000_000
@@ -50,7 +50,7 @@ export class Replica {
     this.apply(A, { type: 'roster.admit', inviteId, entry })
   }
 
-  apply(requester: PeerId, command: AuthorityCommand, request?: Proposal['request']): Applied {
+  apply(requester: PeerId, command: AuthorityCommand, request?: Proposal['request']): AppliedEntryResult {
     const data = encodeProposal({
       requester,
       ...(request === undefined ? {} : { request }),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { demandSchema, resourcesSchema } from '../../src/base/index.ts'
+import { resourcesSchema, taskRequirementsSchema } from '../../src/base/index.ts'
 
 describe('what a task asks for', () => {
   test.each([
@@ -20,8 +20,12 @@ describe('what a task asks for', () => {
   })
 
   test('is the same when it is read again', () => {
-    const once = demandSchema.parse({ resources: { min_vram_mib: 10 }, workType: 'training', priority: 0 })
-    expect(demandSchema.parse(once)).toEqual(once)
+    const once = taskRequirementsSchema.parse({
+      resources: { min_vram_mib: 10 },
+      workType: 'training',
+      priority: 0,
+    })
+    expect(taskRequirementsSchema.parse(once)).toEqual(once)
   })
 
   test.each([
@@ -31,6 +35,6 @@ describe('what a task asks for', () => {
     { session: '' },
     { resources: { min_cuda: 'new' } },
   ])('%o is refused', (demand) => {
-    expect(demandSchema.safeParse(demand).success).toBe(false)
+    expect(taskRequirementsSchema.safeParse(demand).success).toBe(false)
   })
 })

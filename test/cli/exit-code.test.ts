@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { exitCodeOf } from '../../src/cli/exit-code.ts'
+import { exitCodeOfTask } from '../../src/cli/exit-code.ts'
 import type { TaskView } from '../../src/node/control/index.ts'
 import { DONE, FakeControl, result } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
@@ -38,7 +38,7 @@ test.each(ENDS)('%s: run and wait end with the same code, with --json too', asyn
   const control = new FakeControl()
   control.onRun = async (_request, report) => report(result(fields))
   control.onWait = async () => task
-  expect(exitCodeOf(task)).toBe(code)
+  expect(exitCodeOfTask(task)).toBe(code)
   for (const argv of [
     ['run', 'x'],
     ['run', '--json', 'x'],

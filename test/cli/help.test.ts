@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { commandTree } from '../../bootstrap/release/manual.ts'
-import { commandTexts, withSubcommands } from '../../src/cli/index.ts'
+import { commandTexts, flattenCommandTree } from '../../src/cli/index.ts'
 import { cli } from './support.ts'
 
 test('the first screen of --help has the commands of the tutorial, and no line is wider than it', async () => {
@@ -15,7 +15,7 @@ test('the first screen of --help has the commands of the tutorial, and no line i
 test('every command has a group and a short summary, and its declarations name what it has', async () => {
   const program = commandTree()
   const flaws: string[] = []
-  for (const command of withSubcommands(program).slice(1)) {
+  for (const command of flattenCommandTree(program).slice(1)) {
     const { usualOptions = [], values = {}, loadOptions } = commandTexts.get(command) ?? {}
     await loadOptions?.()
     const known = [

@@ -1,7 +1,7 @@
 import { Writable } from 'node:stream'
 import { expect, test, vi } from 'vitest'
 import { CodedError, type LeaseId, MiB, taskId } from '../../src/base/index.ts'
-import { type Sink, streamSink } from '../../src/cli/index.ts'
+import { createStreamSink, type OutputSink } from '../../src/cli/index.ts'
 import type { RunEvent, TaskView } from '../../src/node/control/index.ts'
 import {
   ATTIC,
@@ -343,8 +343,8 @@ test('a full disk under our output is told', async () => {
   expect(err).toMatch(/^populi: cannot write to standard output: the disk is full\n/)
 })
 
-function sinkThat(write: (done: (error?: Error) => void) => void): Sink {
-  return streamSink(new Writable({ write: (_, __, done) => write(done) }), 'standard output')
+function sinkThat(write: (done: (error?: Error) => void) => void): OutputSink {
+  return createStreamSink(new Writable({ write: (_, __, done) => write(done) }), 'standard output')
 }
 
 test('on a terminal our words begin on a line of their own, also behind a progress bar', async () => {

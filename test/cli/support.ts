@@ -2,7 +2,14 @@ import { Writable } from 'node:stream'
 import { CodedError, logIndex, term } from '../../src/base/index.ts'
 import type { CliFeature } from '../../src/cli/command.ts'
 import type { LocalTerminal } from '../../src/cli/home-terminal.ts'
-import { type CliDeps, type CliIo, type CliNode, main, type Sink, streamSink } from '../../src/cli/index.ts'
+import {
+  type CliDeps,
+  type CliIo,
+  type CliNode,
+  createStreamSink,
+  main,
+  type OutputSink,
+} from '../../src/cli/index.ts'
 import type { EndingSignal } from '../../src/cli/io.ts'
 import type { PassedInput } from '../../src/cli/passed-input.ts'
 import { FEATURES } from '../../src/features/index.ts'
@@ -34,7 +41,7 @@ export interface Setup {
   readonly passedInput?: PassedInput
   /** Width of the terminal. Without it, standard output is not a terminal. */
   readonly columns?: number
-  readonly stdout?: Sink
+  readonly stdout?: OutputSink
   /** The arguments as the system has them. */
   readonly commandLine?: Buffer
 }
@@ -162,7 +169,7 @@ export class FakeNode implements CliNode {
   }
 }
 
-function memory(columns: number | undefined): { readonly sink: Sink; text(): string } {
+function memory(columns: number | undefined): { readonly sink: OutputSink; text(): string } {
   const written: Buffer[] = []
   const stream = new Writable({
     write: (chunk: Buffer, _, done) => {
@@ -171,7 +178,7 @@ function memory(columns: number | undefined): { readonly sink: Sink; text(): str
     },
   })
   const tty = columns === undefined ? stream : Object.assign(stream, { isTTY: true, columns })
-  return { sink: streamSink(tty, 'memory'), text: () => Buffer.concat(written).toString() }
+  return { sink: createStreamSink(tty, 'memory'), text: () => Buffer.concat(written).toString() }
 }
 
 async function* chunks(texts: readonly string[] | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {

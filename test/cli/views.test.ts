@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CodedError, commandLine, taskId, unixMs } from '../../src/base/index.ts'
+import { CodedError, quoteForShell, taskId, unixMs } from '../../src/base/index.ts'
 import { cutText, printable, textWidth } from '../../src/cli/render/text.ts'
 import { ago, duration, formatMilliseconds } from '../../src/cli/render/time.ts'
 import {
@@ -375,7 +375,7 @@ test('text: width as a terminal counts it, cut at whole characters, quoted as a 
     'abc…',
     '日…',
   ])
-  expect(commandLine(['a-b=c', '', "it's", '$x'])).toBe("a-b=c '' 'it'\\''s' '$x'")
+  expect(quoteForShell(['a-b=c', '', "it's", '$x'])).toBe("a-b=c '' 'it'\\''s' '$x'")
   expect(printable('a\tb\r\n\u0000\u009bé')).toBe('a\\tb\\u000d\\n\\u0000\\u009bé')
   expect(printable('a\u200b\ufeff')).toBe('a\\u200b\\ufeff')
 })

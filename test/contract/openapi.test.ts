@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { openApiDocument } from '../../src/contract/index.ts'
+import { buildOpenApiDocument } from '../../src/contract/index.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const PAGE = join(ROOT, 'docs/reference/openapi.json')
-const ours = JSON.parse(JSON.stringify(openApiDocument()))
+const ours = JSON.parse(JSON.stringify(buildOpenApiDocument()))
 /** The older document, reduced to facts: names, types, statuses. */
 const older = JSON.parse(readFileSync(join(ROOT, 'test/testdata/contract/control-plane.json'), 'utf8'))
 
@@ -118,7 +118,7 @@ test('what it has beyond the older one is an addition, and has a reason', () => 
 
 describe('docs/reference/openapi.json', () => {
   test('is the document that the server gives away', () => {
-    const text = `${JSON.stringify(openApiDocument(), undefined, 2)}\n`
+    const text = `${JSON.stringify(buildOpenApiDocument(), undefined, 2)}\n`
     if (process.env['REWRITE'] === '1') writeFileSync(PAGE, text)
     else expect(readFileSync(PAGE, 'utf8')).toBe(text)
   })

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest'
 import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
-import { unseal } from '../../src/features/backup/file/seal.ts'
+import { decryptBackup } from '../../src/features/backup/file/seal.ts'
 import { Collector } from '../features/otel/collector.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { untilConnected, untilTask } from './support/conditions.ts'
@@ -145,7 +145,7 @@ it('3 real nodes: values from the shell, a file in the uploaded folder and the s
 
   const path = join(mesh.folder, 'mesh.backup')
   await desk.cli(['backup', path, '--passphrase-file', '-'], PASSPHRASE)
-  const backup = await unseal(path, await readFile(path), async () => PASSPHRASE)
+  const backup = await decryptBackup(path, await readFile(path), async () => PASSPHRASE)
   expect(backup.includes('attic')).toBe(true)
   expect(values.filter((value) => backup.includes(value))).toEqual([])
 })

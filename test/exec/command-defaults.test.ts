@@ -3,14 +3,14 @@ import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { silentLogger } from '../../src/base/index.ts'
-import { commandDefaults, type ExecutionSpec, GuardianClient } from '../../src/exec/index.ts'
+import { type ExecutionSpec, GuardianClient, readCommandDefaults } from '../../src/exec/index.ts'
 import { run, shell, temporaryDirectory } from './world.ts'
 
 const account = userInfo()
 const NOTHING = { env: {}, cwd: undefined }
 
 async function printedBy(
-  defaults: ReturnType<typeof commandDefaults>,
+  defaults: ReturnType<typeof readCommandDefaults>,
   script: string,
   more: Partial<ExecutionSpec> = {},
 ): Promise<string[]> {
@@ -31,7 +31,7 @@ describe('the environment of a command', () => {
   test('has the variables of the account, however the node was started', async () => {
     vi.stubEnv('USER', 'somebody-else')
     vi.stubEnv('HOME', '/somewhere/else')
-    const printed = await printedBy(commandDefaults(NOTHING), 'env')
+    const printed = await printedBy(readCommandDefaults(NOTHING), 'env')
     vi.unstubAllEnvs()
     expect(printed).toContain(`HOME=${account.homedir}`)
     expect(printed).toContain(`USER=${account.username}`)
@@ -43,7 +43,7 @@ describe('the environment of a command', () => {
   test('a variable of the task beats one of the machine, and that beats the node and the account', async () => {
     vi.stubEnv('FROM_NODE', 'node')
     const env = { FROM_NODE: 'machine', BOTH: 'machine', HOME: '/tmp', POPULI_EXECUTION_ID: 'forged' }
-    const printed = await printedBy(commandDefaults({ env, cwd: undefined }), 'env', {
+    const printed = await printedBy(readCommandDefaults({ env, cwd: undefined }), 'env', {
       env: { BOTH: 'task', PYTHONUNBUFFERED: '' },
     })
     vi.unstubAllEnvs()
@@ -56,7 +56,7 @@ describe('the environment of a command', () => {
   test('finds programs in the PATH of the machine', async () => {
     const folder = temporaryDirectory()
     writeFileSync(join(folder, 'only-here'), '#!/bin/sh\necho found\n', { mode: 0o755 })
-    const defaults = commandDefaults({ env: { PATH: `${folder}:/usr/bin:/bin` }, cwd: undefined })
+    const defaults = readCommandDefaults({ env: { PATH: `${folder}:/usr/bin:/bin` }, cwd: undefined })
     expect(await printedBy(defaults, 'only-here')).toEqual(['found'])
   })
 
@@ -65,7 +65,7 @@ describe('the environment of a command', () => {
     const [systemd, debian] = [join(folder, 'locale.conf'), join(folder, 'locale')]
     writeFileSync(debian, '# LANG=no\nLC_TIME=C\nLANG="de_DE.UTF-8"\n')
     const languageOf = (node: NodeJS.ProcessEnv): string | undefined =>
-      commandDefaults(NOTHING, node, [systemd, debian]).env['LANG']
+      readCommandDefaults(NOTHING, node, [systemd, debian]).env['LANG']
     expect(languageOf({})).toBe('de_DE.UTF-8')
     expect(languageOf({ LANG: '' })).toBe('de_DE.UTF-8')
     // The node's own is inherited.
@@ -79,23 +79,23 @@ describe('a command starts in', () => {
   const startsAtHome = true
 
   test('the home folder of the account', async () => {
-    expect(await printedBy(commandDefaults(NOTHING), 'pwd', { startsAtHome })).toEqual([account.homedir])
+    expect(await printedBy(readCommandDefaults(NOTHING), 'pwd', { startsAtHome })).toEqual([account.homedir])
   })
 
   test('the folder of its task before any other', async () => {
     const [chosen, asked] = [temporaryDirectory(), temporaryDirectory()]
-    const defaults = commandDefaults({ env: {}, cwd: chosen })
+    const defaults = readCommandDefaults({ env: {}, cwd: chosen })
     expect(await printedBy(defaults, 'pwd', { startsAtHome, cwd: asked })).toEqual([asked])
     expect(await printedBy(defaults, 'pwd', { startsAtHome })).toEqual([chosen])
   })
 
   test('the folder of the node when version 0.1 submitted it, or the account has no home', async () => {
-    expect(await printedBy(commandDefaults(NOTHING), 'pwd')).toEqual([process.cwd()])
+    expect(await printedBy(readCommandDefaults(NOTHING), 'pwd')).toEqual([process.cwd()])
     const homeless = mkdtempSync(join(temporaryDirectory(), 'home-'))
     rmSync(homeless, { recursive: true })
-    const defaults = commandDefaults({ env: { HOME: homeless }, cwd: undefined })
+    const defaults = readCommandDefaults({ env: { HOME: homeless }, cwd: undefined })
     expect(await printedBy(defaults, 'pwd', { startsAtHome })).toEqual([process.cwd()])
-    const here = commandDefaults({ env: {}, cwd: '.' })
+    const here = readCommandDefaults({ env: {}, cwd: '.' })
     expect(await printedBy(here, 'pwd', { startsAtHome })).toEqual([process.cwd()])
   })
 })

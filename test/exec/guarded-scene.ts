@@ -7,7 +7,7 @@ import { StartedContainers } from '../../src/exec/containers/wrappers.ts'
 import { NO_DEADLINE } from '../../src/exec/execution.ts'
 import { GuardedExecution } from '../../src/exec/guarded-execution.ts'
 import type { RunCommand } from '../../src/exec/protocol.ts'
-import { creditOf, type EndedEvent } from '../../src/exec/protocol.ts'
+import { computeOutputCredit, type EndedEvent } from '../../src/exec/protocol.ts'
 import { spawnCommand } from '../../src/exec/spawn-command.ts'
 import { shell, specOf } from './world.ts'
 
@@ -50,7 +50,7 @@ export function begin(script: string, deadline = NO_DEADLINE): Scene {
     send: (event) => {
       if (event.kind !== 'output') return
       pieces.push(event.bytes)
-      queueMicrotask(() => execution.acknowledge(creditOf(event.bytes)))
+      queueMicrotask(() => execution.acknowledge(computeOutputCredit(event.bytes)))
     },
     ownerOfOrphan: () => 'strange',
   })

@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest'
 import { KiB, LIMITS, MiB, present, silentLogger } from '../../src/base/index.ts'
 import { GuardedExecution } from '../../src/exec/guarded-execution.ts'
 import { OutputPump } from '../../src/exec/output-pump.ts'
-import { creditOf, type RunCommand } from '../../src/exec/protocol.ts'
+import { computeOutputCredit, type RunCommand } from '../../src/exec/protocol.ts'
 import { TrackedExecution } from '../../src/exec/tracked-execution.ts'
 import { readProcess } from '../../src/os/linux/processes.ts'
 import { noContainers } from './guarded-scene.ts'
@@ -148,8 +148,8 @@ describe('output', () => {
       stdout.write('x')
       await new Promise(setImmediate)
     }
-    expect(sent.length).toBeLessThan(LIMITS.execWindowBytesMax / creditOf(Buffer.alloc(0)))
-    for (const piece of sent.splice(0)) pump.acknowledge(creditOf(piece))
+    expect(sent.length).toBeLessThan(LIMITS.execWindowBytesMax / computeOutputCredit(Buffer.alloc(0)))
+    for (const piece of sent.splice(0)) pump.acknowledge(computeOutputCredit(piece))
     expect(stdout.isPaused()).toBe(false)
   })
 
@@ -166,7 +166,7 @@ describe('output', () => {
     await print(stdout, 'b')
     await print(stdout, 'c')
     expect(sent).toEqual(['stdout a'])
-    pump.acknowledge(creditOf(Buffer.from('a')))
+    pump.acknowledge(computeOutputCredit(Buffer.from('a')))
     expect(sent).toEqual(['stdout a', 'stdout bc'])
     await print(stdout, 'd')
     await print(stderr, 'e')

@@ -1,6 +1,6 @@
 /** Decides to whom a process belongs that a GPU driver names by its pid. The processes of the machine are simulated. */
 import { expect, test } from 'vitest'
-import { type ProcessFacts, processOwner } from '../../src/exec/process-owner.ts'
+import { findProcessOwner, type ProcessFacts } from '../../src/exec/process-owner.ts'
 
 /**
  * Guardian 10 (marked) has started task 20, which has started 21. 30 is a program of the owner. 40 has ended and was
@@ -27,7 +27,7 @@ function facts(more: Partial<ProcessFacts> = {}): ProcessFacts {
   }
 }
 
-const ownerOf = (pid: number, more?: Partial<ProcessFacts>) => processOwner(pid, 'me', facts(more))
+const ownerOf = (pid: number, more?: Partial<ProcessFacts>) => findProcessOwner(pid, 'me', facts(more))
 
 test('a task that has overwritten its environment is known by the guardian above it', () => {
   expect([ownerOf(20), ownerOf(21), ownerOf(30)]).toEqual(['task', 'task', 'foreign'])
@@ -42,6 +42,6 @@ test('a process is gone when the kernel says so, and foreign when it is only hid
 })
 
 test('on this machine: process 1 is foreign, and a pid beyond the highest possible one is gone or foreign', () => {
-  expect(processOwner(1, 'me')).toBe('foreign')
-  expect(['gone', 'foreign']).toContain(processOwner(2 ** 30, 'me'))
+  expect(findProcessOwner(1, 'me')).toBe('foreign')
+  expect(['gone', 'foreign']).toContain(findProcessOwner(2 ** 30, 'me'))
 })

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { present } from '../../src/base/index.ts'
 import {
   endProcesses,
-  mayBelongTo,
+  isUnreadableGroupMember,
   type ProcessCriteria,
   ProcessSearch,
   planKillSignals,
@@ -157,7 +157,7 @@ describe('a command of root', () => {
     const tell = (
       one: ProcessInfo,
       { leader = undefined as ProcessInfo | undefined, isUnreadable = true } = {},
-    ) => mayBelongTo(shellOf, one, { get: () => leader, isUnreadable: () => isUnreadable })
+    ) => isUnreadableGroupMember(shellOf, one, { get: () => leader, isUnreadable: () => isUnreadable })
     const sudo = info(11, 1, 11, 10)
     expect(tell(sudo)).toBe(true)
     expect(tell(sudo, { isUnreadable: false })).toBe(false)

@@ -3,7 +3,7 @@ import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { AmdDriver } from '../../src/gpu/amd-driver.ts'
-import { inventoryOf } from '../../src/node/devices/inventory.ts'
+import { listAssignableGpus } from '../../src/node/devices/inventory.ts'
 import { AmdTree } from './amd-tree.ts'
 
 const SAMPLES = join(import.meta.dirname, '../../../shared/gpu-samples')
@@ -28,7 +28,7 @@ function gpusOf(sample: string, skip: (notice: string) => never) {
   onTestFinished(() => tree.remove())
   cpSync(join(SAMPLES, sample), tree.root, { recursive: true })
   const sampled = new AmdDriver(tree.root).sample()
-  return sampled.state === 'ready' ? inventoryOf(sampled) : []
+  return sampled.state === 'ready' ? listAssignableGpus(sampled) : []
 }
 
 // The sizes are the bytes in the files, as whole MiB. 0: the capture lacks the size.

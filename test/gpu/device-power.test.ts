@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { devicePower } from '../../src/gpu/device-power.ts'
+import { readNvidiaPowerState } from '../../src/gpu/device-power.ts'
 
 /** Each device as `control runtime_status`, and what the driver says of runtime D3 if it is not enabled. */
 function machine(...devices: readonly string[]): string {
@@ -33,5 +33,5 @@ it.each([
   [['auto suspended', 'auto active'], 'awake'],
   [['auto suspended', 'on active'], 'always-on'],
 ] as const)('devices that are %j: %s', (devices, power) => {
-  expect(devicePower(machine(...devices))).toBe(power)
+  expect(readNvidiaPowerState(machine(...devices))).toBe(power)
 })

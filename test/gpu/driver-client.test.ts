@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { silentLogger } from '../../src/base/index.ts'
-import { DriverClient } from '../../src/gpu/index.ts'
+import { NvidiaClient } from '../../src/gpu/index.ts'
 import { compiler, DEVICES, FakeDriver } from './fake-nvml/fake-driver.ts'
 
 const STAND_IN = fileURLToPath(new URL('./stand-in.ts', import.meta.url))
@@ -12,9 +12,9 @@ const STAND_IN = fileURLToPath(new URL('./stand-in.ts', import.meta.url))
 const until = (condition: () => boolean): Promise<void> =>
   vi.waitFor(() => expect(condition()).toBe(true), { timeout: 120_000, interval: 10 })
 
-function clientOf(library: string | undefined, answerMsMax?: number): DriverClient {
+function clientOf(library: string | undefined, answerMsMax?: number): NvidiaClient {
   const limit = answerMsMax === undefined ? {} : { answerMsMax }
-  const client = new DriverClient({ library, logger: silentLogger, ...limit })
+  const client = new NvidiaClient({ library, logger: silentLogger, ...limit })
   onTestFinished(() => client.stop())
   return client
 }

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { type AddressInfo, connect } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { MiB, silentLogger } from '../../src/base/index.ts'
-import { ByteBudget, Connections } from '../../src/http/index.ts'
+import { ByteBudget, ConnectionLimiter } from '../../src/http/index.ts'
 import { Listener } from '../../src/http/listener.ts'
 import type { Reply } from '../../src/http/reply.ts'
 
@@ -25,7 +25,7 @@ test.each(['before', 'after'])(
       authentication: undefined,
       rateLimit: undefined,
       budget,
-      connections: new Connections(),
+      connections: new ConnectionLimiter(),
       refusal: () => undefined,
       logger: silentLogger,
     })

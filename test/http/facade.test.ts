@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import { createFacade, type EnrolHandler, type Facade, type FacadeSecrets } from '../../src/http/index.ts'
-import { urlsOf } from '../../src/http/listen-urls.ts'
+import { listServerUrls } from '../../src/http/listen-urls.ts'
 import { FakeMesh } from './support/fake-mesh.ts'
 import { ANSWER, ENROL_BODY, LogCapture, TestClock } from './support/fixtures.ts'
 
@@ -187,18 +187,18 @@ describe('URLs of a listening address', () => {
   const own = ['192.168.1.5', '10.0.0.7', 'fd00::7', '127.0.0.1', '::1']
 
   it('are that address, in brackets when it is IPv6, and none when the machine has lost it', () => {
-    expect(urlsOf('https', '10.0.0.7', 9847, own)).toEqual(['https://10.0.0.7:9847'])
-    expect(urlsOf('http', 'fd00::7', 9847, own)).toEqual(['http://[fd00::7]:9847'])
-    expect(urlsOf('http', '10.0.0.8', 9847, own)).toEqual([])
-    expect(urlsOf('http', '127.0.0.2', 9847, [])).toEqual(['http://127.0.0.2:9847'])
+    expect(listServerUrls('https', '10.0.0.7', 9847, own)).toEqual(['https://10.0.0.7:9847'])
+    expect(listServerUrls('http', 'fd00::7', 9847, own)).toEqual(['http://[fd00::7]:9847'])
+    expect(listServerUrls('http', '10.0.0.8', 9847, own)).toEqual([])
+    expect(listServerUrls('http', '127.0.0.2', 9847, [])).toEqual(['http://127.0.0.2:9847'])
   })
 
   it('of every interface name each of their addresses', () => {
-    expect(urlsOf('http', '0.0.0.0', 1, own)).toEqual([
+    expect(listServerUrls('http', '0.0.0.0', 1, own)).toEqual([
       'http://192.168.1.5:1',
       'http://10.0.0.7:1',
       'http://127.0.0.1:1',
     ])
-    expect(urlsOf('http', '::', 1, own)).toHaveLength(own.length)
+    expect(listServerUrls('http', '::', 1, own)).toHaveLength(own.length)
   })
 })

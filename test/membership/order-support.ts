@@ -1,6 +1,11 @@
 import fc from 'fast-check'
 import { type PeerId, unixMs } from '../../src/base/index.ts'
-import { encodeStatement, type Order, type OrderStatement, readOrder } from '../../src/membership/index.ts'
+import {
+  decodeAdminOrder,
+  encodeOrderStatement,
+  type Order,
+  type OrderStatement,
+} from '../../src/membership/index.ts'
 import { peer } from './support.ts'
 
 export const A = peer('a')
@@ -35,8 +40,8 @@ export function order(fields: Fields = {}): Order {
     ...(untilUnixMs === undefined ? {} : { untilUnixMs: unixMs(untilUnixMs) }),
     ...(drainDeadlineUnixMs === undefined ? {} : { drainDeadlineUnixMs: unixMs(drainDeadlineUnixMs) }),
   } as OrderStatement
-  const statement = encodeStatement(about)
-  return readOrder({ statement, signature: signatureFor(statement) })
+  const statement = encodeOrderStatement(about)
+  return decodeAdminOrder({ statement, signature: signatureFor(statement) })
 }
 
 /** FNV-1a of the statement in each of 16 lanes: the same for the same bytes, otherwise different. */

@@ -2,12 +2,12 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LIMITS, unixMs } from '../../src/base/index.ts'
 import {
-  blockerOf,
+  decodeAdminOrder,
+  findNewWorkBlocker,
+  findRunningWorkBlocker,
   isDrainOver,
   type Order,
   OrderTable,
-  readOrder,
-  runningWorkBlockerOf,
 } from '../../src/membership/index.ts'
 import { A, anyOrder, B, NOW, order } from './order-support.ts'
 import { peer } from './support.ts'
@@ -151,22 +151,22 @@ describe('merging, for any orders', () => {
 describe('the combined effect of the orders about a node', () => {
   it('quarantine and retirement bar new work and renewals, and the gravest reason is named', () => {
     const registry = registryOf([order({ field: 'retire' }), order({ field: 'maintenance' })])
-    expect(blockerOf(registry.adminState(B, now))).toBe('retired')
-    expect(runningWorkBlockerOf(registry.adminState(B, now), now)).toBe('retired')
+    expect(findNewWorkBlocker(registry.adminState(B, now))).toBe('retired')
+    expect(findRunningWorkBlocker(registry.adminState(B, now), now)).toBe('retired')
     registry.merge(order())
-    expect(blockerOf(registry.adminState(B, now))).toBe('quarantined')
+    expect(findNewWorkBlocker(registry.adminState(B, now))).toBe('quarantined')
   })
 
   it('maintenance bars new work until its end, by the clock of the asking node', () => {
     const registry = registryOf([order({ field: 'maintenance', untilUnixMs: NOW + 100 })])
-    expect(blockerOf(registry.adminState(B, unixMs(NOW + 99)))).toBe('maintenance')
-    expect(blockerOf(registry.adminState(B, unixMs(NOW + 100)))).toBeUndefined()
+    expect(findNewWorkBlocker(registry.adminState(B, unixMs(NOW + 99)))).toBe('maintenance')
+    expect(findNewWorkBlocker(registry.adminState(B, unixMs(NOW + 100)))).toBeUndefined()
   })
 
   it('running work may continue until the deadline of the drain, and without a deadline until it is done', () => {
     const drained = registryOf([order({ field: 'maintenance', drainDeadlineUnixMs: NOW + 100 })])
     const ends = [99, 100].map((ms) =>
-      runningWorkBlockerOf(drained.adminState(B, unixMs(NOW + ms)), unixMs(NOW + ms)),
+      findRunningWorkBlocker(drained.adminState(B, unixMs(NOW + ms)), unixMs(NOW + ms)),
     )
     expect(ends).toEqual([undefined, 'maintenance'])
     const patient = registryOf([order({ field: 'maintenance' })]).adminState(B, now)
@@ -185,7 +185,7 @@ describe('the combined effect of the orders about a node', () => {
 describe('the bytes of an order', () => {
   it('the signed bytes are the ones that are read and passed on', () => {
     const given = order({ field: 'maintenance', reason: 'new fan', untilUnixMs: NOW + 5 })
-    expect(readOrder(given.signed)).toEqual(given)
+    expect(decodeAdminOrder(given.signed)).toEqual(given)
     expect(given.says).toMatchObject({ field: 'maintenance', reason: 'new fan', untilUnixMs: NOW + 5 })
   })
 

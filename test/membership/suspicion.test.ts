@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { bootMs } from '../../src/base/index.ts'
 import { Timer } from '../../src/membership/agenda.ts'
 import { LocalHealth } from '../../src/membership/local-health.ts'
-import { RoundTrip } from '../../src/membership/rtt.ts'
+import { RoundTripEstimator } from '../../src/membership/rtt.ts'
 import { minSuspicionTimeoutMs, Suspicion } from '../../src/membership/suspicion.ts'
 import { LAN, numbered } from './support.ts'
 
@@ -79,18 +79,18 @@ describe('the time to refute', () => {
 
 describe('round trips (RFC 6298 §2)', () => {
   test('the first sample R gives SRTT = R, RTTVAR = R/2, RTO = 3·R', () => {
-    expect(new RoundTrip(100)).toMatchObject({ smoothedMs: 100, variationMs: 50, timeoutMs: 300 })
+    expect(new RoundTripEstimator(100)).toMatchObject({ smoothedMs: 100, variationMs: 50, timeoutMs: 300 })
   })
 
   test('further samples: RTTVAR first, with the old SRTT, by a quarter; then SRTT by an eighth', () => {
-    const trip = new RoundTrip(100)
+    const trip = new RoundTripEstimator(100)
     trip.add(180)
     expect(trip).toMatchObject({ smoothedMs: 110, variationMs: 57.5, timeoutMs: 340 })
   })
 })
 
 test('the least round trip: of the last eight, and none from before a new connection', () => {
-  const trip = new RoundTrip(80)
+  const trip = new RoundTripEstimator(80)
   trip.add(3)
   for (let count = 0; count < 7; count += 1) trip.add(90)
   expect(trip.leastMs).toBe(3)

@@ -6,7 +6,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { createSocksServer } from '../../bootstrap/drill/trip/socks-server.ts'
 import { peerIdOfSeed } from '../../src/net/identity.ts'
-import { connectThroughProxy, routesTo } from '../../src/net/proxy/index.ts'
+import { connectThroughProxy, listProxyRoutes } from '../../src/net/proxy/index.ts'
 import { postToMesh } from '../../src/node/identity/index.ts'
 import { bytes, seeds, startNode, stopAll, WAIT } from './support.ts'
 
@@ -62,6 +62,6 @@ test('an error names the proxy and the cause, and never the password', async () 
 })
 
 test('the direct route stays, and loopback never goes through the proxy', () => {
-  expect(routesTo('192.168.1.10', 'socks5://proxy')).toEqual([undefined, 'socks5://proxy'])
-  expect(routesTo('127.0.0.1', 'socks5://proxy')).toEqual([undefined])
+  expect(listProxyRoutes('192.168.1.10', 'socks5://proxy')).toEqual([undefined, 'socks5://proxy'])
+  expect(listProxyRoutes('127.0.0.1', 'socks5://proxy')).toEqual([undefined])
 })

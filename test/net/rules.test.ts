@@ -13,9 +13,9 @@ import {
   preferReachableAddresses,
   selectAnnouncedAddresses,
 } from '../../src/net/addresses.ts'
-import { isChooser, shouldReplaceConnection } from '../../src/net/arbitration.ts'
+import { isConnectionChooser, shouldReplaceConnection } from '../../src/net/arbitration.ts'
 import { backoffMs } from '../../src/net/backoff.ts'
-import { reasonOf } from '../../src/net/failure.ts'
+import { describeLibp2pError } from '../../src/net/failure.ts'
 import { peerIdOfSeed } from '../../src/net/index.ts'
 import { nearestFirst } from '../../src/net/nearness.ts'
 import { DEFAULT_SETTINGS } from '../../src/net/settings.ts'
@@ -32,7 +32,7 @@ test("a seed's peer id is the one that libp2p derives", async () => {
 
 describe('arbitration', () => {
   test('exactly one side of a pair chooses', () => {
-    expect(isChooser(one, two)).not.toBe(isChooser(two, one))
+    expect(isConnectionChooser(one, two)).not.toBe(isConnectionChooser(two, one))
   })
 
   const inUse = (direction: 'inbound' | 'outbound', ageMs: number, isOpen = true) => ({
@@ -189,9 +189,11 @@ test('back-off doubles up to its maximum, and takes a random value from the uppe
 
 test('every rejection of libp2p has a reason, Events too', () => {
   const close = Object.assign(new Event('close'), { error: new RangeError('reset') })
-  expect(reasonOf(close)).toBe('reset')
-  expect(reasonOf(new Event('close'))).toBe('event "close"')
-  expect(reasonOf(new AggregateError([new RangeError('one'), close], 'all failed'))).toBe('one; reset')
-  expect(reasonOf(Object.assign(new RangeError('x'), { message: '' }))).toBe('RangeError')
-  expect(reasonOf('text')).toBe('text')
+  expect(describeLibp2pError(close)).toBe('reset')
+  expect(describeLibp2pError(new Event('close'))).toBe('event "close"')
+  expect(describeLibp2pError(new AggregateError([new RangeError('one'), close], 'all failed'))).toBe(
+    'one; reset',
+  )
+  expect(describeLibp2pError(Object.assign(new RangeError('x'), { message: '' }))).toBe('RangeError')
+  expect(describeLibp2pError('text')).toBe('text')
 })

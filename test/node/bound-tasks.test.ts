@@ -5,11 +5,11 @@ import { nodeId, present, silentLogger, unixMs } from '../../src/base/index.ts'
 import { statisticsOfTask } from '../../src/features/rollout/node/statistics.ts'
 import { createKeepAwake } from '../../src/node/compose.ts'
 import { cancelAndWait } from '../../src/node/submitter/cancelling.ts'
-import { stateText } from '../../src/node/submitter/explaining.ts'
-import { fallbackOf } from '../../src/node/submitter/placing.ts'
+import { describeTaskState } from '../../src/node/submitter/explaining.ts'
+import { resolveFallbackPolicy } from '../../src/node/submitter/placing.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
 import { taskView } from '../../src/node/submitter/task-views.ts'
-import { memberId } from '../../src/task/index.ts'
+import { deriveMemberTaskId } from '../../src/task/index.ts'
 import { done, expel } from './support/expelling.ts'
 import { numbered, type Options, printed, TaskScene } from './support/task-scene.ts'
 
@@ -23,7 +23,7 @@ const places = (submission: Submission) => scene.spans(submission.task.taskId).m
 
 /** As `populi submit`. */
 const submit = (argv: string[], options: Options = {}) =>
-  scene.submit(argv, { attached: false, ...options, ...fallbackOf({ ...options, demand: {} }, A) })
+  scene.submit(argv, { attached: false, ...options, ...resolveFallbackPolicy({ ...options, demand: {} }, A) })
 
 async function running(argv: string[], options: Options = {}): Promise<Submission> {
   const submission = submit(argv, options)
@@ -115,7 +115,7 @@ describe('a running task', () => {
     const [worker] = places(task)
     scene.mesh.kill(worker === 'b' ? 'c' : 'b')
     await run(3000)
-    expect(stateText(recordOf(task))).toContain(`it is bound to ${worker} because`)
+    expect(describeTaskState(recordOf(task))).toContain(`it is bound to ${worker} because`)
     scene.mesh.stop('a')
     await run(40_000)
     scene.mesh.goOn('a')
@@ -283,9 +283,9 @@ describe('3 voters: the worker of a bound task is out of reach', () => {
       scene.cut('ab', 'bc')
       await run(60_000)
       expect(taskView(recordOf(task))).toMatchObject({ state: 'running', reason: 'worker_away' })
-      expect(stateText(recordOf(task))).toMatch(/out of reach since 2\d{3}-/)
+      expect(describeTaskState(recordOf(task))).toMatch(/out of reach since 2\d{3}-/)
       scene.heal()
-      expect(stateText(await scene.finish(task))).toBe('has failed on b with exit code 3')
+      expect(describeTaskState(await scene.finish(task))).toBe('has failed on b with exit code 3')
       expect(recordOf(task)).toMatchObject({ reason: 'populi_remote_lease_hold', refusedResults: 0 })
     },
   )
@@ -405,7 +405,7 @@ describe('3 voters: the worker restarts', () => {
       await reboot()
       await scene.finish(array)
       const members = [0, 1, 2, 3, 4, 5, 6, 7].map((at) =>
-        scene.mesh.get('a').node.submitter.find(memberId(array.task.taskId, at)),
+        scene.mesh.get('a').node.submitter.find(deriveMemberTaskId(array.task.taskId, at)),
       )
       expect(members.map((member) => recordOf(member).state)).toEqual([
         'failed',

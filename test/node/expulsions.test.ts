@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { LOG_FEATURES } from '../../src/authority/index.ts'
 import { encode, type PeerId, toCodedError, unixMs } from '../../src/base/index.ts'
-import { encodeStatement, type OrderStatement } from '../../src/membership/index.ts'
+import { encodeOrderStatement, type OrderStatement } from '../../src/membership/index.ts'
 import type { ExpulsionView } from '../../src/node/control/views/expulsion-view.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
 import { done as doneIn, expel as expelIn, expellingAt } from './support/expelling.ts'
@@ -231,7 +231,7 @@ describe('a machine that only the stolen one has told of', () => {
       const { registry } = mesh.get('b')
       registry.add([entryOf('new'), entryOf('ghost')], peerOf('d'))
       registry.add([entryOf('newer')], peerOf('new'))
-      const statement = encodeStatement({
+      const statement = encodeOrderStatement({
         version: 1,
         scopeId: 'scope',
         issuer: peerOf(issuer),
@@ -263,7 +263,7 @@ describe('a machine that only the stolen one has told of', () => {
     const order = { version: 1, scopeId: 'scope', issuer: peerOf('ghost'), subject: peerOf('a') } as const
     const time = { wallMs: mesh.time.wall(), counter: 0 }
     const orders = ['expel', 'retire'].map((field) => {
-      const statement = encodeStatement({ ...order, ...time, field, on: true } as OrderStatement)
+      const statement = encodeOrderStatement({ ...order, ...time, field, on: true } as OrderStatement)
       return { statement, signature: standInKeys(peerOf('ghost')).sign(statement) }
     })
     await done(rpc.request(peerOf('b'), raw('orders.tell'), encode({ orders, fresh: true }), 1000))

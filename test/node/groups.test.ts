@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LIMITS, present } from '../../src/base/index.ts'
-import { membersOf } from '../../src/task/index.ts'
+import { listGroupRanks } from '../../src/task/index.ts'
 import { GroupScene } from './support/group-scene.ts'
 import { printed } from './support/task-scene.ts'
 import { peerOf, type VirtualMesh } from './support/virtual-mesh.ts'
@@ -188,7 +188,7 @@ describe('3 machines: a running group', () => {
     const group = await scene.running(ENDLESS)
     mesh
       .get('a')
-      .node.submitter.find(present(membersOf(group.task.record)[1], 'rank 1').taskId)
+      .node.submitter.find(present(listGroupRanks(group.task.record)[1], 'rank 1').taskId)
       .cancel()
     expect(await scene.finish(group)).toMatchObject({
       state: 'failed',

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { silentLogger } from '../../src/base/index.ts'
 import { Cli, type CliDeps } from '../../src/cli/index.ts'
-import { processIo } from '../../src/cli/io.ts'
+import { createProcessIo } from '../../src/cli/io.ts'
 import { defineFeature } from '../../src/features/feature.ts'
 import { ALL_CALLS, FEATURES } from '../../src/features/index.ts'
 import { buildTools } from '../../src/features/mcp/cli/tools.ts'
@@ -14,7 +14,7 @@ import { connect } from '../../src/node/control/index.ts'
 import { type EmbeddableNode, initNode, joinNode, startNode } from '../../src/node/index.ts'
 import {
   allTaskOptions,
-  isTakenBy,
+  entryAcceptsOption,
   optionName,
   type TaskEntry,
   type TaskOption,
@@ -201,7 +201,7 @@ const thenRun = (add: Entry['start']) => async (cwd: string, given: Given) => {
 }
 
 async function callTool(cwd: string, given: Given) {
-  const agentCli = Object.assign(new Cli(processIo(), { connect } as CliDeps, features), { dataDir })
+  const agentCli = Object.assign(new Cli(createProcessIo(), { connect } as CliDeps, features), { dataDir })
   const rights = { root: cwd, readOnly: false, on: undefined, maxGpus: undefined }
   const call = {
     cli: agentCli,
@@ -300,7 +300,7 @@ test('every option of the table has a sample', () => {
 
 describe.each(Object.entries(ENTRIES))('2 nodes, %s', (_, { takes, start, isRetried, without = [] }) => {
   const isTaken = (option: TaskOption) =>
-    typeof takes === 'string' ? isTakenBy(takes, option) : takes(option)
+    typeof takes === 'string' ? entryAcceptsOption(takes, option) : takes(option)
 
   test.each(Object.entries(TASKS))(
     'the options for %s arrive, or are refused by name',

@@ -2,7 +2,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { nodeId } from '../../src/base/index.ts'
 import type { NodeConfig } from '../../src/node/config/index.ts'
-import { fallbackOf } from '../../src/node/submitter/placing.ts'
+import { resolveFallbackPolicy } from '../../src/node/submitter/placing.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
 import { taskView } from '../../src/node/submitter/task-views.ts'
 import { type Options, TaskScene } from './support/task-scene.ts'
@@ -13,7 +13,10 @@ afterEach(() => scene.judge())
 const run = (ms: number) => scene.mesh.time.run(ms)
 const places = ({ task }: Submission) => scene.spans(task.taskId).map(({ at }) => at)
 const submit = (argv: string[], options: Options) =>
-  scene.submit(argv, { ...options, ...fallbackOf({ ...options, demand: options.demand ?? {} }, nodeId('a')) })
+  scene.submit(argv, {
+    ...options,
+    ...resolveFallbackPolicy({ ...options, demand: options.demand ?? {} }, nodeId('a')),
+  })
 
 async function start(ofWorker: Partial<NodeConfig> = {}): Promise<void> {
   scene = await TaskScene.start()

@@ -10,7 +10,7 @@ import { findDeniedFolders } from '../../src/features/doctor/node/protected-fold
 import { ownInterfaces } from '../../src/net/interfaces/index.ts'
 import { refusePortShadowing } from '../../src/os/index.ts'
 import { parseVmStatAvailableBytes } from '../../src/os/macos/memory.ts'
-import { macPower } from '../../src/os/macos/power.ts'
+import { readMacPowerState } from '../../src/os/macos/power.ts'
 import { DiskBudget } from '../../src/store/disk-budget.ts'
 import { openLevelEngine } from '../../src/store/level-engine.ts'
 
@@ -28,7 +28,7 @@ test.for([
   ["Now drawing from 'AC Power'\n", false, false],
   ['', false, false],
 ] as const)('pmset tells a MacBook, and whether it is plugged in: %j', ([text, hasBattery, isOnBattery]) => {
-  expect(macPower(text)).toEqual({ hasBattery, isOnBattery })
+  expect(readMacPowerState(text)).toEqual({ hasBattery, isOnBattery })
 })
 
 test('pages of the file cache count as available memory', () => {

@@ -16,7 +16,7 @@ import { Models } from '../../src/features/models/node/models.ts'
 import { OtelExport } from '../../src/features/otel/node/otel-export.ts'
 import { Reactions } from '../../src/features/reactions/node/reactions.ts'
 import { Rollout } from '../../src/features/rollout/node/rollout.ts'
-import { OwnSchedules } from '../../src/features/schedules/node/own-schedules.ts'
+import { PinnedScheduleRunner } from '../../src/features/schedules/node/own-schedules.ts'
 import { initNode } from '../../src/library/index.ts'
 import { MeshNetwork } from '../../src/net/index.ts'
 import { KeepAwake } from '../../src/node/awake/keep-awake.ts'
@@ -32,7 +32,16 @@ import { LOOPBACK_FLAGS } from '../node/support/declarations.ts'
 
 const PARTS = [
   ...[EventLog, DeviceWatch, GuardianClient, MeshNetwork, ListenerManager, KeepAwake, Worker, Submitter],
-  ...[MembershipDriver, OwnSchedules, CopyJobs, FilesClient, Outbox, Forwards, LegacyWork, OwnAbsence],
+  ...[
+    MembershipDriver,
+    PinnedScheduleRunner,
+    CopyJobs,
+    FilesClient,
+    Outbox,
+    Forwards,
+    LegacyWork,
+    OwnAbsence,
+  ],
   ...[Dashboard, Models, Reactions, OtelExport, Rollout, LongMessageMonitor],
 ]
 

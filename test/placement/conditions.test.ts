@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { type Resources, taskId } from '../../src/base/index.ts'
-import { type Candidate, type Device, type PlacementTask, place } from '../../src/placement/index.ts'
+import { type Candidate, type Device, type PlacementTask, planPlacement } from '../../src/placement/index.ts'
 import { candidate, gpu, HERE, needing, OPEN, PLAIN, task, withGpus } from './support.ts'
 
 /** What must change for attic to take the task. */
 function changes(attic: Candidate, wanted: PlacementTask): readonly string[] | undefined {
-  const { verdicts } = place(wanted, [HERE, attic], OPEN)
+  const { verdicts } = planPlacement(wanted, [HERE, attic], OPEN)
   return verdicts.find(({ nodeId }) => nodeId === attic.nodeId)?.conditions
 }
 

@@ -4,8 +4,8 @@ import {
   type Candidate,
   chooseGpusForTask,
   type Device,
-  deviceObjections,
-  place,
+  findGpuObjections,
+  planPlacement,
   resolveGpuKind,
 } from '../../src/placement/index.ts'
 import { candidate, gpu, HERE, needing, OPEN, PLAIN } from './support.ts'
@@ -28,19 +28,19 @@ describe('the GPUs of one machine', () => {
     [{ gpus: 2, gpu_kind: 'any', min_cuda: '12' }, undefined],
   ])('%j gets %j', (resources, kinds) => {
     expect(chooseGpusForTask(resources, gpus)?.devices.map(({ kind = 'nvidia' }) => kind)).toEqual(kinds)
-    expect(deviceObjections(resources, gpus)).toEqual(kinds ? [] : ['gpu_kind_missing'])
+    expect(findGpuObjections(resources, gpus)).toEqual(kinds ? [] : ['gpu_kind_missing'])
   })
 
   it('a task of any kind waits for a busy kind when the other is too small', () => {
     const both = [gpu('n', { memoryMib: 1024 }), amd('a', { state: 'leased' })]
-    expect(deviceObjections({ gpus: 1, gpu_kind: 'any', min_vram_mib: 2048 }, both)).toEqual(['gpu_leased'])
+    expect(findGpuObjections({ gpus: 1, gpu_kind: 'any', min_vram_mib: 2048 }, both)).toEqual(['gpu_leased'])
   })
 
   it('a task waits for a busy GPU beside one that the account may not open, and not for that one alone', () => {
     const closed = amd('a', { state: 'withheld', reason: 'gpu_no_access' })
     const one = { gpus: 1, gpu_kind: 'amd' } as const
-    expect(deviceObjections(one, [closed, amd('b', { state: 'leased' })])).toEqual(['gpu_leased'])
-    expect(deviceObjections(one, [closed])).toEqual(['gpu_no_access'])
+    expect(findGpuObjections(one, [closed, amd('b', { state: 'leased' })])).toEqual(['gpu_leased'])
+    expect(findGpuObjections(one, [closed])).toEqual(['gpu_no_access'])
   })
 
   it('a free card is preferred to an APU, on one machine and on two, unless only the APU is large enough', () => {
@@ -51,16 +51,16 @@ describe('the GPUs of one machine', () => {
       candidate('desk', { machine: { ...PLAIN, gpus: [amd('card')] }, runningTasks: 15 }),
       candidate('mini', { machine: { ...PLAIN, gpus: [apu] } }),
     ]
-    expect(place(needing(one), [HERE, ...machines], OPEN)).toMatchObject({ nodeId: 'desk' })
+    expect(planPlacement(needing(one), [HERE, ...machines], OPEN)).toMatchObject({ nodeId: 'desk' })
     const large = needing({ ...one, min_vram_mib: 65_536 })
-    expect(place(large, [HERE, ...machines], OPEN)).toMatchObject({ nodeId: 'mini' })
+    expect(planPlacement(large, [HERE, ...machines], OPEN)).toMatchObject({ nodeId: 'mini' })
   })
 
   it('a task waits only for the driver of its own kind', () => {
     const attic = candidate('attic', {
       machine: { ...PLAIN, gpus: [amd('a')], gpuProblem: 'gpu_driver_updated' },
     })
-    const reasonOf = (resources: Resources) => place(needing(resources), [HERE, attic], OPEN).reason
+    const reasonOf = (resources: Resources) => planPlacement(needing(resources), [HERE, attic], OPEN).reason
     expect(reasonOf({ gpus: 1 })).toBe('gpu_driver_updated')
     expect(reasonOf({ gpus: 1, gpu_kind: 'amd' })).toBe('populi_remote_lease_hold')
   })

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import type { Reason, Resources } from '../../src/base/index.ts'
-import { type Candidate, type Device, type PlacementTask, place } from '../../src/placement/index.ts'
+import { type Candidate, type Device, type PlacementTask, planPlacement } from '../../src/placement/index.ts'
 import { isTransientReason } from '../../src/placement/passing.ts'
 import { candidate, gpu, HERE, needing, OPEN, PLAIN, task, withGpus } from './support.ts'
 
 function against(attic: Candidate, wanted: PlacementTask): readonly Reason[] | undefined {
-  const plan = place(wanted, [HERE, attic], OPEN)
+  const plan = planPlacement(wanted, [HERE, attic], OPEN)
   return plan.verdicts.find(({ nodeId }) => nodeId === attic.nodeId)?.reasons
 }
 
@@ -97,7 +97,7 @@ describe('what is enough', () => {
 
 describe('of several machines that fit', () => {
   const chosen = (candidates: readonly Candidate[], wanted = needing()): readonly [string, ...Reason[]][] => {
-    const plan = place(wanted, [HERE, ...candidates], OPEN)
+    const plan = planPlacement(wanted, [HERE, ...candidates], OPEN)
     const others = plan.verdicts.filter(({ nodeId }) => nodeId !== 'here')
     return others.map(({ nodeId, reasons }) => [nodeId, ...reasons])
   }
@@ -157,7 +157,9 @@ describe('of several machines that fit', () => {
   test('with scoring switched off, the one with the fewest running tasks', () => {
     const far = candidate('far', { surface: 'overlay', rttMs: 500, lending: 'last' })
     const near = candidate('near', { runningTasks: 1 })
-    expect(place(task(), [HERE, far, near], { ...OPEN, isScored: false })).toMatchObject({ nodeId: 'far' })
+    expect(planPlacement(task(), [HERE, far, near], { ...OPEN, isScored: false })).toMatchObject({
+      nodeId: 'far',
+    })
   })
 })
 
@@ -165,11 +167,11 @@ test('VRAM that no other node has: it runs here, with the code of the older orch
   const wanted = needing({ min_vram_mib: 20_000 })
   const here = withGpus('here', [gpu('a')], { self: true, surface: 'local' })
   const small = withGpus('attic', [gpu('a', { memoryMib: 8192 })])
-  expect(place(wanted, [here, small], OPEN)).toMatchObject({
+  expect(planPlacement(wanted, [here, small], OPEN)).toMatchObject({
     surface: 'local',
     reason: 'local_queue_fallback_insufficient_vram',
   })
-  expect(place(wanted, [here, { ...small, status: 'dead' }], OPEN)).toMatchObject({
+  expect(planPlacement(wanted, [here, { ...small, status: 'dead' }], OPEN)).toMatchObject({
     reason: 'local_queue_default',
   })
 })

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { PeerId, Resources } from '../../src/base/index.ts'
-import { gpusToClear, serverToStop } from '../../src/placement/index.ts'
+import { chooseGpusToUnload, chooseServerToStop } from '../../src/placement/index.ts'
 import { gpu, HERE, needing, OPEN, withGpus } from './support.ts'
 
 const serving = (name: string) => gpu(name, { state: 'foreign', reason: 'gpu_serving', freeMib: 0 })
@@ -13,7 +13,7 @@ it.each<[string, Resources[], string[]]>([
   ['a task for another machine clears none', [{ gpus: 2, labels: ['attic'] }], []],
 ])('%s', (_, needs, uuids) => {
   const waiting = needs.map((need, at) => ({ task: needing(need, `${at + 1}`), exclude: new Set<PeerId>() }))
-  expect([...gpusToClear(waiting, [HERE, DESK], OPEN).values()].flat()).toEqual(uuids)
+  expect([...chooseGpusToUnload(waiting, [HERE, DESK], OPEN).values()].flat()).toEqual(uuids)
 })
 
 const server = (name: string, mib: number, usedAt: number, more = {}) => ({
@@ -48,5 +48,5 @@ it.each([
   ['the size of the old one is unknown', 1, [server('a', Number.POSITIVE_INFINITY, 1)], 1000, 'a'],
   ['a server that never fits runs alone', 500, [], 10, undefined],
 ])('100 MiB for servers: %s', (_, mib, running, freeMib, stopped) => {
-  expect(serverToStop(mib, running, { budgetMib: 100, freeMib })?.name).toBe(stopped)
+  expect(chooseServerToStop(mib, running, { budgetMib: 100, freeMib })?.name).toBe(stopped)
 })

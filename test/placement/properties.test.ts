@@ -3,12 +3,12 @@ import { describe, expect, test } from 'vitest'
 import { nodeId, REASONS, type Resources, taskId, WORK_TYPES, type WorkType } from '../../src/base/index.ts'
 import {
   type Candidate,
-  choose,
+  choosePlacement,
   type Device,
   explainPlacement,
   type PlacementPolicy,
   type PlacementTask,
-  place,
+  planPlacement,
   WORK_TYPE_MATRIX,
 } from '../../src/placement/index.ts'
 import { candidate, gpu, PLAIN } from './support.ts'
@@ -131,7 +131,9 @@ const questions: fc.Arbitrary<Question> = candidates.chain((found) =>
 
 const eligibleOf = ({ task, candidates, policy }: Question): ReadonlySet<string> =>
   new Set(
-    place(task, candidates, policy).verdicts.flatMap(({ nodeId, eligible }) => (eligible ? [nodeId] : [])),
+    planPlacement(task, candidates, policy).verdicts.flatMap(({ nodeId, eligible }) =>
+      eligible ? [nodeId] : [],
+    ),
   )
 
 const without = (resources: Resources, key: keyof Resources): Resources =>
@@ -143,7 +145,7 @@ const checked = (holds: (question: Question) => void): void =>
 describe('properties of place', () => {
   test('every candidate has one verdict, with at least one reason of the vocabulary', () => {
     checked(({ task, candidates, policy }) => {
-      const { verdicts } = place(task, candidates, policy)
+      const { verdicts } = planPlacement(task, candidates, policy)
       expect(verdicts.map(({ peer }) => peer).toSorted()).toEqual(
         candidates.map(({ peer }) => peer).toSorted(),
       )
@@ -160,7 +162,7 @@ describe('properties of place', () => {
   test('the chosen node is eligible, and none is chosen only when none is', () => {
     checked((question) => {
       const { task, candidates, policy } = question
-      const choice = choose(task, candidates, policy)
+      const choice = choosePlacement(task, candidates, policy)
       const eligible = eligibleOf(question)
       if (choice.surface === 'none') expect([...eligible]).toEqual([])
       else expect(eligible).toContain(choice.nodeId)
@@ -169,7 +171,7 @@ describe('properties of place', () => {
 
   test('no node gets work that the switches, its own word, its state or the asker forbid', () => {
     checked(({ task, candidates, policy }) => {
-      const choice = choose(task, candidates, policy)
+      const choice = choosePlacement(task, candidates, policy)
       if (choice.surface === 'none') return
       expect(policy.exclude.has(choice.peer)).toBe(false)
       expect(task.on ?? choice.nodeId).toBe(choice.nodeId)
@@ -183,7 +185,7 @@ describe('properties of place', () => {
 
   test('no node gets work that its machine has no room for', () => {
     checked(({ task, candidates, policy }) => {
-      const choice = choose(task, candidates, policy)
+      const choice = choosePlacement(task, candidates, policy)
       if (choice.surface === 'none') return
       const machine = candidates.find(({ peer }) => peer === choice.peer)?.machine
       if (machine === undefined) return expect.fail('nothing is known of it')
@@ -207,7 +209,7 @@ describe('properties of place', () => {
           ? one
           : { ...one, machine: { ...one.machine, labels: ['gpu', 'gpus=8', 'cuda'] } },
       )
-      expect(place(asking, boasting, policy)).toEqual(place(asking, candidates, policy))
+      expect(planPlacement(asking, boasting, policy)).toEqual(planPlacement(asking, candidates, policy))
     })
   })
 
@@ -242,14 +244,14 @@ describe('properties of place', () => {
     )
     fc.assert(
       fc.property(shuffled, ([{ task, candidates, policy }, reordered]) => {
-        expect(place(task, reordered, policy)).toEqual(place(task, candidates, policy))
+        expect(planPlacement(task, reordered, policy)).toEqual(planPlacement(task, candidates, policy))
       }),
     )
   })
 
   test('explain names every candidate and no undefined reason', () => {
     checked(({ task, candidates, policy }) => {
-      const text = explainPlacement(place(task, candidates, policy))
+      const text = explainPlacement(planPlacement(task, candidates, policy))
       for (const { nodeId } of candidates) expect(text).toContain(`  ${nodeId}`)
       expect(text).not.toContain('undefined')
     })

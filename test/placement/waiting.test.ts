@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { LIMITS, type Resources } from '../../src/base/index.ts'
 import {
   type Candidate,
-  placeWaiting,
+  placeWaitingTasks,
   type SessionShare,
   type TaskAwaitingPlacement,
 } from '../../src/placement/index.ts'
@@ -28,7 +28,7 @@ function turns(
   nodes: readonly Candidate[],
   shares: Readonly<Record<string, SessionShare>> = {},
 ) {
-  const round = placeWaiting(all, [HERE, ...nodes], OPEN, new Map(Object.entries(shares)))
+  const round = placeWaitingTasks(all, [HERE, ...nodes], OPEN, new Map(Object.entries(shares)))
   return round.turns.map(({ waiting: one, choice }) =>
     choice.surface === 'none' ? `${one.task.id} -` : `${one.task.id} ${choice.nodeId}`,
   )
@@ -90,7 +90,7 @@ describe('one placement leaves the rest to the next', () => {
       '1 -',
       '2 attic',
     ])
-    const round = placeWaiting([large, waiting('2')], [HERE, busy], OPEN, new Map())
+    const round = placeWaitingTasks([large, waiting('2')], [HERE, busy], OPEN, new Map())
     expect([...round.reserved]).toEqual([[busy.peer, '1']])
     expect(round.turns[1]?.choice).toMatchObject({ surface: 'none', reason: 'reserved_for_earlier' })
     const free = withGpus('attic', [gpu('a'), gpu('b')], { reservedFor: large.task.id })
@@ -118,7 +118,7 @@ test('no round gives a GPU to two tasks, and what it decides does not depend on 
   fc.assert(
     fc.property(machines, tasks, (nodes, drawn) => {
       const all = drawn.map(({ id, gpus, ...fields }) => waiting(String(id), fields, { gpus }))
-      const { turns: given } = placeWaiting(
+      const { turns: given } = placeWaitingTasks(
         all,
         [candidate('here', { self: true }), ...nodes],
         OPEN,

@@ -1,6 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { type Reason, WORK_TYPES, type WorkType } from '../../src/base/index.ts'
-import { place, type Surface, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from '../../src/placement/index.ts'
+import {
+  type ConnectionKind,
+  planPlacement,
+  WORK_TYPE_MATRIX,
+  WORK_TYPE_RULES,
+} from '../../src/placement/index.ts'
 import { candidate, HERE, OPEN, task } from './support.ts'
 
 const TYPES = Object.keys(WORK_TYPES) as WorkType[]
@@ -9,12 +14,12 @@ const CELLS = TYPES.flatMap((workType) =>
 )
 
 function verdict(
-  { workType, surface }: { workType: WorkType; surface: Surface },
+  { workType, surface }: { workType: WorkType; surface: ConnectionKind },
   policy: Partial<typeof OPEN> = {},
   on?: string,
 ): readonly Reason[] | undefined {
   const wanted = { ...task('1', on), workType }
-  const plan = place(wanted, [HERE, candidate('attic', { surface })], { ...OPEN, ...policy })
+  const plan = planPlacement(wanted, [HERE, candidate('attic', { surface })], { ...OPEN, ...policy })
   return plan.verdicts.find(({ nodeId }) => nodeId === 'attic')?.reasons
 }
 
@@ -34,7 +39,7 @@ describe('the matrix of work types', () => {
   test.each(TYPES)('%s runs at home, whatever is switched off', (workType) => {
     const policy = { ...OPEN, remoteExecuteEnabled: false, leaseGatingEnabled: false }
     expect(WORK_TYPE_MATRIX[workType].local).toBe('allowed')
-    expect(place({ ...task(), workType }, [HERE], policy)).toMatchObject({ surface: 'local' })
+    expect(planPlacement({ ...task(), workType }, [HERE], policy)).toMatchObject({ surface: 'local' })
   })
 
   test('each rule is that of some cell', () => {

@@ -5,8 +5,8 @@ import { Level } from 'level'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { encode, present } from '../../src/base/index.ts'
 import { type NodeStores, openStores } from '../../src/store/index.ts'
-import { markPath, openMarkFile, readMarkFile } from '../../src/store/mark-file.ts'
-import { seal } from '../../src/store/record.ts'
+import { highWaterMarkPath, openMarkFile, readMarkFile } from '../../src/store/mark-file.ts'
+import { encodeCheckedRecord } from '../../src/store/record.ts'
 import { temporaryFolder } from './level-place.ts'
 import { bytes, contents } from './samples.ts'
 import {
@@ -73,7 +73,7 @@ function heldAfter(batchesLost: number): string {
 
 /** The state after a crash before the mark of the last `count` batches was synced. */
 async function setMarkBack(count: number): Promise<void> {
-  const found = present((await readMarkFile(markPath(database)))?.count, 'mark')
+  const found = present((await readMarkFile(highWaterMarkPath(database)))?.count, 'mark')
   const mark = await openMarkFile(database)
   await mark.start(found - count)
   await mark.close()
@@ -198,7 +198,7 @@ describe('a record that LevelDB considers sound', () => {
   })
 
   test('of a newer format is reported as such, not as damage', async () => {
-    const { key, value } = seal(Uint8Array.of(0x01), encode({ format: 3 }))
+    const { key, value } = encodeCheckedRecord(Uint8Array.of(0x01), encode({ format: 3 }))
     await rewrite(key, value)
     expect(await reading(work)).toMatchObject({
       code: 'store.version',

@@ -2,7 +2,7 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { type MarkFile, markPath, openMarkFile, readMarkFile } from '../../src/store/mark-file.ts'
+import { highWaterMarkPath, type MarkFile, openMarkFile, readMarkFile } from '../../src/store/mark-file.ts'
 import { temporaryFolder } from './level-place.ts'
 
 const SLOT_BYTES = 4096
@@ -16,7 +16,7 @@ let mark: MarkFile
 beforeEach(async () => {
   root = await temporaryFolder()
   database = join(root, 'db')
-  path = markPath(database)
+  path = highWaterMarkPath(database)
   mark = await openMarkFile(database)
 })
 

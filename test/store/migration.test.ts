@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import { MemoryDisk, openMemoryStores } from '../../simulations/world/memory-disk.ts'
 import { encode } from '../../src/base/index.ts'
-import { seal } from '../../src/store/record.ts'
+import { encodeCheckedRecord } from '../../src/store/record.ts'
 import { mixBits } from '../../src/store/section-reader.ts'
 import { bytes, entry, hardState, NO_BASE } from './samples.ts'
 
@@ -14,7 +14,7 @@ const BATCHES = 17
 function firstFormat(): MemoryDisk {
   const disk = new MemoryDisk()
   const put = (key: Buffer, payload: Uint8Array): number => {
-    const { check, value } = seal(key, payload)
+    const { check, value } = encodeCheckedRecord(key, payload)
     disk.records.set(key.toString('latin1'), new Uint8Array(value))
     return check
   }

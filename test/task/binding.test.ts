@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { bindCauseOf } from '../../src/task/index.ts'
+import { decideBindCause } from '../../src/task/index.ts'
 
 const voter = (more = {}) => ({ isThere: true, sleeps: false, isWorker: false, ...more })
 const THREE = [voter({ isWorker: true }), voter(), voter()]
@@ -31,5 +31,7 @@ test.each([
   ],
   ['no other machine fits', {}, { hasOtherNode: () => false }, 'no_other_node'],
 ])('%s decides whether a task is bound', (_, task, facts, cause) => {
-  expect(bindCauseOf({ fallback: 'local', attached: false, ...task }, { ...HEALTHY, ...facts })).toBe(cause)
+  expect(decideBindCause({ fallback: 'local', attached: false, ...task }, { ...HEALTHY, ...facts })).toBe(
+    cause,
+  )
 })

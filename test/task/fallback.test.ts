@@ -103,7 +103,7 @@ describe('an attached task', () => {
     script.say(WORKER, renew(L1))
     const spanEndsAt = script.now + SPAN_MS
     expect(script.do(lost)).toContainEqual({ type: 'wake-at', at: spanEndsAt })
-    expect(script.names(away)).toEqual(['noted', 'request-lease'])
+    expect(script.names(away)).toEqual(['history-added', 'request-lease'])
     script.now = spanEndsAt - 2
     expect(script.names({ type: 'span-over' })).toEqual([])
     script.now = spanEndsAt
@@ -141,7 +141,7 @@ describe('an attached task', () => {
     const script = new SubmitterScript()
     script.run()
     script.say(WORKER, result(L1, { ...endedBy('node-stopping'), quiet: false }))
-    expect(script.names(away)).toEqual(['noted', 'request-lease'])
+    expect(script.names(away)).toEqual(['history-added', 'request-lease'])
     expect(script.do(granted(L2)).at(-1)).toMatchObject({ to: HOME })
   })
 
@@ -192,7 +192,7 @@ describe('a detached task', () => {
   it('without an authority, waits when it was never offered, says so once, and is offered when there is a lease', () => {
     const script = new SubmitterScript(detached)
     script.place()
-    expect(script.names(away)).toEqual(['noted', 'request-lease'])
+    expect(script.names(away)).toEqual(['history-added', 'request-lease'])
     expect(script.do(away)).toEqual([{ type: 'request-lease', holder: WORKER, again: true }])
     expect(script.task.record.history.at(-1)).toMatchObject({ reason: 'lease_unavailable' })
     expect(script.do(granted(L2)).at(-1)).toMatchObject({ to: WORKER })
@@ -200,7 +200,7 @@ describe('a detached task', () => {
 
   it('without an authority, never runs at home without a lease after its worker is lost', () => {
     const script = lostTask(detached)
-    expect(names(script.do(away))).toEqual(['noted', 'request-lease'])
+    expect(names(script.do(away))).toEqual(['history-added', 'request-lease'])
     script.now += 100 * SPAN_MS
     expect(script.names({ type: 'span-over' })).toEqual([])
     expect(script.names(away)).toEqual(['request-lease'])
@@ -492,7 +492,7 @@ describe('a cancel of a task whose worker is lost', () => {
 it('home is barred by an admin order: the task fails when no node executes it any more, and not before', () => {
   const script = lostTask()
   const barred = { type: 'holder-barred', reason: 'maintenance', detail: 'home is in maintenance' } as const
-  expect(script.names(barred)).toEqual(['noted', 'request-lease'])
+  expect(script.names(barred)).toEqual(['history-added', 'request-lease'])
   expect(script.names(barred)).toEqual(['request-lease'])
   script.do({ type: 'lease-expired', leaseId: L1 })
   script.do(barred)

@@ -28,8 +28,8 @@ function ended(): WorkerScript {
 
 describe('an offer', () => {
   it('starts at once, without waiting for the disk, because its lease counts already', () => {
-    expect(offer().names({ type: 'offered' })).toEqual(['note', 'execute'])
-    expect(offer({ attached_ttl_ms: 3000 }).names({ type: 'offered' })).toEqual(['note', 'execute'])
+    expect(offer().names({ type: 'offered' })).toEqual(['journal-later', 'execute'])
+    expect(offer({ attached_ttl_ms: 3000 }).names({ type: 'offered' })).toEqual(['journal-later', 'execute'])
   })
 
   it('without a lease, at its own submitter, is on disk before it starts', () => {
@@ -46,14 +46,14 @@ describe('an offer', () => {
 describe('a stop', () => {
   it('ends the execution at once, without waiting for the disk', () => {
     const task = running()
-    expect(task.names({ type: 'stop', cause: 'lease-lost' })).toEqual(['end-execution', 'note'])
+    expect(task.names({ type: 'stop', cause: 'lease-lost' })).toEqual(['end-execution', 'journal-later'])
     expect(task.state).toBe('ending')
   })
 
   it('during the start ends the process as soon as it has started', () => {
     const task = starting()
-    expect(task.names({ type: 'stop', cause: 'lease-lost' })).toEqual(['end-execution', 'note'])
-    expect(task.names(STARTED)).toEqual(['run', 'note', 'remote_task_started'])
+    expect(task.names({ type: 'stop', cause: 'lease-lost' })).toEqual(['end-execution', 'journal-later'])
+    expect(task.names(STARTED)).toEqual(['run', 'journal-later', 'remote_task_started'])
     expect(task.state).toBe('ending')
     task.do({ type: 'ended', outcome: endedBy('cancelled') })
     expect(task.record).toMatchObject({ starts: 1, outcome: { cause: 'lease-lost' } })
@@ -61,11 +61,11 @@ describe('a stop', () => {
 
   it('is acknowledged only by the result, after the execution is quiet; a second stop changes nothing', () => {
     const task = running()
-    expect(task.names(CANCEL)).toEqual(['run', 'end-execution', 'note'])
+    expect(task.names(CANCEL)).toEqual(['run', 'end-execution', 'journal-later'])
     expect(task.names(CANCEL)).toEqual([])
     expect(task.names({ type: 'ended', outcome: endedBy('cancelled') })).toEqual([
       'run',
-      'note',
+      'journal-later',
       'report',
       'release-lease',
     ])
@@ -115,7 +115,7 @@ describe('a stop', () => {
       reason: 'cancelled_by_user',
     } as const
     const task = new WorkerScript(offerFromCancel(cancel, HOME))
-    expect(task.names(CANCEL)).toEqual(['run', 'run', 'note', 'report', 'release-lease'])
+    expect(task.names(CANCEL)).toEqual(['run', 'run', 'journal-later', 'report', 'release-lease'])
     expect(task.restart().names({ type: 'offered' })).toEqual(['report'])
   })
 })
@@ -123,7 +123,12 @@ describe('a stop', () => {
 describe('an end', () => {
   it('is reported at once, and again until it is acknowledged', () => {
     const task = running()
-    expect(task.names({ type: 'ended', outcome: exited(0) })).toEqual(['run', 'note', 'report', 'keep-lease'])
+    expect(task.names({ type: 'ended', outcome: exited(0) })).toEqual([
+      'run',
+      'journal-later',
+      'report',
+      'keep-lease',
+    ])
     expect(task.names(BACK)).toEqual(['report'])
     expect(task.names({ type: 'acknowledged' })).toEqual(['release-lease', 'forget'])
     expect(task.names(BACK)).toEqual([])
@@ -152,7 +157,7 @@ describe('an end', () => {
   it('that is not proven quiet does not release the lease, which has to run out, and says so', () => {
     const task = running()
     const effects = task.do({ type: 'ended', outcome: { ...endedBy('cancelled'), quiet: false } })
-    expect(names(effects)).toEqual(['run', 'note', 'report'])
+    expect(names(effects)).toEqual(['run', 'journal-later', 'report'])
     expect(task.record.outcome?.error).toContain('its lease has to run out')
   })
 
@@ -192,14 +197,14 @@ describe('a worker that was restarted', () => {
   it('reports the running attempt as ended, gives its lease back, and says that it had started', () => {
     const cut = running().restart()
     const effects = cut.do(recovered(true, 77))
-    expect(names(effects)).toEqual(['run', 'note', 'report', 'release-lease'])
+    expect(names(effects)).toEqual(['run', 'journal-later', 'report', 'release-lease'])
     expect(effects[2]).toMatchObject({
       message: { starts: 1, outcome: { cause: 'worker-restarted', quiet: true, outputBytes: 77 } },
     })
   })
 
   it('does not release the lease of an attempt that it cannot prove quiet', () => {
-    expect(running().restart().names(recovered(false))).toEqual(['run', 'note', 'report'])
+    expect(running().restart().names(recovered(false))).toEqual(['run', 'journal-later', 'report'])
   })
 
   it('reports an offer that had not started as not begun', () => {

@@ -105,7 +105,7 @@ describe('after a restart of its submitter', () => {
     const script = running()
     script.do({ type: 'peer-lost', peer: WORKER })
     const next = restarted(script)
-    expect(names(next.recovery)).toEqual(['noted', 'wake-at', 'request-lease'])
+    expect(names(next.recovery)).toEqual(['history-added', 'wake-at', 'request-lease'])
     next.say(WORKER, started(L1))
     expect(next.state).toBe('running')
   })

@@ -80,7 +80,7 @@ describe('a submitted task', () => {
       'wake-at',
       'request-lease',
     ])
-    expect(script.names({ type: 'lease-held' })).toEqual(['noted', 'request-lease'])
+    expect(script.names({ type: 'lease-held' })).toEqual(['history-added', 'request-lease'])
     expect(script.names({ type: 'lease-held' })).toEqual(['request-lease'])
     const offered = script.do(granted(L2))
     expect(offered.at(-1)).toMatchObject({ type: 'send', to: HOME, message: { exec_lease_id: L2 } })
@@ -209,7 +209,7 @@ describe('a submitted task', () => {
     expect(names(script.do({ type: 'cancel-requested' }))).toEqual([
       'journal',
       'cancelling',
-      'noted',
+      'history-added',
       'wake-at',
       'remote_task_cancel',
     ])

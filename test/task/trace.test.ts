@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { LeaseId } from '../../src/base/index.ts'
-import { runTraceparent, spanIdOf, traceIdOf } from '../../src/task/index.ts'
+import { deriveSpanId, parseTraceId, runTraceparent } from '../../src/task/index.ts'
 
 const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736'
 const PARENT = `00-${TRACE}-00f067aa0ba902b7-01`
@@ -12,16 +12,18 @@ describe('W3C Trace Context', () => {
     )
     expect(one).toMatch(new RegExp(`^00-${TRACE}-[0-9a-f]{16}-01$`))
     expect(new Set([PARENT, one, other]).size).toBe(3)
-    expect(traceIdOf(one)).toBe(TRACE)
+    expect(parseTraceId(one)).toBe(TRACE)
   })
 
   it('gives 20,000 similar spans different ids', () => {
-    const ids = Array.from({ length: 20_000 }, (_, at) => spanIdOf(at % 1000, `run ${Math.floor(at / 1000)}`))
+    const ids = Array.from({ length: 20_000 }, (_, at) =>
+      deriveSpanId(at % 1000, `run ${Math.floor(at / 1000)}`),
+    )
     expect(new Set(ids).size).toBe(ids.length)
   })
 
   it('reads a later version as far as this one goes', () => {
-    expect(traceIdOf(`01-${TRACE}-00f067aa0ba902b7-01-more`)).toBe(TRACE)
+    expect(parseTraceId(`01-${TRACE}-00f067aa0ba902b7-01-more`)).toBe(TRACE)
   })
 
   it.each([
@@ -33,7 +35,7 @@ describe('W3C Trace Context', () => {
     `00-${TRACE}-${'0'.repeat(16)}-01`,
     `00-${TRACE.toUpperCase()}-00f067aa0ba902b7-01`,
   ])('%s is no trace', (text) => {
-    expect(traceIdOf(text)).toBeUndefined()
+    expect(parseTraceId(text)).toBeUndefined()
     expect(runTraceparent({ traceparent: text, taskId: 7 })).toBeUndefined()
   })
 })

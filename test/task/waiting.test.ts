@@ -136,7 +136,7 @@ describe('a task that asks for resources', () => {
     const script = new SubmitterScript(GPU)
     script.place()
     expect(script.names({ type: 'lease-unavailable', detail: 'no leader' })).toEqual([
-      'noted',
+      'history-added',
       'request-lease',
     ])
     const home = new SubmitterScript(GPU)

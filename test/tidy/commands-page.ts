@@ -1,7 +1,7 @@
 /** Writes docs/reference/commands.md from the tree of commands. */
 import type { Command, Option } from 'commander'
 import { commandTree, epilogueOf, ownOptions } from '../../bootstrap/release/manual.ts'
-import { commandTexts, commandWordsOf, groupedCommands, withSubcommands } from '../../src/cli/index.ts'
+import { commandTexts, commandWordsOf, flattenCommandTree, groupedCommands } from '../../src/cli/index.ts'
 import { capitalizeFirst } from '../../src/cli/render/text.ts'
 import { page, table } from './reference-pages.ts'
 
@@ -49,7 +49,7 @@ function commandSection(command: Command, earlier: readonly Command[]): string {
 export function commandsPage(): string {
   const program = commandTree()
   const groups = groupedCommands(program)
-  const all = groups.flatMap(([, members]) => members.flatMap(withSubcommands))
+  const all = groups.flatMap(([, members]) => members.flatMap(flattenCommandTree))
   return page('Commands', [
     ...groups.map(([title, members]) => `- **${title}:** ${members.map(linkTo).join(', ')}`),
     '',
@@ -59,7 +59,7 @@ export function commandsPage(): string {
     ...groups.flatMap(([title, members]) => [
       `\n## ${title}`,
       ...members
-        .flatMap(withSubcommands)
+        .flatMap(flattenCommandTree)
         .map((one) => `\n${commandSection(one, all.slice(0, all.indexOf(one)))}`),
     ]),
   ])

@@ -3,7 +3,11 @@
 import { nodeId, unixMs } from '../../src/base/index.ts'
 import { dcgmFamilies } from '../../src/features/metrics/node/dcgm-series.ts'
 import { gpuFamilies } from '../../src/features/metrics/node/gpu-series.ts'
-import { meshFamilies, nodeInfo, problemFamilies } from '../../src/features/metrics/node/mesh-series.ts'
+import {
+  buildNodeInfoFamily,
+  meshFamilies,
+  problemFamilies,
+} from '../../src/features/metrics/node/mesh-series.ts'
 import { buildOtlpMetricFamily } from '../../src/features/otel/node/index.ts'
 import { buildRuleMetrics } from '../../src/features/reactions/node/rule-series.ts'
 import type { DriverSample } from '../../src/gpu/index.ts'
@@ -19,7 +23,7 @@ function populiFamilies(): readonly MetricFamily[] {
   counts.taskChanged(ended, { atUnixMs: unixMs(0), state: 'completed', node: nodeId('attic') })
   const gpu = { uuid: 'GPU-0', freeMib: 0, state: 'free', facts: played(0) } as never
   return [
-    nodeInfo({ nodename: '', version: '', role: '' }),
+    buildNodeInfoFamily({ nodename: '', version: '', role: '' }),
     ...meshFamilies({
       members: { alive: 1, suspect: 0, dead: 0, left: 0 },
       isLeader: true,

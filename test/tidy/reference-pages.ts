@@ -10,7 +10,7 @@ import { FEATURES } from '../../src/features/index.ts'
 import { SECRETS } from '../../src/node/config/secrets.ts'
 import { allSettings } from '../../src/node/config/settings.ts'
 import { REPLACED_VARIABLES } from '../../src/node/config/variables.ts'
-import { SURFACES, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from '../../src/placement/index.ts'
+import { CONNECTION_KINDS, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from '../../src/placement/index.ts'
 import type { allRoles } from '../node/support/declarations.ts'
 import type { TextFile } from './repository.ts'
 
@@ -84,7 +84,7 @@ export function reasonsPage(
 }
 
 export function workTypesPage(matrix: typeof WORK_TYPE_MATRIX = WORK_TYPE_MATRIX): string {
-  const surfaces = Object.keys(SURFACES) as (keyof typeof SURFACES)[]
+  const surfaces = Object.keys(CONNECTION_KINDS) as (keyof typeof CONNECTION_KINDS)[]
   const list = (entries: Readonly<Record<string, string>>): string =>
     Object.entries(entries)
       .map(([name, meaning]) => `- \`${name}\`: ${meaning}`)
@@ -121,7 +121,7 @@ export function workTypesPage(matrix: typeof WORK_TYPE_MATRIX = WORK_TYPE_MATRIX
     '',
     '## Ways',
     '',
-    list(SURFACES),
+    list(CONNECTION_KINDS),
     '',
   ])
 }

@@ -10,10 +10,10 @@ export { decimalKind, integerKind } from './number.ts'
 export {
   expandNamedPath,
   PATH_VARIABLE_PREFIX,
-  pathNameIn,
+  parsePathReference,
   pathNameKind,
   pathNamesKind,
-  pathVariable,
+  pathVariableName,
 } from './path-names.ts'
 export { expandPlaceholders, hasPlaceholder } from './placeholders.ts'
 export {
@@ -33,8 +33,8 @@ export {
   type Setting,
   type Settings,
   type SettingsOwner,
+  type SettingValues,
   setting,
-  type ValuesOf,
 } from './setting.ts'
 export { sizeKind } from './size.ts'
 export { switchKind } from './switch.ts'

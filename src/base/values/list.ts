@@ -1,4 +1,4 @@
-import { formatValueForError, Refused, scalarToText, unquoted, type ValueKind } from './value.ts'
+import { formatValueForError, Refused, scalarToText, stripQuotes, type ValueKind } from './value.ts'
 
 /** Up to `max` values of one kind. Text is split at commas and line breaks, and with `splitsAtSpaces` also at spaces. An array is used as it is. */
 export function listKind<Item>(
@@ -26,9 +26,9 @@ export function listKind<Item>(
 
 function partsOf(text: string | undefined, separator: RegExp): readonly string[] | Refused {
   if (text === undefined) return new Refused()
-  const parts = unquoted(text)
+  const parts = stripQuotes(text)
     .split(separator)
-    .map(unquoted)
+    .map(stripQuotes)
     .filter((part) => part !== '')
   // `"a, b", c` would otherwise become three values with unbalanced quotes.
   return parts.some((part) => /^"[^"]*$/.test(part)) ? new Refused('a value cannot contain a comma') : parts

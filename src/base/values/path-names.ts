@@ -19,14 +19,14 @@ export const pathNamesKind = listKind(pathNameKind, {
 
 export const PATH_VARIABLE_PREFIX = 'POPULI_PATH_'
 
-export const pathVariable = (name: string): string =>
+export const pathVariableName = (name: string): string =>
   PATH_VARIABLE_PREFIX + name.toUpperCase().replaceAll('-', '_')
 
 /** As in `@photos`, `@photos/2026`, `--from=@photos` and Docker's `@photos:/data`. */
 const REFERENCE = /^([\w.-]+=)?@([\w-]+)(?=$|[/:])/
 
 /** Extracts `photos` from an argument such as `@photos/2026`, whether or not the task has declared the path. */
-export const pathNameIn = (word: string): string | undefined => REFERENCE.exec(word)?.[2]
+export const parsePathReference = (word: string): string | undefined => REFERENCE.exec(word)?.[2]
 
 export function expandNamedPath(word: string, paths: ReadonlyMap<string, string>): string {
   return word.replace(REFERENCE, (whole, option: string | undefined, name: string) =>

@@ -22,7 +22,7 @@ export interface Setting<Value> {
 
 /** Settings, keyed by their names in code. */
 export type Settings = Readonly<Record<string, Setting<unknown>>>
-export type ValuesOf<Table extends Settings> = {
+export type SettingValues<Table extends Settings> = {
   readonly [Name in keyof Table]: Table[Name] extends Setting<infer Value> ? Value : never
 }
 

@@ -129,13 +129,13 @@ const QUOTED = /^(?:"([^"]*)"|'([^']*)'|`([^`]*)`|[“„”]([^“„”]*)[“
 export function normalizeInputText(text: string): string {
   const visible = text.normalize('NFKC').replace(/\p{Cf}/gu, '')
   // A final dot usually belongs to the sentence from which the value was copied.
-  return unquoted(visible.replace(/\s+/g, ' '))
+  return stripQuotes(visible.replace(/\s+/g, ' '))
     .trim()
     .replace(/(?<=.)\.$/, '')
 }
 
 /** Removes surrounding whitespace and one pair of quotes. */
-export function unquoted(text: string): string {
+export function stripQuotes(text: string): string {
   const trimmed = text.trim()
   return (
     QUOTED.exec(trimmed)

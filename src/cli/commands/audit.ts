@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { moment } from '../render/time.ts'
-import { addPeriodOptions, buildEventQuery, type Period } from './events.ts'
+import { addPeriodOptions, buildEventQuery, type EventPeriodOptions } from './events.ts'
 
 interface Entry {
   readonly atUnixMs: number
@@ -14,7 +14,7 @@ interface Entry {
 }
 
 export function addAudit(cli: Cli, program: Command): void {
-  const command = addCommand<Period>(cli, program, 'audit', {
+  const command = addCommand<EventPeriodOptions>(cli, program, 'audit', {
     group: 'inspect',
     summary: 'show who changed what through this node',
     description:

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { EVENT_KINDS, type EventKind, LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
 import { type EventNotice, type EventQuery, toJson } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { kindOption, numberOption, sinceOption } from '../options.ts'
+import { eventKindOption, numberOption, sinceOption } from '../options.ts'
 import { renderEvent } from '../render/event.ts'
 import { printable } from '../render/text.ts'
 
@@ -13,12 +13,12 @@ const KEPT_MAX = 3 * LIMITS.eventsKept
 /** One year, which is longer than a node keeps events in practice. */
 const SINCE_MS_MAX = 366 * 24 * 3_600_000
 
-export interface Period {
+export interface EventPeriodOptions {
   readonly since?: number
   readonly limit?: number
 }
 
-interface EventsOptions extends Period {
+interface EventsOptions extends EventPeriodOptions {
   readonly follow?: boolean
   readonly kind?: readonly EventKind[]
   readonly node?: string
@@ -40,7 +40,7 @@ export function addEvents(cli: Cli, program: Command): void {
     },
   })
     .option('-f, --follow', 'also print new events as they happen')
-    .option('--kind <kind>', `print only events of this kind (${kinds}); can be repeated`, kindOption)
+    .option('--kind <kind>', `print only events of this kind (${kinds}); can be repeated`, eventKindOption)
     .option('--node <node>', 'print only events about this node')
   addPeriodOptions(cli, command, 'events', `; with --follow ${LISTED_BEFORE_FOLLOWING}`)
 }

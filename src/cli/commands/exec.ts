@@ -6,7 +6,7 @@ import { refuseGroup } from '../render/task.ts'
 import { addTaskFlags } from '../task-request.ts'
 import { runOnTerminal } from '../terminal-session.ts'
 import type { VariableOptions } from '../variable-options.ts'
-import { variablesOf } from '../variable-options.ts'
+import { resolveTaskVariables } from '../variable-options.ts'
 import { RunSession } from './run-session.ts'
 
 interface ExecOptions extends VariableOptions {
@@ -21,7 +21,7 @@ export function addExec(cli: Cli, program: Command): void {
       'The command runs on the machine of the task, in its folder, with its variables and its GPUs, and ends with the task at the latest.',
     examples: ['populi exec 4711 -- nvidia-smi', 'populi exec -t 4711 -- bash'],
     run: async ({ tty, ...options }, [id = '', ...words]) => {
-      const variables = await variablesOf(cli.io, options)
+      const variables = await resolveTaskVariables(cli.io, options)
       await checkNodeSupportsRequest(cli, variables)
       // Commander keeps `--` in the arguments when a positional argument precedes it.
       const argv = words[0] === '--' ? words.slice(1) : words

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { commandLine, isErrorWithCode, LIMITS, ROLES, type Role } from '../../base/index.ts'
+import { isErrorWithCode, LIMITS, quoteForShell, ROLES, type Role } from '../../base/index.ts'
 import type { InviteRequest, InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
@@ -8,7 +8,7 @@ import { formatRole } from '../render/role.ts'
 import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'
 import { isLoopbackUrl } from '../setup/introduction.ts'
-import { showWords } from '../setup/shown-words.ts'
+import { showWordsUntilJoined } from '../setup/shown-words.ts'
 
 export function addInvite(cli: Cli, program: Command): void {
   addCommand<{ ttl?: number; role?: Role; for?: number; like?: string }>(cli, program, 'invite', {
@@ -37,7 +37,8 @@ export function addInvite(cli: Cli, program: Command): void {
           `${handedOn(made)}${(made.like?.role ?? role) === 'submitter' ? SUBMITTER_RISK : ''}${reach(made.urls)}\n${unusedOverlays(cli, made.urls)}`,
       )
       const { isStdinTerminal, stdout, stderr } = cli.io
-      if (isStdinTerminal && stdout.isTerminal && stderr.isTerminal) await showWords(cli, made.invite)
+      if (isStdinTerminal && stdout.isTerminal && stderr.isTerminal)
+        await showWordsUntilJoined(cli, made.invite)
     },
   })
     .option(
@@ -102,7 +103,7 @@ function unusedOverlays(cli: Cli, urls: readonly string[]): string {
     .interfaces()
     .filter(({ kind, addresses }) => kind === 'overlay' && !addresses.some((one) => hosts.includes(one)))
     .map(({ name }) => {
-      const command = commandLine(['populi', 'up', '--on', name, ...cli.meshWords])
+      const command = quoteForShell(['populi', 'up', '--on', name, ...cli.meshWords])
       return `To let it join over ${printable(name)}, run \`${printable(command)}\` first, then make a new invite.\n`
     })
     .join('')

@@ -6,7 +6,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import { attemptOption, tailOption } from '../options.ts'
 import { printable } from '../render/text.ts'
-import { jsonOutput } from './run-session.ts'
+import { encodeOutputEvent } from './run-session.ts'
 import { warnIfUnreachable } from './wait.ts'
 
 interface LogsOptions {
@@ -60,7 +60,7 @@ export function addLogs(cli: Cli, program: Command): void {
 export async function printLog(cli: Cli, of: string, event: LogEvent): Promise<void> {
   switch (event.type) {
     case 'output':
-      if (cli.json) return cli.io.stdout.write(`${toJson(jsonOutput(event))}\n`)
+      if (cli.json) return cli.io.stdout.write(`${toJson(encodeOutputEvent(event))}\n`)
       return cli.pass(event)
     case 'missing':
       if (cli.json) return cli.io.stdout.write(`${toJson(event)}\n`)

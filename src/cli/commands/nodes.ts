@@ -8,7 +8,7 @@ import { isPermanentAdmin, roleText } from '../render/role.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { cutText } from '../render/text.ts'
 import { ago, formatClockSkew } from '../render/time.ts'
-import { unlessSlow } from '../unless-slow.ts'
+import { awaitBestEffort } from '../unless-slow.ts'
 
 export function addNodes(cli: Cli, program: Command): void {
   addCommand<{ readonly wide?: boolean }>(cli, program, 'nodes', {
@@ -37,7 +37,7 @@ async function rowsOf(cli: Cli, nodes: readonly NodeView[]): Promise<readonly Ro
   // Task names come from the other machines, and nodes before version 0.3 cannot fetch them.
   const [gpus, told] = await Promise.all([
     cli.client.gpus().catch(() => []),
-    nodes.some(({ runningTasks }) => runningTasks > 0) ? unlessSlow(askAll()) : undefined,
+    nodes.some(({ runningTasks }) => runningTasks > 0) ? awaitBestEffort(askAll()) : undefined,
   ])
   const running = told?.flat() ?? []
   return nodes.map((node) => ({

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { CORE_CALLS } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { profilesOf } from '../profiles.ts'
+import { listProfiles } from '../profiles.ts'
 import { type Column, renderTable } from '../render/table.ts'
 
 interface Row {
@@ -23,7 +23,7 @@ export function addProfiles(cli: Cli, program: Command): void {
     summary: 'list the meshes of this account that --profile can choose',
     examples: ['populi profiles'],
     run: async () => {
-      const asked = profilesOf(cli.io).map(async ({ profile, dataDir }): Promise<Row> => {
+      const asked = listProfiles(cli.io).map(async ({ profile, dataDir }): Promise<Row> => {
         const status = await cli.deps
           .connect(dataDir, CORE_CALLS)
           .status()

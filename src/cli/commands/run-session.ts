@@ -7,7 +7,7 @@ import { CodedError, LIMITS, type Reason, type TaskId, toCodedError, unreachable
 import { type RunEvent, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import type { Cli } from '../command.ts'
-import { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from '../exit-code.ts'
+import { EXIT_FAILED, exitCodeOfSignal, exitCodeOfTask } from '../exit-code.ts'
 import { TransferProgressLine } from '../files-line.ts'
 import type { LocalTerminal } from '../home-terminal.ts'
 import type { EndingSignal } from '../io.ts'
@@ -19,7 +19,7 @@ import {
   formatUpload,
 } from '../render/files.ts'
 import { formatUploadWarnings } from '../render/index.ts'
-import { type Colour, paintFor } from '../render/paint.ts'
+import { type Colour, createPainter } from '../render/paint.ts'
 import {
   findTaskHint,
   formatLeftoverProcesses,
@@ -112,7 +112,7 @@ export class RunSession {
     const { result, interruptedBy } = this
     const hasOwnEnd = result !== undefined && result.state !== 'cancelled'
     if (interruptedBy !== undefined && !hasOwnEnd) return exitCodeOfSignal(interruptedBy)
-    return result === undefined ? EXIT_FAILED : exitCodeOf(result)
+    return result === undefined ? EXIT_FAILED : exitCodeOfTask(result)
   }
 
   private interrupt(signal: EndingSignal): void {
@@ -161,7 +161,7 @@ export class RunSession {
     if (event.type === 'input') return this.options.input?.read(event.readBytes)
     if (event.type === 'result') this.result = event.task
     if (this.cli.json) {
-      const shown = event.type === 'output' ? jsonOutput(event) : event
+      const shown = event.type === 'output' ? encodeOutputEvent(event) : event
       return this.cli.io.stdout.write(`${toJson(shown)}\n`)
     }
     if (event.type === 'files') return this.filesLine.show(event, this.node)
@@ -313,12 +313,12 @@ export class RunSession {
   private async tell(text: string, colour: Colour, evenQuiet = false): Promise<void> {
     if (this.cli.json || (this.options.quiet && !evenQuiet)) return
     const { io } = this.cli
-    await this.cli.say(`${paintFor(io, io.stderr)(colour, 'populi:')} ${text}\n`)
+    await this.cli.say(`${createPainter(io, io.stderr)(colour, 'populi:')} ${text}\n`)
   }
 }
 
 /** JSON has no bytes, so output is encoded as base64. */
-export function jsonOutput({ type, stream, chunk }: Extract<RunEvent, { type: 'output' }>): unknown {
+export function encodeOutputEvent({ type, stream, chunk }: Extract<RunEvent, { type: 'output' }>): unknown {
   return { type, stream, base64: Buffer.from(chunk).toString('base64') }
 }
 

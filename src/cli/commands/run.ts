@@ -7,9 +7,9 @@ import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { printable } from '../render/text.ts'
-import { addTaskArguments, buildRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
+import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import { runOnTerminal } from '../terminal-session.ts'
-import { withVariables } from '../variable-options.ts'
+import { addTaskVariables } from '../variable-options.ts'
 import { RunSession } from './run-session.ts'
 
 interface RunOptions extends TaskFlags {
@@ -38,7 +38,7 @@ export function addRun(cli: Cli, program: Command): void {
     ],
     run: async (typed, argv) => {
       const options = await applyProjectOptions(cli, command, 'run', typed)
-      const single = await withVariables(cli.io, options, buildRequest(cli, options, argv))
+      const single = await addTaskVariables(cli.io, options, buildRunRequest(cli, options, argv))
       const request = await applyArrayOptions(cli, options, single)
       if (request.array !== undefined) {
         refuseConflictingOptions('an array', { '--tty': options.tty, '--interactive': options.interactive })

@@ -42,7 +42,7 @@ function addInstall(cli: Cli, service: Command): void {
         await cli.say(
           'The service has changed. `populi service restart` starts the node again when its tasks have ended.\n',
         )
-      await cli.say(bootAdvice(cli, installed))
+      await cli.say(formatLingerAdvice(cli, installed))
     },
   })
 }
@@ -56,7 +56,7 @@ function addStatus(cli: Cli, service: Command): void {
       if (view === undefined) throw new CodedError('service.absent')
       const lastFailure = await lastFailureOf(cli, view)
       await cli.answer({ ...view, lastFailure }, () => renderService(cli, view, lastFailure))
-      if (!cli.json) await cli.say(bootAdvice(cli, view))
+      if (!cli.json) await cli.say(formatLingerAdvice(cli, view))
     },
   })
 }
@@ -150,12 +150,12 @@ function renderService(cli: Cli, view: ServiceView, lastFailure: LastFailure | u
 }
 
 /** The current user name, or the literal `$USER` for the shell to expand. */
-export const userOf = ({ env }: Cli['io']): string => env['USER'] ?? '$USER'
+export const currentUserName = ({ env }: Cli['io']): string => env['USER'] ?? '$USER'
 
 /** Advises how to enable lingering, so that the service runs without a login. That needs root, unless polkit allows it. */
-export function bootAdvice({ io }: Cli, { startsAtBoot }: ServiceView): string {
+export function formatLingerAdvice({ io }: Cli, { startsAtBoot }: ServiceView): string {
   if (startsAtBoot) return ''
-  return `${formatErrorSentences(new CodedError('service.not_at_boot', { user: userOf(io) }))}\n`
+  return `${formatErrorSentences(new CodedError('service.not_at_boot', { user: currentUserName(io) }))}\n`
 }
 
 const POLL_EVERY_MS = 1000

@@ -5,9 +5,9 @@ import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsRequest } from '../older-node.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { printable } from '../render/text.ts'
-import { addTaskFlags, buildRequest, type TaskFlags } from '../task-request.ts'
+import { addTaskFlags, buildRunRequest, type TaskFlags } from '../task-request.ts'
 import { runOnTerminal } from '../terminal-session.ts'
-import { withVariables } from '../variable-options.ts'
+import { addTaskVariables } from '../variable-options.ts'
 
 /** The node sets `$SHELL` for every command to the shell of its account. */
 const LOGIN_SHELL = ['sh', '-c', 'exec "$SHELL" -l'] as const
@@ -39,10 +39,10 @@ export function addShell(cli: Cli, program: Command): void {
       const hasFolder = (options.files ?? options.with ?? options.keep ?? options.checkpoint) !== undefined
       const all = hasFolder ? await applyProjectOptions(cli, command, 'shell', options) : options
       const argv = all.image === undefined ? LOGIN_SHELL : IMAGE_SHELL
-      const request = await withVariables(
+      const request = await addTaskVariables(
         cli.io,
         all,
-        buildRequest(cli, { ...all, on: node ?? all.on }, argv),
+        buildRunRequest(cli, { ...all, on: node ?? all.on }, argv),
       )
       await checkNodeSupportsRequest(cli, request)
       if (!cli.json) await printHints(cli, request)

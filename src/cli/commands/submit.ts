@@ -4,7 +4,7 @@ import { findControlSocket, type RunRequest, type TaskView, toJson } from '../..
 import type { Dependencies } from '../../node/task-options/index.ts'
 import { applyArrayOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { exitCodeOf } from '../exit-code.ts'
+import { exitCodeOfTask } from '../exit-code.ts'
 import { TransferProgressLine } from '../files-line.ts'
 import { checkNodeSupportsOptions, checkNodeSupportsRequest, isOlderNode } from '../older-node.ts'
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
@@ -13,9 +13,9 @@ import { formatSnapshotSpaceWarning, formatUpload } from '../render/files.ts'
 import { formatUploadWarnings } from '../render/index.ts'
 import { formatTaskEndClause } from '../render/task.ts'
 import { duration } from '../render/time.ts'
-import { addTaskArguments, buildRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
+import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import type { VariableOptions } from '../variable-options.ts'
-import { addRetryVariableOptions, collectRetrySecrets, withVariables } from '../variable-options.ts'
+import { addRetryVariableOptions, addTaskVariables, collectRetrySecrets } from '../variable-options.ts'
 import { describeTrainingRisk } from './run-session.ts'
 
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
@@ -88,7 +88,7 @@ async function buildSubmission(
   argv: readonly string[],
 ): Promise<RunRequest> {
   const all = await applyProjectOptions(cli, command, 'submit', options)
-  const single = await withVariables(cli.io, all, buildRequest(cli, all, argv))
+  const single = await addTaskVariables(cli.io, all, buildRunRequest(cli, all, argv))
   const request = {
     ...(await applyArrayOptions(cli, all, single)),
     ...(single.keeper === '' && { keeper: undefined }),
@@ -154,7 +154,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       const isUnplaced = task.state === 'failed' && task.node === undefined && task.error !== undefined
       // Only tasks with a reservation fail the command. For other unplaced tasks, scripts rely on exit code 0, as in version 0.2.
       if (isUnplaced && reservationOf(request.demand?.resources) !== undefined)
-        cli.exitCode = exitCodeOf(task)
+        cli.exitCode = exitCodeOfTask(task)
       if (cli.json) return
       if (task.state === 'failed') return cli.say(`populi: task ${formatTaskEndClause(task)}\n`)
       const { sent } = task.folder ?? {}

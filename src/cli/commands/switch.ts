@@ -3,7 +3,7 @@ import { CodedError, isErrorWithCode } from '../../base/index.ts'
 import { choiceKind, parseValueOrThrow, switchKind } from '../../base/values/index.ts'
 import { SWITCH_NAMES, type SwitchChange, type SwitchesView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { describeSwitchChange, switchesTable } from '../render/switches.ts'
+import { describeSwitchChange, renderSwitchesTable } from '../render/switches.ts'
 
 /** The exit code when a setting keeps a switch off, or a machine will not apply the change. */
 const EXIT_WITHOUT_EFFECT = 1
@@ -29,7 +29,7 @@ export function addSwitch(cli: Cli, program: Command): void {
       if (name !== undefined && on !== undefined) return setKillSwitch(cli, { name, on, everywhere, now })
       const view = await requestSwitches(cli, undefined)
       const switches = view.switches.filter((one) => one.name === (name ?? one.name))
-      await cli.answer({ ...view, switches }, () => switchesTable(switches, cli.display.paint))
+      await cli.answer({ ...view, switches }, () => renderSwitchesTable(switches, cli.display.paint))
     },
   })
   addSwitchScopeOptions(command)

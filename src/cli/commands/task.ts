@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { commandLine, formatMemory } from '../../base/index.ts'
+import { formatMemory, quoteForShell } from '../../base/index.ts'
 import { formatLocalIso } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
@@ -12,8 +12,8 @@ import {
   formatGroupMembers,
   formatLeftoverProcesses,
   formatTaskOutcome,
+  formatTimeSinceCreation,
   reasonText,
-  sinceCreated,
   stateColour,
 } from '../render/task.ts'
 import { ago, duration } from '../render/time.ts'
@@ -40,7 +40,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
     [
       ['task', task.taskId, 'bold'],
       ['name', task.name],
-      ['command', commandLine(task.argv)],
+      ['command', quoteForShell(task.argv)],
       ['state', task.state, stateColour(task.state)],
       ['outcome', task.waits ?? formatTaskOutcome(task)],
       ['left', formatLeftoverProcesses(task)],
@@ -140,7 +140,9 @@ function resultsText({ finalResults, refusedResults }: TaskDetailView): string {
 
 function runText(task: TaskDetailView): string | undefined {
   if (task.runs.length === 0) return undefined
-  return task.runs.map(({ state, atUnixMs }) => `${state} ${sinceCreated(task, atUnixMs)}`).join(', ')
+  return task.runs
+    .map(({ state, atUnixMs }) => `${state} ${formatTimeSinceCreation(task, atUnixMs)}`)
+    .join(', ')
 }
 
 function outputText({ taskId: id, outputBytes, outputBytesKept, source, submitter }: TaskDetailView): string {
@@ -154,7 +156,7 @@ function outputText({ taskId: id, outputBytes, outputBytesKept, source, submitte
 type Change = TaskDetailView['history'][number]
 
 const historyColumns = (task: TaskDetailView): readonly Column<Change>[] => [
-  { title: 'AFTER', align: 'right', cell: (change) => sinceCreated(task, change.atUnixMs) },
+  { title: 'AFTER', align: 'right', cell: (change) => formatTimeSinceCreation(task, change.atUnixMs) },
   { title: 'STATE', cell: (change) => change.state, colour: (change) => stateColour(change.state) },
   { title: 'NODE', cell: (change) => change.node },
   { title: 'LEASE', align: 'right', cell: (change) => change.leaseId },

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { commandLine } from '../../base/index.ts'
+import { quoteForShell } from '../../base/index.ts'
 import { switchKind } from '../../base/values/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
@@ -124,7 +124,7 @@ async function upDetached(cli: Cli, words: readonly string[], onReady?: () => Pr
     release()
   }
   const ready = await cli.client.status()
-  const down = commandLine(['populi', 'down', ...cli.meshWords])
+  const down = quoteForShell(['populi', 'down', ...cli.meshWords])
   await cli.answer(
     { event: 'ready', log, ...ready },
     () =>
@@ -199,7 +199,7 @@ async function announce(cli: Cli, ready: StatusView): Promise<void> {
   const where = cli.meshWords
   const next = NEXT_STEPS.map(([words, text]) => {
     const [name = '', ...rest] = words
-    return [commandLine(['populi', name, ...where, ...rest]), text] as const
+    return [quoteForShell(['populi', name, ...where, ...rest]), text] as const
   })
   const width = Math.max(...next.map(([line]) => line.length))
   const steps = next.map(([line, text]) => `  ${line.padEnd(width)}   ${text}\n`)

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import type { TaskId } from '../../base/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { exitCodeOf } from '../exit-code.ts'
+import { exitCodeOfTask } from '../exit-code.ts'
 import { formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
 import { formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
 
@@ -45,7 +45,7 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
         const remarks =
           quiet || cli.json ? [] : [formatPathsKeptOnWorker(task) ?? [], formatDownloadRemarks(task)].flat()
         for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
-        return exitCodeOf(task)
+        return exitCodeOfTask(task)
       }),
     )
     return codes.find((code) => code !== 0) ?? 0

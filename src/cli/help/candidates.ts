@@ -3,11 +3,11 @@
 import { Argument, type Command, type Option } from 'commander'
 import { CORE_CALLS } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
-import { profilesOf, resolveMeshOptions } from '../profiles.ts'
+import { listProfiles, resolveMeshOptions } from '../profiles.ts'
 import { cutText, printable } from '../render/text.ts'
-import { unlessSlow } from '../unless-slow.ts'
+import { awaitBestEffort } from '../unless-slow.ts'
 import {
-  type Candidate,
+  type CompletionCandidate,
   type CompletionSource,
   commandTexts,
   completeTaskIds,
@@ -19,7 +19,7 @@ const DESCRIPTION_WIDTH = 65
 const machines: CompletionSource = async (clientOf) =>
   (await clientOf(CORE_CALLS).nodes()).map((one) => [one.nodeId, one.status])
 
-const profiles: CompletionSource = async (_, io) => profilesOf(io).map(({ profile }) => profile)
+const profiles: CompletionSource = async (_, io) => listProfiles(io).map(({ profile }) => profile)
 
 /** Completion values come from the command's `values`, or else from the parser's choices, or else from the placeholder, such as `<node>`. */
 function valuesOf(command: Command, taker: Argument | Option): CompletionSource {
@@ -116,11 +116,11 @@ export async function listCompletions({ io, deps }: Cli, program: Command, line:
   const lines = ['words']
   for (const source of sourcesAt(place, typed)) {
     if (source === 'files') return 'files\n'
-    const ask = async (): Promise<readonly Candidate[]> =>
+    const ask = async (): Promise<readonly CompletionCandidate[]> =>
       typeof source === 'function'
         ? source((calls) => deps.connect(resolveMeshOptions(place.given, io).dataDir, calls), io)
         : source
-    for (const candidate of (await unlessSlow(ask())) ?? []) {
+    for (const candidate of (await awaitBestEffort(ask())) ?? []) {
       const [value, about] = typeof candidate === 'string' ? [candidate, ''] : candidate
       // Bash inserts a candidate without quotes, so candidates with shell metacharacters are dropped: they could run as code.
       if (value.startsWith(typed) && /^[\w@%+:,./-]+$/.test(value))

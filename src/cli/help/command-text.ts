@@ -17,13 +17,16 @@ export const HELP_GROUPS = {
   setup: 'Set up this machine',
 } as const
 
-export type Candidate = string | readonly [value: string, description: string]
+export type CompletionCandidate = string | readonly [value: string, description: string]
 
 /** The values with which the shell completes an argument. A function that fails or is slow completes nothing. */
 export type CompletionSource =
   | 'files'
-  | readonly Candidate[]
-  | ((clientOf: <Of extends Calls>(calls: Of) => Client<Of>, io: CliIo) => Promise<readonly Candidate[]>)
+  | readonly CompletionCandidate[]
+  | ((
+      clientOf: <Of extends Calls>(calls: Of) => Client<Of>,
+      io: CliIo,
+    ) => Promise<readonly CompletionCandidate[]>)
 
 /** Completes the ids of matching tasks, newest first. */
 export const completeTaskIds =
@@ -31,7 +34,12 @@ export const completeTaskIds =
   async (clientOf) =>
     (await clientOf(CORE_CALLS).tasks())
       .filter(fits)
-      .map(({ taskId, state, name, argv }): Candidate => [taskId, `${state}: ${name ?? argv.join(' ')}`])
+      .map(
+        ({ taskId, state, name, argv }): CompletionCandidate => [
+          taskId,
+          `${state}: ${name ?? argv.join(' ')}`,
+        ],
+      )
       .reverse()
 
 export interface CommandText {
@@ -76,9 +84,9 @@ export const subcommandsOf = (command: Command): readonly Command[] =>
     .visibleCommands(command)
     .filter(({ parent }) => parent === command)
 
-export const withSubcommands = (command: Command): readonly Command[] => [
+export const flattenCommandTree = (command: Command): readonly Command[] => [
   command,
-  ...subcommandsOf(command).flatMap(withSubcommands),
+  ...subcommandsOf(command).flatMap(flattenCommandTree),
 ]
 
 /** The innermost command that `words` name, and the words after its name. */

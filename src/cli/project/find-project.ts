@@ -23,7 +23,7 @@ type Place = Pick<CliIo, 'cwd' | 'env' | 'account'>
  * forgotten project file there would upload everything.
  */
 export function findProject(io: Place): FoundProject | undefined {
-  const home = homeOf(io)
+  const home = resolveHomeFolder(io)
   for (let root = currentFolder(io); root !== undefined; ) {
     const path = join(root, PROJECT_FILE)
     const owner = ownerOf(path)
@@ -48,7 +48,7 @@ function currentFolder(io: Place): string | undefined {
 }
 
 /** The home folder with symbolic links resolved, so that it can be compared with the current folder. */
-export function homeOf({ env }: Pick<Place, 'env'>): string {
+export function resolveHomeFolder({ env }: Pick<Place, 'env'>): string {
   const home = env['HOME'] || homedir()
   return tryOrUndefined(() => realpathSync(home)) ?? home
 }

@@ -3,12 +3,12 @@ import type { Option } from 'commander'
 import { type CodedError, toCodedError } from '../../base/index.ts'
 import { formatValueForError, parseValueOrThrow, switchKind } from '../../base/values/index.ts'
 
-export class OptionValues {
+export class TomlOptionParser {
   private readonly invalid: (key: string, got: string, accepts: string) => CodedError
   private readonly placed: (key: string, text: string) => string
 
   /** @param placed transforms a value before its option parses it. */
-  constructor(invalid: OptionValues['invalid'], placed: OptionValues['placed'] = (_, text) => text) {
+  constructor(invalid: TomlOptionParser['invalid'], placed: TomlOptionParser['placed'] = (_, text) => text) {
     this.invalid = invalid
     this.placed = placed
   }

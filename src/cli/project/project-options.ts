@@ -6,12 +6,12 @@
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { formatValueForError } from '../../base/values/index.ts'
-import { isTakenBy, optionName, type TaskEntry } from '../../node/task-options/index.ts'
+import { entryAcceptsOption, optionName, type TaskEntry } from '../../node/task-options/index.ts'
 import type { Cli } from '../command.ts'
 import type { TaskFlags } from '../task-request.ts'
 import { buildFlag, parsedFlagKey } from '../task-request.ts'
 import { findProject } from './find-project.ts'
-import { ProjectReader, type Setup } from './read-project.ts'
+import { ProjectReader, type ProjectSetup } from './read-project.ts'
 
 /** The flags of `run` that a project file may set although they are not task options. */
 const RUN_FLAGS = ['--tty', '--interactive', '--quiet']
@@ -42,7 +42,7 @@ export async function applyProjectOptions<Options extends TaskFlags>(
   const typed = Object.fromEntries(
     Object.entries(options).filter(([name]) => command.getOptionValueSource(name) === 'cli'),
   ) as Partial<TaskFlags>
-  const unused = cli.taskOptions.filter((one) => !isTakenBy(entry, one) && parsedFlagKey(one) in all)
+  const unused = cli.taskOptions.filter((one) => !entryAcceptsOption(entry, one) && parsedFlagKey(one) in all)
   if (unused.length > 0)
     await cli.say(`populi: \`${entry}\` does not use ${unused.map(optionName).join(', ')} of ${path}\n`)
   const dropped = unused.map(parsedFlagKey)
@@ -67,7 +67,7 @@ function effectText(
   path: string,
   options: readonly string[],
   isUploaded: boolean,
-  setup: Setup | undefined,
+  setup: ProjectSetup | undefined,
 ): string | undefined {
   const prepares =
     isUploaded && setup !== undefined ? [`setup = ${formatValueForError(JSON.stringify(setup.run))}`] : []

@@ -4,10 +4,10 @@ import { isAbsolute, relative, resolve, sep } from 'node:path'
 import type { Option } from 'commander'
 import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
 import { findClosestWord, formatValueForError } from '../../base/values/index.ts'
-import { OptionValues } from './option-values.ts'
+import { TomlOptionParser } from './option-values.ts'
 
 /** The shell command that prepares the worker's copy of the folder, and the files whose changes trigger a rerun. */
-export interface Setup {
+export interface ProjectSetup {
   readonly run: string
   readonly when: readonly string[]
 }
@@ -17,7 +17,7 @@ interface ReadProject {
   readonly options: Readonly<Record<string, unknown>>
   /** The display text of each entry of `options`, such as `gpus = 2`. Values of environment variables are omitted. */
   readonly shown: ReadonlyMap<string, string>
-  readonly setup: Setup | undefined
+  readonly setup: ProjectSetup | undefined
 }
 
 type Table = Readonly<Record<string, unknown>>
@@ -29,7 +29,7 @@ export class ProjectReader {
   private readonly path: string
   private readonly root: string
   private readonly known: ReadonlyMap<string, Option>
-  private readonly values = new OptionValues(this.invalid.bind(this), this.placed.bind(this))
+  private readonly values = new TomlOptionParser(this.invalid.bind(this), this.placed.bind(this))
 
   /** @param known the options that the file can contain, by their names. */
   constructor(path: string, root: string, known: ReadonlyMap<string, Option>) {
@@ -96,7 +96,7 @@ export class ProjectReader {
     return key === 'cwd' && !text.startsWith('@') ? resolve(this.root, text) : text
   }
 
-  private setup(run: unknown, when: unknown): Setup | undefined {
+  private setup(run: unknown, when: unknown): ProjectSetup | undefined {
     if (run === undefined) {
       if (when === undefined) return undefined
       throw this.invalid(SETUP_WHEN, formatValueForError(when), 'setup as well, such as setup = "uv sync"')

@@ -1,7 +1,7 @@
 /** Describes the uploads and downloads of commands. */
 
 import { relative } from 'node:path'
-import { commandLine, formatSize, LIMITS, MINUTE_MS, SIZE_UNITS } from '../../base/index.ts'
+import { formatSize, LIMITS, MINUTE_MS, quoteForShell, SIZE_UNITS } from '../../base/index.ts'
 import type {
   DownloadStateView,
   ExcludedPathView,
@@ -59,7 +59,7 @@ function mostMissed(leftOut: readonly ExcludedPathView[]): readonly ExcludedPath
 }
 
 function leftOutText({ path, bytes, because, by, madeOn }: ExcludedPathView, start: string): string {
-  const takes = `\`--with ${printable(commandLine([relative(`/${start}`, `/${path}`)]))}\` uploads it`
+  const takes = `\`--with ${printable(quoteForShell([relative(`/${start}`, `/${path}`)]))}\` uploads it`
   const ignored =
     madeOn === undefined
       ? `${by === undefined ? 'second versions of results' : `${printable(by)} names it`}, ${takes}`
@@ -88,7 +88,7 @@ export function formatUploadWarnings(
   const absolute = path && rest !== undefined ? path + rest.replace(/[\s'";].*/s, '') : undefined
   const hint =
     absolute &&
-    `the command names ${absolute}, but the copy of the folder has another path; write ${commandLine([relative(`${path}/${inside}`, absolute) || '.'])} instead`
+    `the command names ${absolute}, but the copy of the folder has another path; write ${quoteForShell([relative(`${path}/${inside}`, absolute) || '.'])} instead`
   return [warnings, hint ?? []].flat().map((text) => `warning: ${printable(text)}`)
 }
 
@@ -201,7 +201,7 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
   const { home, checkpoint, stays = [], unfetched } = folder ?? {}
   const remarks = stays.flatMap(({ path, because }) => {
     if (!Object.hasOwn(STAYS, because)) return []
-    const source = commandLine([`${taskId}:${relative(`/copy/${folder?.inside ?? ''}`, `/copy/${path}`)}`])
+    const source = quoteForShell([`${taskId}:${relative(`/copy/${folder?.inside ?? ''}`, `/copy/${path}`)}`])
     const hint = because === 'outside' ? `; \`populi cp ${printable(source)} .\` fetches it` : ''
     return [`${printable(path)} stays on ${node}: ${STAYS[because]}${hint}`]
   })

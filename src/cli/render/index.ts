@@ -12,7 +12,7 @@ export {
 } from './files.ts'
 export { formatActiveOrders, hasLinkProblem, linkText, shortenGpuName } from './node.ts'
 export { orderText } from './order.ts'
-export { type Colour, type Paint, paintFor, type Span } from './paint.ts'
+export { type Colour, createPainter, type Paint, type Span } from './paint.ts'
 export { formatTaskRequirements, limitsText } from './requirements.ts'
 export { joinPrintableLines } from './switches.ts'
 export { type Column, renderFields, renderTable } from './table.ts'

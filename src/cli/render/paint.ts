@@ -1,4 +1,4 @@
-import type { CliIo, Sink } from '../io.ts'
+import type { CliIo, OutputSink } from '../io.ts'
 
 export type Colour = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan'
 
@@ -19,7 +19,7 @@ const CODES: Readonly<Record<Colour, readonly [on: number, off: number]>> = {
 }
 
 /** Uses colours only on a terminal that supports them, and never when `NO_COLOR` is set (no-color.org). */
-export function paintFor(io: CliIo, sink: Sink): Paint {
+export function createPainter(io: CliIo, sink: OutputSink): Paint {
   const colourless = (io.env['NO_COLOR'] ?? '') !== '' || io.env['TERM'] === 'dumb'
   if (!sink.isTerminal || colourless) return (_, text) => text
   return (colour, text) => `\u001b[${CODES[colour][0]}m${text}\u001b[${CODES[colour][1]}m`

@@ -3,13 +3,13 @@ import type { StatusView } from '../../node/control/index.ts'
 import { moment } from './time.ts'
 
 /** The role of a machine, and until when it belongs to the mesh. */
-export interface Membership {
+export interface RoleWithExpiry {
   readonly role: Role
   readonly untilUnixMs?: number | undefined
 }
 
 /** Such as `worker until 2026-12-27 08:00 UTC`. */
-export const roleText = ({ role, untilUnixMs }: Membership): string =>
+export const roleText = ({ role, untilUnixMs }: RoleWithExpiry): string =>
   `${role}${formatExpirySuffix(untilUnixMs)}`
 
 /** Such as ` until 2026-12-27 08:00 UTC`; empty if there is no expiry. */
@@ -20,7 +20,7 @@ export const formatExpirySuffix = (untilUnixMs: number | undefined): string =>
 export const formatRole = (role: Role): string => `as ${role === 'admin' ? 'an' : 'a'} ${role}`
 
 /** The default membership is the admin role without an expiry. */
-export const isPermanentAdmin = ({ role, untilUnixMs }: Membership): boolean =>
+export const isPermanentAdmin = ({ role, untilUnixMs }: RoleWithExpiry): boolean =>
   role === 'admin' && untilUnixMs === undefined
 
 /** The work that this machine does for the others, as `up` and `status` show it. */

@@ -24,7 +24,7 @@ const WHILE_ON: Readonly<Record<SwitchName, string>> = {
 export const joinPrintableLines = (...texts: readonly (string | false | undefined)[]): string =>
   texts.map((text) => (text ? `${printable(text)}\n` : '')).join('')
 
-export function switchesTable(switches: SwitchesView['switches'], paint: Paint): string {
+export function renderSwitchesTable(switches: SwitchesView['switches'], paint: Paint): string {
   const columns: readonly Column<(typeof switches)[number]>[] = [
     { title: 'SWITCH', cell: ({ name }) => name },
     { title: 'STATE', cell: ({ on }) => (on ? 'on' : 'off'), colour: ({ on }) => (on ? 'green' : 'yellow') },

@@ -121,7 +121,7 @@ export const formatReasonSentence = (code: string): string =>
   Object.hasOwn(REASONS, code) ? REASONS[code as keyof typeof REASONS].sentence : code
 
 /** Time since the task was created, such as `+0.4 s`. */
-export function sinceCreated(task: TaskView, atUnixMs: number): string {
+export function formatTimeSinceCreation(task: TaskView, atUnixMs: number): string {
   const ms = Math.max(0, atUnixMs - task.createdUnixMs)
   return ms < 60_000 ? `+${(ms / 1000).toFixed(1)} s` : `+${duration(ms)}`
 }

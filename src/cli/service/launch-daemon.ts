@@ -17,7 +17,7 @@ type Value = string | number | boolean | readonly string[] | { readonly [key: st
 /** On macOS the node runs no commands, so on shutdown it only has to release its leases. */
 export const STOP_TIMEOUT_S = 60
 
-export function plistText({ label, user, home, program, dataDir, searchPath }: DaemonSpec): string {
+export function renderLaunchdPlist({ label, user, home, program, dataDir, searchPath }: DaemonSpec): string {
   const daemon: Value = {
     Label: label,
     UserName: user,
@@ -55,7 +55,7 @@ function linesOf(value: Value): readonly string[] {
 
 const escaped = (text: string): string => text.replace(/[&<>\r\n]/g, (char) => `&#${char.charCodeAt(0)};`)
 
-/** Extracts the data directory from a plist that `plistText` generated. */
+/** Extracts the data directory from a plist that `renderLaunchdPlist` generated. */
 export function dataDirOfPlist(text: string): string | undefined {
   const [, found] = /<string>--data-dir<\/string>\s*<string>([^<]*)</.exec(text) ?? []
   return found?.replace(/&#(\d+);/g, (_, code: string) => String.fromCharCode(Number(code)))
@@ -70,7 +70,7 @@ export interface LaunchdJob {
 }
 
 /** @param text the output of `launchctl print`. Lines with more than one tab describe parts of the job. */
-export function parseJob(text: string): LaunchdJob {
+export function parseLaunchdJob(text: string): LaunchdJob {
   const field = (name: string): string | undefined => new RegExp(`^\t${name} = (.*)$`, 'm').exec(text)?.[1]
   const code = Number.parseInt(field('last exit code') ?? '', 10)
   const signal = field('last terminating signal')

@@ -5,10 +5,16 @@
 
 import { appendFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { CodedError, commandLine } from '../../base/index.ts'
+import { CodedError, quoteForShell } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
 import { nodeLogPath } from '../detached-node.ts'
-import { dataDirOfPlist, type LaunchdJob, parseJob, plistText, STOP_TIMEOUT_S } from './launch-daemon.ts'
+import {
+  dataDirOfPlist,
+  type LaunchdJob,
+  parseLaunchdJob,
+  renderLaunchdPlist,
+  STOP_TIMEOUT_S,
+} from './launch-daemon.ts'
 import {
   readNodePid,
   readServiceFile,
@@ -60,7 +66,14 @@ export class LaunchdService implements ServiceManager {
     const isRunning = await this.isServed(dataDir)
     const { user, home, env } = this.host
     const program = this.host.program()
-    const text = plistText({ label: this.label, user, home, program, dataDir, searchPath: env['PATH'] ?? '' })
+    const text = renderLaunchdPlist({
+      label: this.label,
+      user,
+      home,
+      program,
+      dataDir,
+      searchPath: env['PATH'] ?? '',
+    })
     const isChanged = text !== before?.text
     if (isChanged) await this.write({ text, dataDir })
     const view = isRunning ? await this.view(dataDir) : await this.start(dataDir)
@@ -156,7 +169,7 @@ export class LaunchdService implements ServiceManager {
       failure:
         state === 'restarting' ? ((await lastErrorIn(nodeLogPath(dataDir))) ?? job?.failure) : undefined,
       startsAtBoot: true,
-      log: commandLine(['tail', '-n', '50', nodeLogPath(dataDir)]),
+      log: quoteForShell(['tail', '-n', '50', nodeLogPath(dataDir)]),
     }
   }
 
@@ -174,7 +187,7 @@ export class LaunchdService implements ServiceManager {
   /** `undefined` if the job is not loaded. */
   private async job(): Promise<LaunchdJob | undefined> {
     const { code, stdout } = await this.host.call(['launchctl', 'print', this.target])
-    return code === 0 ? parseJob(stdout) : undefined
+    return code === 0 ? parseLaunchdJob(stdout) : undefined
   }
 
   private installed(): Promise<ServiceFile | undefined> {

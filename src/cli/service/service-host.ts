@@ -1,6 +1,6 @@
 /** The interface between a service manager and its machine, and the checks that all service managers share. */
 import { readFile } from 'node:fs/promises'
-import { CodedError, commandLine, isErrorWithCode } from '../../base/index.ts'
+import { CodedError, isErrorWithCode, quoteForShell } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
 import type { ProgramCommand } from './program.ts'
 
@@ -49,7 +49,7 @@ export async function runServiceCommand(
   const { code, stderr } = await host.call(argv)
   if (code === 0) return
   const reason = stderr.trim() || `exit code ${code}`
-  throw new CodedError('service.command_failed', { command: commandLine(shown), reason })
+  throw new CodedError('service.command_failed', { command: quoteForShell(shown), reason })
 }
 
 /** The installed systemd unit or launchd property list. */

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { CodedError, commandLine } from '../../base/index.ts'
+import { CodedError, quoteForShell } from '../../base/index.ts'
 import {
   readNodePid,
   readServiceFile,
@@ -16,8 +16,8 @@ import {
   sudoBlocker,
 } from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
-import { dataDirOf, type UnitSpec, unitText } from './unit.ts'
-import { SYSTEMCTL_SHOW_ARGS, unitState } from './unit-state.ts'
+import { dataDirOfUnit, renderSystemdUnit, type UnitSpec } from './unit.ts'
+import { parseUnitState, SYSTEMCTL_SHOW_ARGS } from './unit-state.ts'
 
 const UNIT = 'populi.service'
 
@@ -40,7 +40,7 @@ export class SystemdService implements ServiceManager {
     this.host = host
     this.kind = host.uid === 0 ? 'system' : 'user'
     this.unitPath = join(host.unitFolder, UNIT)
-    this.log = commandLine(['journalctl', ...this.scope, '-u', 'populi'])
+    this.log = quoteForShell(['journalctl', ...this.scope, '-u', 'populi'])
   }
 
   blocker(): CodedError | undefined {
@@ -60,7 +60,7 @@ export class SystemdService implements ServiceManager {
     const { state, pid } = await this.state()
     const running = await readNodePid(this.host, dataDir)
     if (running !== undefined && running !== pid) throw new CodedError('service.node_runs', { path: dataDir })
-    const text = unitText({
+    const text = renderSystemdUnit({
       ...settings,
       kind: this.kind,
       program: this.host.program(),
@@ -124,12 +124,12 @@ export class SystemdService implements ServiceManager {
     return { ...state, dataDir, unitPath: this.unitPath, startsAtBoot, log: this.log }
   }
 
-  private async state(): Promise<ReturnType<typeof unitState>> {
-    return unitState((await this.host.call(this.command(...SYSTEMCTL_SHOW_ARGS, UNIT))).stdout)
+  private async state(): Promise<ReturnType<typeof parseUnitState>> {
+    return parseUnitState((await this.host.call(this.command(...SYSTEMCTL_SHOW_ARGS, UNIT))).stdout)
   }
 
   private installed(): Promise<ServiceFile | undefined> {
-    return readServiceFile(this.unitPath, dataDirOf)
+    return readServiceFile(this.unitPath, dataDirOfUnit)
   }
 
   private async requireInstalled(): Promise<ServiceFile> {

@@ -13,7 +13,7 @@ const PROPERTIES = [
   'UnitFileState',
 ] as const
 
-/** The `systemctl` arguments whose output `unitState` parses. */
+/** The `systemctl` arguments whose output `parseUnitState` parses. */
 export const SYSTEMCTL_SHOW_ARGS = ['show', `--property=${PROPERTIES.join(',')}`]
 
 type UnitState = Pick<ServiceView, 'state' | 'pid' | 'sinceUnixMs' | 'restarts' | 'failure'> & {
@@ -29,7 +29,7 @@ const STATES: Readonly<Record<string, ServiceView['state']>> = {
 }
 
 /** @param text lines of `NAME=VALUE`, with times in UTC. */
-export function unitState(text: string): UnitState {
+export function parseUnitState(text: string): UnitState {
   const found = new Map(
     text.split('\n').map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
   )

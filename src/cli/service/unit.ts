@@ -31,7 +31,7 @@ const DISABLE_CONTROLLERS = [
   'if [ -f "$file" ]; then echo -cpu -memory >"$file"; fi',
 ].join('; ')
 
-export function unitText(spec: UnitSpec): string {
+export function renderSystemdUnit(spec: UnitSpec): string {
   const isSystem = spec.kind === 'system'
   const change = isSystem ? 'systemctl edit populi' : 'systemctl --user edit populi'
   return [
@@ -51,8 +51,8 @@ export function unitText(spec: UnitSpec): string {
   ].join('\n')
 }
 
-/** Extracts the data directory from a unit file that `unitText` generated. */
-export function dataDirOf(text: string): string | undefined {
+/** Extracts the data directory from a unit file that `renderSystemdUnit` generated. */
+export function dataDirOfUnit(text: string): string | undefined {
   const [, json] = /^\[X-Populi\]\nDataDir=(".*")$/m.exec(text) ?? []
   return json === undefined ? undefined : String(JSON.parse(json))
 }

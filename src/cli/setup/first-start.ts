@@ -70,8 +70,8 @@ export async function startOrSetUp(
       throw (await alreadyUp(cli, thrown, flags)) ?? thrown
     })
   if (!newKey && !canPromptUser(cli)) return run()
-  const { wantsNewKey, withNewKey } = await import('./new-key.ts')
-  return newKey || (await wantsNewKey(cli, join !== undefined)) ? withNewKey(cli, run) : run()
+  const { wantsNewKey, setUpWithNewKey } = await import('./new-key.ts')
+  return newKey || (await wantsNewKey(cli, join !== undefined)) ? setUpWithNewKey(cli, run) : run()
 }
 
 /** Rewords `store.in_use` for its usual cause: the node is already running. */
@@ -192,11 +192,11 @@ async function askAndEnrol(
   at: string | undefined,
 ): Promise<NewMachine> {
   // Loaded lazily, because only interactive setup needs these modules and they would slow down every command.
-  const [{ askSetupQuestions }, { Terminal }] = await Promise.all([
+  const [{ askSetupQuestions }, { TerminalPrompter }] = await Promise.all([
     import('./questions.ts'),
     import('./terminal.ts'),
   ])
-  const person = new Terminal(cli)
+  const person = new TerminalPrompter(cli)
   const forWords: InviteForWords = (words) => exchangeWordsInteractively(cli, person, words, { at, settings })
   try {
     const { invite, on, lend } = await askSetupQuestions(person, {

@@ -2,7 +2,7 @@
 import { isErrorWithCode, isSecretVariable } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
-import { bootAdvice } from '../commands/service.ts'
+import { formatLingerAdvice } from '../commands/service.ts'
 import { canPromptUser } from '../confirm.ts'
 import { joinWithAnd } from '../render/text.ts'
 import type { ServiceView } from '../service/service-manager.ts'
@@ -41,7 +41,7 @@ export async function startInstalledService(
   try {
     const started = await deps.service.restart()
     const { nodeId, remoteExecute } = await cli.client.status()
-    await cli.io.stdout.write(formatNodeUpMessage(nodeId, started) + bootAdvice(cli, started))
+    await cli.io.stdout.write(formatNodeUpMessage(nodeId, started) + formatLingerAdvice(cli, started))
     await sayOwnerAdvice(cli, remoteExecute.enabled)
   } catch (thrown) {
     // On macOS, the account may have lost its sudo rights.

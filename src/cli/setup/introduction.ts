@@ -1,7 +1,7 @@
-import { commandLine } from '../../base/index.ts'
+import { quoteForShell } from '../../base/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
-import { bootAdvice } from '../commands/service.ts'
+import { formatLingerAdvice } from '../commands/service.ts'
 import type { MeshMachine } from '../deps.ts'
 import { formatExpirySuffix, formatRole, isPermanentAdmin } from '../render/role.ts'
 import type { InstalledService, ServiceView } from '../service/service-manager.ts'
@@ -31,7 +31,7 @@ export async function printSetupSummary(
       isPermanentAdmin(machine)
         ? ''
         : `It belongs to the mesh ${formatRole(machine.role)}${formatExpirySuffix(machine.untilUnixMs)}.\n`,
-      bootAdvice(cli, service),
+      formatLingerAdvice(cli, service),
       lendingText(cli, remoteExecute),
       next,
     ].join(''),
@@ -76,5 +76,5 @@ export async function buildJoinInstructions(cli: Cli, isInteractive: boolean): P
 
 /** Formats a `populi` command in backticks, with the flags that select the current mesh. */
 export function formatPopuliCommand(cli: Cli, ...words: readonly string[]): string {
-  return `\`${commandLine(['populi', ...words, ...cli.meshWords])}\``
+  return `\`${quoteForShell(['populi', ...words, ...cli.meshWords])}\``
 }

@@ -21,11 +21,11 @@ export async function wantsNewKey(cli: Cli, isJoining: boolean): Promise<boolean
 }
 
 async function ask(cli: Cli, state: string, question: string): Promise<boolean> {
-  const [{ askYesOrNo }, { Terminal }] = await Promise.all([
+  const [{ askYesOrNo }, { TerminalPrompter }] = await Promise.all([
     import('./questions.ts'),
     import('./terminal.ts'),
   ])
-  const person = new Terminal(cli, 'joining')
+  const person = new TerminalPrompter(cli, 'joining')
   await person.tell(`${state}\n`)
   const isAgreed = await askYesOrNo(person, question, true)
   // Keep stdin open if the user agreed: setup asks more questions, and stdin cannot be reopened.
@@ -48,7 +48,7 @@ export async function readMeshNodeIds(
 }
 
 /** Sets the machine up with a new key. On failure, restores the previous data and restarts the service. */
-export async function withNewKey(cli: Cli, setUp: () => Promise<void>): Promise<void> {
+export async function setUpWithNewKey(cli: Cli, setUp: () => Promise<void>): Promise<void> {
   const service = await cli.deps.service.status()
   // On a cloned machine the service is in a restart loop, so its state need not be `running`.
   const isServed =

@@ -38,7 +38,7 @@ export function formatInviteWords(cli: Cli, { words = '', addresses }: WordsView
 }
 
 /** Shows three words for an invite and waits until a machine joins, so that it can show new words after too many wrong guesses. */
-export async function showWords(cli: Cli, invite: string): Promise<void> {
+export async function showWordsUntilJoined(cli: Cli, invite: string): Promise<void> {
   const first = await requestInviteWords(cli, { invite, isNew: true })
   if (first?.words === undefined) return
   const left = duration(Math.round((first.expiresUnixMs - cli.io.now()) / 1000) * 1000)

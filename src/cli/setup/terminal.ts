@@ -8,7 +8,7 @@ import type { UserPrompter } from './questions.ts'
 const PASTE_REST_MS = 50
 
 /** Prompts on stderr, because stdout carries the command's result. */
-export class Terminal implements UserPrompter {
+export class TerminalPrompter implements UserPrompter {
   private readonly cli: Cli
   private readonly what: string
   private readonly chunks: AsyncIterator<Uint8Array>

@@ -19,8 +19,8 @@ export async function resolveInviteOrWords(cli: Cli, given: string, where: Where
   const { looksLikeWords } = await import('../../words/index.ts')
   if (!looksLikeWords(given)) return given
   if (!canPromptUser(cli)) return exchange(cli, given, where)
-  const { Terminal } = await import('./terminal.ts')
-  const person = new Terminal(cli, 'joining')
+  const { TerminalPrompter } = await import('./terminal.ts')
+  const person = new TerminalPrompter(cli, 'joining')
   try {
     return await exchangeWordsInteractively(cli, person, given, where)
   } finally {

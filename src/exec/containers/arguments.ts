@@ -26,11 +26,11 @@ interface CreatePlan extends ContainerPlan {
   readonly sharedMemoryMib: number
 }
 
-export function createArguments(plan: CreatePlan): readonly string[] {
+export function buildCreateArguments(plan: CreatePlan): readonly string[] {
   const { engine, spec, container, name } = plan
   const { memoryMib, cores } = spec.limits ?? {}
   const isConfined = container.isConfined === true
-  const [program, ...rest] = commandOf(plan)
+  const [program, ...rest] = buildContainerCommand(plan)
   return [
     ...['create', `--name=${name}`, `--label=${NODE_LABEL}=${plan.owner}`, '--pull=never'],
     // Killing PID 1 ends all processes in the container. The engine's log is off, because the node stores the output.
@@ -58,7 +58,7 @@ export function createArguments(plan: CreatePlan): readonly string[] {
   ]
 }
 
-export function startArguments({ engine, spec, name }: ContainerPlan): readonly string[] {
+export function buildStartArguments({ engine, spec, name }: ContainerPlan): readonly string[] {
   // The guardian signals the container itself. Podman would write to the task's output when it cannot pass a signal on.
   const signals = engine === 'podman' ? ['--sig-proxy=false'] : []
   return [
@@ -71,8 +71,14 @@ export function startArguments({ engine, spec, name }: ContainerPlan): readonly 
   ]
 }
 
-export function execArguments(plan: ContainerPlan): readonly string[] {
-  return ['exec', noDetachKeys(plan.engine), ...processArguments(plan), plan.name, ...commandOf(plan)]
+export function buildExecArguments(plan: ContainerPlan): readonly string[] {
+  return [
+    'exec',
+    noDetachKeys(plan.engine),
+    ...processArguments(plan),
+    plan.name,
+    ...buildContainerCommand(plan),
+  ]
 }
 
 /** Secrets and multi-line values are `piped`, because the engine stores a container's variables on disk and an env file has one line per variable. */
@@ -105,7 +111,7 @@ export function qualifyImageName(image: string): string {
 }
 
 /** The program that the container's first process starts. */
-export function commandOf({
+export function buildContainerCommand({
   spec: { argv },
   pipe,
 }: Pick<ContainerPlan, 'spec' | 'pipe'>): readonly [string, ...string[]] {

@@ -16,16 +16,21 @@ import type {
 } from '../execution.ts'
 import { buildMarkerVariables } from '../markers.ts'
 import {
+  buildContainerCommand,
+  buildCreateArguments,
+  buildExecArguments,
+  buildStartArguments,
   type ContainerPlan,
-  commandOf,
-  createArguments,
-  execArguments,
   splitVariables,
-  startArguments,
 } from './arguments.ts'
-import type { Engine, EngineCall } from './engine.ts'
-import { extractEngineError, findIgnoredLimitWarning, programFailure, startFailure } from './engine-output.ts'
-import { containerNameOf, containerStateFolder, gateOf } from './places.ts'
+import type { ContainerEngine, EngineCall } from './engine.ts'
+import {
+  extractEngineError,
+  findIgnoredLimitWarning,
+  parseContainerStartError,
+  parseInitExecError,
+} from './engine-output.ts'
+import { buildContainerName, containerGatePath, containerStateFolder } from './places.ts'
 import type { ContainerCleanup } from './removal.ts'
 import { writeToNamedPipe } from './variable-pipe.ts'
 
@@ -33,7 +38,7 @@ import { writeToNamedPipe } from './variable-pipe.ts'
 const HEAD_CHARS_MAX = 4096
 
 export interface ContainerContext {
-  readonly engine: Engine
+  readonly engine: ContainerEngine
   readonly call: EngineCall
   readonly run: (spec: ExecutionSpec, reader: OutputReader) => Execution
   readonly removal: ContainerCleanup
@@ -74,7 +79,7 @@ export class ContainerExecution implements Execution {
     this.container = container
     this.executionId = spec.executionId
     this.deadline = spec.deadline
-    this.name = containerNameOf(context.owner, container.inside ?? spec.executionId)
+    this.name = buildContainerName(context.owner, container.inside ?? spec.executionId)
     if (container.inside === undefined) context.removal.keep(this.name)
     const running = spec.isResumed === true ? this.resume(reader) : this.start(reader)
     this.started = running.then(({ client }) => client.started)
@@ -115,8 +120,8 @@ export class ContainerExecution implements Execution {
     const forGuest = container.isConfined === true && { TAR_OPTIONS: '--no-same-owner' }
     const all = { PYTHONUNBUFFERED: '1', ...forGuest, ...env, ...spec.defaultEnv, ...spec.env }
     const { plain, piped } = splitVariables(all, container.secretNames)
-    const own = containerNameOf(owner, executionId)
-    const gate = gateOf(directory, name)
+    const own = buildContainerName(owner, executionId)
+    const gate = containerGatePath(directory, name)
     const envFile = join(containerStateFolder(directory, name), `${own}.env`)
     const pipe = piped === '' ? undefined : own
     const plan = {
@@ -139,7 +144,7 @@ export class ContainerExecution implements Execution {
       await this.create({ ...plan, owner, gate, user, sharedMemoryMib: Math.ceil(totalmem() / MiB / 2) })
     this.over.signal.throwIfAborted()
     const { input, terminal } = spec
-    const argv = [engine.path, ...(isOwn ? startArguments(plan) : execArguments(plan))] as const
+    const argv = [engine.path, ...(isOwn ? buildStartArguments(plan) : buildExecArguments(plan))] as const
     const client = run(
       // The task's variables must not reach the engine's client, which runs on the host.
       {
@@ -177,12 +182,12 @@ export class ContainerExecution implements Execution {
     void writeToNamedPipe(path, text, this.over.signal)
   }
 
-  private async create(plan: Parameters<typeof createArguments>[0]): Promise<void> {
+  private async create(plan: Parameters<typeof buildCreateArguments>[0]): Promise<void> {
     const { engine, call } = this.context
-    const argv = [engine.path, ...createArguments(plan)] as const
+    const argv = [engine.path, ...buildCreateArguments(plan)] as const
     const { isOk, stderr } = await call(argv, LIMITS.enginePrepareMsMax, this.over.signal)
     rmSync(plan.envFile, { force: true })
-    if (!isOk) throw startFailure({ engine: engine.name, image: this.container.image }, stderr)
+    if (!isOk) throw parseContainerStartError({ engine: engine.name, image: this.container.image }, stderr)
     const said = this.spec.limits && findIgnoredLimitWarning(stderr)
     if (said !== undefined) throw new CodedError('container.no_limits', { engine: engine.name, said })
   }
@@ -218,14 +223,15 @@ export class ContainerExecution implements Execution {
       exitCode: undefined,
       error: error.toShape(),
     })
-    const notRun = programFailure(image, commandOf(plan)[0], this.head)
+    const notRun = parseInitExecError(image, buildContainerCommand(plan)[0], this.head)
     if (notRun !== undefined) return unstarted(notRun)
     const format = '--format={{json .State.StartedAt}} {{.State.OOMKilled}}'
     const { stdout } = await call(
       [engine.path, 'container', 'inspect', format, this.name],
       LIMITS.engineEndMsMax,
     )
-    if (stdout.startsWith('"0001-')) return unstarted(startFailure({ engine: engine.name, image }, this.head))
+    if (stdout.startsWith('"0001-'))
+      return unstarted(parseContainerStartError({ engine: engine.name, image }, this.head))
     if (!stdout.trim().endsWith(' true')) return {}
     return { shortage: this.spec.limits?.memoryMib === undefined ? 'machine' : 'limit' }
   }

@@ -2,13 +2,19 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { CodedError, type ExecutionId, LIMITS, type Logger, present } from '../../base/index.ts'
 import type { Execution, ExecutionSpec, OutputReader } from '../execution.ts'
 import type { GuardianClient } from '../guardian-client.ts'
-import type { Leftover } from '../leftovers.ts'
+import type { LeftoverExecution } from '../leftovers.ts'
 import { guardianEnvironment, MARK_PREFIX } from '../markers.ts'
 import { type ContainerContext, ContainerExecution } from './container-execution.ts'
-import { createEngineCall, type Engine, type EngineCall, type EngineName, findEngine } from './engine.ts'
+import {
+  type ContainerEngine,
+  createEngineCall,
+  type EngineCall,
+  type EngineName,
+  findEngine,
+} from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
 import { Images } from './images.ts'
-import { containerNameOf } from './places.ts'
+import { buildContainerName } from './places.ts'
 import { ContainerCleanup } from './removal.ts'
 import { StartedContainers, writeWrappers } from './wrappers.ts'
 
@@ -33,7 +39,7 @@ export class Containers {
   private readonly call: EngineCall
   private readonly running = new Map<ExecutionId, Execution>()
   private found:
-    | { readonly at: number; readonly engine: Engine | undefined; readonly hasWrappers: boolean }
+    | { readonly at: number; readonly engine: ContainerEngine | undefined; readonly hasWrappers: boolean }
     | undefined
   private parts: { readonly removal: ContainerCleanup; readonly started: StartedContainers } | undefined
   private retry: NodeJS.Timeout | undefined
@@ -51,12 +57,12 @@ export class Containers {
     this.images = new Images({ engine: () => this.engine, call: this.call, run })
   }
 
-  get engine(): Engine | undefined {
+  get engine(): ContainerEngine | undefined {
     return this.search().engine
   }
 
   /** Call this after the guardian has started. @returns the leftovers; each counts as terminated only once the containers it started have stopped. */
-  async start(leftovers: readonly Leftover[]): Promise<readonly Leftover[]> {
+  async start(leftovers: readonly LeftoverExecution[]): Promise<readonly LeftoverExecution[]> {
     const {
       guardian: { directory, owner },
       logger,
@@ -70,7 +76,7 @@ export class Containers {
     })
     const started = new StartedContainers(directory, owner, this.call)
     this.parts = { removal, started }
-    for (const id of this.init.guardian.inheritedExecutions) removal.keep(containerNameOf(owner, id))
+    for (const id of this.init.guardian.inheritedExecutions) removal.keep(buildContainerName(owner, id))
     this.found = undefined
     await Promise.all([
       ...removal.left.map((name) => removal.repairOwners(name)),
@@ -107,7 +113,7 @@ export class Containers {
     // The setting may name another engine since the container was made.
     const engine =
       (spec.isResumed || spec.container.inside
-        ? removal.engineOf(containerNameOf(guardian.owner, spec.container.inside ?? spec.executionId))
+        ? removal.engineOf(buildContainerName(guardian.owner, spec.container.inside ?? spec.executionId))
         : undefined) ?? installed
     if (engine === undefined && spec.isResumed === true) return guardian.run(spec, reader)
     if (engine === undefined) throw new CodedError('container.no_engine')
@@ -169,7 +175,7 @@ export class Containers {
 
   /** A rootless engine maps the account to root. Otherwise the uid is unknown to the image, so a user name and HOME must be set. */
   private async account(
-    { name, path }: Engine,
+    { name, path }: ContainerEngine,
     signal: AbortSignal,
   ): ReturnType<ContainerContext['account']> {
     const [uid, gid] = [process.getuid?.() ?? 0, process.getgid?.() ?? 0]

@@ -75,7 +75,7 @@ export function extractEngineError(stderr: string): string {
 export const isUnknownImage = (stderr: string): boolean =>
   /image not known|no such image|failed to find image/i.test(stderr)
 
-export function pullFailure({ engine, image }: About, line: string): CodedError {
+export function parsePullError({ engine, image }: About, line: string): CodedError {
   const said = extractEngineError(line)
   const full = qualifyImageName(image)
   // Docker Hub answers the same for a private image as for one that does not exist.
@@ -88,7 +88,7 @@ export function pullFailure({ engine, image }: About, line: string): CodedError 
   return new CodedError('container.pull_failed', { engine, image: full, said })
 }
 
-export function startFailure({ engine, image }: About, stderr: string): CodedError {
+export function parseContainerStartError({ engine, image }: About, stderr: string): CodedError {
   const [, gpu] = /(?:unresolvable CDI devices|stat) nvidia\.com\/gpu=([\w-]+)/.exec(stderr) ?? []
   if (gpu !== undefined) return new CodedError('container.no_cdi_name', { gpu })
   const [, path] = /workdir "(.*)" does not exist/.exec(stderr) ?? []
@@ -111,7 +111,7 @@ export function findIgnoredLimitWarning(stderr: string): string | undefined {
 }
 
 /** Parses the exec errors of catatonit and tini, the init processes of podman and Docker. @returns `undefined` if the program started. */
-export function programFailure(image: string, program: string, stderr: string): CodedError | undefined {
+export function parseInitExecError(image: string, program: string, stderr: string): CodedError | undefined {
   const [, cause] =
     /^(?:ERROR \(catatonit:\d+\): failed to exec pid1|\[FATAL tini \(\d+\)\] exec .* failed): (No such file|Permission denied)/.exec(
       stderr,

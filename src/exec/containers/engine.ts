@@ -8,7 +8,7 @@ import { findProgram } from '../find-program.ts'
 export const ENGINE_NAMES = ['podman', 'docker'] as const
 export type EngineName = (typeof ENGINE_NAMES)[number]
 
-export interface Engine {
+export interface ContainerEngine {
   readonly name: EngineName
   readonly path: string
 }
@@ -27,7 +27,10 @@ export type EngineCall = (
 ) => Promise<Answer>
 
 /** Contacts no daemon, so the lookup is fast and does not start a socket-activated one. */
-export function findEngine(setting: EngineName | 'auto' | 'off', env: NodeJS.ProcessEnv): Engine | undefined {
+export function findEngine(
+  setting: EngineName | 'auto' | 'off',
+  env: NodeJS.ProcessEnv,
+): ContainerEngine | undefined {
   for (const name of ENGINE_NAMES) {
     const isWanted = setting === name || (setting === 'auto' && (name === 'podman' || mayReachDocker(env)))
     const path = isWanted ? findProgramOnPath(env, name) : undefined

@@ -1,11 +1,11 @@
 /** Container support in the guardian: finds the processes of containers, and calls engines. */
 import { text } from 'node:stream/consumers'
-import { innerPidOf, type ProcessInfo, readStatus, sendSignal } from '../../os/index.ts'
+import { type ProcessInfo, readPidInContainer, readProcessStatus, sendSignal } from '../../os/index.ts'
 import type { CommandStarter } from '../command-starter.ts'
 import { findProgram } from '../find-program.ts'
 import type { RunCommand } from '../protocol.ts'
 import type { EngineCall } from './engine.ts'
-import { closeGate, gateMarkOf } from './places.ts'
+import { gateMountSuffix, removeContainerGate } from './places.ts'
 import type { StartedContainers } from './wrappers.ts'
 
 /** The containers of one command: the container it runs in, or those that it starts itself. */
@@ -29,7 +29,7 @@ export class CommandContainers {
 
   get mounts(): readonly string[] {
     const { client } = this.command
-    return client?.isOwn ? [gateMarkOf(client.name)] : []
+    return client?.isOwn ? [gateMountSuffix(client.name)] : []
   }
 
   /** The process groups to send SIGTERM or SIGINT to. The engine's client is bypassed, because it forwards no signals if the engine hangs. */
@@ -42,7 +42,7 @@ export class CommandContainers {
   /** @returns true if the engine can no longer start the container. */
   closeGate(): boolean {
     const { client } = this.command
-    return !client?.isOwn || closeGate(this.directory, client.name)
+    return !client?.isOwn || removeContainerGate(this.directory, client.name)
   }
 
   /** Asks the engine early to stop the containers that the command started, because too little time remains after SIGKILL. */
@@ -64,14 +64,14 @@ export class CommandContainers {
 
 /** The process groups of the program in a container. PID 1 is omitted: it forwards signals, so the program would get each one twice. */
 function innerGroupsOf(found: readonly ProcessInfo[]): readonly number[] {
-  const inner = found.filter(({ pid }) => (innerPidOf(pid) ?? 1) !== 1)
+  const inner = found.filter(({ pid }) => (readPidInContainer(pid) ?? 1) !== 1)
   const pids = new Set(inner.map(({ pid }) => pid))
   const first = inner.filter(({ parent, group }) => !pids.has(parent) && pids.has(group))
   return [...new Set(first.map(({ group }) => group))]
 }
 
 /** Detects conmon, podman's container monitor. It detaches from its parent, drops its environment, and exits after the container. */
-export const isMonitor = ({ pid }: ProcessInfo): boolean => readStatus(pid)?.name === 'conmon'
+export const isConmonProcess = ({ pid }: ProcessInfo): boolean => readProcessStatus(pid)?.name === 'conmon'
 
 /** @param env contains a marker variable, so that no execution mistakes the engine's client for one of its orphans. */
 export function createGuardianEngineCall(start: CommandStarter, env: NodeJS.ProcessEnv): EngineCall {

@@ -3,8 +3,8 @@ import { randomUUID } from 'node:crypto'
 import { CodedError, type ExecutionId, LIMITS } from '../../base/index.ts'
 import { type Execution, type ExecutionSpec, NO_DEADLINE, type OutputReader } from '../execution.ts'
 import { qualifyImageName } from './arguments.ts'
-import type { Engine, EngineCall } from './engine.ts'
-import { extractEngineError, isUnknownImage, PullProgress, pullFailure } from './engine-output.ts'
+import type { ContainerEngine, EngineCall } from './engine.ts'
+import { extractEngineError, isUnknownImage, PullProgress, parsePullError } from './engine-output.ts'
 
 const REPORT_MS = 500
 /** The terminal of a pull must be wide enough for the engine's progress bar and byte counts. */
@@ -13,7 +13,7 @@ const TERMINAL = { columns: 200, rows: 200, streams: ['stdout', 'stderr'] } as c
 type Report = (pull: { image: string; engine: string; line: string }) => void
 
 interface ImagesInit {
-  readonly engine: () => Engine | undefined
+  readonly engine: () => ContainerEngine | undefined
   readonly call: EngineCall
   /** Runs a pull under the guardian, so that the pull cannot outlive the node. */
   readonly run: (spec: ExecutionSpec, reader: OutputReader) => Execution
@@ -46,12 +46,12 @@ export class Images {
     await this.pull(engine, image, (line) => report({ image, engine: engine.name, line }), signal)
     const id = await this.idOf(engine, qualifyImageName(image), signal)
     if (id === undefined)
-      throw pullFailure({ engine: engine.name, image }, 'it was removed right after its pull')
+      throw parsePullError({ engine: engine.name, image }, 'it was removed right after its pull')
     return id
   }
 
   private async idOf(
-    { name, path }: Engine,
+    { name, path }: ContainerEngine,
     image: string,
     signal: AbortSignal,
   ): Promise<string | undefined> {
@@ -60,7 +60,8 @@ export class Images {
     signal.throwIfAborted()
     if (isOk) return stdout.trim().replace(/^sha256:/, '')
     if (isUnknownImage(stderr)) return undefined
-    if (/reference format|must be lowercase/.test(stderr)) throw pullFailure({ engine: name, image }, stderr)
+    if (/reference format|must be lowercase/.test(stderr))
+      throw parsePullError({ engine: name, image }, stderr)
     const failure = new CodedError('container.engine_failed', {
       engine: name,
       said: extractEngineError(stderr),
@@ -90,7 +91,7 @@ export class Images {
   }
 
   private async pull(
-    engine: Engine,
+    engine: ContainerEngine,
     image: string,
     listener: (line: string) => void,
     signal: AbortSignal,
@@ -111,7 +112,7 @@ export class Images {
     }
   }
 
-  private begin({ name, path }: Engine, image: string): SharedPull {
+  private begin({ name, path }: ContainerEngine, image: string): SharedPull {
     const progress = new PullProgress()
     const decoder = new TextDecoder()
     // Podman would read a name such as `dir:/home/image` as a path of this machine.
@@ -143,7 +144,7 @@ export class Images {
       const said = isStalled
         ? `it made no progress for ${LIMITS.pullSilenceMsMax / 60_000} minutes`
         : progress.lastLine
-      throw pullFailure({ engine: name, image }, error?.message ?? said)
+      throw parsePullError({ engine: name, image }, error?.message ?? said)
     })
     const pull = { execution, done, listeners }
     this.pulls.set(image, pull)

@@ -18,7 +18,7 @@ export const NODE_LABEL = 'populi.node'
 export const EXECUTION_LABEL = 'populi.execution'
 
 /** Unique among all nodes that share an engine. It begins with the id of the task, for a person who types `docker ps`. */
-export function containerNameOf(owner: string, executionId: ExecutionId): string {
+export function buildContainerName(owner: string, executionId: ExecutionId): string {
   const hash = createHash('sha256').update(`${owner} ${executionId}`).digest('hex').slice(0, 12)
   return `populi-${/^\d*/.exec(executionId)?.[0]}-${hash}`
 }
@@ -29,16 +29,16 @@ export const containersFolder = (directory: string): string => join(directory, '
 export const containerStateFolder = (directory: string, name: string): string =>
   join(containersFolder(directory), name)
 
-export const gateOf = (directory: string, name: string): string =>
+export const containerGatePath = (directory: string, name: string): string =>
   join(containerStateFolder(directory, name), 'gate')
 
 /** The text that identifies a gate in a process's mount table. The rest of the path shown there depends on the file system. */
-export const gateMarkOf = (name: string): string => `/${name}/gate`
+export const gateMountSuffix = (name: string): string => `/${name}/gate`
 
 /** @returns whether the gate is gone. */
-export function closeGate(directory: string, name: string): boolean {
+export function removeContainerGate(directory: string, name: string): boolean {
   try {
-    rmSync(gateOf(directory, name), { recursive: true, force: true })
+    rmSync(containerGatePath(directory, name), { recursive: true, force: true })
     return true
   } catch {
     return false

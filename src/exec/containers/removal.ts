@@ -5,9 +5,15 @@ import { join } from 'node:path'
 import { z } from 'zod'
 import { LIMITS, type Logger, tryOrUndefined } from '../../base/index.ts'
 import type { TaskFolder } from '../execution.ts'
-import { ENGINE_NAMES, type Engine, type EngineCall } from './engine.ts'
+import { type ContainerEngine, ENGINE_NAMES, type EngineCall } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
-import { closeGate, containerStateFolder, containersFolder, listFolderOrEmpty, NODE_LABEL } from './places.ts'
+import {
+  containerStateFolder,
+  containersFolder,
+  listFolderOrEmpty,
+  NODE_LABEL,
+  removeContainerGate,
+} from './places.ts'
 
 const recordSchema = z.object({
   engine: z.object({ name: z.enum(ENGINE_NAMES), path: z.string() }),
@@ -33,7 +39,7 @@ export class ContainerCleanup {
     this.init = init
   }
 
-  engineOf(name: string): Engine | undefined {
+  engineOf(name: string): ContainerEngine | undefined {
     return this.read(name)?.engine
   }
 
@@ -42,7 +48,7 @@ export class ContainerCleanup {
   }
 
   /** Call this before the container is created. */
-  track(name: string, engine: Engine, folders: readonly TaskFolder[]): void {
+  track(name: string, engine: ContainerEngine, folders: readonly TaskFolder[]): void {
     const own = folders.flatMap(({ path, isNamedPath }) => (isNamedPath ? [] : path))
     writeFileSync(this.recordPath(name), JSON.stringify({ engine, folders: own }))
   }
@@ -75,8 +81,8 @@ export class ContainerCleanup {
   }
 
   /** @returns whether the engine has confirmed that the container is gone. */
-  async remove(name: string, engine: Engine): Promise<boolean> {
-    closeGate(this.init.directory, name)
+  async remove(name: string, engine: ContainerEngine): Promise<boolean> {
+    removeContainerGate(this.init.directory, name)
     const removed = this.removeAll(engine, [name])
     this.removing.add(removed)
     const isGone = await removed
@@ -119,7 +125,7 @@ export class ContainerCleanup {
     return isClean
   }
 
-  private async removeAll({ name, path }: Engine, names: readonly string[]): Promise<boolean> {
+  private async removeAll({ name, path }: ContainerEngine, names: readonly string[]): Promise<boolean> {
     if (names.length === 0) return true
     const argv = [
       path,
@@ -142,7 +148,7 @@ export class ContainerCleanup {
     try {
       rmSync(containerStateFolder(this.init.directory, name), { recursive: true, force: true })
     } catch (err) {
-      this.init.logger.warn({ err }, 'the note of a container could not be removed')
+      this.init.logger.warn({ err }, 'the record of a container could not be removed')
     }
   }
 

@@ -62,11 +62,11 @@ write() {
   done
   printf '%s\\0' "$@"
 }
-notes=\${here%/*}/started/$POPULI_EXECUTION_ID
-note=$notes/${name}-$(with_options write ${RECORD_END} "$@" | cksum | tr ' ' -)
+records=\${here%/*}/started/$POPULI_EXECUTION_ID
+record=$records/${name}-$(with_options write ${RECORD_END} "$@" | cksum | tr ' ' -)
 # An engine that is out of reach starts nothing, and could not confirm an end either.
-if [ ! -s "$note" ] && with_options command version "$@" </dev/null >/dev/null 2>&1; then
-  mkdir -p "$notes" && with_options write ${RECORD_END} "$@" >"$note" || exit 125
+if [ ! -s "$record" ] && with_options command version "$@" </dev/null >/dev/null 2>&1; then
+  mkdir -p "$records" && with_options write ${RECORD_END} "$@" >"$record" || exit 125
 fi
 
 n=0

@@ -8,10 +8,10 @@
 import { Socket } from 'node:net'
 import { CodedError, present, toCodedError } from '../../base/index.ts'
 import { hasChildren } from '../../os/index.ts'
-import { frameOf, readFrames } from '../frames.ts'
+import { encodePipeFrame, readFrames } from '../frames.ts'
 import type { FunctionHandler } from './handler.ts'
 import { type CallMessage, type CallResult, callSchema } from './host-protocol.ts'
-import { invoke } from './invoke.ts'
+import { invokeFunctionHandler } from './invoke.ts'
 
 const moduleUrl = present(process.argv[2], 'the URL of a module')
 const name = present(process.argv[3], 'the name of a function')
@@ -46,13 +46,13 @@ async function answer(call: CallMessage): Promise<void> {
   if (isLeaving) return leave()
   const mark = Buffer.from(call.mark, 'hex')
   process.stderr.write(mark)
-  process.stdout.write(Buffer.concat([mark, frameOf(result)]))
+  process.stdout.write(Buffer.concat([mark, encodePipeFrame(result)]))
 }
 
 async function resultOf(call: CallMessage, signal: AbortSignal): Promise<CallResult> {
   const handler = await loading
   if (handler instanceof CodedError) return { error: handler.toShape(), isSpent: true }
-  const result = await invoke(
+  const result = await invokeFunctionHandler(
     handler,
     { name, inputJson: call.inputJson },
     {

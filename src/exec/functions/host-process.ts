@@ -4,7 +4,7 @@ import { type Clock, type ExecutionId, LIMITS, type Logger } from '../../base/in
 import {
   type ExecutionDeadline,
   type ExecutionSpec,
-  type FedExecution,
+  type ExecutionWithInput,
   NO_DEADLINE,
   type OutputReader,
   type OutputStream,
@@ -23,7 +23,7 @@ export function isFunctionHost(executionId: ExecutionId): boolean {
 
 /** The part of `GuardianClient` that hosts need. */
 export interface HostRunner {
-  runFed(spec: ExecutionSpec, reader: OutputReader): FedExecution
+  runFed(spec: ExecutionSpec, reader: OutputReader): ExecutionWithInput
 }
 
 /** A function and the module that exports it. */
@@ -51,7 +51,7 @@ interface HostProcessInit {
 export class HostProcess implements CallHost {
   readonly module: FunctionModule
   private readonly init: HostProcessInit
-  private readonly execution: FedExecution
+  private readonly execution: ExecutionWithInput
   private call: ModuleCall | undefined
   private isEnding = false
   private idleTimer: NodeJS.Timeout | undefined

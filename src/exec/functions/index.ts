@@ -9,5 +9,5 @@
  */
 export type { FunctionContext, FunctionHandler, FunctionSpec } from './handler.ts'
 export { isFunctionHost } from './host-process.ts'
-export { jsonText } from './json-text.ts'
+export { stringifyJsonOrThrow } from './json-text.ts'
 export { checkFunctionName, FunctionRegistry } from './registry.ts'

@@ -16,7 +16,7 @@ import {
 import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader } from '../execution.ts'
 import type { NodeGuard } from '../node-guard.ts'
 import type { FunctionHandler, FunctionSpec } from './handler.ts'
-import { invoke } from './invoke.ts'
+import { invokeFunctionHandler } from './invoke.ts'
 import { LoggedLines } from './logged-lines.ts'
 
 interface InlineCallInit {
@@ -79,7 +79,7 @@ export class InlineCall implements Execution {
     }
     this.start.resolve({ pid: process.pid })
     const { taskId, fencingToken, traceparent } = this.spec
-    const { error, stack, valueJson } = await invoke(this.init.handler, this.spec, {
+    const { error, stack, valueJson } = await invokeFunctionHandler(this.init.handler, this.spec, {
       taskId,
       fencingToken,
       traceparent,

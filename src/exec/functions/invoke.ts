@@ -1,10 +1,10 @@
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { FunctionContext, FunctionHandler } from './handler.ts'
 import type { CallResult } from './host-protocol.ts'
-import { jsonText } from './json-text.ts'
+import { stringifyJsonOrThrow } from './json-text.ts'
 
 /** Calls the handler and turns its value or error into a result. Never rejects. */
-export async function invoke(
+export async function invokeFunctionHandler(
   handler: FunctionHandler,
   { name, inputJson }: { readonly name: string; readonly inputJson: string },
   context: FunctionContext,
@@ -28,7 +28,7 @@ function cut(text: string): string {
 }
 
 function valueText(value: unknown, name: string): string {
-  const text = jsonText(value, `result of function ${name}`)
+  const text = stringifyJsonOrThrow(value, `result of function ${name}`)
   const got = Buffer.byteLength(text)
   const max = LIMITS.envelopeBytesMax
   if (got > max) throw new CodedError('function.value_too_large', { function: name, got, max })

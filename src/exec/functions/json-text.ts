@@ -6,7 +6,7 @@ import { CodedError } from '../../base/index.ts'
  * @param what names the value in the error.
  * @throws CodedError `input.invalid`: the value cannot be represented as JSON.
  */
-export function jsonText(value: unknown, what: string): string {
+export function stringifyJsonOrThrow(value: unknown, what: string): string {
   let text: string | undefined
   let got = `a ${typeof value}`
   try {

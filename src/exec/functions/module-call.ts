@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { type BootMs, CodedError, decode, type ExecutionId, type Logger, present } from '../../base/index.ts'
 import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader, OutputStream } from '../execution.ts'
-import { frameOf } from '../frames.ts'
+import { encodePipeFrame } from '../frames.ts'
 import type { FunctionSpec } from './handler.ts'
 import { type CallResult, callResultSchema, MARK_BYTES } from './host-protocol.ts'
 import { MarkedOutput } from './marked-output.ts'
@@ -69,7 +69,7 @@ export class ModuleCall implements Execution {
   get frame(): Uint8Array {
     const { inputJson, taskId, fencingToken, traceparent } = this.spec
     const mark = this.mark.toString('hex')
-    return frameOf({ mark, inputJson, taskId, fencingToken, traceparent })
+    return encodePipeFrame({ mark, inputJson, taskId, fencingToken, traceparent })
   }
 
   /** Takes output of the host. @returns the result, once both streams have reached the mark. */

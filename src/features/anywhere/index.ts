@@ -1,7 +1,7 @@
 /** Lists current and past tasks across the mesh, resolves task names, and routes calls to the machine that has the task (ADR 0079). */
 
 import { defineFeature } from '../feature.ts'
-import { findTask, tasksOfMesh } from './cli/find-task.ts'
+import { findTask, listRunningMeshTasks } from './cli/find-task.ts'
 import { addTasks } from './cli/tasks.ts'
 import { ANYWHERE_CALLS } from './spec.ts'
 
@@ -11,7 +11,7 @@ export const anywhereFeature = defineFeature({
   load: () => import('./node/index.ts'),
   commands: [addTasks],
   findTask,
-  tasksOfMesh,
+  tasksOfMesh: listRunningMeshTasks,
 })
 
 export type { TaskLookupService } from './node/index.ts'

@@ -10,7 +10,7 @@ import type {
   UnqueriedNode,
 } from '../../node/control/index.ts'
 
-export type Page = Pick<TaskPage, 'tasks' | 'next'>
+export type TaskPageSlice = Pick<TaskPage, 'tasks' | 'next'>
 
 export const newestFirst = (one: TaskCursor, other: TaskCursor): number =>
   other.createdUnixMs - one.createdUnixMs || Number(other.taskId) - Number(one.taskId)
@@ -24,11 +24,12 @@ export const nameOfTask = ({ name, argv: [program = ''] }: TaskView): string =>
 export const searchTextOf = ({ name = '', argv }: TaskView): string =>
   `${name} ${argv.join(' ')}`.toLowerCase()
 
-export const wordsOf = ({ text = '' }: TaskQuery): readonly string[] => text.toLowerCase().match(/\S+/g) ?? []
+export const splitSearchWords = ({ text = '' }: TaskQuery): readonly string[] =>
+  text.toLowerCase().match(/\S+/g) ?? []
 
 /** An overview omits stopped model servers, because thousands can accumulate overnight. */
 const isOverview = (query: TaskQuery): boolean =>
-  query.members !== 'all' && (query.name ?? query.idPrefix ?? wordsOf(query)[0]) === undefined
+  query.members !== 'all' && (query.name ?? query.idPrefix ?? splitSearchWords(query)[0]) === undefined
 
 export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
   const { states, sinceUnixMs = 0, name, idPrefix = '', node, members, partOf, before } = query
@@ -44,7 +45,7 @@ export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
   if (before !== undefined && newestFirst(before, task) >= 0) return false
   if (node !== undefined && task.node !== node && !task.members?.some((one) => one.node === node))
     return false
-  return wordsOf(query).every((word) => taskId.startsWith(word) || searchTextOf(task).includes(word))
+  return splitSearchWords(query).every((word) => taskId.startsWith(word) || searchTextOf(task).includes(word))
 }
 
 /** Ranks how reliable the source of a task view is. The journal (0) is best, then the submitter's history, then other machines' copies. */
@@ -52,7 +53,7 @@ export const rankTaskSource = ({ source }: TaskView): number =>
   source === undefined ? 0 : { history: 1, worker: 2, note: 3 }[source]
 
 /** The merged page stops at the newest `next` cursor of any source, because that source may have more tasks past it. */
-export function mergeTaskPages(pages: readonly Page[], limit: number): Page {
+export function mergeTaskPages(pages: readonly TaskPageSlice[], limit: number): TaskPageSlice {
   const best = new Map<string, TaskView>()
   for (const task of pages
     .flatMap(({ tasks }) => tasks)
@@ -64,7 +65,7 @@ export function mergeTaskPages(pages: readonly Page[], limit: number): Page {
   return { tasks: all.slice(0, limit), next: last && cursorOf(last) }
 }
 
-export const pageOf = (tasks: readonly TaskView[], query: TaskQuery): Page =>
+export const selectTaskPage = (tasks: readonly TaskView[], query: TaskQuery): TaskPageSlice =>
   mergeTaskPages(
     [{ tasks: tasks.filter((task) => matchesTaskQuery(task, query)), next: undefined }],
     query.limit,

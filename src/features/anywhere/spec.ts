@@ -32,14 +32,14 @@ export const ANYWHERE_CALLS = {
 }
 
 /** Whether the text is long enough to be a full task id. Ids are random 49-bit numbers, so nearly all have 13 digits or more. */
-export const isWholeId = (typed: string): boolean => /^[1-9]\d{12,15}$/.test(typed)
+export const isFullTaskId = (typed: string): boolean => /^[1-9]\d{12,15}$/.test(typed)
 
 /** Resolves an argument that may name either a task or a machine. @returns `undefined` if no task matches. @throws CodedError `task.ambiguous` */
 export async function findTaskIdByName(
   control: Pick<Control, 'as'>,
   typed: string,
 ): Promise<TaskId | undefined> {
-  if (isWholeId(typed)) return typed as TaskId
+  if (isFullTaskId(typed)) return typed as TaskId
   try {
     return (await control.as('node', ANYWHERE_CALLS).findTask({ typed, ends: false })).task.taskId
   } catch (thrown) {

@@ -1,12 +1,12 @@
 /** The commands that add a polkit rule for one action and one account. Polkit reads a new file at once. */
 import { join } from 'node:path'
-import { commandLine } from '../../base/index.ts'
+import { quoteForShell } from '../../base/index.ts'
 
 /** Marks that the rule was added. The command creates this file because ordinary accounts cannot read polkit's rules. */
 export const sleepRuleMarkerPath = (dataDir: string): string => join(dataDir, 'sleep-rule-added')
 
 export const sleepLockRuleCommand = (user: string, dataDir: string): string =>
-  `\`${addRule('inhibit-block-sleep', user, `populi-${user}`)} && ${commandLine(['touch', sleepRuleMarkerPath(dataDir)])}\``
+  `\`${addRule('inhibit-block-sleep', user, `populi-${user}`)} && ${quoteForShell(['touch', sleepRuleMarkerPath(dataDir)])}\``
 
 export const suspendRuleCommand = (user: string): string =>
   `\`${addRule('suspend', user, `populi-suspend-${user}`)}\``

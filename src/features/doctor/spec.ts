@@ -27,7 +27,7 @@ const addressTrial = z.object({
   /** The peer has not announced this address, which comes from Tailscale or from `peer.addresses`. */
   isGuess: optional(z.boolean()),
 })
-export type AddressTrialView = z.infer<typeof addressTrial>
+export type AddressProbeView = z.infer<typeof addressTrial>
 
 /** A machine's firewall, which determines the command that opens a port. */
 const firewall = z.object({

@@ -10,13 +10,13 @@ import {
   mapKind,
   parseNameValueLines,
   Refused,
+  type SettingValues,
   setting,
   sizeKind,
   splitHostPort,
   switchKind,
   textKind,
   type ValueKind,
-  type ValuesOf,
   wordKind,
 } from '../../base/values/index.ts'
 import { parseStartedModel, type StartedModel, type StartTable, startTableKind } from './start-table.ts'
@@ -183,7 +183,7 @@ export const MODELS_SETTINGS = {
   }),
 } as const
 
-type Values = ValuesOf<typeof MODELS_SETTINGS>
+type Values = SettingValues<typeof MODELS_SETTINGS>
 
 export interface ModelsConfig {
   readonly enabled: boolean

@@ -1,7 +1,7 @@
 /** The control calls of schedules, with their requests and views. */
 
 import { z } from 'zod'
-import { demandSchema, LIMITS } from '../../base/index.ts'
+import { LIMITS, taskRequirementsSchema } from '../../base/index.ts'
 import { Refused, wordKind } from '../../base/values/index.ts'
 import {
   absent,
@@ -58,7 +58,7 @@ const settingsSchema = z.object({
   secrets: optional(list(text)),
   cwd: absent(text),
   on: absent(text),
-  demand: demandSchema,
+  demand: taskRequirementsSchema,
   timeoutMs: absent(count),
   retries: optional(count),
 })
@@ -183,7 +183,7 @@ export const SCHEDULE_CALLS = {
 }
 
 /** A run that starts within this delay counts as on time, so that an election never causes a missed run. */
-export const PUNCTUAL_MS = 60_000
+export const ON_TIME_TOLERANCE_MS = 60_000
 
 export const SCHEDULE_NAME = wordKind(
   `1 to ${LIMITS.taskNameCharsMax} letters, digits, dots, hyphens and underscores, such as nightly-backup`,

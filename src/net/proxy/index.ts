@@ -15,7 +15,7 @@ const SOCKS_PORT = 1080
  * The routes to a host, the likeliest first. A proxy never replaces the direct route, because `ALL_PROXY` is often set for the
  * internet on a machine that reaches its own network without it.
  */
-export function routesTo(host: string, proxy: Route): readonly Route[] {
+export function listProxyRoutes(host: string, proxy: Route): readonly Route[] {
   if (proxy === undefined || host === 'localhost' || isLoopback(host)) return [undefined]
   const lacksInterface =
     isOverlayAddress(host) && !ownInterfaces().some(({ addresses }) => addresses.some(isOverlayAddress))

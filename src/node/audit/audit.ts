@@ -4,7 +4,7 @@
 
 import { type NodeId, toCodedError } from '../../base/index.ts'
 import type { AuditedChange } from '../control/control.ts'
-import { orderAction } from '../control/core-calls.ts'
+import { auditActionForOrder } from '../control/core-calls.ts'
 import type { NodeEvent } from '../control/views/event-view.ts'
 import type { EventLog } from '../events/event-log.ts'
 
@@ -53,7 +53,7 @@ export class Audit {
   /** Derives audit entries from the events for admin orders and file copies that other machines sent. */
   private recordOtherMachine({ type, node, reason = '', detail }: NodeEvent): void {
     if (type === 'admin:order_accepted' && detail['by'] !== this.self) {
-      const action = orderAction(reason, detail['on'] === true)
+      const action = auditActionForOrder(reason, detail['on'] === true)
       this.record({ who: `machine ${detail['by']}`, action, subject: node ?? '' })
     } else if (type === 'link:files_written' && node !== this.self)
       this.record({ who: `machine ${node}`, action: 'files.copy', subject: `to ${detail['path']}` })

@@ -22,13 +22,13 @@ import {
 } from '../../base/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
-import { AuthorityForwarding, type LocalRequestHandler } from './authority-forwarding.ts'
+import { AuthorityRequestBatcher, type LocalRequestHandler } from './authority-forwarding.ts'
 import {
   AUTHORITY_VIEW_RPC,
   type AuthorityReply,
   type AuthorityViewBody,
-  READ_INDEX,
-  REJOIN,
+  READ_INDEX_RPC,
+  REJOIN_AUTHORITY_RPC,
 } from './authority-protocol.ts'
 
 /** A commit takes two round trips and two disk writes. A leader that needs longer than this is asked again. */
@@ -84,7 +84,7 @@ interface Session {
 
 export class AuthorityClient {
   private readonly init: AuthorityClientInit
-  private readonly forwarding: AuthorityForwarding
+  private readonly forwarding: AuthorityRequestBatcher
   private session: Session | undefined
   private hint: PeerId | undefined
   /** The known leader at the time of the last request. When the known leader changes, `hint` is stale and is cleared. */
@@ -93,7 +93,12 @@ export class AuthorityClient {
 
   constructor(init: AuthorityClientInit) {
     this.init = init
-    this.forwarding = new AuthorityForwarding(init.rpc, init.scheduler, init.transport.self, init.answerHere)
+    this.forwarding = new AuthorityRequestBatcher(
+      init.rpc,
+      init.scheduler,
+      init.transport.self,
+      init.answerHere,
+    )
   }
 
   /**
@@ -127,7 +132,7 @@ export class AuthorityClient {
 
   /** A replica that has applied this index can answer linearizable reads. @throws CodedError `authority.no_leader` */
   async readIndex(deadlineMs: number): Promise<LogIndex> {
-    return logIndex((await this.askLeader(READ_INDEX, 'read', deadlineMs)).index)
+    return logIndex((await this.askLeader(READ_INDEX_RPC, 'read', deadlineMs)).index)
   }
 
   /**
@@ -135,7 +140,7 @@ export class AuthorityClient {
    * @throws CodedError `authority.no_leader`
    */
   async rejoin(deadlineMs: number): Promise<{ readonly index: LogIndex; readonly term: Term }> {
-    const reply = await this.askLeader(REJOIN, 'forgotten', deadlineMs)
+    const reply = await this.askLeader(REJOIN_AUTHORITY_RPC, 'forgotten', deadlineMs)
     return { index: logIndex(reply.index), term: term(reply.term) }
   }
 
@@ -151,7 +156,7 @@ export class AuthorityClient {
     throw new CodedError('wire.malformed', { what: 'authority reply', reason: `its type is not ${type}` })
   }
 
-  /** See `AuthorityForwarding.committed`. */
+  /** See `AuthorityRequestBatcher.committed`. */
   committed(): void {
     this.forwarding.committed()
   }

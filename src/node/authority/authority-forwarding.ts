@@ -19,7 +19,7 @@ import { type ClientRequest, encodeClientRequest } from '../../authority/index.t
 import { CodedError, LIMITS, type PeerId, toCodedError } from '../../base/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import { type AuthorityReply, PROPOSE } from './authority-protocol.ts'
+import { type AuthorityReply, PROPOSE_COMMANDS_RPC } from './authority-protocol.ts'
 
 /** With fewer requests in flight than this, waiting for a larger batch costs more than it saves. */
 const BATCHING_THRESHOLD = 16
@@ -40,7 +40,7 @@ interface Waiting {
   readonly reject: (error: CodedError) => void
 }
 
-export class AuthorityForwarding {
+export class AuthorityRequestBatcher {
   private readonly rpc: Rpc
   private readonly scheduler: Scheduler
   private readonly self: PeerId
@@ -143,7 +143,7 @@ export class AuthorityForwarding {
     timeoutMs: number,
   ): Promise<readonly AuthorityReply[]> {
     const requests = batch.map(({ bytes }) => bytes)
-    return this.rpc.request(leader, PROPOSE, requests, timeoutMs)
+    return this.rpc.request(leader, PROPOSE_COMMANDS_RPC, requests, timeoutMs)
   }
 }
 

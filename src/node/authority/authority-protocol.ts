@@ -58,7 +58,7 @@ const reply = z.discriminatedUnion('type', [
 export type AuthorityReply = z.output<typeof reply>
 
 /** A batch of `ClientRequest`s, and as many replies in the same order. Each is encoded by itself, so that a malformed one does not spoil the others. */
-export const PROPOSE = peerRequest('authority.request', {
+export const PROPOSE_COMMANDS_RPC = peerRequest('authority.request', {
   roles: ALL,
   input: z.array(bytesSchema).min(1).max(LIMITS.forwardBatchMax),
   output: z.array(reply).max(LIMITS.forwardBatchMax),
@@ -69,6 +69,14 @@ export const AUTHORITY_VIEW_RPC = peerRequest('authority.view', {
   output: reply,
 })
 /** Returns a log index. A node that has applied the log up to this index can answer linearizable reads from its own state. */
-export const READ_INDEX = peerRequest('authority.read', { roles: ADMIN, input: EMPTY_BODY, output: reply })
+export const READ_INDEX_RPC = peerRequest('authority.read', {
+  roles: ADMIN,
+  input: EMPTY_BODY,
+  output: reply,
+})
 /** Sent by a node that has lost its log. The reply confirms that the node was removed from the Raft configuration. */
-export const REJOIN = peerRequest('authority.rejoin', { roles: ALL, input: EMPTY_BODY, output: reply })
+export const REJOIN_AUTHORITY_RPC = peerRequest('authority.rejoin', {
+  roles: ALL,
+  input: EMPTY_BODY,
+  output: reply,
+})

@@ -15,9 +15,9 @@ import {
   AUTHORITY_VIEW_RPC,
   type AuthorityReply,
   type AuthorityViewBody,
-  PROPOSE,
-  READ_INDEX,
-  REJOIN,
+  PROPOSE_COMMANDS_RPC,
+  READ_INDEX_RPC,
+  REJOIN_AUTHORITY_RPC,
 } from './authority-protocol.ts'
 import type { AutopilotDriver } from './autopilot-driver.ts'
 
@@ -89,7 +89,7 @@ export function serveAuthority(
   const answer = (from: PeerId, asked: () => ClientRequest): Promise<AuthorityReply> =>
     serve(from, asked).catch(failed)
 
-  rpc.handle(PROPOSE, (batch, from) =>
+  rpc.handle(PROPOSE_COMMANDS_RPC, (batch, from) =>
     Promise.all(batch.map((bytes) => answer(from, () => decodeClientRequest(bytes)))),
   )
 
@@ -102,7 +102,7 @@ export function serveAuthority(
 
   rpc.handle(AUTHORITY_VIEW_RPC, (_, from) => read(() => ({ type: 'view', view: viewOf(init, from) })))
 
-  rpc.handle(READ_INDEX, (_, from) =>
+  rpc.handle(READ_INDEX_RPC, (_, from) =>
     read(() => {
       // An outdated node would wait for this index without ever applying it.
       init.refuseOutdated(from)
@@ -111,7 +111,7 @@ export function serveAuthority(
     }),
   )
 
-  rpc.handle(REJOIN, async (_, from): Promise<AuthorityReply> => {
+  rpc.handle(REJOIN_AUTHORITY_RPC, async (_, from): Promise<AuthorityReply> => {
     if (!driver.governs) return redirect()
     const { index, term } = await autopilot.forget(from)
     init.onForgotten(from)

@@ -6,10 +6,10 @@
 import {
   type AuthorityStateMachine,
   type AutopilotOptions,
-  type CandidateView,
   type MachineKind,
   PeerHealth,
   planVoters,
+  type VoterCandidate,
   type VoterPlan,
 } from '../../authority/index.ts'
 import {
@@ -214,7 +214,7 @@ export class AutopilotDriver {
   private view(): Parameters<typeof planVoters>[0] {
     const { core, machine, wishOf, kindOf, mayFollow } = this.init
     const { self, configuration, transferTo } = core.status
-    const peers = machine.roster().flatMap(({ peer, nodeId }): CandidateView[] => {
+    const peers = machine.roster().flatMap(({ peer, nodeId }): VoterCandidate[] => {
       const health = this.health.of(peer)
       return health === undefined || !mayFollow(peer)
         ? []

@@ -8,7 +8,7 @@ import type { MemberView, NodeRecord } from '../../membership/index.ts'
 import type { RaftCore, SavedLog } from '../../raft/index.ts'
 import type { NodeStores, RejoinReason } from '../../store/index.ts'
 import type { NodeView } from '../control/index.ts'
-import type { EventSources } from '../events/event-sources.ts'
+import type { EventRecorder } from '../events/event-sources.ts'
 import type { Identity } from '../identity/identity-file.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
@@ -16,12 +16,17 @@ import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { AuthorityClient } from './authority-client.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
-import { type DiskOfMember, type DiskWarning, diskWarnings, rejoinReasonOf } from './disk-warnings.ts'
+import {
+  buildDiskWarnings,
+  type DiskWarning,
+  type NodeRejoinState,
+  readRejoinReason,
+} from './disk-warnings.ts'
 import type { FeatureGate } from './feature-gate.ts'
-import { type DuplicateProcess, Introductions } from './introductions.ts'
+import { type DuplicateProcess, PeerIntroductions } from './introductions.ts'
 import { DUPLICATE_WARNING_MS, type DuplicatedPeer, PeerGenerations } from './peer-generations.ts'
 import type { RaftDriver } from './raft-driver.ts'
-import { Rejoining } from './rejoining.ts'
+import { RejoinDriver } from './rejoining.ts'
 
 interface DiskHistoryParts {
   readonly core: RaftCore
@@ -29,7 +34,7 @@ interface DiskHistoryParts {
   readonly raft: RaftDriver
   readonly client: AuthorityClient
   readonly authority: AuthorityDriver
-  readonly events: EventSources
+  readonly events: EventRecorder
   readonly features: FeatureGate
   /** A function, because membership is created later. */
   readonly membership: () => Pick<MembershipDriver, 'members' | 'member'>
@@ -51,11 +56,11 @@ interface DiskHistoryInit {
   readonly fatal: (error: CodedError) => void
 }
 
-export class DiskHistory {
+export class DiskRollbackGuard {
   readonly generations: PeerGenerations
   private readonly init: DiskHistoryInit
-  private readonly introductions: Introductions
-  private readonly rejoining: Rejoining
+  private readonly introductions: PeerIntroductions
+  private readonly rejoining: RejoinDriver
   private readonly parts: DiskHistoryParts
   /** Other nodes that are waiting to rejoin, with the reason that each last reported. */
   private readonly rejoiningPeers = new Map<PeerId, RejoinReason>()
@@ -80,7 +85,7 @@ export class DiskHistory {
       version: () => features.own,
       onDoubled: (doubled) => events.doubled(doubled.peer, doubled.addresses),
     })
-    this.introductions = new Introductions({
+    this.introductions = new PeerIntroductions({
       ...init,
       rpc,
       logger,
@@ -90,7 +95,7 @@ export class DiskHistory {
       onDouble: (double) => this.doubled(double),
       onVersion: (peer, facts) => features.heard(peer, facts),
     })
-    this.rejoining = new Rejoining({
+    this.rejoining = new RejoinDriver({
       ...parts,
       stores,
       logger,
@@ -153,13 +158,13 @@ export class DiskHistory {
     if (this.isDoubled(peer)) return 'doubled'
     return peer === this.init.identity.peerId
       ? this.reason
-      : rejoinReasonOf(this.parts.membership().member(peer))
+      : readRejoinReason(this.parts.membership().member(peer))
   }
 
   warnings(nameOf: (peer: PeerId) => NodeId | undefined): readonly DiskWarning[] {
     const { rejoining, copy, init } = this
     const doubled = this.doubledPeers(this.parts.membership().members())
-    return diskWarnings({
+    return buildDiskWarnings({
       self: init.identity.peerId,
       nameOf,
       copy,
@@ -187,12 +192,12 @@ export class DiskHistory {
     return [...met, ...told]
   }
 
-  private members(): readonly DiskOfMember[] {
+  private members(): readonly NodeRejoinState[] {
     const { peerId } = this.init.identity
     const members = this.parts.membership().members()
     return members.map((member) => ({
       peer: member.peer,
-      rejoins: member.peer === peerId ? this.reason : rejoinReasonOf(member),
+      rejoins: member.peer === peerId ? this.reason : readRejoinReason(member),
     }))
   }
 

@@ -5,7 +5,7 @@ import type { RejoinReason } from '../../store/index.ts'
 import type { DuplicateProcess } from './introductions.ts'
 import type { DuplicatedPeer } from './peer-generations.ts'
 
-export interface DiskOfMember {
+export interface NodeRejoinState {
   readonly peer: PeerId
   /** Why the node is waiting to rejoin the authority; `undefined` if it is not waiting. */
   readonly rejoins: RejoinReason | undefined
@@ -25,7 +25,7 @@ interface Disks {
   /** A copy of this node, which had to stop. */
   readonly copy: DuplicateProcess | undefined
   readonly doubled: readonly DuplicatedPeer[]
-  readonly members: readonly DiskOfMember[]
+  readonly members: readonly NodeRejoinState[]
 }
 
 const SENTENCES: Readonly<Record<RejoinReason, string>> = {
@@ -34,13 +34,13 @@ const SENTENCES: Readonly<Record<RejoinReason, string>> = {
 }
 
 /** Why the member is waiting to rejoin the authority, according to its own record. It cannot vote meanwhile. */
-export function rejoinReasonOf(member: MemberView | undefined): RejoinReason | undefined {
+export function readRejoinReason(member: MemberView | undefined): RejoinReason | undefined {
   const isThere = member?.status === 'alive' || member?.status === 'suspect'
   const reason = isThere ? member?.record?.rejoining : undefined
   return reason === 'older' || reason === 'lost' ? reason : undefined
 }
 
-export function diskWarnings(disks: Disks): readonly DiskWarning[] {
+export function buildDiskWarnings(disks: Disks): readonly DiskWarning[] {
   const { self, isOldAndAlone, copy, doubled, members } = disks
   const name = (peer: PeerId): string => disks.nameOf(peer) ?? peer
   const rejoining = members.flatMap(({ peer, rejoins }) => {

@@ -14,7 +14,7 @@ import {
   LOG_FEATURES,
   type LogFeatures,
 } from '../../authority/index.ts'
-import { CodedError, optionFeature, type PeerId } from '../../base/index.ts'
+import { CodedError, featureNameForOption, type PeerId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { Entry, RaftCore } from '../../raft/index.ts'
 import type { NodeView } from '../control/index.ts'
@@ -72,7 +72,7 @@ export class FeatureGate {
   lacks(peer: PeerId, feature: string): boolean {
     const record = this.recordOf(peer)
     // Task-option features are listed only in the node record.
-    if (feature.startsWith(optionFeature('')))
+    if (feature.startsWith(featureNameForOption('')))
       return record !== undefined && !record.features?.includes(feature)
     return record !== undefined && !this.knows(peer, feature)
   }

@@ -53,13 +53,17 @@ const replySchema = z.object({
 export type IntroductionReply = Readonly<z.output<typeof replySchema>>
 
 /** Asks a peer what it remembers of this node. A peer that does not support the request is treated as remembering nothing. */
-export const INTRODUCE = peerRequest('raft.introduce', {
+export const INTRODUCE_PROCESS_RPC = peerRequest('raft.introduce', {
   roles: ALL,
   input: introductionSchema,
   output: replySchema,
 })
 /** Asks for the name of the process at the other end of the connection. */
-export const PROCESS_NAME = peerRequest('raft.name', { roles: ALL, input: EMPTY_BODY, output: processName })
+export const PROCESS_NAME_RPC = peerRequest('raft.name', {
+  roles: ALL,
+  input: EMPTY_BODY,
+  output: processName,
+})
 
 /** The on-disk format: for each peer, its processes (newest last) with the highest Raft state that each reported. */
 const keptSchema = z.array(

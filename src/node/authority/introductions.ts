@@ -21,9 +21,9 @@ import {
 import type { Rpc } from '../peers/rpc.ts'
 import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import {
-  INTRODUCE,
+  INTRODUCE_PROCESS_RPC,
   type IntroductionReply,
-  PROCESS_NAME,
+  PROCESS_NAME_RPC,
   type ProcessName,
   type VersionFacts,
 } from './introduction-messages.ts'
@@ -65,7 +65,7 @@ interface IntroductionsInit {
   readonly onVersion: (peer: PeerId, facts: VersionFacts | undefined) => void
 }
 
-export class Introductions {
+export class PeerIntroductions {
   readonly process: ProcessName
   private readonly init: IntroductionsInit
   private readonly startedAt: number
@@ -84,7 +84,7 @@ export class Introductions {
     this.startedAt = clock.now()
     this.process = `${life}-${clock.wall()}-${this.startedAt}`
     this.disk = new PersistedLogSummary(savedLog)
-    rpc.handle(PROCESS_NAME, () => this.process)
+    rpc.handle(PROCESS_NAME_RPC, () => this.process)
     transport.onPeer(({ type, peer }) => {
       if (type === 'connected') this.meet(peer)
       else this.leave(peer)
@@ -159,7 +159,7 @@ export class Introductions {
     const upMs = clock.now() - this.startedAt
     const introduction = { process: this.process, upMs, addresses: addresses() }
     try {
-      return await rpc.request(peer, INTRODUCE, introduction, ANSWER_MS)
+      return await rpc.request(peer, INTRODUCE_PROCESS_RPC, introduction, ANSWER_MS)
     } catch (thrown) {
       const error = toCodedError(thrown)
       if (!(thrown instanceof CodedError)) throw error

@@ -27,10 +27,10 @@ import type { Scheduler, Transport } from '../transport/ports.ts'
 import {
   decodePeerGenerations,
   encodePeerGenerations,
-  INTRODUCE,
+  INTRODUCE_PROCESS_RPC,
   type Introduction,
   type IntroductionReply,
-  PROCESS_NAME,
+  PROCESS_NAME_RPC,
   type ProcessName,
   type VersionFacts,
 } from './introduction-messages.ts'
@@ -111,7 +111,7 @@ export class PeerGenerations {
       // If this node closed the connection, for example because a new one replaced it, the peer's process may still be running.
       this.setLastSeen(event.peer, event.byPeer ? undefined : clock.now())
     })
-    rpc.handle(INTRODUCE, (introduction, from) => this.meet(from, introduction))
+    rpc.handle(INTRODUCE_PROCESS_RPC, (introduction, from) => this.meet(from, introduction))
   }
 
   /** Peers that were recently found to run as two processes. */
@@ -222,7 +222,7 @@ export class PeerGenerations {
   private async confirmsName(peer: PeerId, process: ProcessName): Promise<boolean> {
     const { rpc } = this.init
     try {
-      return (await rpc.request(peer, PROCESS_NAME, undefined, NAME_MS)) === process
+      return (await rpc.request(peer, PROCESS_NAME_RPC, undefined, NAME_MS)) === process
     } catch {
       return false
     }

@@ -5,11 +5,11 @@
 import { type CodedError, type Logger, type PeerId, type Term, term, toCodedError } from '../../base/index.ts'
 import { buildLogBase, isSoleVoter, type Pledge, type RaftCore } from '../../raft/index.ts'
 import type { NodeStores, RejoinReason } from '../../store/index.ts'
-import type { EventSources } from '../events/event-sources.ts'
+import type { EventRecorder } from '../events/event-sources.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { AuthorityClient } from './authority-client.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
-import type { Introductions } from './introductions.ts'
+import type { PeerIntroductions } from './introductions.ts'
 import type { RaftDriver } from './raft-driver.ts'
 
 /** Deadline of one rejoin attempt. Attempts are repeated until a leader answers. */
@@ -24,17 +24,17 @@ interface RejoiningInit {
   readonly raft: Pick<RaftDriver, 'start' | 'pause'>
   readonly client: Pick<AuthorityClient, 'rejoin'>
   readonly authority: Pick<AuthorityDriver, 'machine' | 'save'>
-  readonly introductions: Pick<Introductions, 'beganAnew' | 'firstMeetings'>
+  readonly introductions: Pick<PeerIntroductions, 'beganAnew' | 'firstMeetings'>
   readonly registry: Pick<MemberRegistry, 'list'>
-  readonly events: Pick<EventSources, 'rejoining' | 'rejoined'>
+  readonly events: Pick<EventRecorder, 'rejoining' | 'rejoined'>
   readonly fatal: (error: CodedError) => void
 }
 
-export class Rejoining {
+export class RejoinDriver {
   private readonly init: RejoiningInit
   private isStarted = false
   /** The arguments of a `forgot` call that came before `start`, which replays it. */
-  private proof: Parameters<Rejoining['forgot']> | undefined
+  private proof: Parameters<RejoinDriver['forgot']> | undefined
   private isUnderWay = false
   private isStopped = false
   /** The highest term in which any peer has received a message from this node. */

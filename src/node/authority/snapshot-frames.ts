@@ -26,7 +26,7 @@ export function decodeSnapshotFrame(bytes: Uint8Array): SnapshotFrame {
 }
 
 /** The part of `message` that begins at `offset`. */
-export function chunkAt(transfer: number, message: Uint8Array, offset: number): SnapshotFrame {
+export function buildSnapshotChunk(transfer: number, message: Uint8Array, offset: number): SnapshotFrame {
   const bytes = message.subarray(offset, offset + LIMITS.snapshotChunkBytesMax)
   return { type: 'chunk', transfer, total: message.byteLength, offset, bytes }
 }

@@ -8,7 +8,7 @@
  */
 import { LIMITS, type PeerId } from '../../base/index.ts'
 import type { Scheduler, SendResult, StopTimer } from '../transport/ports.ts'
-import { chunkAt, encodeSnapshotFrame } from './snapshot-frames.ts'
+import { buildSnapshotChunk, encodeSnapshotFrame } from './snapshot-frames.ts'
 
 interface SnapshotSenderInit {
   readonly scheduler: Scheduler
@@ -74,7 +74,7 @@ export class SnapshotSender {
 
   private proceed(peer: PeerId, transfer: Transfer): void {
     while (this.transfers.get(peer) === transfer && transfer.offset < transfer.message.byteLength) {
-      const frame = encodeSnapshotFrame(chunkAt(transfer.id, transfer.message, transfer.offset))
+      const frame = encodeSnapshotFrame(buildSnapshotChunk(transfer.id, transfer.message, transfer.offset))
       const result = this.init.send(peer, frame)
       if (result === 'full') {
         transfer.cancel = this.init.scheduler.after(RETRY_MS, () => this.proceed(peer, transfer))

@@ -15,13 +15,13 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import { type Configuration, type RaftCore, takeoverIndex } from '../../raft/index.ts'
-import type { EventSources } from '../events/event-sources.ts'
+import type { EventRecorder } from '../events/event-sources.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
-import type { DiskHistory } from './disk-history.ts'
+import type { DiskRollbackGuard } from './disk-history.ts'
 import { TakeoverKeyGuard } from './open-keys.ts'
 import {
   BEGIN_TAKEOVER,
@@ -62,24 +62,24 @@ interface Mesh {
   readonly core: RaftCore
   readonly authority: AuthorityDriver
   readonly rpc: Rpc
-  readonly disks: Pick<DiskHistory, 'reason'>
+  readonly disks: Pick<DiskRollbackGuard, 'reason'>
   readonly membership: Pick<MembershipDriver, 'members'>
   readonly orders: Pick<OrdersDriver, 'isOut' | 'adminState'>
   readonly submitter: { isNew(key: ScopeKey): boolean }
 }
 
-export class Takeovers {
+export class TakeoverDriver {
   readonly keys: TakeoverKeyGuard
   private readonly init: TakeoversInit
   private readonly mesh: Mesh
-  private readonly events: Pick<EventSources, 'tookOver'>
+  private readonly events: Pick<EventRecorder, 'tookOver'>
   private readonly kick: () => void
   /** When the last connection to a peer closed. */
   private readonly partedAt = new Map<PeerId, number>()
   private readonly startedAt: number
 
   /** @param kick wakes the Raft driver after a call into the core. */
-  constructor(init: TakeoversInit, mesh: Mesh, events: Pick<EventSources, 'tookOver'>, kick: () => void) {
+  constructor(init: TakeoversInit, mesh: Mesh, events: Pick<EventRecorder, 'tookOver'>, kick: () => void) {
     this.init = init
     this.mesh = mesh
     this.events = events

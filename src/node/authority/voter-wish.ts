@@ -1,5 +1,5 @@
 import type { MachineKind, VoterPolicy } from '../../authority/index.ts'
-import { type AdminState, blockerOf, knowsFeature, type NodeRecord } from '../../membership/index.ts'
+import { type AdminState, findNewWorkBlocker, knowsFeature, type NodeRecord } from '../../membership/index.ts'
 
 /** A node's voting preference, as stated in its record. */
 export interface VoterPreference {
@@ -34,5 +34,5 @@ export function classifyVoterMachine(
   if (!knowsFeature(record, 'laptop_votes')) return 'outdated'
   if (record.witness) return 'other'
   if (record.laptop) return record.voter_policy_set || record.voter_policy === 'always' ? 'other' : 'laptop'
-  return record.provider || isTemporary || blockerOf(adminState) !== undefined ? 'other' : 'desktop'
+  return record.provider || isTemporary || findNewWorkBlocker(adminState) !== undefined ? 'other' : 'desktop'
 }

@@ -4,7 +4,7 @@
  */
 import { LIMITS, type Logger } from '../../base/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import { isDenial, type LockKind, type TakeSleepLock } from './sleep-locks.ts'
+import { isPolkitDenial, type LockKind, type TakeSleepLock } from './sleep-locks.ts'
 
 interface KeepAwakeInit {
   readonly isOn: boolean
@@ -118,7 +118,7 @@ export class KeepAwake {
       'this node has no sleep lock, so the machine may suspend while it works',
     )
     this.held.delete(kind)
-    if (kind === 'logind') this.wasDenied = isDenial(reason)
+    if (kind === 'logind') this.wasDenied = isPolkitDenial(reason)
     if (kind === 'logind' && this.wasDenied) this.init.whileDenied?.()
     this.retryAt.set(
       kind,

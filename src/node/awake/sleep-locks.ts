@@ -66,7 +66,7 @@ function commandOf(kind: LockKind): readonly [string, ...string[]] {
   }
 }
 
-/** A minimal environment for the lock programs: without the node's secrets, and with English errors for `isDenial`. */
+/** A minimal environment for the lock programs: without the node's secrets, and with English errors for `isPolkitDenial`. */
 function environment(): NodeJS.ProcessEnv {
   const { PATH, XDG_RUNTIME_DIR, DBUS_SESSION_BUS_ADDRESS, DBUS_SYSTEM_BUS_ADDRESS } = process.env
   return { PATH, XDG_RUNTIME_DIR, DBUS_SESSION_BUS_ADDRESS, DBUS_SYSTEM_BUS_ADDRESS, LC_ALL: 'C' }
@@ -104,7 +104,7 @@ export const takeSleepLock: TakeSleepLock = (kind, listener) => {
 }
 
 /** @param errors what `systemd-inhibit` has printed. */
-export const isDenial = (errors: string): boolean =>
+export const isPolkitDenial = (errors: string): boolean =>
   /^Failed to inhibit: .*(denied|authentication)/im.test(errors)
 
 /** Whether this machine can suspend and its polkit supports rules files. False under WSL, where a Linux lock cannot keep Windows awake. */
@@ -118,7 +118,7 @@ export function isSleepLockDenied(): Promise<boolean> {
       'systemd-inhibit',
       args,
       { env: environment(), timeout: LIMITS.sleepLockProbeMsMax },
-      (_failure, _out, errors) => resolve(isDenial(errors)),
+      (_failure, _out, errors) => resolve(isPolkitDenial(errors)),
     )
   })
 }

@@ -6,7 +6,7 @@ export {
   loadOfflineConfig,
   type NodeConfig,
   readConfigFile,
-  settingsOf,
+  readFeatureSettings,
   type WholeConfig,
 } from './load-config.ts'
 export {

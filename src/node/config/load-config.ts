@@ -7,12 +7,12 @@ import {
   type Setting,
   type Settings,
   type SettingsOwner,
-  type ValuesOf,
+  type SettingValues,
 } from '../../base/values/index.ts'
 import { isMacos, isWsl } from '../../os/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
-import { type ConfigLayers, readSetting, sourceOf } from './read-setting.ts'
+import { type ConfigLayers, describeSettingSource, readSetting } from './read-setting.ts'
 import { type RemoteExecutionConfig, readRemoteExecutionConfig } from './remote-use.ts'
 import {
   allSettings,
@@ -20,7 +20,7 @@ import {
   type FleetRole,
   type Lending,
   SETTINGS,
-  STOP_GRACE_PART_MAX,
+  STOP_GRACE_TTL_RATIO_MAX,
   type VoterPolicy,
 } from './settings.ts'
 import { PRESETS, type Preset, type Timings } from './timings.ts'
@@ -106,7 +106,7 @@ export interface WholeConfig extends NodeConfig {
   readonly keepsAwake: boolean
   /** True if `voterPolicy` was set explicitly. */
   readonly isVoterPolicySet: boolean
-  /** The values of the features' settings. Read them with `settingsOf`. */
+  /** The values of the features' settings. Read them with `readFeatureSettings`. */
   readonly ofFeatures: Readonly<Record<string, unknown>>
   readonly facade: FacadeConfig
 }
@@ -132,8 +132,10 @@ export const loadOfflineConfig = (dataDir: string, features: readonly SettingsOw
   loadConfig({ dataDir, env: process.env, flags: {}, features })
 
 /** The values of a feature's settings. */
-export const settingsOf = <Table extends Settings>(config: WholeConfig, _table: Table): ValuesOf<Table> =>
-  config.ofFeatures as ValuesOf<Table>
+export const readFeatureSettings = <Table extends Settings>(
+  config: WholeConfig,
+  _table: Table,
+): SettingValues<Table> => config.ofFeatures as SettingValues<Table>
 
 const DEFAULT_STOP_GRACE_MS = 2000
 
@@ -155,11 +157,11 @@ export function loadConfig(init: {
     filePath,
   }
   const { flags } = init
-  const valuesOf = <Table extends Settings>(table: Table, names = Object.keys(table)): ValuesOf<Table> =>
+  const valuesOf = <Table extends Settings>(table: Table, names = Object.keys(table)): SettingValues<Table> =>
     Object.fromEntries(
       names.map((name) => [name, readSetting(table[name] as Setting<unknown>, flags[name], layers)]),
-    ) as ValuesOf<Table>
-  const read = <Name extends SettingName>(...names: Name[]): Pick<ValuesOf<typeof SETTINGS>, Name> =>
+    ) as SettingValues<Table>
+  const read = <Name extends SettingName>(...names: Name[]): Pick<SettingValues<typeof SETTINGS>, Name> =>
     valuesOf(SETTINGS, names)
   const { leaseTtlMs, preset, witness, stopGraceMs } = read('leaseTtlMs', 'preset', 'witness', 'stopGraceMs')
   if (witness) checkWitness(read('voterPolicy').voterPolicy)
@@ -222,7 +224,7 @@ function partInFleet(
   return {
     fleetRole,
     voterPolicy: isWitness ? 'always' : read(SETTINGS.voterPolicy, flags.voterPolicy, usual?.voterPolicy),
-    isVoterPolicySet: sourceOf(SETTINGS.voterPolicy, flags.voterPolicy, layers) !== undefined,
+    isVoterPolicySet: describeSettingSource(SETTINGS.voterPolicy, flags.voterPolicy, layers) !== undefined,
     lending: read(SETTINGS.lending, flags.lending, usual?.lending),
   }
 }
@@ -241,9 +243,9 @@ function interfacesOf(flags: ConfigFlags, layers: ConfigLayers): readonly string
   })
 }
 
-/** The TERM-to-KILL grace period must leave time within the lease for renewals and for verifying that no process remains (`STOP_GRACE_PART_MAX`). */
+/** The TERM-to-KILL grace period must leave time within the lease for renewals and for verifying that no process remains (`STOP_GRACE_TTL_RATIO_MAX`). */
 function fittingGrace(chosenMs: number | undefined, leaseTtlMs: number): number {
-  const maxMs = Math.floor(leaseTtlMs * STOP_GRACE_PART_MAX)
+  const maxMs = Math.floor(leaseTtlMs * STOP_GRACE_TTL_RATIO_MAX)
   if (chosenMs === undefined) return Math.min(DEFAULT_STOP_GRACE_MS, maxMs)
   if (chosenMs <= maxMs) return chosenMs
   throw new CodedError('config.invalid', {

@@ -3,7 +3,7 @@
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
-import { pathNameKind, pathVariable, Refused, setting, type ValueKind } from '../../base/values/index.ts'
+import { pathNameKind, pathVariableName, Refused, setting, type ValueKind } from '../../base/values/index.ts'
 import { readTableEntries } from './value-kinds.ts'
 
 type Paths = Readonly<Record<string, string>>
@@ -20,8 +20,9 @@ const pathsKind: ValueKind<Paths> = {
       if (name instanceof Refused) return new Refused(`the name "${key}" must have ${pathNameKind.accepts}`)
       if (typeof path !== 'string' || !/^(~$|~?\/[^\0\n]*$)/.test(path))
         return new Refused(`the path of ${name} must be one line that begins with / or ~/`)
-      const twin = Object.keys(paths).find((other) => pathVariable(other) === pathVariable(name))
-      if (twin !== undefined) return new Refused(`${twin} and ${name} would both be $${pathVariable(name)}`)
+      const twin = Object.keys(paths).find((other) => pathVariableName(other) === pathVariableName(name))
+      if (twin !== undefined)
+        return new Refused(`${twin} and ${name} would both be $${pathVariableName(name)}`)
       // `resolve` drops a trailing slash. A command for which the slash matters, such as rsync, must add it.
       paths[name] = resolve(path.replace(/^~/, () => homedir()))
     }

@@ -36,7 +36,7 @@ export function readSetting<Value>(setting: Setting<Value>, flag: unknown, layer
 }
 
 /** Where the value of a setting comes from; `undefined` for its default. */
-export const sourceOf = (
+export const describeSettingSource = (
   setting: Setting<unknown>,
   flag: unknown,
   layers: ConfigLayers,

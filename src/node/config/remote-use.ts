@@ -1,6 +1,6 @@
 /** Derives from the settings whether this node runs other nodes' tasks and may send tasks to them. ADR 0036 has the table. */
 import { CodedError } from '../../base/index.ts'
-import { type ConfigLayers, readSetting, sourceOf } from './read-setting.ts'
+import { type ConfigLayers, describeSettingSource, readSetting } from './read-setting.ts'
 import { SETTINGS } from './settings.ts'
 
 /** `populi lend` and `populi switch` replace these fields while the node runs. */
@@ -27,7 +27,7 @@ export function readRemoteExecutionConfig(
   const clause = (name: Deciding, value?: boolean): string => {
     const { key } = SETTINGS[name]
     if (value === undefined) return `\`${key}\` is not set`
-    return `\`${key}\` is ${value ? 'on' : 'off'} (${sourceOf(SETTINGS[name], flags[name], layers)})`
+    return `\`${key}\` is ${value ? 'on' : 'off'} (${describeSettingSource(SETTINGS[name], flags[name], layers)})`
   }
   const remoteExecute = readSetting(SETTINGS.remoteExecute, flags.remoteExecute, layers)
   const leaseGating = readSetting(SETTINGS.leaseGating, flags.leaseGating, layers)
@@ -37,7 +37,7 @@ export function readRemoteExecutionConfig(
     return { remoteExecute: false, leaseGating: false, lends: false, because: [clause('witness', true)] }
   }
   if (remoteExecute === undefined && leaseGating === undefined) {
-    const source = sourceOf(SETTINGS.lend, flags.lend, layers)
+    const source = describeSettingSource(SETTINGS.lend, flags.lend, layers)
     const because = source === undefined || source === layers.filePath ? [] : [clause('lend', lend)]
     return { remoteExecute: true, leaseGating: true, lends: lend, because }
   }

@@ -76,7 +76,7 @@ const PRESET_NAMES = Object.keys(PRESETS) as Preset[]
  * With a quarter for the grace period, two more renewals and the check that no process remains fit before `T·(1−ρ)`, by which time the
  * task's processes must have ended.
  */
-export const STOP_GRACE_PART_MAX = 1 / 4
+export const STOP_GRACE_TTL_RATIO_MAX = 1 / 4
 
 export const SETTINGS = {
   peerOn: setting<readonly string[]>({
@@ -188,7 +188,7 @@ export const SETTINGS = {
     key: 'lease.stopGraceMs',
     env: ['POPULI_LEASE_STOP_GRACE_MS'],
     flag: 'stop-grace-ms',
-    kind: durationMsKind(0, LIMITS.leaseTtlMsMax * STOP_GRACE_PART_MAX),
+    kind: durationMsKind(0, LIMITS.leaseTtlMsMax * STOP_GRACE_TTL_RATIO_MAX),
     default: undefined,
     defaultText: '2000, or a quarter of `lease.ttlMs` if that is less',
     doc: 'Time between the signals TERM and KILL when a command has to end.',

@@ -19,7 +19,7 @@ import {
   type Report,
 } from './call.ts'
 import { buildAgentHeader, buildTaskHeader } from './calling-task.ts'
-import { controlSocketPath, findControlSocket, systemCode } from './control-socket.ts'
+import { controlSocketPath, findControlSocket, systemErrorCode } from './control-socket.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
 import type { RunEvent } from './views/task-view.ts'
 
@@ -152,13 +152,13 @@ class Caller {
 
   private failure(cause: unknown): CodedError {
     if (cause instanceof CodedError) return cause
-    if (!systemCode(cause).startsWith('HPE_')) return this.channel.failure(cause)
+    if (!systemErrorCode(cause).startsWith('HPE_')) return this.channel.failure(cause)
     return new CodedError('wire.malformed', { what: ANSWER, reason: 'not HTTP' }, { cause })
   }
 }
 
 function socketFailure(dataDir: string, cause: unknown): CodedError {
-  const code = systemCode(cause)
+  const code = systemErrorCode(cause)
   if (code === 'ENOENT' || code === 'ECONNREFUSED')
     return new CodedError('node.not_running', { path: dataDir }, { cause })
   if (code === 'EACCES' || code === 'EPERM')

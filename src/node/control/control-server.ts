@@ -20,11 +20,16 @@ import {
 } from '../../base/index.ts'
 import type { Rights } from '../roles/rights.ts'
 import { readUpTo } from '../transport/bytes.ts'
-import { firstIssue, toJson } from '../transport/json.ts'
+import { describeFirstIssue, toJson } from '../transport/json.ts'
 import { BYTES, type Call } from './call.ts'
 import { readAgentHeader, readTaskHeader } from './calling-task.ts'
 import type { Control } from './control.ts'
-import { claimControlSocket, linkControlSocket, systemCode, unlinkControlSocket } from './control-socket.ts'
+import {
+  claimControlSocket,
+  linkControlSocket,
+  systemErrorCode,
+  unlinkControlSocket,
+} from './control-socket.ts'
 import { encodeFrame, type FrameKind, frameParts } from './run-frames.ts'
 import type { RunEvent } from './views/task-view.ts'
 
@@ -161,7 +166,7 @@ export class ControlServer {
 function listenPrivately(server: Server, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (cause) =>
-      reject(new CodedError('control.socket_unusable', { path, reason: systemCode(cause) }, { cause })),
+      reject(new CodedError('control.socket_unusable', { path, reason: systemErrorCode(cause) }, { cause })),
     )
     const umask = process.umask(SOCKET_UMASK)
     try {
@@ -196,7 +201,7 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
 function checked(schema: z.ZodType, body: unknown): unknown {
   const result = schema.safeParse(body)
   if (!result.success)
-    throw new CodedError('wire.malformed', { what: 'request', reason: firstIssue(result.error) })
+    throw new CodedError('wire.malformed', { what: 'request', reason: describeFirstIssue(result.error) })
   refuseUnstorable(body, 'request')
   return result.data
 }

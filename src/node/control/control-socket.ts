@@ -103,7 +103,9 @@ async function assertPrivate(folder: string, absent?: CodedError): Promise<void>
   const refuse = (reason: string): CodedError =>
     new CodedError('control.socket_unusable', { path: join(folder, SOCKET_NAME), reason })
   const found = await lstat(folder).catch((cause: unknown) => {
-    throw absent !== undefined && systemCode(cause) === 'ENOENT' ? absent : refuse(systemCode(cause))
+    throw absent !== undefined && systemErrorCode(cause) === 'ENOENT'
+      ? absent
+      : refuse(systemErrorCode(cause))
   })
   if (!found.isDirectory()) throw refuse(`${folder} is not a folder`)
   const user = process.getuid?.() ?? 0
@@ -129,12 +131,12 @@ export function isSocketListening(path: string): Promise<boolean> {
       socket.destroy()
       settle(true)
     })
-    socket.once('error', (cause) => settle(!['ECONNREFUSED', 'ENOENT'].includes(systemCode(cause))))
+    socket.once('error', (cause) => settle(!['ECONNREFUSED', 'ENOENT'].includes(systemErrorCode(cause))))
   })
 }
 
 /** Returns the system error code, such as `ENOENT`, or the error as text if it has no code. */
-export function systemCode(thrown: unknown): string {
+export function systemErrorCode(thrown: unknown): string {
   if (thrown instanceof Error && 'code' in thrown && typeof thrown.code === 'string') return thrown.code
   return String(thrown)
 }

@@ -49,7 +49,7 @@ const aboutTask = (task: TaskId | undefined) =>
 const runRequest: z.ZodType<RunRequest> = runRequestSchema
 const SUBMISSION = { action: 'task.submit', subject: '', isFrequent: true }
 
-export const orderAction = (field: string, on: boolean): string => `node.${field}${on ? '' : '_off'}`
+export const auditActionForOrder = (field: string, on: boolean): string => `node.${field}${on ? '' : '_off'}`
 
 const TASK_CALLS = {
   tasks: call({ route: 'GET /v1/tasks', roles: ALL, output: tasksSchema, audit: NO_AUDIT }),
@@ -184,7 +184,7 @@ const MESH_CALLS = {
     roles: ADMIN,
     input: orderRequestSchema,
     output: orderSchema,
-    audit: ({ field, on, node }) => ({ action: orderAction(field, on), subject: node }),
+    audit: ({ field, on, node }) => ({ action: auditActionForOrder(field, on), subject: node }),
   }),
   expulsionPlan: call({
     route: 'POST /v1/expulsions/plan',

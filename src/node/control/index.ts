@@ -20,7 +20,7 @@ export {
 export { sanitizeAgentName } from './calling-task.ts'
 export { Control } from './control.ts'
 export { callOverStream, connect } from './control-client.ts'
-export { controlSocketPath, findControlSocket, isSocketListening, systemCode } from './control-socket.ts'
+export { controlSocketPath, findControlSocket, isSocketListening, systemErrorCode } from './control-socket.ts'
 export { CORE_CALLS, type CoreClient } from './core-calls.ts'
 export type { AllowView } from './views/allow-view.ts'
 export { type EventNotice, type EventQuery, eventSchema, type NodeEvent } from './views/event-view.ts'

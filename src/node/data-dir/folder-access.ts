@@ -16,8 +16,8 @@ import {
   statSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { CodedError, commandLine, tryOrUndefined } from '../../base/index.ts'
-import { systemCode } from '../control/index.ts'
+import { CodedError, quoteForShell, tryOrUndefined } from '../../base/index.ts'
+import { systemErrorCode } from '../control/index.ts'
 
 const { R_OK, W_OK, X_OK } = constants
 const READ = R_OK
@@ -107,7 +107,7 @@ function refuseOtherAccount(dataDir: string, folder: Stats, command: string, { u
     path: dataDir,
     owner: nameOf(owner),
     user: nameOf(uid),
-    command: commandLine(argv),
+    command: quoteForShell(argv),
   })
 }
 
@@ -131,7 +131,7 @@ function checkKind(path: string, wanted: Kind, entry: Pick<Stats, 'isDirectory'>
   else if (wanted === 'folder' && !entry.isDirectory()) found = 'a file'
   else if (wanted === 'file' && entry.isDirectory()) found = 'a folder'
   if (found === undefined) return
-  const command = commandLine(['mv', path, `${path}.old`])
+  const command = quoteForShell(['mv', path, `${path}.old`])
   throw new CodedError('store.wrong_kind', { path, found, wanted, command })
 }
 
@@ -139,7 +139,7 @@ function checkAccess(dataDir: string, path: string, access: number, account: Acc
   try {
     account.access(path, access)
   } catch (cause) {
-    const code = systemCode(cause)
+    const code = systemErrorCode(cause)
     if (code === 'EROFS') throw new CodedError('store.read_only', { path }, { cause })
     if (code === 'EACCES' || code === 'EPERM') throw noAccess(dataDir, path, account, cause)
     if (code !== 'ENOENT') throw new CodedError('store.unreadable', { path, reason: code }, { cause })
@@ -158,7 +158,7 @@ function noAccess(dataDir: string, path: string, { uid = 0 }: Account, cause: un
     user: nameOf(uid),
     owner: nameOf(owner),
     mode: (mode & 0o777).toString(8).padStart(3, '0'),
-    command: commandLine(argv),
+    command: quoteForShell(argv),
   }
   return new CodedError('store.no_access', details, { cause })
 }
@@ -171,7 +171,7 @@ function statOf(path: string): Stats | undefined {
   try {
     return statSync(path, { throwIfNoEntry: false })
   } catch (cause) {
-    throw new CodedError('store.unreadable', { path, reason: systemCode(cause) }, { cause })
+    throw new CodedError('store.unreadable', { path, reason: systemErrorCode(cause) }, { cause })
   }
 }
 

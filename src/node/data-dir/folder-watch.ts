@@ -7,12 +7,12 @@ import { type Stats, statSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, LIMITS } from '../../base/index.ts'
-import { systemCode } from '../control/index.ts'
+import { systemErrorCode } from '../control/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { storePath } from './folder.ts'
 import { checkDataDirAccess } from './folder-access.ts'
 
-export class FolderWatch {
+export class DataDirWatch {
   private readonly dataDir: string
   /** LevelDB keeps this file open, so its inode stays the same while the node runs, on every file system. */
   private readonly lock: string
@@ -60,4 +60,4 @@ export class FolderWatch {
   }
 }
 
-const isAbsent = (cause: unknown): boolean => ['ENOENT', 'ENOTDIR'].includes(systemCode(cause))
+const isAbsent = (cause: unknown): boolean => ['ENOENT', 'ENOTDIR'].includes(systemErrorCode(cause))

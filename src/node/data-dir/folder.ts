@@ -166,12 +166,14 @@ function withTraits(
 }
 
 /** Verifies the signature of a credential of this mesh, but not its expiry. @throws CodedError `credential.invalid` */
-export const credentialOf = ({ rootPublicKey, scopeId }: Identity, signed: SignedCredential): Credential =>
-  readCredential(rootPublicKey, scopeId, signed)
+export const readMeshCredential = (
+  { rootPublicKey, scopeId }: Identity,
+  signed: SignedCredential,
+): Credential => readCredential(rootPublicKey, scopeId, signed)
 
 /** The roster entry as the authority stores it. @throws CodedError `credential.invalid` */
 function rosterEntryOf(identity: Identity, peer: RosterPeer): RosterEntry {
-  const { peerId, nodeId } = credentialOf(identity, peer)
+  const { peerId, nodeId } = readMeshCredential(identity, peer)
   const { statement, signature, addresses } = peer
   return { peer: peerId, nodeId, statement, signature, addresses: [...addresses] }
 }

@@ -16,7 +16,7 @@ export const WITHHOLD_REASONS = [
 ] as const
 export type WithholdReason = (typeof WITHHOLD_REASONS)[number]
 
-export interface DeviceFinding {
+export interface WithholdFinding {
   readonly uuid: string
   readonly reason: WithholdReason
   /** Human-readable: the remaining processes, or the driver's message. */
@@ -25,12 +25,12 @@ export interface DeviceFinding {
 
 export type ReadySample = Extract<DriverSample, { state: 'ready' }>
 
-/** @param livesAs returns the start time of the process that currently has this pid, so that a reused pid is recognised. */
+/** @param startTicksOf returns the start time of the process that currently has this pid, so that a reused pid is recognised. */
 export function findUnreleasedDevices(
   { devices }: ReadySample,
   processes: readonly ProcessIdentity[],
   startTicksOf: (pid: number) => number | undefined,
-): readonly DeviceFinding[] {
+): readonly WithholdFinding[] {
   const ours = new Map(processes.map(({ pid, startTicks }) => [pid, startTicks]))
   return devices.flatMap((device) => findingOf(device, ours, startTicksOf) ?? [])
 }
@@ -39,8 +39,8 @@ function findingOf(
   device: Device,
   ours: ReadonlyMap<number, number>,
   startTicksOf: (pid: number) => number | undefined,
-): DeviceFinding | undefined {
-  const uuid = uuidOf(device)
+): WithholdFinding | undefined {
+  const uuid = readDeviceUuid(device)
   const listed = device.processes
   if ('missing' in listed) {
     // If the driver cannot list processes, the exit of the process group is the only available proof.
@@ -62,9 +62,9 @@ function findingOf(
 }
 
 /** Falls back to the device's index if the driver has not reported its uuid. */
-export function uuidOf({ uuid, index }: Device): string {
+export function readDeviceUuid({ uuid, index }: Device): string {
   return 'value' in uuid ? uuid.value : `device ${index}`
 }
 
 /** Whether the finding means that the execution may still be running. A lost device runs nothing, although it is withheld. */
-export const blocksReleaseProof = ({ reason }: DeviceFinding): boolean => reason !== 'gpu_lost'
+export const blocksReleaseProof = ({ reason }: WithholdFinding): boolean => reason !== 'gpu_lost'

@@ -6,7 +6,7 @@
  * The ledger is kept in memory. After a restart it is rebuilt from the commands that the guardian still has.
  */
 import type { ExecutionId, Reason, Resources } from '../../base/index.ts'
-import { chooseGpusForTask, type Device, deviceObjections } from '../../placement/index.ts'
+import { chooseGpusForTask, type Device, findGpuObjections } from '../../placement/index.ts'
 
 interface Assignment {
   readonly execution: ExecutionId
@@ -32,7 +32,7 @@ export class DeviceLedger {
     const isForSeveral = (resources.gpus ?? 0) > 1
     const usable = isForSeveral ? devices.filter(({ uuid }) => !uuid.startsWith('MIG-')) : devices
     const fit = chooseGpusForTask(resources, usable)
-    if (fit === undefined) return deviceObjections(resources, usable)[0] ?? 'gpu_missing'
+    if (fit === undefined) return findGpuObjections(resources, usable)[0] ?? 'gpu_missing'
     this.assign(
       execution,
       taskId,

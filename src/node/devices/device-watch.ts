@@ -20,12 +20,12 @@ import type { EventSink } from '../events/node-events.ts'
 import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
 import {
   blocksReleaseProof,
-  type DeviceFinding,
   findUnreleasedDevices,
   type ReadySample,
-  uuidOf,
+  readDeviceUuid,
+  type WithholdFinding,
 } from './device-findings.ts'
-import { isDesktop } from './gpu-users.ts'
+import { isDesktopProcess } from './gpu-users.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
 
 /** The driver of this machine, or its replacement in a test. */
@@ -51,14 +51,14 @@ interface DeviceWatchInit {
   readonly events: EventSink
   readonly self: NodeId
   /** The start time of the process that has this pid now. */
-  readonly livesAs: (pid: number) => number | undefined
+  readonly startTicksOf: (pid: number) => number | undefined
   /** The interval between background probes. */
   readonly pollEveryMs: number
   readonly desktopMib: number
   /** Called with every answer of the driver. */
   readonly onSample: (sample: DriverSample) => void
   /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */
-  readonly onWithheld: (finding: DeviceFinding | undefined) => void
+  readonly onWithheld: (finding: WithholdFinding | undefined) => void
   /** Called when a store failed. */
   readonly failed: (thrown: unknown) => void
 }
@@ -147,13 +147,13 @@ export class DeviceWatch {
       begin + PROOF_MS_MIN,
       Math.min(by ?? Number.POSITIVE_INFINITY, begin + LIMITS.gpuReleaseMsMax),
     )
-    let seen: readonly DeviceFinding[] | undefined
+    let seen: readonly WithholdFinding[] | undefined
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       const sample = this.isSilent ? undefined : await this.probeUntil(end, true)
       if (this.stopped) return false
       if (sample === undefined || sample.state === 'silent') return this.unproven(seen, processes)
       if (sample.state !== 'ready') return true
-      seen = findUnreleasedDevices(sample, processes, this.init.livesAs)
+      seen = findUnreleasedDevices(sample, processes, this.init.startTicksOf)
       const isReleased = !seen.some(blocksReleaseProof)
       if (isReleased || clock.now() + pauseMs >= end) {
         this.withhold(seen, processes)
@@ -186,7 +186,7 @@ export class DeviceWatch {
 
   private async probe(isForProof: boolean): Promise<DriverSample> {
     const sample = await this.init.driver.sample(isForProof)
-    if (sample.state === 'ready' && sample.devices.length > 0) this.known = sample.devices.map(uuidOf)
+    if (sample.state === 'ready' && sample.devices.length > 0) this.known = sample.devices.map(readDeviceUuid)
     if (sample.state !== this.lastState) this.report(sample)
     this.lastState = sample.state
     if (!this.stopped) this.init.onSample(sample)
@@ -202,18 +202,21 @@ export class DeviceWatch {
   }
 
   /** Findings for an unresponsive driver: they cover all known devices, because the execution may have used any of them. */
-  private silence(): readonly DeviceFinding[] {
+  private silence(): readonly WithholdFinding[] {
     const devices = this.known.length > 0 ? this.known : [this.everyDevice]
     return devices.map((uuid) => ({ uuid, reason: 'gpu_driver_silent', detail: 'no answer' }))
   }
 
   /** The driver did not answer: withholds the devices of the last findings, or all devices if it never answered during this proof. */
-  private unproven(seen: readonly DeviceFinding[] | undefined, processes: readonly ProcessIdentity[]): false {
+  private unproven(
+    seen: readonly WithholdFinding[] | undefined,
+    processes: readonly ProcessIdentity[],
+  ): false {
     this.withhold(seen ?? this.silence(), processes)
     return false
   }
 
-  private withhold(findings: readonly DeviceFinding[], processes: readonly ProcessIdentity[]): void {
+  private withhold(findings: readonly WithholdFinding[], processes: readonly ProcessIdentity[]): void {
     for (const finding of findings) if (this.held.withhold(finding, processes)) this.init.onWithheld(finding)
   }
 
@@ -257,7 +260,7 @@ export class DeviceWatch {
 
   /** Releases a withheld device that has no finding any more. That includes an unplugged device, which the driver no longer lists. */
   private recheckWithheld(device: WithheldDevice, sample: ReadySample): void {
-    const findings = findUnreleasedDevices(sample, device.processes, this.init.livesAs)
+    const findings = findUnreleasedDevices(sample, device.processes, this.init.startTicksOf)
     const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
     this.withhold(about, device.processes)
     if (!about.some(({ uuid }) => uuid === device.uuid)) this.release(device.uuid)
@@ -267,5 +270,7 @@ export class DeviceWatch {
 /** Assumes use if the driver cannot list processes. Ignores desktop programs: a display server opens every GPU but lets it sleep. */
 function isUsed({ processes, graphics }: Device, desktopMib: number): boolean {
   if ('missing' in processes || 'missing' in graphics) return true
-  return [...processes.value, ...graphics.value].some((one) => !isDesktop(one, graphics.value, desktopMib))
+  return [...processes.value, ...graphics.value].some(
+    (one) => !isDesktopProcess(one, graphics.value, desktopMib),
+  )
 }

@@ -11,12 +11,12 @@
 import { type BootMs, MiB } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import {
+  type ClassifiedGpuProcess,
   classifyGpuProcesses,
   exceedsDesktopMemory,
   formatGpuProcess,
   type GpuProcessRules,
-  type GpuUser,
-  isDesktop,
+  isDesktopProcess,
 } from './gpu-users.ts'
 import type { Gpu } from './inventory.ts'
 
@@ -36,7 +36,7 @@ interface Use {
   readonly seenAt: BootMs
 }
 
-export class ForeignUse {
+export class ForeignGpuUseTracker {
   private readonly rules: GpuProcessRules
   private readonly users = new Map<string, Use>()
 
@@ -85,7 +85,9 @@ export class ForeignUse {
       .filter(
         ({ kind, process }) =>
           kind === 'owner' ||
-          (kind === 'task' && !isLeased && !isDesktop(process, gpu.drawing ?? [], this.rules.desktopMib)),
+          (kind === 'task' &&
+            !isLeased &&
+            !isDesktopProcess(process, gpu.drawing ?? [], this.rules.desktopMib)),
       )
       .toSorted((one, other) => (other.process.usedBytes ?? 0) - (one.process.usedBytes ?? 0))
     if (largest !== undefined) {
@@ -102,7 +104,7 @@ export class ForeignUse {
   }
 }
 
-function hasUnlistedUser(gpu: Gpu, users: readonly GpuUser[], desktopMib: number): boolean {
+function hasUnlistedUser(gpu: Gpu, users: readonly ClassifiedGpuProcess[], desktopMib: number): boolean {
   const { usedMib, memoryMib, isSystemMemory } = gpu
   // With memory shared with the system, the amount in use does not show whether the GPU is used.
   if (isSystemMemory) return false

@@ -5,12 +5,12 @@
 import { MiB } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
-import { type Gpu, processesOn } from './inventory.ts'
+import { type Gpu, listProcessesOnGpu } from './inventory.ts'
 
 /** `server`: a model server that unloads when a task needs the GPU. `desktop`: a small graphics program, which does not block tasks. */
 type UserKind = Exclude<ProcessOwner, 'foreign'> | 'server' | 'desktop' | 'ignored' | 'owner'
 
-export interface GpuUser {
+export interface ClassifiedGpuProcess {
   readonly process: DeviceProcess
   readonly kind: UserKind
   readonly draws: boolean
@@ -23,9 +23,9 @@ export interface GpuProcessRules {
   readonly isModelServer: (process: DeviceProcess) => boolean
 }
 
-export function classifyGpuProcesses(gpu: Gpu, rules: GpuProcessRules): readonly GpuUser[] {
+export function classifyGpuProcesses(gpu: Gpu, rules: GpuProcessRules): readonly ClassifiedGpuProcess[] {
   const { drawing = [] } = gpu
-  return processesOn(gpu).map((process) => ({
+  return listProcessesOnGpu(gpu).map((process) => ({
     process,
     kind: kindOf(process, drawing, rules),
     draws: drawing.some(({ pid }) => pid === process.pid),
@@ -38,11 +38,11 @@ function kindOf(process: DeviceProcess, drawing: readonly DeviceProcess[], rules
   if (rules.isModelServer(process)) return 'server'
   if (rules.ignoredPrograms.some((name) => name.toLowerCase() === process.name?.toLowerCase()))
     return 'ignored'
-  return isDesktop(process, drawing, rules.desktopMib) ? 'desktop' : 'owner'
+  return isDesktopProcess(process, drawing, rules.desktopMib) ? 'desktop' : 'owner'
 }
 
 /** Compositors and screen recorders hold a compute context too, so it does not matter whether a process also computes. */
-export const isDesktop = (
+export const isDesktopProcess = (
   process: DeviceProcess,
   drawing: readonly DeviceProcess[],
   desktopMib: number,

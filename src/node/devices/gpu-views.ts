@@ -3,14 +3,17 @@
 import { MiB } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import type { MemberView } from '../../membership/index.ts'
-import { kindOf } from '../../placement/index.ts'
+import { readGpuKind } from '../../placement/index.ts'
 import type { GpuLiveMetricsView, GpuView, NodeGpusView } from '../control/views/gpu-view.ts'
 import { readFact } from './inventory.ts'
-import { describeDriverProblem, type MachineFacts } from './machine-record.ts'
+import { describeDriverProblem, type MachineGpuFacts } from './machine-record.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
-import { gpuOfRecord, gpusOfRecord, toRecordedGpu } from './recorded-gpu.ts'
+import { fromRecordedGpu, listRecordedGpus, toRecordedGpu } from './recorded-gpu.ts'
 
-export function gpusOfMesh(members: readonly MemberView[], own: MachineFacts): readonly NodeGpusView[] {
+export function buildMeshGpuViews(
+  members: readonly MemberView[],
+  own: MachineGpuFacts,
+): readonly NodeGpusView[] {
   return members.map((member) => (member.self ? ownView(member, own) : viewOf(member)))
 }
 
@@ -18,7 +21,7 @@ const isThere = ({ status, self }: MemberView): boolean => self || status === 'a
 
 function viewOf(member: MemberView): NodeGpusView {
   const { nodeId, self, record } = member
-  const gpus = gpusOfRecord(record ?? {})
+  const gpus = listRecordedGpus(record ?? {})
   const others = Math.max(0, (record?.gpu_total_count ?? 0) - gpus.length)
   // `gpu_readiness_ok` refers to NVIDIA's driver, which a machine with AMD GPUs need not have.
   const isExpected = !record?.amd_gpus?.length || Boolean(record.probe_failures?.length)
@@ -44,11 +47,11 @@ const NOT_TOLD = {
 }
 
 /** Includes GPUs and facts that this node does not advertise to the mesh. */
-function ownView(member: MemberView, { gpus, sample, amdSample, others }: MachineFacts): NodeGpusView {
+function ownView(member: MemberView, { gpus, sample, amdSample, others }: MachineGpuFacts): NodeGpusView {
   const fact = (name: 'driverVersion' | 'cudaVersion'): string | undefined =>
     sample?.state === 'ready' && 'value' in sample[name] ? sample[name].value : undefined
   const isExpected =
-    gpus.some((gpu) => kindOf(gpu) === 'nvidia') ||
+    gpus.some((gpu) => readGpuKind(gpu) === 'nvidia') ||
     others.length > 0 ||
     sample?.state === 'unusable' ||
     sample?.state === 'outdated'
@@ -69,7 +72,7 @@ function ownView(member: MemberView, { gpus, sample, amdSample, others }: Machin
 }
 
 export const buildLocalGpuView = (gpu: OfferedGpu): GpuView => ({
-  ...gpuOfRecord(toRecordedGpu(gpu), gpu.freeMib, kindOf(gpu)),
+  ...fromRecordedGpu(toRecordedGpu(gpu), gpu.freeMib, readGpuKind(gpu)),
   now: nowOf(gpu),
 })
 

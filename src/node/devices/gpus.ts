@@ -25,22 +25,22 @@ import type { OfferRecord } from '../../task/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
 import type { TaskDevices } from '../worker/worker-context.ts'
-import type { DeviceFinding } from './device-findings.ts'
+import type { WithholdFinding } from './device-findings.ts'
 import { DeviceLedger } from './device-ledger.ts'
-import { ForeignUse } from './foreign-use.ts'
+import { ForeignGpuUseTracker } from './foreign-use.ts'
 import { GpuHealth, healthEntrySchema } from './gpu-health.ts'
 import { GpuMetricsHistory } from './gpu-hours.ts'
 import type { GpuProcessRules } from './gpu-users.ts'
 import {
   buildAmdDeviceEnv,
   buildNvidiaDeviceEnv,
+  type DeviceEnv,
   type Gpu,
-  inventoryOf,
-  processesOn,
-  type Variables,
+  listAssignableGpus,
+  listProcessesOnGpu,
 } from './inventory.ts'
-import type { MachineFacts } from './machine-record.ts'
-import { buildOfferedGpu, type ModelUse, type OfferedGpu } from './offered-gpus.ts'
+import type { MachineGpuFacts } from './machine-record.ts'
+import { buildOfferedGpu, type OfferedGpu, type UnloadableModelServers } from './offered-gpus.ts'
 import type { WithheldDevice } from './withheld-devices.ts'
 
 const KEY = 'gpu-health'
@@ -65,15 +65,15 @@ interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
   readonly failed: (thrown: unknown) => void
 }
 
-export class Gpus implements TaskDevices {
+export class GpuManager implements TaskDevices {
   readonly hours = new GpuMetricsHistory()
   readonly lastXids = new LastXids()
   /** Set while models are switched on. */
-  models: ModelUse | undefined
+  models: UnloadableModelServers | undefined
   private readonly init: GpusInit
   private readonly ledger = new DeviceLedger()
   private readonly health: GpuHealth
-  private readonly foreign: ForeignUse
+  private readonly foreign: ForeignGpuUseTracker
   private readonly samples: Partial<Record<GpuKind, DriverSample>> = {}
   /** Per driver, the devices from its last answered probe. */
   private readonly probed: Record<GpuKind, readonly Gpu[]> = { nvidia: [], amd: [] }
@@ -89,7 +89,7 @@ export class Gpus implements TaskDevices {
     this.init = init
     const entries = loadSavedItems(init.meta, KEY, healthEntrySchema, 'health of a device', init.logger)
     this.health = new GpuHealth(init.quarantineMs, entries)
-    this.foreign = new ForeignUse({
+    this.foreign = new ForeignGpuUseTracker({
       ...init,
       isModelServer: (process) => this.models?.isServer(process) === true,
     })
@@ -105,7 +105,7 @@ export class Gpus implements TaskDevices {
     return this.found
   }
 
-  get facts(): MachineFacts {
+  get facts(): MachineGpuFacts {
     const { offered: gpus, others } = this
     const { nvidia: sample, amd: amdSample } = this.samples
     const spare = this.probed.amd
@@ -130,7 +130,7 @@ export class Gpus implements TaskDevices {
     const { clock } = this.init
     this.samples[kind] = sample
     if (sample.state === 'ready') {
-      this.probed[kind] = inventoryOf(sample)
+      this.probed[kind] = listAssignableGpus(sample)
       this.hours.observe(this.probed[kind], clock.now())
       this.lastXids.observe(sample.devices)
       if (this.health.observe(sample.devices, clock.wall())) this.save()
@@ -143,7 +143,7 @@ export class Gpus implements TaskDevices {
   }
 
   /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */
-  heldChanged(finding: DeviceFinding | undefined): void {
+  heldChanged(finding: WithholdFinding | undefined): void {
     if (finding?.reason === 'gpu_not_quiet') {
       this.health.notTerminated(finding.uuid, finding.detail, this.init.clock.wall())
       this.save()
@@ -180,7 +180,7 @@ export class Gpus implements TaskDevices {
 
   /** The GPU memory of these processes at the last probe. */
   memoryMibOf(pids: ReadonlySet<number>): number {
-    const own = this.found.flatMap(processesOn).filter(({ pid }) => pids.has(pid))
+    const own = this.found.flatMap(listProcessesOnGpu).filter(({ pid }) => pids.has(pid))
     return Math.ceil(own.reduce((sum, { usedBytes = 0 }) => sum + usedBytes, 0) / MiB)
   }
 
@@ -189,7 +189,7 @@ export class Gpus implements TaskDevices {
     return this.ledger.holdersOf(uuid).map(({ taskId }) => taskId)
   }
 
-  environmentOf(execution: ExecutionId, asked: Variables = {}): Variables {
+  environmentOf(execution: ExecutionId, asked: DeviceEnv = {}): DeviceEnv {
     const amd = this.amdGpusOf(execution)
     const hasAmd = this.found.some(({ kind }) => kind === 'amd')
     const ofAmd = hasAmd ? buildAmdDeviceEnv(amd) : {}

@@ -28,7 +28,7 @@ export interface Gpu {
   readonly problem: Extract<WithholdReason, 'gpu_lost' | 'gpu_unreadable'> | 'gpu_no_access' | undefined
 }
 
-export function inventoryOf({ devices }: ReadySample): readonly Gpu[] {
+export function listAssignableGpus({ devices }: ReadySample): readonly Gpu[] {
   const named = devices.filter(({ uuid }) => 'value' in uuid)
   const groups = nvlinkGroups(named)
   return named
@@ -38,7 +38,7 @@ export function inventoryOf({ devices }: ReadySample): readonly Gpu[] {
 }
 
 /** Lists each process once, even if it has both a compute and a graphics context. */
-export const processesOn = ({ computing = [], drawing = [] }: Gpu): readonly DeviceProcess[] => [
+export const listProcessesOnGpu = ({ computing = [], drawing = [] }: Gpu): readonly DeviceProcess[] => [
   ...computing,
   ...drawing.filter((one) => !computing.some(({ pid }) => pid === one.pid)),
 ]
@@ -119,7 +119,7 @@ function nvlinkGroups(devices: readonly Device[]): ReadonlyMap<Device, number> {
 
 const addressOf = ({ pci, index }: Device): string => readFact(pci)?.address ?? `device ${index}`
 
-export type Variables = Readonly<Record<string, string>>
+export type DeviceEnv = Readonly<Record<string, string>>
 
 /** The `CUDA_DEVICE_ORDER` with which CUDA numbers devices as NVML does. By default CUDA puts the fastest device first. */
 const BY_BUS = 'PCI_BUS_ID'
@@ -128,7 +128,7 @@ const BY_BUS = 'PCI_BUS_ID'
  * Environment variables that restrict a command to these AMD GPUs. ROCm's runtime filters first, and HIP numbers the rest from 0. Some
  * frameworks reject `ROCR_VISIBLE_DEVICES`, so it is not set for tasks without an AMD GPU.
  */
-export function buildAmdDeviceEnv(own: readonly Gpu[]): Variables {
+export function buildAmdDeviceEnv(own: readonly Gpu[]): DeviceEnv {
   const [first, second] = own
   if (first === undefined) return { HIP_VISIBLE_DEVICES: '' }
   const selectors = own.flatMap(({ facts }) => facts.amd?.rocm?.selector ?? [])
@@ -149,8 +149,8 @@ export function buildAmdDeviceEnv(own: readonly Gpu[]): Variables {
 export function buildNvidiaDeviceEnv(
   uuids: readonly string[],
   gpus: readonly Gpu[],
-  asked: Variables,
-): Variables {
+  asked: DeviceEnv,
+): DeviceEnv {
   // NVIDIA's container tools read `void` as "no device".
   if (uuids.length === 0) return { CUDA_VISIBLE_DEVICES: '', NVIDIA_VISIBLE_DEVICES: 'void' }
   const wantsIndices =

@@ -23,7 +23,7 @@ const MEMORY_STEP_MIB = 1024
 const memoryStepMib = (): number =>
   usableMemoryBytes() / MiB > 4 * MEMORY_STEP_MIB ? MEMORY_STEP_MIB : GPU_STEP_MIB
 
-export interface MachineFacts {
+export interface MachineGpuFacts {
   readonly gpus: readonly OfferedGpu[]
   /** The last answers of NVIDIA's and of AMD's driver. */
   readonly sample: DriverSample | undefined
@@ -32,7 +32,7 @@ export interface MachineFacts {
   readonly others: readonly SystemGpu[]
 }
 
-export class MachineRecord {
+export class MachineRecordBuilder {
   private readonly config: NodeConfig
   private readonly claims: Capabilities
   private readonly advertised = new Map<string, number>()
@@ -43,7 +43,7 @@ export class MachineRecord {
   }
 
   fields(
-    { gpus: found, sample, others }: MachineFacts,
+    { gpus: found, sample, others }: MachineGpuFacts,
     now: UnixMs,
   ): Omit<Partial<NodeRecord>, 'capabilities'> & { readonly capabilities: Capabilities } {
     const { config } = this

@@ -8,10 +8,10 @@ import type { ProcessOwner } from '../../exec/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import type { Device } from '../../placement/index.ts'
 import type { DeviceLedger } from './device-ledger.ts'
-import type { ForeignUse } from './foreign-use.ts'
+import type { ForeignGpuUseTracker } from './foreign-use.ts'
 import type { GpuFaultEvidence, GpuHealthState } from './gpu-health.ts'
 import { formatGpuProcess } from './gpu-users.ts'
-import { type Gpu, processesOn } from './inventory.ts'
+import { type Gpu, listProcessesOnGpu } from './inventory.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice } from './withheld-devices.ts'
 
 export interface OfferedGpu extends Device {
@@ -28,7 +28,7 @@ export interface OfferedGpu extends Device {
 }
 
 /** The model servers on this machine that can be unloaded to free a GPU. */
-export interface ModelUse {
+export interface UnloadableModelServers {
   isServer(process: DeviceProcess): boolean
   isServerTask(taskId: string): boolean
   /** The display name of the server that has a model loaded on the device. */
@@ -43,8 +43,8 @@ interface GpuFacts {
   readonly withheld: readonly WithheldDevice[]
   /** Whether the driver is not answering, so that the probe result is stale. */
   readonly isSilent: (kind: GpuKind) => boolean
-  readonly foreign: ForeignUse
-  readonly models: ModelUse | undefined
+  readonly foreign: ForeignGpuUseTracker
+  readonly models: UnloadableModelServers | undefined
   readonly ownerOf: (pid: number) => ProcessOwner
   /** Looks up health by the uuid of the physical device. */
   readonly healthOf: (device: string) => Omit<GpuHealthState, 'until'> | undefined
@@ -67,7 +67,7 @@ export function buildOfferedGpu(gpu: Gpu, facts: GpuFacts): OfferedGpu {
     ...(verdict.reason === 'gpu_foreign_use' && facts.foreign.isSmallOn(uuid) && { isHolderSmall: true }),
     freeMib: verdict.state === 'leased' ? 0 : freeMib(gpu, facts.ledger),
     facts: gpu.facts,
-    users: processesOn(gpu),
+    users: listProcessesOnGpu(gpu),
     evidence: facts.healthOf(device)?.evidence ?? [],
   }
 }

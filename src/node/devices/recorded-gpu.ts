@@ -25,7 +25,7 @@ export function toRecordedGpu(gpu: OfferedGpu): RecordedGpu {
 }
 
 /** Everything of the view except the metrics that only the GPU's own node knows. */
-export function gpuOfRecord(gpu: RecordedGpu, freeMib: number, kind: GpuKind) {
+export function fromRecordedGpu(gpu: RecordedGpu, freeMib: number, kind: GpuKind) {
   return {
     uuid: gpu.uuid,
     name: gpu.name,
@@ -43,7 +43,9 @@ export function gpuOfRecord(gpu: RecordedGpu, freeMib: number, kind: GpuKind) {
   } satisfies Omit<GpuView, 'now'>
 }
 
-export const gpusOfRecord = (record: Partial<NodeRecord>) => [
-  ...(record.gpus ?? []).map((gpu, at) => gpuOfRecord(gpu, record.gpu_free_mib?.[at] ?? 0, 'nvidia')),
-  ...(record.amd_gpus ?? []).map((gpu, at) => gpuOfRecord(gpu, record.amd_gpu_free_mib?.[at] ?? 0, 'amd')),
+export const listRecordedGpus = (record: Partial<NodeRecord>) => [
+  ...(record.gpus ?? []).map((gpu, at) => fromRecordedGpu(gpu, record.gpu_free_mib?.[at] ?? 0, 'nvidia')),
+  ...(record.amd_gpus ?? []).map((gpu, at) =>
+    fromRecordedGpu(gpu, record.amd_gpu_free_mib?.[at] ?? 0, 'amd'),
+  ),
 ]

@@ -16,7 +16,7 @@ import type { MachineMeter } from '../worker/reservations.ts'
 /** Long enough that the start of a program does not change the node's record. */
 const SAMPLE_MS = 10_000
 
-export function systemMeter(
+export function createSystemMeter(
   { commandsCores, commandsMemoryMib }: Pick<NodeConfig, 'commandsCores' | 'commandsMemoryMib'>,
   scheduler: Pick<Scheduler, 'now'>,
   executions: Pick<MachineMeter, 'usedMibOf'>,

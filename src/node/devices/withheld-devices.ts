@@ -8,7 +8,7 @@ import type { MetaStore } from '../../store/index.ts'
 import { loadSavedItems } from '../../store/index.ts'
 import type { WithheldGpuView } from '../control/views/node-view.ts'
 import type { EventSink } from '../events/node-events.ts'
-import { type DeviceFinding, WITHHOLD_REASONS, type WithholdReason } from './device-findings.ts'
+import { WITHHOLD_REASONS, type WithholdFinding, type WithholdReason } from './device-findings.ts'
 
 const KEYS = { nvidia: 'withheld-devices', amd: 'withheld-amd-devices' } as const
 
@@ -61,7 +61,7 @@ export class WithheldDevices {
    * Stores the newest finding about a device, and adds `processes` to those already recorded. Devices beyond the limit are not added.
    * @returns true if the device is newly withheld or the reason has changed.
    */
-  withhold({ uuid, reason, detail }: DeviceFinding, processes: readonly ProcessIdentity[]): boolean {
+  withhold({ uuid, reason, detail }: WithholdFinding, processes: readonly ProcessIdentity[]): boolean {
     const before = this.entries.get(uuid)
     if (before === undefined && this.entries.size >= ENTRIES_MAX) return false
     const all = new Map([...(before?.processes ?? []), ...processes].map((one) => [one.pid, one]))
@@ -103,7 +103,12 @@ export class WithheldDevices {
 }
 
 /** The local view, which includes `detail`. */
-export const withheldView = ({ uuid, reason, detail, sinceUnixMs }: WithheldDevice): WithheldGpuView => ({
+export const buildWithheldGpuView = ({
+  uuid,
+  reason,
+  detail,
+  sinceUnixMs,
+}: WithheldDevice): WithheldGpuView => ({
   uuid,
   reason,
   detail,
@@ -111,7 +116,9 @@ export const withheldView = ({ uuid, reason, detail, sinceUnixMs }: WithheldDevi
 })
 
 /** The fields for the node record; empty while nothing is withheld. */
-export function withheldFields(withheld: readonly WithheldDevice[]): Pick<NodeRecord, 'gpus_withheld'> {
+export function buildWithheldRecordFields(
+  withheld: readonly WithheldDevice[],
+): Pick<NodeRecord, 'gpus_withheld'> {
   if (withheld.length === 0) return {}
   const told = withheld.slice(0, LIMITS.gpuDevicesMax)
   return {

@@ -5,8 +5,8 @@
 
 import type { AuthorityEvent, LegacyNode } from '../../authority/index.ts'
 import {
+  type EventKindOf,
   type EventType,
-  type KindOf,
   type LeaseId,
   LIMITS,
   type NodeId,
@@ -27,9 +27,9 @@ import {
 import type { Scheduler } from '../transport/ports.ts'
 import { EventCounts } from './event-counts.ts'
 import type { EventSink, NewEvent } from './node-events.ts'
-import { arrayIndexOf, causeOf, nameOfWork, taskFacts } from './task-facts.ts'
+import { arrayIndexOf, buildTaskEventDetail, nameOfWork, readCausingRules } from './task-facts.ts'
 
-type TypeOf<Kind> = { [Type in EventType]: KindOf<Type> extends Kind ? Type : never }[EventType]
+type TypeOf<Kind> = { [Type in EventType]: EventKindOf<Type> extends Kind ? Type : never }[EventType]
 
 type LeaseEvent = Extract<AuthorityEvent, { type: 'lease-granted' | 'lease-revoked' | 'lease-ended' }>
 type LeaseOutcome = keyof EventCounts['leases']
@@ -71,7 +71,7 @@ export interface TaskTracer {
   executionEnded(record: OfferRecord): void
 }
 
-export class EventSources {
+export class EventRecorder {
   /** Set on a node that sends traces. */
   tracer: TaskTracer | undefined
   readonly counts = new EventCounts()
@@ -205,7 +205,14 @@ export class EventSources {
       type: `task:${state}` as const,
       node,
       reason,
-      detail: { taskId, leaseId, detail, runState, cancelLatencyMs: cancelMs, ...taskFacts(record, change) },
+      detail: {
+        taskId,
+        leaseId,
+        detail,
+        runState,
+        cancelLatencyMs: cancelMs,
+        ...buildTaskEventDetail(record, change),
+      },
     })
   }
 
@@ -256,7 +263,13 @@ export class EventSources {
     reason?: string,
     more: NewEvent['detail'] = {},
   ): void {
-    const detail = { taskId: String(taskId), leaseId, at: 'worker', causedBy: causeOf(work), ...more }
+    const detail = {
+      taskId: String(taskId),
+      leaseId,
+      at: 'worker',
+      causedBy: readCausingRules(work),
+      ...more,
+    }
     this.sink.record({ kind: 'task', type, node: this.name(submitter), reason, detail })
   }
 

@@ -16,9 +16,9 @@ export interface MetricFamily {
   readonly help: string
   readonly samples: readonly Sample[]
 }
-export type Outcomes = ReadonlyMap<string, Readonly<Record<string, number>>>
+export type OutcomeCounts = ReadonlyMap<string, Readonly<Record<string, number>>>
 
-export const samplesByOutcome = (label: string, all: Outcomes = new Map()): readonly Sample[] =>
+export const samplesByOutcome = (label: string, all: OutcomeCounts = new Map()): readonly Sample[] =>
   [...all].flatMap(([name, counts]) =>
     Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
   )

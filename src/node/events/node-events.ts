@@ -1,8 +1,8 @@
-import type { EventType, KindOf, NodeId } from '../../base/index.ts'
+import type { EventKindOf, EventType, NodeId } from '../../base/index.ts'
 
 /** An event without the fields that the log adds. `node`, `reason` and `detail` may be left out. */
 export type NewEvent = {
-  [Type in EventType]: { readonly kind: KindOf<Type>; readonly type: Type }
+  [Type in EventType]: { readonly kind: EventKindOf<Type>; readonly type: Type }
 }[EventType] & {
   readonly node?: NodeId | undefined
   readonly reason?: string | undefined

@@ -4,9 +4,9 @@ import { LIMITS } from '../../base/index.ts'
 import { sizeOfRanges } from '../../base/values/index.ts'
 import {
   commandOf,
+  computeRunDurationMs,
   isFinal,
   listIncompleteIndices,
-  ranMsOf,
   type TaskChange,
   type TaskRecord,
   type Work,
@@ -22,7 +22,7 @@ export function nameOfWork(work: Work): string {
   return name.slice(0, LIMITS.taskNameCharsMax)
 }
 
-export const causeOf = (work: Work | undefined): string | undefined =>
+export const readCausingRules = (work: Work | undefined): string | undefined =>
   work && commandOf(work)?.env[CAUSED_BY_VARIABLE]
 
 /** The task's index in its array, if it is an array member. */
@@ -32,9 +32,12 @@ export function arrayIndexOf(work: Work | undefined): number | undefined {
 }
 
 /** Prefers the run time that the worker measured, because a submitter that was suspended learns of the end late. */
-export function taskFacts(record: TaskRecord, { state, atUnixMs }: TaskChange): NewEvent['detail'] {
+export function buildTaskEventDetail(
+  record: TaskRecord,
+  { state, atUnixMs }: TaskChange,
+): NewEvent['detail'] {
   const { work, outcome, runs } = record
-  const causedBy = causeOf(work)
+  const causedBy = readCausingRules(work)
   if (!isFinal(state) && state !== 'fallback') return { causedBy }
   const name = record.name ?? nameOfWork(work)
   const { array } = record
@@ -42,6 +45,6 @@ export function taskFacts(record: TaskRecord, { state, atUnixMs }: TaskChange): 
     const counts = { members: sizeOfRanges(array.indices), incomplete: listIncompleteIndices(array).length }
     return { name, ranMs: Math.max(0, Math.round(atUnixMs - record.createdUnixMs)), ...counts, causedBy }
   }
-  const ranMs = outcome?.ranMs ?? ranMsOf(runs, atUnixMs)
+  const ranMs = outcome?.ranMs ?? computeRunDurationMs(runs, atUnixMs)
   return { name, ranMs, exitCode: outcome?.exitCode, arrayIndex: arrayIndexOf(work), causedBy }
 }

@@ -9,7 +9,7 @@ import { isIP, type Socket } from 'node:net'
 import { z } from 'zod'
 import { CodedError, type ErrorDetails, LIMITS, SystemClock, tryOrUndefined } from '../../base/index.ts'
 import { type EnrolAnswer, type EnrolRequest, errorBodySchema, ROUTES } from '../../contract/index.ts'
-import { connectThroughProxy, type Route as ProxyRoute, routesTo } from '../../net/proxy/index.ts'
+import { connectThroughProxy, listProxyRoutes, type Route as ProxyRoute } from '../../net/proxy/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { parseRetryAfterDetails } from './back-off.ts'
 
@@ -40,7 +40,7 @@ const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, '')
 
 /** The routes to a façade (direct or proxied), the most promising first. */
 export const listFacadeTargets = (url: string, proxy: ProxyRoute): readonly FacadeTarget[] =>
-  routesTo(hostOf(new URL(url)), proxy).map((route) => ({ url, proxy: route }))
+  listProxyRoutes(hostOf(new URL(url)), proxy).map((route) => ({ url, proxy: route }))
 
 /** @throws as `postToMesh` */
 export const postEnrolRequest = (

@@ -27,7 +27,7 @@ const KEY_OF_MADE = 'made-invites'
 const ENDED_MAX = 2 * LIMITS.invitesMax
 
 /** Marks invites as invalidated in the store of a stopped node. */
-export const saveEndedInvites = (meta: MetaStore, inviteIds: readonly string[]): Promise<void> =>
+export const saveInvalidatedInvites = (meta: MetaStore, inviteIds: readonly string[]): Promise<void> =>
   meta.put(KEY, encode(inviteIds))
 
 interface ExpulsionDutiesInit {

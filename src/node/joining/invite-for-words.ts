@@ -23,7 +23,7 @@ import {
   systemBackOff,
   withBackOff,
 } from '../identity/index.ts'
-import { ownAddresses, parseJoinAddress, SERVICE_TYPE } from './words-places.ts'
+import { listOwnIpv4Addresses, parseJoinAddress, SERVICE_TYPE } from './words-places.ts'
 
 const BOUNDS = {
   attemptMsMax: LIMITS.wordsAttemptMsMax,
@@ -51,7 +51,7 @@ export async function exchangeWordsForInvite(
 ): Promise<string> {
   const words = readWords(typed)
   if (!isMember) await refuseIfEnrolled(dataDir, new SystemClock().wall())
-  if (at === undefined) return inviteFromNetwork(words, ownAddresses())
+  if (at === undefined) return inviteFromNetwork(words, listOwnIpv4Addresses())
   const url = parseJoinAddress(at)
   if (url === undefined)
     throw new CodedError('input.invalid', {

@@ -16,7 +16,7 @@ import {
 } from '../../base/index.ts'
 import { knowsFeature, type MemberView } from '../../membership/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
-import { credentialOf } from '../data-dir/folder.ts'
+import { readMeshCredential } from '../data-dir/folder.ts'
 import { createInvite, credentialExpiryOf, type Identity, issueCredential } from '../identity/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 
@@ -51,7 +51,7 @@ export async function releaseNodeId(
   const holder = registry.everyone().find((entry) => entry.nodeId === wanted)
   if (holder === undefined || holder.peer === newcomer || !isRetired(holder.peer)) return
   refuseIfOutdated(wanted, init)
-  const credential = credentialOf(identity, holder)
+  const credential = readMeshCredential(identity, holder)
   const { peerId, roles, notBeforeUnixMs } = credential
   const other = unusedNodeId(wanted, registry)
   // The later of a peer's credentials wins, so date the new credential after the old one even if the issuers' clocks differ.

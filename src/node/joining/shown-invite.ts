@@ -51,7 +51,7 @@ interface Shown {
   readonly replaced: number
 }
 
-export class ShownInvite implements WordsHandler {
+export class WordInviteServer implements WordsHandler {
   private readonly init: ShownInviteInit
   /** The latest invite. Only one invite has words at a time, because a joining machine cannot say which invite its words are for. */
   private shown: Shown | undefined

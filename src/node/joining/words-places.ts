@@ -32,7 +32,7 @@ export function parseJoinAddress(typed: string): string | undefined {
 
 /** The address and port of each URL that can be advertised with multicast DNS. */
 export function listMdnsEndpoints(urls: readonly string[]): readonly MdnsEndpoint[] {
-  const own = ownAddresses()
+  const own = listOwnIpv4Addresses()
   return urls
     .map((url) => new URL(url))
     .filter(({ protocol, hostname }) => protocol === 'http:' && own.includes(hostname))
@@ -40,7 +40,7 @@ export function listMdnsEndpoints(urls: readonly string[]): readonly MdnsEndpoin
 }
 
 /** This machine's IPv4 addresses, without loopback. */
-export const ownAddresses = (): readonly string[] =>
+export const listOwnIpv4Addresses = (): readonly string[] =>
   Object.values(networkInterfaces())
     .flatMap((infos) => infos ?? [])
     .filter(({ address, internal }) => isIPv4(address) && !internal)

@@ -39,14 +39,14 @@ import type {
   TaskView,
 } from '../control/views/task-view.ts'
 import type { DeviceWatches } from '../devices/device-watch.ts'
-import { buildLocalGpuView, gpusOfMesh } from '../devices/gpu-views.ts'
-import type { Gpus } from '../devices/gpus.ts'
-import { withheldView } from '../devices/withheld-devices.ts'
+import { buildLocalGpuView, buildMeshGpuViews } from '../devices/gpu-views.ts'
+import type { GpuManager } from '../devices/gpus.ts'
+import { buildWithheldGpuView } from '../devices/withheld-devices.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Enrolment } from '../joining/enrolment.ts'
-import type { ShownInvite } from '../joining/shown-invite.ts'
+import type { WordInviteServer } from '../joining/shown-invite.ts'
 import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
-import { buildOrderFromRequest, orderView } from '../members/order-views.ts'
+import { buildOrderFromRequest, buildOrderView } from '../members/order-views.ts'
 import type { ExpulsionCommands } from '../mesh/expelling.ts'
 import type { TaskFolders } from '../mesh/hooks.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
@@ -55,16 +55,16 @@ import type { SwitchControl } from '../policy/switch-control.ts'
 import type { Switches } from '../policy/switches.ts'
 import { countArrayMembers } from '../submitter/array-members.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
-import { explanationView, stateText } from '../submitter/explaining.ts'
-import { groupFields, validateGroupRequest } from '../submitter/group-request.ts'
-import { batchFields } from '../submitter/new-task.ts'
-import { checkRequestedNode, fallbackOf } from '../submitter/placing.ts'
+import { buildExplanationView, describeTaskState } from '../submitter/explaining.ts'
+import { buildGroupTaskFields, validateGroupRequest } from '../submitter/group-request.ts'
+import { buildBatchTaskFields } from '../submitter/new-task.ts'
+import { checkRequestedNode, resolveFallbackPolicy } from '../submitter/placing.ts'
 import { buildRetryRequest } from '../submitter/repeated-task.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { describeSubmitterDependence, untilStarted } from '../submitter/task-dependence.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
 import { readTaskLog } from '../submitter/task-log-reader.ts'
-import { gapText } from '../submitter/task-output.ts'
+import { encodeOutputGapNotice } from '../submitter/task-output.ts'
 import type { TaskSecrets } from '../submitter/task-secrets.ts'
 import { NO_SECRETS, withSecretsKept } from '../submitter/task-secrets.ts'
 import { taskDetailView, taskView } from '../submitter/task-views.ts'
@@ -82,7 +82,7 @@ import {
   remoteAuthorityView,
   remoteExecuteView,
 } from './views.ts'
-import { warningsOf } from './warnings.ts'
+import { listNodeWarnings } from './warnings.ts'
 
 /** Ends a task when its reader disconnects. A task with a terminal or files survives if it was left open or this node is restarting. */
 class TaskReaders {
@@ -128,7 +128,7 @@ const NO_FOLDERS: TaskFolders = {
 
 interface LocalControlInit {
   readonly devices: Pick<DeviceWatches, 'withheld' | 'renew'>
-  readonly gpus: Pick<Gpus, 'facts' | 'release'>
+  readonly gpus: Pick<GpuManager, 'facts' | 'release'>
   /** When a machine was last seen before this node started. */
   readonly seenBefore: (node: NodeId) => number | undefined
   readonly node: MeshNode
@@ -142,7 +142,7 @@ interface LocalControlInit {
   readonly facadeUrls: () => readonly string[]
   readonly peerAddresses: () => readonly string[]
   readonly enrolment: Enrolment
-  readonly words: ShownInvite
+  readonly words: WordInviteServer
   readonly expelling: ExpulsionCommands
   readonly networks: AllowedNetworks
   readonly switches: Switches
@@ -171,7 +171,7 @@ export class LocalControl implements CoreHandlers {
     const authority = await this.authority(deadlineMs)
     const warnings = [
       ...membershipExpiryWarnings(this.init),
-      ...warningsOf(node, this.init.listening).map(({ text }) => text),
+      ...listNodeWarnings(node, this.init.listening).map(({ text }) => text),
       ...node.hooks.all('warnings').flatMap((more) => more()),
     ]
     return {
@@ -193,7 +193,7 @@ export class LocalControl implements CoreHandlers {
         this.handedTasks().filter(({ endedUnixMs }) => endedUnixMs === undefined).length,
       runningHere: node.worker.running,
       remoteExecute: remoteExecuteView(config),
-      gpusWithheld: this.init.devices.withheld().map(withheldView),
+      gpusWithheld: this.init.devices.withheld().map(buildWithheldGpuView),
       ...listClockSkews(node),
       warnings,
       problems: this.problems({ authority, warnings }),
@@ -208,13 +208,13 @@ export class LocalControl implements CoreHandlers {
     const { orders } = this.init.node
     return orders
       .list()
-      .map(({ says }) => orderView({ says: orders.says(says.subject, says.field) ?? says }, this.nameOf))
+      .map(({ says }) => buildOrderView({ says: orders.says(says.subject, says.field) ?? says }, this.nameOf))
   }
 
   private problems(status: Pick<StatusView, 'authority' | 'warnings'>): readonly BannerView[] {
     const { node, gpus, clock } = this.init
     const gpusOf = new Map(
-      gpusOfMesh(node.membership.members(), gpus.facts).map((one) => [one.nodeId, one.gpus]),
+      buildMeshGpuViews(node.membership.members(), gpus.facts).map((one) => [one.nodeId, one.gpus]),
     )
     const machines = this.nodesUnder(status.authority).map((one) => ({
       ...one,
@@ -371,7 +371,7 @@ export class LocalControl implements CoreHandlers {
       .filter(({ self, peer }) => !self && (peer === subject || !node.orders.adminState(peer).isRetired))
     const names = (hasIt: boolean): readonly NodeId[] =>
       others.filter(({ peer }) => having.includes(peer) === hasIt).map(({ nodeId }) => nodeId)
-    return { ...orderView(order, this.nameOf), confirmed: names(true), unconfirmed: names(false) }
+    return { ...buildOrderView(order, this.nameOf), confirmed: names(true), unconfirmed: names(false) }
   }
 
   lend({ on }: LendRequest): LendView {
@@ -416,7 +416,7 @@ export class LocalControl implements CoreHandlers {
     const away = record.array
       ? countArrayMembers(record.taskId, this.init.node.submitter.unfinished()).awayText
       : ''
-    return explanationView(plan, fetches ?? stateText(record) + away, ahead)
+    return buildExplanationView(plan, fetches ?? describeTaskState(record) + away, ahead)
   }
 
   async plan(asked: RunRequest): Promise<ExplanationView> {
@@ -427,18 +427,18 @@ export class LocalControl implements CoreHandlers {
     const { queue } = this.init.node
     const whole = {
       ...about,
-      ...groupFields(request),
+      ...buildGroupTaskFields(request),
       fallback: request.fallback ?? 'local',
       mayBind: request.mayBind,
-      array: request.array && batchFields(request).array,
+      array: request.array && buildBatchTaskFields(request).array,
     }
-    return explanationView(queue.explain(queue.withGpuKind(whole)).plan, undefined, undefined)
+    return buildExplanationView(queue.explain(queue.withGpuKind(whole)).plan, undefined, undefined)
   }
 
   async gpus(): Promise<readonly NodeGpusView[]> {
     const { node, devices, gpus } = this.init
     await devices.renew(GPU_TIMEOUT_MS)
-    return gpusOfMesh(node.membership.members(), gpus.facts)
+    return buildMeshGpuViews(node.membership.members(), gpus.facts)
   }
 
   async run(request: RunRequest, report: Report<RunEvent>, signal: AbortSignal): Promise<void> {
@@ -468,7 +468,9 @@ export class LocalControl implements CoreHandlers {
     })
     const pass = (event: LogEvent): Promise<void> =>
       report(
-        event.type === 'output' ? event : { type: 'output', stream: 'stderr', chunk: gapText(event.bytes) },
+        event.type === 'output'
+          ? event
+          : { type: 'output', stream: 'stderr', chunk: encodeOutputGapNotice(event.bytes) },
       )
     const stopWatching = this.readers.watchReader(submission, signal)
     await submission.accepted
@@ -564,7 +566,7 @@ export class LocalControl implements CoreHandlers {
         throw new CodedError('wire.unknown_type', { what: 'option', got: 'launcher' })
       return validateGroupRequest(asked, known, (typed) => this.existing(typed))
     }
-    const policy = fallbackOf({ ...request, demand }, self.nodeId)
+    const policy = resolveFallbackPolicy({ ...request, demand }, self.nodeId)
     const isForeign = on !== undefined && !known.some((name) => name === on)
     const redirected = isForeign && this.init.node.hooks.one('redirect')?.(request, on, policy.fallback)
     if (redirected && asked.secrets !== undefined) throw new CodedError('secret.legacy_worker', { node: on })

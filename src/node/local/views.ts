@@ -1,4 +1,4 @@
-import { type LegacyNode, legacyPeer } from '../../authority/index.ts'
+import { buildLegacyPeerId, type LegacyNode } from '../../authority/index.ts'
 import { CodedError, type NodeId, type PeerId, type Role, type UnixMs, unixMs } from '../../base/index.ts'
 import { formatLocalTime } from '../../base/values/index.ts'
 import type { AdminState, MemberView, NodeRecord } from '../../membership/index.ts'
@@ -9,7 +9,7 @@ import type { LeaseView } from '../control/views/lease-view.ts'
 import type { AuthorityView, MemberStatus, NodeView, StatusView } from '../control/views/node-view.ts'
 import type { LinkState } from '../members/link-watch.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
-import { nodeOrdersView } from '../members/order-views.ts'
+import { buildNodeOrdersView } from '../members/order-views.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 import type { WallClocks } from '../peers/wall-clocks.ts'
 
@@ -162,7 +162,7 @@ export function nodeView(
     disk: mesh.diskOf(peer),
     update: mesh.updateOf(peer),
     link: self ? undefined : linkView(member, mesh.linkOf(peer), mesh.losesLong(peer)),
-    orders: nodeOrdersView(mesh.adminState(peer), record),
+    orders: buildNodeOrdersView(mesh.adminState(peer), record),
     gpusWithheld: (record?.gpus_withheld ?? []).map(({ uuid, reason, since_unix_ms: since }) => ({
       uuid,
       reason,
@@ -192,7 +192,7 @@ function legacyNodeView(
   adminState: (peer: PeerId) => AdminState,
 ): NodeView {
   const { version, listen_addr: address } = record
-  const peerId = legacyPeer(since)
+  const peerId = buildLegacyPeerId(since)
   return {
     nodeId: nodeId as NodeId,
     peerId,
@@ -208,7 +208,7 @@ function legacyNodeView(
     version: typeof version === 'string' ? version : undefined,
     link: undefined,
     // A legacy node does not acknowledge admin orders, so they count as followed.
-    orders: { ...nodeOrdersView(adminState(peerId), undefined), isFollowed: true },
+    orders: { ...buildNodeOrdersView(adminState(peerId), undefined), isFollowed: true },
     gpusWithheld: [],
   }
 }

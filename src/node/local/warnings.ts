@@ -9,7 +9,7 @@ type Warning = Pick<CodedError, 'message' | 'hint'> & {
   readonly text: string
 }
 
-export function warningsOf(
+export function listNodeWarnings(
   node: Pick<MeshNode, 'disks' | 'features' | 'orders' | 'membership'>,
   listening: { warnings(): readonly CodedError[] },
 ): readonly Warning[] {

@@ -6,7 +6,7 @@
 import { z } from 'zod'
 import { decode, encode, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
-import { endpointOf } from '../../net/index.ts'
+import { parseTcpEndpoint } from '../../net/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
@@ -73,9 +73,9 @@ export class AddressTable {
   learn(peer: PeerId, record: NodeRecord): void {
     const before = { addresses: this.known.get(peer) ?? [], hints: this.hintsOf(peer) }
     const addresses = record.addresses?.length ? [...record.addresses] : before.addresses
-    const hosts = new Set(addresses.map((address) => endpointOf(address)?.host))
+    const hosts = new Set(addresses.map((address) => parseTcpEndpoint(address)?.host))
     const former = [...new Set([...before.addresses, ...before.hints.former])]
-      .filter((address) => !hosts.has(endpointOf(address)?.host))
+      .filter((address) => !hosts.has(parseTcpEndpoint(address)?.host))
       .slice(0, LIMITS.formerAddressesMax)
     const hints = {
       former,
@@ -91,7 +91,7 @@ export class AddressTable {
         const saved = this.meta.put(HINTS_KEY, encode(Object.fromEntries(this.hints)))
         await Promise.all([saved, saveAddresses(this.meta, this.known)])
       })
-      .catch((error: unknown) => this.logger.error({ err: error }, 'the address book could not be saved'))
+      .catch((error: unknown) => this.logger.error({ err: error }, 'the address table could not be saved'))
   }
 
   /** Resolves when everything learnt so far is on disk. */
@@ -104,10 +104,10 @@ export class AddressTable {
     const saved = this.meta.get(key)
     if (saved === undefined) return []
     try {
-      const registry = decode(z.record(z.string(), row), saved, 'address book')
+      const registry = decode(z.record(z.string(), row), saved, 'address table')
       return Object.entries(registry).map(([peer, value]) => [peer as PeerId, value])
     } catch (error) {
-      this.logger.error({ err: error }, 'the address book cannot be read and is replaced by an empty one')
+      this.logger.error({ err: error }, 'the address table cannot be read and is replaced by an empty one')
       return []
     }
   }

@@ -6,9 +6,9 @@
 import { type AuthorityStateMachine, type LegacyNode, parseLegacyJoinIndex } from '../../authority/index.ts'
 import type { PeerId, UnixMs } from '../../base/index.ts'
 import {
+  type AdminBlockReason,
   type AdminState,
-  type Blocker,
-  blockerOf,
+  findNewWorkBlocker,
   type OrderField,
   type OrderStatement,
 } from '../../membership/index.ts'
@@ -38,10 +38,10 @@ export class LegacyOrderSubjects {
   }
 
   /** The reason why the node with this name gets no work. */
-  blockerOf(nodeId: string, orders: OrdersInForce, now: UnixMs): Blocker | undefined {
+  blockerOf(nodeId: string, orders: OrdersInForce, now: UnixMs): AdminBlockReason | undefined {
     const peer = this.machine.peerOf(nodeId)
     if (peer === undefined) return undefined
-    const ordered = blockerOf(orders.adminState(peer))
+    const ordered = findNewWorkBlocker(orders.adminState(peer))
     if (ordered !== undefined) return ordered
     const node = this.machine.legacy.nodes.get(nodeId)
     if (node === undefined || !isInMaintenance(node, now)) return undefined

@@ -9,7 +9,7 @@ import { networkInterfaces } from 'node:os'
 import { LIMITS, type Logger, type NodeId, type PeerId, type ScopeId } from '../../base/index.ts'
 import { isLoopback } from '../../base/values/index.ts'
 import { answerMdnsQueries, browseMdnsService, type MdnsEndpoint } from '../../mdns/index.ts'
-import { endpointOf, sharesNetwork, tcpAddress } from '../../net/index.ts'
+import { parseTcpEndpoint, sharesNetwork, tcpAddress } from '../../net/index.ts'
 import { ownInterfaces } from '../../net/interfaces/index.ts'
 import { readTailnet, type Tailnet, type TailnetMachine } from '../../net/tailscale/index.ts'
 import { parseMemberAddress, SETTINGS, type WholeConfig } from '../config/index.ts'
@@ -38,7 +38,7 @@ interface MemberSearchInit {
   readonly onChanged: () => void
 }
 
-export class MemberSearch {
+export class PeerAddressDiscovery {
   /** The last answer of Tailscale. */
   tailnet: Tailnet | undefined
   private readonly init: MemberSearchInit
@@ -94,7 +94,9 @@ export class MemberSearch {
     const name = registry.nodeIdOf(peer)
     if (this.tailnet === undefined || name === undefined) return []
     const { former, unused, hostname } = addresses.hintsOf(peer)
-    const hosts = [...addresses.addressesOf(peer), ...unused, ...former].map((one) => endpointOf(one)?.host)
+    const hosts = [...addresses.addressesOf(peer), ...unused, ...former].map(
+      (one) => parseTcpEndpoint(one)?.host,
+    )
     return matchTailnetMachines(this.tailnet, { name, hostname, hosts })
   }
 
@@ -112,14 +114,14 @@ export class MemberSearch {
 
   /** The port on which the member has last listened. */
   portOf(peer: PeerId): number {
-    const endpoints = this.init.addresses.newestOf(peer).flatMap((address) => endpointOf(address) ?? [])
+    const endpoints = this.init.addresses.newestOf(peer).flatMap((address) => parseTcpEndpoint(address) ?? [])
     // Take the last address: announced ones come first, and may have a router's port.
     return endpoints.at(-1)?.port ?? SETTINGS.peerPort.default
   }
 
   private poll(): void {
     const { network, scheduler, isolation } = this.init
-    const own = network.addresses().flatMap((address) => endpointOf(address) ?? [])
+    const own = network.addresses().flatMap((address) => parseTcpEndpoint(address) ?? [])
     const local = localAddresses()
     this.answer(own.flatMap(({ host, port }) => (local.has(host) ? { address: host, port } : [])))
     if (isolation.isCut()) return
@@ -147,7 +149,7 @@ export class MemberSearch {
     const { addresses, scheduler, logger, onChanged } = this.init
     const hosts = missing
       .flatMap((peer) => [...addresses.addressesOf(peer), ...addresses.hintsOf(peer).former])
-      .flatMap((address) => endpointOf(address)?.host ?? [])
+      .flatMap((address) => parseTcpEndpoint(address)?.host ?? [])
       .filter((host) => isIPv4(host) && !isLoopback(host) && !local.has(host))
     const table = networkInterfaces()
     const from = [...local].flatMap(([address, name]) =>

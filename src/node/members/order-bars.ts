@@ -1,22 +1,27 @@
 /** Enforces admin orders at the authority: a blocked node cannot acquire or keep a lease, but may always release one. */
 import type { ClientCommand } from '../../authority/index.ts'
 import { CodedError, type ErrorCode, type PeerId, type UnixMs } from '../../base/index.ts'
-import { type AdminState, type Blocker, blockerOf, runningWorkBlockerOf } from '../../membership/index.ts'
+import {
+  type AdminBlockReason,
+  type AdminState,
+  findNewWorkBlocker,
+  findRunningWorkBlocker,
+} from '../../membership/index.ts'
 
 const CODES = {
   quarantined: 'lease.holder_quarantined',
   retired: 'lease.holder_retired',
   maintenance: 'lease.holder_in_maintenance',
-} as const satisfies Record<Blocker, ErrorCode>
+} as const satisfies Record<AdminBlockReason, ErrorCode>
 
 /** The admin order for which the authority refused a lease; `undefined` for other refusals. */
-export function blockerOfRefusal(code: ErrorCode): Blocker | undefined {
+export function blockerOfRefusal(code: ErrorCode): AdminBlockReason | undefined {
   return (['quarantined', 'retired', 'maintenance'] as const).find((blocker) => CODES[blocker] === code)
 }
 
 interface OrdersInForce {
   readonly adminState: (peer: PeerId) => AdminState
-  readonly blockerOfClaimer: (nodeId: string) => Blocker | undefined
+  readonly blockerOfClaimer: (nodeId: string) => AdminBlockReason | undefined
   readonly nameOf: (peer: PeerId) => string
   readonly now: UnixMs
 }
@@ -27,16 +32,16 @@ interface OrdersInForce {
  * @throws CodedError `lease.holder_quarantined`, `lease.holder_retired`, `lease.holder_in_maintenance`
  */
 export function refuseBarredHolder(from: PeerId, command: ClientCommand, orders: OrdersInForce): void {
-  const refuse = (holder: string, blocker: Blocker | undefined): void => {
+  const refuse = (holder: string, blocker: AdminBlockReason | undefined): void => {
     if (blocker !== undefined) throw new CodedError(CODES[blocker], { holder })
   }
   switch (command.type) {
     case 'lease.grant':
-      return refuse(orders.nameOf(command.holder), blockerOf(orders.adminState(command.holder)))
+      return refuse(orders.nameOf(command.holder), findNewWorkBlocker(orders.adminState(command.holder)))
     case 'schedule.lease':
-      return refuse(orders.nameOf(from), blockerOf(orders.adminState(from)))
+      return refuse(orders.nameOf(from), findNewWorkBlocker(orders.adminState(from)))
     case 'lease.renew':
-      return refuse(orders.nameOf(from), runningWorkBlockerOf(orders.adminState(from), orders.now))
+      return refuse(orders.nameOf(from), findRunningWorkBlocker(orders.adminState(from), orders.now))
     // The legacy HTTP contract has no drain: a node in maintenance cannot renew either.
     case 'exec.grant':
     case 'exec.renew':

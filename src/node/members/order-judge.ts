@@ -8,7 +8,12 @@
  */
 
 import { CodedError, LIMITS, type PeerId, type ScopeId } from '../../base/index.ts'
-import { type Order, type OrderStatement, readOrder, type SignedOrder } from '../../membership/index.ts'
+import {
+  decodeAdminOrder,
+  type Order,
+  type OrderStatement,
+  type SignedOrder,
+} from '../../membership/index.ts'
 import { ROLE_TABLE, type Roles } from '../roles/role-table.ts'
 import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
@@ -25,9 +30,9 @@ export interface OrderKeys {
  * - `implausible_time`: its time is so far ahead that no later order could replace it.
  * - `forged`: it does not carry the signature of its issuer.
  */
-export type Objection = 'foreign_scope' | 'not_admin' | 'implausible_time' | 'forged'
+export type InvalidOrderReason = 'foreign_scope' | 'not_admin' | 'implausible_time' | 'forged'
 
-export interface OrderJudgeInit {
+export interface OrderValidationContext {
   readonly scopeId: ScopeId
   readonly roster: Pick<MemberRegistry, 'isKnown' | 'roleOf'>
   readonly legacy: Pick<LegacyOrderSubjects, 'isThere'>
@@ -37,8 +42,8 @@ export interface OrderJudgeInit {
 /** @returns `strangers` if the issuer or the subject is not in the roster. */
 export function validateOrder(
   order: Order,
-  { scopeId, roster, legacy, keys }: OrderJudgeInit,
-): 'valid' | 'strangers' | Objection {
+  { scopeId, roster, legacy, keys }: OrderValidationContext,
+): 'valid' | 'strangers' | InvalidOrderReason {
   const { says, signed } = order
   if (says.scopeId !== scopeId) return 'foreign_scope'
   if (says.wallMs > LIMITS.orderTimeUnixMsMax) return 'implausible_time'
@@ -61,7 +66,7 @@ export function rolesForOrder({
 /** `undefined` when the order cannot be read: it is damaged, or a version with other kinds of orders wrote it. */
 export function tryReadOrder(signed: SignedOrder): Order | undefined {
   try {
-    return readOrder(signed)
+    return decodeAdminOrder(signed)
   } catch (thrown) {
     if (thrown instanceof CodedError) return undefined
     throw thrown

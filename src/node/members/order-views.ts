@@ -10,7 +10,7 @@ import type { NewOrder } from './new-order.ts'
  * The fields in which a node's record reports the orders that it follows. Legacy clients know no retired nodes, so these appear as
  * quarantined.
  */
-export function ownOrderFields({
+export function buildAdminStateFields({
   isQuarantined,
   isRetired,
   maintenance,
@@ -23,9 +23,9 @@ export function ownOrderFields({
 }
 
 /** @param record the node's own record; `undefined` if none was ever received. */
-export function nodeOrdersView(adminState: AdminState, record: NodeRecord | undefined): NodeOrdersView {
+export function buildNodeOrdersView(adminState: AdminState, record: NodeRecord | undefined): NodeOrdersView {
   const { isQuarantined: quarantined, isRetired: retired, maintenance } = adminState
-  const own = ownOrderFields(adminState)
+  const own = buildAdminStateFields(adminState)
   return {
     quarantined,
     retired,
@@ -39,7 +39,7 @@ export function nodeOrdersView(adminState: AdminState, record: NodeRecord | unde
   }
 }
 
-export function orderView(
+export function buildOrderView(
   { says }: Pick<Order, 'says'>,
   nameOf: (peer: PeerId) => NodeId | undefined,
 ): OrderView {

@@ -22,16 +22,16 @@ import {
 } from '../../base/index.ts'
 import {
   type AdminState,
+  decodeAdminOrder,
   type Expulsion,
   encodeGossip,
-  encodeStatement,
+  encodeOrderStatement,
   type Order,
   type OrderField,
   type OrderStatement,
   type OrdersGossip,
   OrderTable,
   orderId,
-  readOrder,
   type SignedOrder,
 } from '../../membership/index.ts'
 import type { EventSink } from '../events/node-events.ts'
@@ -44,8 +44,8 @@ import type { MemberRegistry } from './member-registry.ts'
 import { checkOrderTimes, type NewOrder } from './new-order.ts'
 import { refuseBarredHolder } from './order-bars.ts'
 import {
-  type Objection,
-  type OrderJudgeInit,
+  type InvalidOrderReason,
+  type OrderValidationContext,
   rolesForOrder,
   tryReadOrder,
   validateOrder,
@@ -63,9 +63,9 @@ const RELAY_SPREAD_MS = 500
 const AUDIT_EVERY_MS = 1000
 
 /** An `Objection`, or: the order is unreadable, a newer order supersedes it, or the order table is full. */
-type Refusal = Objection | 'malformed' | 'older' | 'full'
+type Refusal = InvalidOrderReason | 'malformed' | 'older' | 'full'
 
-export interface OrdersDriverInit extends OrderJudgeInit {
+export interface OrdersDriverInit extends OrderValidationContext {
   readonly roster: MemberRegistry
   readonly rights: RoleGuard
   readonly rpc: Rpc
@@ -243,8 +243,14 @@ export class OrdersDriver {
         got: time.wallMs,
         max: LIMITS.orderTimeUnixMsMax,
       })
-    const statement = encodeStatement({ version: 1, scopeId, issuer, ...wanted, ...time } as OrderStatement)
-    const order = readOrder({ statement, signature: keys.sign(statement) })
+    const statement = encodeOrderStatement({
+      version: 1,
+      scopeId,
+      issuer,
+      ...wanted,
+      ...time,
+    } as OrderStatement)
+    const order = decodeAdminOrder({ statement, signature: keys.sign(statement) })
     if (this.registry.merge(order) === 'full')
       throw new CodedError('limit.exceeded', {
         what: 'number of admin orders',

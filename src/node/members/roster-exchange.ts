@@ -93,7 +93,7 @@ export class RosterExchange {
     for (const peer of this.transport.connectedPeers()) {
       // A peer that misses the message asks for the entries at its next connection.
       this.rpc.request(peer, TELL_ROSTER, body, TIMEOUT_MS).catch((error: unknown) => {
-        this.logger.debug({ peer, err: error }, 'roster news not delivered')
+        this.logger.debug({ peer, err: error }, 'roster update not delivered')
       })
     }
   }

@@ -5,7 +5,7 @@ import { type Clock, CodedError, LIMITS, type NodeId, type PeerId, type UnixMs }
 import { type Expulsion, judgeExpulsions, knowsFeature, type MemberView } from '../../membership/index.ts'
 import type { TakeoverPlan } from '../authority/takeovers.ts'
 import type { ExpulsionPlanView, ExpulsionRequest, ExpulsionView } from '../control/views/expulsion-view.ts'
-import { credentialOf } from '../data-dir/folder.ts'
+import { readMeshCredential } from '../data-dir/folder.ts'
 import type { Identity } from '../identity/index.ts'
 import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
 import { type Scheduler, sleep } from '../transport/ports.ts'
@@ -149,7 +149,8 @@ export class ExpulsionCommands {
       .filter(({ peer }) => peer !== identity.peerId && !subjects.includes(peer))
       .map((entry) => ({
         node: entry.nodeId as NodeId,
-        atUnixMs: (credentialOf(identity, entry).notBeforeUnixMs + LIMITS.credentialClockSkewMs) as UnixMs,
+        atUnixMs: (readMeshCredential(identity, entry).notBeforeUnixMs +
+          LIMITS.credentialClockSkewMs) as UnixMs,
       }))
       .filter(({ atUnixMs }) => now - atUnixMs < NEWCOMER_MS)
       .sort((one, other) => other.atUnixMs - one.atUnixMs)

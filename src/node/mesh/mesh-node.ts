@@ -22,9 +22,9 @@ import {
   toCodedError,
   type UnixMs,
 } from '../../base/index.ts'
-import type { Leftover } from '../../exec/index.ts'
+import type { LeftoverExecution } from '../../exec/index.ts'
 import {
-  blockerOf,
+  findNewWorkBlocker,
   hasUnreliableClock,
   isFrozen,
   membershipTimings,
@@ -43,10 +43,10 @@ import { AuthorityClient } from '../authority/authority-client.ts'
 import { AuthorityDriver } from '../authority/authority-driver.ts'
 import { serveAuthority } from '../authority/authority-service.ts'
 import { AUTOPILOT_TICK_MS, AutopilotDriver } from '../authority/autopilot-driver.ts'
-import { DiskHistory } from '../authority/disk-history.ts'
+import { DiskRollbackGuard } from '../authority/disk-history.ts'
 import { FeatureGate } from '../authority/feature-gate.ts'
 import { RaftDriver } from '../authority/raft-driver.ts'
-import { Takeovers } from '../authority/takeovers.ts'
+import { TakeoverDriver } from '../authority/takeovers.ts'
 import {
   classifyVoterMachine,
   effectiveVoterPreference,
@@ -55,7 +55,7 @@ import {
 } from '../authority/voter-wish.ts'
 import type { NodeConfig } from '../config/index.ts'
 import { SuspendDetector } from '../events/absences.ts'
-import { EventSources } from '../events/event-sources.ts'
+import { EventRecorder } from '../events/event-sources.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Identity, RecordSigner, SigningKey } from '../identity/index.ts'
 import type { ExpulsionDuties } from '../joining/expulsion-duties.ts'
@@ -67,7 +67,7 @@ import { LinkWatch } from '../members/link-watch.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrderKeys } from '../members/order-judge.ts'
-import { ownOrderFields } from '../members/order-views.ts'
+import { buildAdminStateFields } from '../members/order-views.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import { BootClockMonitor } from '../members/own-clock.ts'
 import { RosterExchange } from '../members/roster-exchange.ts'
@@ -78,12 +78,12 @@ import { WallClocks } from '../peers/wall-clocks.ts'
 import { WorkerClocks } from '../peers/worker-clocks.ts'
 import { Rights } from '../roles/rights.ts'
 import { TaskBinder } from '../submitter/binder.ts'
-import { machineOf } from '../submitter/candidates.ts'
+import { readMachineFromRecord } from '../submitter/candidates.ts'
 import { PlacementQueue } from '../submitter/placement-queue.ts'
 import { RollCall } from '../submitter/roll-call.ts'
 import { Submitter } from '../submitter/submitter.ts'
 import { NO_RESULT_DOWNLOADS } from '../submitter/submitter-context.ts'
-import type { TaskIds } from '../submitter/task-ids.ts'
+import type { TaskIdGenerator } from '../submitter/task-ids.ts'
 import { NO_SECRETS } from '../submitter/task-secrets.ts'
 import { guardedTransport } from '../transport/guarded-transport.ts'
 import { listRequiredRaftPeers, RequiredConnections } from '../transport/link-wishes.ts'
@@ -137,7 +137,7 @@ export interface MeshNodeInit {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly random: Random
-  readonly taskIds: TaskIds
+  readonly taskIds: TaskIdGenerator
   /** Overrides the defaults, so that a simulation can compact the log after a few entries. */
   readonly raftOptions?: Partial<RaftOptions>
   /** Replaces the features of this version, so that tests can simulate other versions. */
@@ -191,10 +191,10 @@ export class MeshNode {
   readonly orders: OrdersDriver
   readonly absences: SuspendDetector
   readonly wallClocks: WallClocks
-  readonly disks: DiskHistory
+  readonly disks: DiskRollbackGuard
   readonly expulsions: ExpulsionDuties
-  readonly takeovers: Takeovers
-  readonly events: EventSources
+  readonly takeovers: TakeoverDriver
+  readonly events: EventRecorder
   private readonly init: MeshNodeInit
   private readonly raft: RaftDriver
   private readonly answer: ReturnType<typeof serveAuthority>
@@ -211,7 +211,7 @@ export class MeshNode {
     this.init = init
     this.hooks = init.hooks
     this.rights = rights
-    this.events = new EventSources(init.events, scheduler, (peer) => registry.nodeIdOf(peer))
+    this.events = new EventRecorder(init.events, scheduler, (peer) => registry.nodeIdOf(peer))
     this.link = new TaskLink(transport, scheduler, logger.child({ room: 'task' }), rights)
     this.rpc = new Rpc(transport, scheduler, logger.child({ room: 'rpc' }), rights)
     this.rpc.nameOf = (peer) => init.registry.nameOf(peer)
@@ -226,9 +226,9 @@ export class MeshNode {
     this.authority = this.createAuthority()
     this.raft = this.createRaftDriver()
     this.client = this.createClient()
-    this.disks = new DiskHistory(init, this.diskParts())
+    this.disks = new DiskRollbackGuard(init, this.diskParts())
     this.autopilot = createAutopilot(init, this, () => this.raft)
-    this.takeovers = new Takeovers(init, this, this.events, () => this.raft.kick())
+    this.takeovers = new TakeoverDriver(init, this, this.events, () => this.raft.kick())
     this.answer = serveAuthority({
       rpc: this.rpc,
       driver: this.authority,
@@ -283,7 +283,7 @@ export class MeshNode {
   }
 
   /** @param leftovers executions that ran when the node stopped, as the guardian found them. */
-  async start(leftovers: readonly Leftover[] = []): Promise<void> {
+  async start(leftovers: readonly LeftoverExecution[] = []): Promise<void> {
     await this.worker.start(leftovers)
     await this.submitter.start()
     this.link.open()
@@ -354,7 +354,7 @@ export class MeshNode {
       : undefined
   }
 
-  private diskParts(): ConstructorParameters<typeof DiskHistory>[1] {
+  private diskParts(): ConstructorParameters<typeof DiskRollbackGuard>[1] {
     const { core, rpc, raft, client, authority, events, features } = this
     return { core, rpc, raft, client, authority, events, features, membership: () => this.membership }
   }
@@ -533,7 +533,7 @@ export class MeshNode {
       ownRecord: () => ({
         ...this.init.ownRecord(this.worker.running),
         ...this.reservations.recordFields(this.worker.running),
-        ...ownOrderFields(this.orders.adminState(transport.self)),
+        ...buildAdminStateFields(this.orders.adminState(transport.self)),
         ...Object.assign({}, ...this.hooks.all('recordFields').map((fields) => fields())),
         ...this.ownClock.recordFields(),
         rejoining: this.disks.reason,
@@ -543,7 +543,7 @@ export class MeshNode {
       onOrders: (from, message) => this.orders.hear(from, message),
       onRecord: (peer, record) => {
         this.addresses.learn(peer, record)
-        this.init.traits?.learn(peer, record, machineOf(record).gpuKinds)
+        this.init.traits?.learn(peer, record, readMachineFromRecord(record).gpuKinds)
         this.disks.heardRecord(peer, record)
         this.queue.changed()
       },
@@ -596,7 +596,7 @@ function createAutopilot(
         registry.endOf(peer) !== undefined,
       ),
     isBarred: (peer) =>
-      blockerOf(node.orders.adminState(peer)) !== undefined ||
+      findNewWorkBlocker(node.orders.adminState(peer)) !== undefined ||
       hasUnreliableClock(node.membership.member(peer)?.record) ||
       node.hooks.all('isUnfitToLead').some((isUnfit) => isUnfit(peer)),
     mayFollow: (peer) => registry.isAdmin(peer) && !node.orders.isOut(peer),

@@ -11,10 +11,10 @@ export {
 } from './request.ts'
 export { Rpc } from './rpc.ts'
 export {
-  connectStream,
-  HEADER_CHARS,
   refuseStream,
+  STREAM_HEADER_CHARS,
   STREAM_STATUS,
   type StreamKind,
   StreamRouter,
+  spliceToLoopbackPort,
 } from './stream-router.ts'

@@ -6,7 +6,7 @@ import type { Roles } from '../roles/role-table.ts'
 import type { ByteStreams } from '../transport/ports.ts'
 import { connectToLoopback, ignoreStreamErrors, readFirstBytes, spliceConnections } from './connect-ends.ts'
 
-export const HEADER_CHARS = 16
+export const STREAM_HEADER_CHARS = 16
 
 /** The status byte that begins the reply on a port-forwarding stream. */
 export const STREAM_STATUS = { connected: 0, nothingListens: 1, unknown: 2, tooMany: 3 } as const
@@ -14,7 +14,7 @@ export const STREAM_STATUS = { connected: 0, nothingListens: 1, unknown: 2, tooM
 export interface StreamKind {
   readonly name: string
   readonly roles: Roles
-  /** `HEADER_CHARS` characters. The kind without a header is the fallback for unmatched streams. */
+  /** `STREAM_HEADER_CHARS` characters. The kind without a header is the fallback for unmatched streams. */
   readonly header: string | undefined
 }
 
@@ -40,7 +40,7 @@ export class StreamRouter implements Pick<ByteStreams, 'open'> {
   }
 
   private async route(from: PeerId, stream: Duplex): Promise<void> {
-    const header = (await readFirstBytes(stream, HEADER_CHARS))?.toString('latin1') ?? ''
+    const header = (await readFirstBytes(stream, STREAM_HEADER_CHARS))?.toString('latin1') ?? ''
     const route = this.routes.get(header) ?? this.routes.get(undefined)
     // A stream cannot carry the reason for a refusal. The peer learns the reason from its next RPC request.
     if (route === undefined || this.rights.refusal(from, route.kind.roles) !== undefined)
@@ -56,7 +56,7 @@ export function refuseStream(stream: Duplex, answer: number): void {
 }
 
 /** Sends the status byte and splices the stream to a loopback port. */
-export async function connectStream(stream: Duplex, port: number | undefined): Promise<void> {
+export async function spliceToLoopbackPort(stream: Duplex, port: number | undefined): Promise<void> {
   const socket = port === undefined ? undefined : await connectToLoopback(port)
   if (socket === undefined) return refuseStream(stream, STREAM_STATUS.nothingListens)
   stream.write(Buffer.of(STREAM_STATUS.connected))

@@ -4,7 +4,12 @@
  */
 
 import { type Clock, CodedError, type PeerId } from '../../base/index.ts'
-import { type AdminState, type Blocker, blockerOf, runningWorkBlockerOf } from '../../membership/index.ts'
+import {
+  type AdminBlockReason,
+  type AdminState,
+  findNewWorkBlocker,
+  findRunningWorkBlocker,
+} from '../../membership/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { GuestRules } from '../mesh/hooks.ts'
@@ -26,7 +31,7 @@ const ERRORS = {
 /** The kinds of access that `populi lend` controls. Models have their own switch. */
 type Use = 'forward' | 'files'
 
-export interface RuleContext {
+export interface AccessRuleContext {
   readonly transport: Pick<Transport, 'self'>
   readonly clock: Clock
   readonly remote: Readonly<NodeConfig['remote']>
@@ -35,7 +40,7 @@ export interface RuleContext {
 }
 
 /** The parts of the node that both ends of a forward, a copy or a model request use. */
-export interface PeerContext extends RuleContext {
+export interface PeerContext extends AccessRuleContext {
   readonly rpc: Rpc
   readonly transport: Transport
   readonly streams: StreamRouter
@@ -49,11 +54,11 @@ const HOW = {
   quarantined: 'in quarantine',
   retired: 'retired',
   maintenance: 'in maintenance',
-} as const satisfies Record<Blocker, string>
+} as const satisfies Record<AdminBlockReason, string>
 
 /** The error, if any, that forbids this machine to access `owner`. @param isOpen whether the access has already begun. */
-export function refusalToUse(
-  context: RuleContext,
+export function findOutboundAccessError(
+  context: AccessRuleContext,
   use: Use,
   owner: PeerId,
   isOpen: boolean,
@@ -64,8 +69,8 @@ export function refusalToUse(
 }
 
 /** The error, if any, that forbids `user` to access this machine. */
-export function refusalToServe(
-  context: RuleContext,
+export function findInboundAccessError(
+  context: AccessRuleContext,
   use: Use,
   user: PeerId,
   isOpen: boolean,
@@ -78,16 +83,16 @@ export function refusalToServe(
 
 /** Checks the admin orders about both nodes. If `owner` is in maintenance, an open access may continue until the drain deadline, like a task. */
 export function refusalByAdminOrder(
-  { adminState, clock, nameOf }: Omit<RuleContext, 'remote'>,
+  { adminState, clock, nameOf }: Omit<AccessRuleContext, 'remote'>,
   use: keyof typeof ERRORS,
   { user, owner }: { readonly user: PeerId; readonly owner: PeerId },
   isOpen: boolean,
 ): CodedError | undefined {
   const ofOwner = isOpen
-    ? runningWorkBlockerOf(adminState(owner), clock.wall())
-    : blockerOf(adminState(owner))
+    ? findRunningWorkBlocker(adminState(owner), clock.wall())
+    : findNewWorkBlocker(adminState(owner))
   if (ofOwner !== undefined)
     return new CodedError(ERRORS[use].barred, { node: nameOf(owner), how: HOW[ofOwner] })
-  const ofUser = blockerOf({ ...adminState(user), maintenance: undefined })
+  const ofUser = findNewWorkBlocker({ ...adminState(user), maintenance: undefined })
   return ofUser && new CodedError(ERRORS[use].barred, { node: nameOf(user), how: HOW[ofUser] })
 }

@@ -3,12 +3,18 @@ import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
 import { isLoopback, isWildcard, parseValueOrThrow } from '../../base/values/index.ts'
-import { endpointOf, isOverlayAddress, type MeshNetwork, sharesNetwork, tcpAddress } from '../../net/index.ts'
+import {
+  isOverlayAddress,
+  type MeshNetwork,
+  parseTcpEndpoint,
+  sharesNetwork,
+  tcpAddress,
+} from '../../net/index.ts'
 import { type OwnInterface, ownInterfaces } from '../../net/interfaces/index.ts'
 import { parseMemberAddress, SETTINGS, type WholeConfig, writeSettings } from '../config/index.ts'
 import type { AllowRequest, AllowView } from '../control/views/allow-view.ts'
 import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
-import type { MemberSearch } from '../members/member-search.ts'
+import type { PeerAddressDiscovery } from '../members/member-search.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 
 type Listened = Pick<WholeConfig, 'peerOn' | 'peerHost' | 'peerPort'>
@@ -25,7 +31,7 @@ const unusedOverlays = (config: Listened): readonly OwnInterface[] =>
  * This node's addresses on overlays that are not allowed yet. Peers store them in advance, as they may be
  * disconnected when an overlay is allowed.
  */
-export function unusedAddresses(config: Listened): readonly string[] {
+export function listUnusedOverlayAddresses(config: Listened): readonly string[] {
   if (config.peerPort === 0) return []
   return unusedOverlays(config)
     .flatMap(({ addresses }) => addresses.slice(0, 1))
@@ -41,7 +47,7 @@ interface NetworksInit {
   readonly registry: MemberRegistry
   readonly node: Pick<MeshNode, 'addresses' | 'membership'>
   readonly network: Pick<MeshNetwork, 'linkOf' | 'proxyFault'>
-  readonly search: Pick<MemberSearch, 'machinesOf'>
+  readonly search: Pick<PeerAddressDiscovery, 'machinesOf'>
   readonly apply: () => Promise<void>
 }
 
@@ -125,7 +131,7 @@ export class AllowedNetworks {
       !own.includes(host) &&
       (sharesNetwork(host, table) || (isOverlayAddress(host) && own.some(isOverlayAddress)))
     const hostsOf = (addresses: readonly string[]): readonly (string | undefined)[] =>
-      addresses.map((address) => endpointOf(address)?.host)
+      addresses.map((address) => parseTcpEndpoint(address)?.host)
     const { former, unused } = node.addresses.hintsOf(peer)
     // Check the live connection too: the peer may have enabled the overlay while disconnected from this node.
     const used = [...hostsOf(node.addresses.newestOf(peer)), network.linkOf(peer)?.remoteAddress]

@@ -6,20 +6,20 @@
 import { LIMITS, type NodeId, type TaskId, toCodedError } from '../../base/index.ts'
 import type { SubmitterEvent } from '../../task/index.ts'
 import {
+  arrayMemberPosition,
+  deriveMemberTaskId,
   hasMembersToCreate,
   isArrayRunning,
-  isHeld,
   isPastPlacement,
-  memberId,
-  positionOf,
+  isTaskOnHold,
   type TaskRecord,
 } from '../../task/index.ts'
 import { sleep } from '../transport/ports.ts'
-import { stateText } from './explaining.ts'
+import { describeTaskState } from './explaining.ts'
 import { buildArrayMemberTask } from './member-task.ts'
 import type { NewTask } from './new-task.ts'
 import type { MemberReservation } from './placing.ts'
-import { AT_ONCE_ON_SMALL_MESH, asFiller, chooseMemberReservation } from './placing.ts'
+import { chooseMemberReservation, SMALL_MESH_ARRAY_CONCURRENCY, withOneCoreReserved } from './placing.ts'
 import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
@@ -33,7 +33,7 @@ export interface SubmissionTable {
   submitWork(task: NewTask): Submission
 }
 
-export class ArrayMembers {
+export class TaskArrayDriver {
   private readonly context: SubmitterContext
   private readonly tasks: SubmissionTable
   private readonly array: Submission
@@ -67,7 +67,7 @@ export class ArrayMembers {
   /** @param known the array members in the journal, which may be newer than the array's last saved record. */
   async drive(known: readonly TaskId[]): Promise<void> {
     const { array } = this
-    const last = Math.max(-1, ...known.map((id) => positionOf(array.task.taskId, id)))
+    const last = Math.max(-1, ...known.map((id) => arrayMemberPosition(array.task.taskId, id)))
     while (!array.isEnded && !isArrayRunning(this.record)) await array.nextChange()
     if (array.isEnded) return
     for (let next = this.record.array?.next ?? 0; next <= last; next++) array.handle({ type: 'member-made' })
@@ -104,7 +104,8 @@ export class ArrayMembers {
       const { open = [], next = 0, atOnce } = this.record.array ?? {}
       // Re-evaluate after a folder scan, which takes long enough for the mesh to change.
       if (kind === undefined || this.record.folder?.followsChanges === true) kind = this.kindOfNext()
-      if (open.length >= (atOnce ?? (kind === 'few' ? AT_ONCE_ON_SMALL_MESH : LIMITS.arrayAtOnceMax))) break
+      if (open.length >= (atOnce ?? (kind === 'few' ? SMALL_MESH_ARRAY_CONCURRENCY : LIMITS.arrayAtOnceMax)))
+        break
       array.handle({ type: 'member-made' })
       await this.make(next, kind)
     }
@@ -121,7 +122,7 @@ export class ArrayMembers {
     if (this.record.array?.atOnce !== undefined) return false
     for (const member of this.members) {
       const { record } = member.task
-      if (isPastPlacement(record) || isHeld(record) || record.returnsTo !== undefined) continue
+      if (isPastPlacement(record) || isTaskOnHold(record) || record.returnsTo !== undefined) continue
       if (this.awaited !== member) void this.fillAfter(member)
       return true
     }
@@ -169,7 +170,7 @@ export class ArrayMembers {
   /** @returns the array member, the reason why it cannot be created, or `undefined` when the node stops. */
   private async memberAt(position: number, isFiller: boolean): Promise<Submission | string | undefined> {
     const { resultDownloads, scheduler, isStopped } = this.context
-    const taskId = memberId(this.record.taskId, position)
+    const taskId = deriveMemberTaskId(this.record.taskId, position)
     for (let known = this.tasks.get(taskId); !isStopped(); ) {
       if (known !== undefined) return known
       try {
@@ -179,7 +180,12 @@ export class ArrayMembers {
           : folder?.git
         if (this.record.cancelRequested) return 'the array was cancelled'
         known = this.tasks.submitWork(
-          buildArrayMemberTask(isFiller ? asFiller(this.record) : this.record, position, git, this.self),
+          buildArrayMemberTask(
+            isFiller ? withOneCoreReserved(this.record) : this.record,
+            position,
+            git,
+            this.self,
+          ),
         )
       } catch (thrown) {
         const { code, message } = toCodedError(thrown)
@@ -207,7 +213,7 @@ function endOf(
     node: record.attempt?.nodeId,
     home: record.folder?.home,
     usage: record.outcome?.usage,
-    how: `task ${record.taskId} ${stateText(record).split('\n')[0]}${files}`,
+    how: `task ${record.taskId} ${describeTaskState(record).split('\n')[0]}${files}`,
   }
 }
 

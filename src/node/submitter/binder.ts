@@ -6,7 +6,7 @@
 import type { PeerId } from '../../base/index.ts'
 import { hasUnreliableClock } from '../../membership/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
-import { type Binding, bindCauseOf, needsNewPlacement, type TaskRecord } from '../../task/index.ts'
+import { type Binding, decideBindCause, needsNewPlacement, type TaskRecord } from '../../task/index.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -18,7 +18,7 @@ import { type Scheduler, type StopTimer, sleep, type Transport } from '../transp
 import type { PlacementQueue } from './placement-queue.ts'
 import type { RollCall } from './roll-call.ts'
 import type { Submission } from './submission.ts'
-import { SETTLING_MS } from './submitter-context.ts'
+import { PEER_SETTLING_MS } from './submitter-context.ts'
 
 /** A task must be bound before its lease runs out, so a short lease is reviewed more often. */
 const REVIEW_MS_MAX = 1000
@@ -74,7 +74,7 @@ export class TaskBinder {
     const isAtHome = worker === this.init.transport.self
     const hasOtherNode = (): boolean => this.hasOtherNode(record, worker)
     const clock = { hasUnreliableClock: hasUnreliableClock(membership.member(worker)?.record) }
-    return { cause: bindCauseOf(record, { ...clock, isAtHome, hasLeader, voters, hasOtherNode }) }
+    return { cause: decideBindCause(record, { ...clock, isAtHome, hasLeader, voters, hasOtherNode }) }
   }
 
   canBind({ mayBind }: Pick<TaskRecord, 'mayBind'>, worker: PeerId): boolean {
@@ -89,7 +89,7 @@ export class TaskBinder {
     const { transport, scheduler } = this.init
     const { leader } = this.node.authority
     const { voters } = this
-    if (voters.length === 0 || scheduler.now() - this.startedAt < SETTLING_MS) return false
+    if (voters.length === 0 || scheduler.now() - this.startedAt < PEER_SETTLING_MS) return false
     if (leader !== undefined && leader !== transport.self && transport.canReach(leader)) return false
     return 2 * voters.filter((peer) => this.isThere(peer)).length <= voters.length
   }

@@ -1,6 +1,6 @@
 /** `populi cancel`: cancels a task and waits for it to end, unless its worker is unreachable. */
 import { CodedError } from '../../base/index.ts'
-import { isArrayRunning, memberId } from '../../task/index.ts'
+import { deriveMemberTaskId, isArrayRunning } from '../../task/index.ts'
 import type { CancelOptions } from '../control/views/task-view.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { SubmissionTable } from './array-members.ts'
@@ -45,6 +45,8 @@ export async function cancelAndWait(
 
 function openMembers(tasks: CancelContext['tasks'], { task: { record } }: Submission): readonly Submission[] {
   const positions = isArrayRunning(record) ? (record.array?.open ?? []) : []
-  const members = positions.flatMap((position) => tasks.get(memberId(record.taskId, position)) ?? [])
+  const members = positions.flatMap(
+    (position) => tasks.get(deriveMemberTaskId(record.taskId, position)) ?? [],
+  )
   return members.filter(({ isEnded }) => !isEnded)
 }

@@ -15,19 +15,25 @@ import {
 } from '../../base/index.ts'
 import {
   type AdminState,
-  blockerOf,
+  findNewWorkBlocker,
   hasUnreliableClock,
   isFrozen,
   knowsFeature,
   type MemberView,
   type NodeRecord,
 } from '../../membership/index.ts'
-import type { Candidate, Capacity, Machine, MachineSleepState, Surface } from '../../placement/index.ts'
-import { gpusOfRecord } from '../devices/recorded-gpu.ts'
+import type {
+  Candidate,
+  Capacity,
+  ConnectionKind,
+  Machine,
+  MachineSleepState,
+} from '../../placement/index.ts'
+import { listRecordedGpus } from '../devices/recorded-gpu.ts'
 import { ALL_DEVICES_PLACEHOLDER } from '../devices/withheld-devices.ts'
 import type { LinkState } from '../members/link-watch.ts'
 import type { TraitTable } from '../members/trait-table.ts'
-import { shortPeer } from '../worker/reservations.ts'
+import { abbreviatePeerId } from '../worker/reservations.ts'
 
 /** The offline machines that can be woken. */
 export interface WakeableMachines {
@@ -60,7 +66,7 @@ export interface MeshFacts {
   readonly traits?: Pick<TraitTable, 'gpuKindsOf'> | undefined
 }
 
-export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
+export function buildPlacementCandidates(mesh: MeshFacts): readonly Candidate[] {
   return mesh.members.map((member): Candidate => {
     const { peer, nodeId, self, status, rttMs } = member
     const sleeper = mesh.sleepers?.of(peer)
@@ -73,7 +79,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       status,
       rttMs,
       sleep: sleeper?.sleep,
-      barredBy: blockerOf(adminState),
+      barredBy: findNewWorkBlocker(adminState),
       connected: self || mesh.canReach(peer),
       // A machine not seen since this node started has an unknown version. Assume it is current, so that tasks may wait for it.
       isOutdated: member.record !== undefined && mesh.isOutdated(peer),
@@ -101,7 +107,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       reservedFor: undefined,
       ...(record === undefined && { lastGpuKinds: mesh.traits?.gpuKindsOf(peer) }),
       capacity: record && capacityOf(record, mesh.self),
-      machine: record === undefined ? (self ? NO_MACHINE : undefined) : machineOf(record),
+      machine: record === undefined ? (self ? NO_MACHINE : undefined) : readMachineFromRecord(record),
     }
   })
 }
@@ -109,9 +115,9 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
 function guestBlocker(record: NodeRecord | undefined, { self, isSubmitter }: MeshFacts): Reason | undefined {
   const refusal = record?.no_guests
   if (!refusal || self === undefined || !isSubmitter(self)) return undefined
-  return refusal.trusted.includes(shortPeer(self))
+  return refusal.trusted.includes(abbreviatePeerId(self))
     ? undefined
-    : (knownReason(refusal.reason) ?? 'sandbox_refused')
+    : (parseKnownReason(refusal.reason) ?? 'sandbox_refused')
 }
 
 const amountOf = (recorded: { cores: number; memory_mib: number } | null | undefined): ResourceAmount => ({
@@ -124,7 +130,7 @@ function capacityOf(record: NodeRecord, self: PeerId | undefined): Capacity | un
   const cores = capacity?.cores ?? capabilities.cpu_cores ?? undefined
   if (cores === undefined) return undefined
   const all = record.reserved ?? []
-  const others = all.filter(({ by }) => self === undefined || by !== shortPeer(self))
+  const others = all.filter(({ by }) => self === undefined || by !== abbreviatePeerId(self))
   const tasksIn = (entries: typeof all): number => entries.reduce((sum, { tasks }) => sum + tasks, 0)
   return {
     isCounted: typeof capacity?.cores === 'number',
@@ -140,7 +146,7 @@ function capacityOf(record: NodeRecord, self: PeerId | undefined): Capacity | un
 }
 
 /** Assumes a LAN until the first connection reveals the path. */
-function surfaceOf(record: NodeRecord | undefined, link: LinkState | undefined): Surface {
+function surfaceOf(record: NodeRecord | undefined, link: LinkState | undefined): ConnectionKind {
   if (typeof record?.provider === 'string') return 'cloud'
   const path = link?.path ?? 'lan'
   return path === 'loopback' || path === 'lan' ? 'lan' : 'overlay'
@@ -148,16 +154,16 @@ function surfaceOf(record: NodeRecord | undefined, link: LinkState | undefined):
 
 const NO_MACHINE: Machine = { gpus: [], driver: undefined, cuda: undefined, cpus: undefined, labels: [] }
 
-/** Caches `machineOf`: records are immutable, and every placement needs the result. */
+/** Caches `readMachineFromRecord`: records are immutable, and every placement needs the result. */
 const machines = new WeakMap<NodeRecord, Machine>()
 
-export function machineOf(record: NodeRecord): Machine {
+export function readMachineFromRecord(record: NodeRecord): Machine {
   const known = machines.get(record)
   if (known !== undefined) return known
   const { capabilities } = record
-  const gpus = gpusOfRecord(record).map((gpu) => ({ ...gpu, reason: knownReason(gpu.reason) }))
+  const gpus = listRecordedGpus(record).map((gpu) => ({ ...gpu, reason: parseKnownReason(gpu.reason) }))
   const problemOf = (kind: GpuKind): Reason | undefined =>
-    knownReason(record.gpus_withheld?.find(({ uuid }) => uuid === ALL_DEVICES_PLACEHOLDER[kind])?.reason)
+    parseKnownReason(record.gpus_withheld?.find(({ uuid }) => uuid === ALL_DEVICES_PLACEHOLDER[kind])?.reason)
   const has = (kind: GpuKind): boolean =>
     gpus.some((gpu) => gpu.kind === kind) ||
     problemOf(kind) !== undefined ||
@@ -181,5 +187,5 @@ export function machineOf(record: NodeRecord): Machine {
 }
 
 /** A newer node may send a reason that this version does not know. */
-export const knownReason = (reason: string | null | undefined): Reason | undefined =>
+export const parseKnownReason = (reason: string | null | undefined): Reason | undefined =>
   typeof reason === 'string' && Object.hasOwn(REASONS, reason) ? (reason as Reason) : undefined

@@ -5,20 +5,20 @@ import { LIMITS, reservationOf } from '../../base/index.ts'
 import type { TaskAwaitingPlacement } from '../../placement/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import { CLAIM, CLAIM_POLL_MS, type Claim } from '../worker/reservations.ts'
+import { type CapacityClaim, CLAIM_CAPACITY_RPC, CLAIM_POLL_MS } from '../worker/reservations.ts'
 
 /** The delay before a task queues at workers. Most tasks get cores sooner, when another task of this node ends. */
 export const CLAIM_AFTER_MS = 100
 
 /** A waiting task, and the workers at which it should queue. */
 interface Claimer {
-  readonly claim: Claim
+  readonly claim: CapacityClaim
   readonly peers: readonly PeerId[]
   readonly fromUnixMs: number
 }
 
 interface Line {
-  readonly claims: readonly Claim[]
+  readonly claims: readonly CapacityClaim[]
   ready: readonly number[]
 }
 
@@ -66,7 +66,7 @@ export class CapacityClaims {
    * @returns whether this should be called again soon.
    */
   renew(): boolean {
-    const wanted = new Map<PeerId, readonly Claim[]>()
+    const wanted = new Map<PeerId, readonly CapacityClaim[]>()
     for (const [peer, { claims }] of this.lines) {
       const kept = claims.filter(({ taskId }) => {
         const { state, attempt } = this.init.recordOf(String(taskId) as TaskId) ?? {}
@@ -89,7 +89,7 @@ export class CapacityClaims {
     this.send(new Map())
   }
 
-  private send(wanted: ReadonlyMap<PeerId, readonly Claim[]>): void {
+  private send(wanted: ReadonlyMap<PeerId, readonly CapacityClaim[]>): void {
     for (const peer of new Set([...this.lines.keys(), ...wanted.keys()])) {
       const [before, claims = []] = [this.lines.get(peer), wanted.get(peer)]
       if (idsOf(before?.claims) === idsOf(claims)) continue
@@ -108,7 +108,9 @@ export class CapacityClaims {
     this.lines.set(peer, line)
     if (line.claims.length === 0) this.lines.delete(peer)
     do {
-      const ready = await this.init.rpc.request(peer, CLAIM, line, 2 * CLAIM_POLL_MS).catch(() => undefined)
+      const ready = await this.init.rpc
+        .request(peer, CLAIM_CAPACITY_RPC, line, 2 * CLAIM_POLL_MS)
+        .catch(() => undefined)
       if (this.lines.get(peer) !== line) return
       if (ready === undefined) return void this.lines.delete(peer)
       const isNew = ready.join() !== line.ready.join()
@@ -118,4 +120,4 @@ export class CapacityClaims {
   }
 }
 
-const idsOf = (claims: readonly Claim[] = []): string => claims.map(({ taskId }) => taskId).join()
+const idsOf = (claims: readonly CapacityClaim[] = []): string => claims.map(({ taskId }) => taskId).join()

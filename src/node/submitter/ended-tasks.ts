@@ -1,7 +1,7 @@
 /** The ended tasks that a submitter keeps, and the order in which it drops them. */
 
 import { LIMITS, type TaskId } from '../../base/index.ts'
-import { positionOf, type TaskRecord } from '../../task/index.ts'
+import { arrayMemberPosition, type TaskRecord } from '../../task/index.ts'
 import type { Submission } from './submission.ts'
 
 /** Number of old tasks that are removed in one write, which costs one sync. */
@@ -57,7 +57,7 @@ export class EndedTasks {
     const whole = partOf && this.find(partOf)
     if (whole?.task.record.array === undefined || whole.isSettled) return false
     const { next = 0, open = [] } = whole.onDisk?.array ?? {}
-    const position = positionOf(whole.task.taskId, taskId)
+    const position = arrayMemberPosition(whole.task.taskId, taskId)
     return position >= next || open.includes(position)
   }
 }

@@ -3,10 +3,10 @@
 import { REASONS, unreachable } from '../../base/index.ts'
 import { formatLocalTime, sizeOfRanges } from '../../base/values/index.ts'
 import type { PlacementPlan } from '../../placement/index.ts'
-import { BIND_CAUSES, formatGroupMachines, holdOf, type TaskRecord } from '../../task/index.ts'
+import { BIND_CAUSES, describeTaskHold, formatGroupMachines, type TaskRecord } from '../../task/index.ts'
 import type { ExplanationView } from '../control/views/explanation-view.ts'
 
-export function stateText(record: TaskRecord): string {
+export function describeTaskState(record: TaskRecord): string {
   const { state, attempt, error, fallback, cancelRequested, history } = record
   const node = attempt?.nodeId ?? (formatGroupMachines(record) || 'an unknown node')
   const why = record.reason === undefined ? '' : `: ${REASONS[record.reason]?.sentence ?? record.reason}`
@@ -20,7 +20,7 @@ export function stateText(record: TaskRecord): string {
       if (record.reason === 'session_busy')
         return `waits until the earlier tasks of the session "${record.demand.session}" have ended`
       return (
-        holdOf(record)?.detail ??
+        describeTaskHold(record)?.detail ??
         `waits until a node can take it (${history.at(-1)?.detail ?? 'it was submitted just now'})`
       )
     case 'placing':
@@ -73,7 +73,7 @@ function failureText({ error, outcome, attempt, array, reason }: TaskRecord, why
   return [`has failed${why}`, message ?? code].filter((part) => part !== undefined).join('; ')
 }
 
-export function explanationView(
+export function buildExplanationView(
   plan: PlacementPlan,
   now: string | undefined,
   ahead: number | undefined,

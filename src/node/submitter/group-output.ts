@@ -1,6 +1,6 @@
 /** Forwards each rank's output to its group task, in whole lines prefixed with the machine's name. */
 import { LIMITS, pickLauncher, type TaskId } from '../../base/index.ts'
-import { membershipOf, type TaskRecord } from '../../task/index.ts'
+import { readGroupRankInfo, type TaskRecord } from '../../task/index.ts'
 import type { Submission } from './submission.ts'
 import type { RunEventListener } from './task-reader.ts'
 
@@ -9,7 +9,7 @@ export function createRankOutputReader(
   { work, on }: TaskRecord,
   find: (id: TaskId) => Submission | undefined,
 ): RunEventListener | undefined {
-  const membership = membershipOf(work)
+  const membership = readGroupRankInfo(work)
   if (membership === undefined) return undefined
   const lines = { stdout: new LabelledLines(`[${on}] `), stderr: new LabelledLines(`[${on}] `) }
   return async (event) => {
@@ -24,7 +24,7 @@ export function createRankOutputReader(
       for (const stream of ['stdout', 'stderr'] as const) await group?.print(stream, lines[stream].end())
     if (event.type !== 'state' || event.detail === undefined) return
     if (event.state === 'fallback' || event.state === 'leasing')
-      group?.handle({ type: 'round-noted', detail: event.detail })
+      group?.handle({ type: 'round-reported', detail: event.detail })
   }
 }
 

@@ -1,7 +1,7 @@
 /** Turns a request for several machines into a group task and one task for each rank. */
 
 import { CodedError, LIMITS, nodeId, pickLauncher, present } from '../../base/index.ts'
-import { commandOf, membersOf, type TaskRecord } from '../../task/index.ts'
+import { commandOf, listGroupRanks, type TaskRecord } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import { nameOfWork } from '../events/task-facts.ts'
 import type { NewTask } from './new-task.ts'
@@ -38,7 +38,7 @@ export function validateGroupRequest(
 const namesIn = (on: string): readonly string[] => on.split(/[\s,]+/).filter((name) => name !== '')
 
 /** The fields in which a group differs from another task. Its work type keeps it off overlay networks. */
-export function groupFields(request: RunRequest): Partial<NewTask> {
+export function buildGroupTaskFields(request: RunRequest): Partial<NewTask> {
   const { machines: size, on, demand } = request
   if (size === undefined) return {}
   return {
@@ -57,7 +57,7 @@ export function groupFields(request: RunRequest): Partial<NewTask> {
 
 export function buildRankTask({ rankCommand }: SubmitterContext, group: TaskRecord, rank: number): NewTask {
   const { attached, deadlineUnixMs, folder, name = nameOfWork(group.work) } = group
-  const members = membersOf(group)
+  const members = listGroupRanks(group)
   const { taskId, nodeId: on } = present(members[rank], 'a member')
   const typed = present(commandOf(group.work), 'the command of a group')
   const command = rankCommand?.(group, typed, on) ?? typed

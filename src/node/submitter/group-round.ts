@@ -2,17 +2,17 @@
 
 import { LIMITS, present, toCodedError } from '../../base/index.ts'
 import {
-  blockerOfMember,
+  findRankBlocker,
   type GroupMember,
+  hasActiveGroupRound,
   isInInterruptGracePeriod,
-  isInRound,
-  membersOf,
+  listGroupRanks,
   type RankStatusAnswer,
   type RoundBlocker,
   type TaskRecord,
 } from '../../task/index.ts'
 import { sleep } from '../transport/ports.ts'
-import { askSeat, LEAD_SEAT } from '../worker/group-seat.ts'
+import { LEAD_RANK_RPC, requestRankStatus } from '../worker/group-seat.ts'
 import type { SubmissionTable } from './array-members.ts'
 import { buildRankTask } from './group-request.ts'
 import type { Submission } from './submission.ts'
@@ -29,9 +29,10 @@ export async function driveGroup(
   group: Submission,
   isRecovered: boolean,
 ): Promise<void> {
-  if (isRecovered && isInRound(group.task.record)) await new GroupRound(context, tasks, group).finish()
+  if (isRecovered && hasActiveGroupRound(group.task.record))
+    await new GroupRound(context, tasks, group).finish()
   while (!group.isEnded && !context.isStopped()) {
-    if (isInRound(group.task.record)) await new GroupRound(context, tasks, group).run()
+    if (hasActiveGroupRound(group.task.record)) await new GroupRound(context, tasks, group).run()
     else await group.nextChange()
   }
 }
@@ -47,7 +48,7 @@ class GroupRound {
     this.context = context
     this.tasks = tasks
     this.group = group
-    for (const member of membersOf(this.record)) {
+    for (const member of listGroupRanks(this.record)) {
       const known = tasks.get(member.taskId)
       if (known !== undefined) this.made.set(member, known)
     }
@@ -85,12 +86,12 @@ class GroupRound {
 
   /** Acquires the machines one by one, in the same order on all submitters. This prevents livelock: if two groups want the same GPUs, one gets them all. */
   private async gather(): Promise<RoundBlocker | undefined> {
-    const ranks = membersOf(this.record)
+    const ranks = listGroupRanks(this.record)
     const missing = ranks.toSorted((one, other) => (one.peer < other.peer ? -1 : 1))
     const heardAt = new Map<GroupMember, number>()
     for (;;) {
       const answers = await this.ask()
-      const blocker = this.members.map(blockerOfMember).find(Boolean) ?? this.blockerIn(answers, heardAt)
+      const blocker = this.members.map(findRankBlocker).find(Boolean) ?? this.blockerIn(answers, heardAt)
       if (blocker !== undefined || !this.isWanted) return blocker
       const states = Array.from(answers.values(), (answer) => answer?.state)
       const next = states.every(isSeated) ? missing.shift() : undefined
@@ -109,7 +110,7 @@ class GroupRound {
 
   private async ask(): Promise<ReadonlyMap<GroupMember, RankStatusAnswer | undefined>> {
     const askOne = async (member: GroupMember) =>
-      [member, await askSeat(this.context.rpc, LEAD_SEAT, member)] as const
+      [member, await requestRankStatus(this.context.rpc, LEAD_RANK_RPC, member)] as const
     return new Map(await Promise.all(Array.from(this.made.keys(), askOne)))
   }
 
@@ -142,7 +143,7 @@ class GroupRound {
     const meeting = this.record.group?.meeting
     if (meeting === undefined) return
     while (this.isWanted && !submission.isEnded && !submission.task.record.cancelRequested) {
-      if ((await askSeat(this.context.rpc, LEAD_SEAT, member, meeting)) !== undefined) return
+      if ((await requestRankStatus(this.context.rpc, LEAD_RANK_RPC, member, meeting)) !== undefined) return
       await this.pause()
     }
   }

@@ -6,16 +6,16 @@
 import { CodedError, LIMITS, MiB, present, type TaskId } from '../../base/index.ts'
 import {
   arrayMemberLabelAt,
-  memberId,
+  arrayMemberPosition,
+  deriveMemberTaskId,
   type OutputLog,
   type OutputLogs,
   outputEndOf,
-  positionOf,
   type TaskRecord,
 } from '../../task/index.ts'
 import type { LogEvent, LogRequest } from '../control/views/task-view.ts'
 import { type Scheduler, sleep } from '../transport/ports.ts'
-import { stateText } from './explaining.ts'
+import { describeTaskState } from './explaining.ts'
 import { LabelledLines } from './group-output.ts'
 import type { Submission } from './submission.ts'
 import { readNextLogPart } from './task-log-reader.ts'
@@ -33,14 +33,17 @@ const indexKey = (array: TaskId): string => `${array}-members`
 const shardKey = (array: TaskId, shard: number): string => `${indexKey(array)}-${shard}`
 
 /** The array that an index or shard log belongs to; `undefined` for any other log. */
-export const arrayOfLog = (key: string): TaskId | undefined =>
+export const parseArrayIdFromLogKey = (key: string): TaskId | undefined =>
   /^(\d+)-members/.exec(key)?.[1] as TaskId | undefined
 
 /** The line appended to the output of a failed array member. */
 function failureNotice(array: TaskRecord, member: TaskRecord): Uint8Array {
   if (member.state !== 'failed') return new Uint8Array()
-  const label = arrayMemberLabelAt(present(array.array, 'an array'), positionOf(array.taskId, member.taskId))
-  return Buffer.from(`populi: member ${label} ${stateText(member).split('\n')[0]}\n`)
+  const label = arrayMemberLabelAt(
+    present(array.array, 'an array'),
+    arrayMemberPosition(array.taskId, member.taskId),
+  )
+  return Buffer.from(`populi: member ${label} ${describeTaskState(member).split('\n')[0]}\n`)
 }
 
 export const hasMemberOutput = (member: TaskRecord): boolean =>
@@ -81,7 +84,7 @@ export class ArrayMemberOutput {
       await member.ended
       const from = await member.log(undefined)
       const { begin, end } = from
-      const position = positionOf(array.taskId, record.taskId)
+      const position = arrayMemberPosition(array.taskId, record.taskId)
       const notice = failureNotice(array, record)
       const { shard, offset } = await this.placeFor(array.taskId, position, end - begin + notice.length)
       const to = await this.logs.open(shardKey(array.taskId, shard))
@@ -101,7 +104,7 @@ export class ArrayMemberOutput {
 
   async remove(array: TaskId): Promise<void> {
     this.shards.delete(array)
-    const keys = (await this.logs.keys()).filter((key) => arrayOfLog(key) === array)
+    const keys = (await this.logs.keys()).filter((key) => parseArrayIdFromLogKey(key) === array)
     await Promise.all([...new Set([indexKey(array), ...keys])].map((key) => this.logs.remove(key)))
   }
 
@@ -122,7 +125,7 @@ export class ArrayMemberOutput {
       const arrayNow = () => present(whole.task.record.array, 'an array')
       const isToCome = (): boolean =>
         position >= arrayNow().next ||
-        (this.find(memberId(taskId, position)) === undefined && arrayNow().open.includes(position))
+        (this.find(deriveMemberTaskId(taskId, position)) === undefined && arrayNow().open.includes(position))
       while (follow && !whole.isEnded && isToCome() && !signal.aborted) await sleep(this.scheduler, POLL_MS)
       if (signal.aborted) throw new CodedError('node.stopping')
       if (position >= arrayNow().next) return
@@ -144,7 +147,7 @@ export class ArrayMemberOutput {
     report: Report,
     signal: AbortSignal,
   ): Promise<number | undefined> {
-    const id = memberId(whole.task.taskId, position)
+    const id = deriveMemberTaskId(whole.task.taskId, position)
     let at = 0
     for (let member = this.find(id); member !== undefined; member = this.find(id)) {
       const nextChange = member.nextChange()

@@ -2,10 +2,16 @@
 
 import { LIMITS, type NodeId, present } from '../../base/index.ts'
 import { expandPlaceholders, hasPlaceholder } from '../../base/values/index.ts'
-import { arrayIndexAt, type Command, commandOf, memberId, type TaskRecord } from '../../task/index.ts'
+import {
+  arrayIndexAt,
+  type Command,
+  commandOf,
+  deriveMemberTaskId,
+  type TaskRecord,
+} from '../../task/index.ts'
 import { nameOfWork } from '../events/task-facts.ts'
 import type { NewTask } from './new-task.ts'
-import { fallbackOf } from './placing.ts'
+import { resolveFallbackPolicy } from './placing.ts'
 import type { FolderGitState } from './submitter-context.ts'
 
 export function buildArrayMemberTask(
@@ -34,7 +40,7 @@ export function buildArrayMemberTask(
     attached: false,
     // Without `atOnce`, members are created until one has to wait, so `noWait` must not apply to them.
     demand: array.atOnce === undefined && demand.noWait ? { ...demand, noWait: undefined } : demand,
-    ...(machine !== undefined && { on: machine, ...fallbackOf({ on: machine }, self) }),
+    ...(machine !== undefined && { on: machine, ...resolveFallbackPolicy({ on: machine }, self) }),
     ...(isFiller && { isFiller }),
     ...(whole.keeper && { keeper: whole.keeper }),
     folder: whole.folder && {
@@ -47,7 +53,7 @@ export function buildArrayMemberTask(
     work: { command: { ...command, env: { ...command.env, POPULI_ARRAY_INDEX: String(index) } } },
     name: name.slice(0, Math.max(0, LIMITS.taskNameCharsMax - suffix.length)).toWellFormed() + suffix,
     traceparent: whole.continuesTrace === true ? whole.traceparent : undefined,
-    names: { taskId: memberId(whole.taskId, position) },
+    names: { taskId: deriveMemberTaskId(whole.taskId, position) },
     partOf: whole.taskId,
     typedOn: whole.typedOn,
   }

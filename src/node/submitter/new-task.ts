@@ -5,7 +5,7 @@ import { CodedError } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import { newArray, runsInSessionOrder, type TaskSpec } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
-import { AT_ONCE_ON_SMALL_MESH } from './placing.ts'
+import { SMALL_MESH_ARRAY_CONCURRENCY } from './placing.ts'
 
 type Batch = Pick<TaskRecord, 'retries' | 'after' | 'array'>
 
@@ -15,7 +15,7 @@ export interface NewTask extends TaskSpec {
 }
 
 /** @throws CodedError `input.invalid` */
-export function batchFields(request: RunRequest): Batch {
+export function buildBatchTaskFields(request: RunRequest): Batch {
   const { retries = 0, after } = request
   const array = arrayOf(request)
   return {
@@ -34,7 +34,7 @@ function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): Tas
   const { indices, lines, machines } = array
   // An array member with a reservation never falls back to this node.
   const mayFill = on === undefined || fallback !== 'local' || mayBind === true
-  const atOnce = array.atOnce ?? machines?.length ?? (mayFill ? undefined : AT_ONCE_ON_SMALL_MESH)
+  const atOnce = array.atOnce ?? machines?.length ?? (mayFill ? undefined : SMALL_MESH_ARRAY_CONCURRENCY)
   return newArray({
     indices,
     ...(atOnce && { atOnce }),

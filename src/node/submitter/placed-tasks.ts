@@ -5,10 +5,10 @@ import {
   type Candidate,
   type Device,
   type PlacementTask,
-  withGpusOf,
   withReservation,
+  withTaskGpusTaken,
 } from '../../placement/index.ts'
-import { isPastPlacement, membershipOf, membersOf, type TaskRecord } from '../../task/index.ts'
+import { isPastPlacement, listGroupRanks, readGroupRankInfo, type TaskRecord } from '../../task/index.ts'
 
 /** @param except a task to treat as not yet placed. */
 export function withPlacedTasks(
@@ -23,14 +23,15 @@ export function withPlacedTasks(
   )
   for (const { record, times } of groupSimilarTasks(unfinished, except)) {
     const task = taskOf(record)
-    const isExcepted = except === record.taskId || except === (membershipOf(record.work) ?? record).taskId
+    const isExcepted =
+      except === record.taskId || except === (readGroupRankInfo(record.work) ?? record).taskId
     for (const { peer, taskId } of placesOf(record, unfinished)) {
       const [node, capacity] = [nodes.get(peer), capacities.get(peer)]
       if (capacity !== undefined && !isExcepted) capacities.set(peer, withReservation(capacity, task, times))
       if (node === undefined || (task.resources.gpus ?? 0) === 0) continue
       if (isExcepted) nodes.set(peer, freedOf(node, taskId))
       else if (node.machine?.gpus.some((device) => isHeldBy(device, taskId)) !== true)
-        nodes.set(peer, withGpusOf(node, task))
+        nodes.set(peer, withTaskGpusTaken(node, task))
     }
   }
   return Array.from(nodes.values(), (node) => {
@@ -79,7 +80,7 @@ function placesOf(
   const { attempt, taskId, state } = record
   if (attempt !== undefined) return [{ peer: attempt.peer, taskId }]
   if (state !== 'leasing') return []
-  return membersOf(record).filter((member) => !unfinished.some((one) => one.taskId === member.taskId))
+  return listGroupRanks(record).filter((member) => !unfinished.some((one) => one.taskId === member.taskId))
 }
 
 const isHeldBy = ({ state, heldBy }: Device, taskId: TaskId): boolean =>

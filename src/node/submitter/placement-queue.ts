@@ -8,8 +8,8 @@
 
 import {
   type Clock,
+  featureNameForOption,
   LIMITS,
-  optionFeature,
   type PeerId,
   REASONS,
   reservationOf,
@@ -18,7 +18,9 @@ import {
 import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
-  choose,
+  type ConnectionKind,
+  chooseGpusToUnload,
+  choosePlacement,
   countEligibleCores,
   describeLargestMachine,
   explainBlockingSettings,
@@ -26,7 +28,6 @@ import {
   fairShareWeightOf,
   findNearestBusyNode,
   findWorkersToQueueAt,
-  gpusToClear,
   hasModelOnGpu,
   machinesToWake,
   mayRunOn,
@@ -34,19 +35,18 @@ import {
   type PlacementPlan,
   type PlacementPolicy,
   type PlacementTask,
-  place,
-  placeWaiting,
+  placeWaitingTasks,
+  planPlacement,
   resolveGpuKind,
   type SessionShare,
-  type Surface,
   type TaskAwaitingPlacement,
 } from '../../placement/index.ts'
 import type { Shortage } from '../../task/index.ts'
 import {
+  describeTaskHold,
   findSessionPredecessors,
-  holdOf,
-  isHeld,
   isPastPlacement,
+  isTaskOnHold,
   runsInSessionOrder,
   type SubmitterEvent,
   type TaskRecord,
@@ -62,16 +62,16 @@ import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
 import type { MeshFacts } from './candidates.ts'
-import { candidatesOf, type PlacementFilter, type WakeableMachines } from './candidates.ts'
+import { buildPlacementCandidates, type PlacementFilter, type WakeableMachines } from './candidates.ts'
 import { CapacityClaims, CLAIM_AFTER_MS } from './claims.ts'
 import { withPlacedTasks } from './placed-tasks.ts'
 import {
-  asFiller,
+  buildPlacementPolicy,
+  buildPlacementTask,
   chooseMemberReservation,
   excludeFailedNodes,
   type PlacementFields,
-  placementTaskOf,
-  policyOf,
+  withOneCoreReserved,
 } from './placing.ts'
 import type { Submitter } from './submitter.ts'
 
@@ -159,8 +159,8 @@ export class PlacementQueue {
     const task = this.taskOf(record)
     const candidates = this.candidates()
     const policy = this.policy(exclude)
-    const choice = choose(task, candidates, excludeFailedNodes(record, task, candidates, policy))
-    const hold = holdOf(record)
+    const choice = choosePlacement(task, candidates, excludeFailedNodes(record, task, candidates, policy))
+    const hold = describeTaskHold(record)
     const before = runsInSessionOrder(record)
       ? findSessionPredecessors(this.records()).get(record.taskId)
       : undefined
@@ -170,7 +170,7 @@ export class PlacementQueue {
     const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
     if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
       const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)
-      const plan = place(task, candidates, policy)
+      const plan = planPlacement(task, candidates, policy)
       // The standard texts of these reasons lack the sizes and names that the user needs.
       const facts = plan.verdicts.flatMap(({ reasons, conditions }) =>
         reasons.every((one) => one === 'gpu_too_small' || one === 'option_unmet') ? conditions : [],
@@ -221,10 +221,10 @@ export class PlacementQueue {
     const policy = this.policy()
     const records = this.records()
     const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
-    const { turns } = placeWaiting(waiting, candidates, policy, this.shares(records))
+    const { turns } = placeWaitingTasks(waiting, candidates, policy, this.shares(records))
     const at = turns.findIndex((turn) => turn.waiting.task.id === about.taskId)
     const task = this.taskOf(about)
-    const plan = place(task, candidates, excludeFailedNodes(about, task, candidates, policy))
+    const plan = planPlacement(task, candidates, excludeFailedNodes(about, task, candidates, policy))
     return { plan, ahead: at < 0 ? undefined : at }
   }
 
@@ -234,17 +234,17 @@ export class PlacementQueue {
     const queued = waitingForCapacity(records)
     if (queued.length === 0) return []
     const candidates = this.candidates()
-    const policy = policyOf(this.init.config)
+    const policy = buildPlacementPolicy(this.init.config)
     const waiting = queued.map((record) => this.waitingOf(record))
-    const { turns } = placeWaiting(waiting, candidates, policy, this.shares(records))
+    const { turns } = placeWaitingTasks(waiting, candidates, policy, this.shares(records))
     return turns.slice(0, max).map(({ waiting: { task, exclude } }) => {
-      return { taskId: task.id, plan: place(task, candidates, { ...policy, exclude }) }
+      return { taskId: task.id, plan: planPlacement(task, candidates, { ...policy, exclude }) }
     })
   }
 
   /** The placement plan for a task, ignoring the queue. */
   planFor(about: PlacementFields): PlacementPlan {
-    return place(this.taskOf(about), this.members(), this.policy())
+    return planPlacement(this.taskOf(about), this.members(), this.policy())
   }
 
   /** Whether any node that `isAsked` selects could run the task, now or after a wait. */
@@ -253,7 +253,7 @@ export class PlacementQueue {
   }
 
   /** The kind of connection to the node of a task. */
-  surfaceOf({ attempt }: Pick<TaskRecord, 'attempt'>): Surface | undefined {
+  surfaceOf({ attempt }: Pick<TaskRecord, 'attempt'>): ConnectionKind | undefined {
     return this.members().find(({ peer }) => peer === attempt?.peer)?.surface
   }
 
@@ -291,7 +291,7 @@ export class PlacementQueue {
     const { scheduler, config } = this.init
     const from = scheduler.now()
     for (const one of this.node.submitter.unfinished())
-      if (isHeld(one.task.record)) one.handle({ type: 'hold-checked' })
+      if (isTaskOnHold(one.task.record)) one.handle({ type: 'hold-checked' })
     const records = this.records()
     const queued = records.filter(({ state }) => state === 'queued')
     const isAnyLifted = this.dropRefusals()
@@ -309,7 +309,12 @@ export class PlacementQueue {
     for (const [held, before] of findSessionPredecessors(records))
       this.node.submitter.find(held).handle(behind(before))
     const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
-    const { turns, reserved } = placeWaiting(waiting, unreserved, policyOf(config), this.shares(records))
+    const { turns, reserved } = placeWaitingTasks(
+      waiting,
+      unreserved,
+      buildPlacementPolicy(config),
+      this.shares(records),
+    )
     this.reserved = reserved
     for (const { waiting: one, choice } of turns) {
       if (choice.surface !== 'none') this.tookTurn(one.session)
@@ -317,14 +322,14 @@ export class PlacementQueue {
     }
     const unplaced = turns.flatMap((turn) => (turn.choice.surface === 'none' ? [turn.waiting] : []))
     this.toClear = nodes.some(hasModelOnGpu)
-      ? gpusToClear(unplaced, this.candidates(), policyOf(config))
+      ? chooseGpusToUnload(unplaced, this.candidates(), buildPlacementPolicy(config))
       : new Map()
     const tasks = unplaced.map(({ task }) => task)
     this.toWake = nodes.some(({ sleep }) => sleep !== undefined)
       ? machinesToWake(tasks, this.candidates(), this.policy())
       : []
     this.claims.scanned(unplaced, ({ task, exclude }) =>
-      findWorkersToQueueAt(task, unreserved, { ...policyOf(config), exclude }),
+      findWorkersToQueueAt(task, unreserved, { ...buildPlacementPolicy(config), exclude }),
     )
     const now = scheduler.now()
     this.restsUntil = now + REST_FACTOR * (now - from)
@@ -342,7 +347,7 @@ export class PlacementQueue {
   withGpuKind<About extends PlacementFields>(about: About): About {
     const { demand } = about
     if ((demand.resources?.gpus ?? 0) === 0) return about
-    const gpu_kind = resolveGpuKind(placementTaskOf(about), this.members(), this.policy())
+    const gpu_kind = resolveGpuKind(buildPlacementTask(about), this.members(), this.policy())
     if (gpu_kind === undefined) return about
     return { ...about, demand: { ...demand, resources: { ...demand.resources, gpu_kind } } }
   }
@@ -352,7 +357,7 @@ export class PlacementQueue {
   }
 
   private policy(exclude: readonly PeerId[] = []): PlacementPolicy {
-    return { ...policyOf(this.init.config), exclude: new Set(exclude) }
+    return { ...buildPlacementPolicy(this.init.config), exclude: new Set(exclude) }
   }
 
   private records(): readonly TaskRecord[] {
@@ -363,7 +368,7 @@ export class PlacementQueue {
     // An array is evaluated with the requirements of its next member.
     const isFiller = chooseMemberReservation(about, (member) => this.coresFor(member)) === 'filler'
     const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
-    const task = this.applyFilters(placementTaskOf(isFiller ? asFiller(judged) : judged))
+    const task = this.applyFilters(buildPlacementTask(isFiller ? withOneCoreReserved(judged) : judged))
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
     if (!overbooking && !this.isOutsideCanary(about)) return task
     return { ...task, ...(overbooking && { overbooking }), isOutsideCanary: this.isOutsideCanary(about) }
@@ -375,7 +380,9 @@ export class PlacementQueue {
     if (extra === undefined) return task
     const rejected = this.node.membership.members().flatMap(({ peer, record }) => {
       if (record === undefined) return []
-      const unknown = Object.keys(extra).find((name) => !record.features?.includes(optionFeature(name)))
+      const unknown = Object.keys(extra).find(
+        (name) => !record.features?.includes(featureNameForOption(name)),
+      )
       const why =
         unknown === undefined
           ? this.init.hooks
@@ -411,7 +418,9 @@ export class PlacementQueue {
       const session = record.demand.session ?? COMMON_SESSION
       const { atWork = 0, lastTurn = this.lastTurns.get(session) ?? 0 } = shares.get(session) ?? {}
       const more =
-        isPastPlacement(record) && record.group === undefined ? fairShareWeightOf(placementTaskOf(record)) : 0
+        isPastPlacement(record) && record.group === undefined
+          ? fairShareWeightOf(buildPlacementTask(record))
+          : 0
       shares.set(session, { atWork: atWork + more, lastTurn })
     }
     for (const session of this.lastTurns.keys()) if (!shares.has(session)) this.lastTurns.delete(session)
@@ -451,7 +460,7 @@ export class PlacementQueue {
   /** All nodes as placement sees them. */
   members(): readonly Candidate[] {
     const { membership, links, worker, orders, features } = this.node
-    return candidatesOf({
+    return buildPlacementCandidates({
       members: membership.members(),
       canReach: (peer) => this.node.canReach(peer),
       linkOf: (peer) => links.linkOf(peer),
@@ -495,7 +504,7 @@ const behind = (before: TaskId): SubmitterEvent => ({
 /** The tasks that wait for nothing but free capacity on a node. */
 function waitingForCapacity(records: readonly TaskRecord[]): readonly TaskRecord[] {
   const held = findSessionPredecessors(records)
-  return records.filter((one) => one.state === 'queued' && !held.has(one.taskId) && !isHeld(one))
+  return records.filter((one) => one.state === 'queued' && !held.has(one.taskId) && !isTaskOnHold(one))
 }
 
 function eventOf(choice: PlacementChoice): SubmitterEvent {

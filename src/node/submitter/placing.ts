@@ -1,14 +1,19 @@
 /** Translates a task's record into the input for placement. */
 
 import { type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
-import { type Candidate, choose, type PlacementPolicy, type PlacementTask } from '../../placement/index.ts'
+import {
+  type Candidate,
+  choosePlacement,
+  type PlacementPolicy,
+  type PlacementTask,
+} from '../../placement/index.ts'
 import {
   asksForResources,
   type Fallback,
-  filesOf,
   functionOf,
   hasSecrets,
   isInteractiveOrNested,
+  readUploadedFolder,
   type TaskRecord,
 } from '../../task/index.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -41,7 +46,7 @@ function movesOf(about: PlacementFields): PlacementTask['moves'] {
   return fallback === 'local' && !asksForResources(about) ? 'always' : undefined
 }
 
-export function placementTaskOf(about: PlacementFields): PlacementTask {
+export function buildPlacementTask(about: PlacementFields): PlacementTask {
   const { taskId, returnsTo, on = returnsTo, work, demand, group, typedOn, isFiller } = about
   const { resources = {} } = demand
   return {
@@ -58,8 +63,8 @@ export function placementTaskOf(about: PlacementFields): PlacementTask {
     isForNow: isInteractiveOrNested(work),
     moves: movesOf(about),
     ...(hasSecrets(work) && { hasSecrets: true }),
-    hasFiles: filesOf(work) !== undefined,
-    filesBytes: filesOf(work)?.bytes ?? 0,
+    hasFiles: readUploadedFolder(work) !== undefined,
+    filesBytes: readUploadedFolder(work)?.bytes ?? 0,
   }
 }
 
@@ -72,11 +77,11 @@ export function excludeFailedNodes(
 ): PlacementPolicy {
   if (retries === undefined || retries.failedOn.length === 0) return policy
   const avoiding = { ...policy, exclude: new Set([...policy.exclude, ...retries.failedOn]) }
-  const { surface } = choose(task, candidates, avoiding)
+  const { surface } = choosePlacement(task, candidates, avoiding)
   return surface === 'none' || surface === 'local' ? policy : avoiding
 }
 
-export function policyOf(config: NodeConfig): Omit<PlacementPolicy, 'exclude'> {
+export function buildPlacementPolicy(config: NodeConfig): Omit<PlacementPolicy, 'exclude'> {
   const { remote, gatesOpen, isScored } = config
   const { remoteExecute, leaseGating } = remote
   return { remoteExecuteEnabled: remoteExecute, leaseGatingEnabled: leaseGating, gatesOpen, isScored }
@@ -86,7 +91,7 @@ export function policyOf(config: NodeConfig): Omit<PlacementPolicy, 'exclude'> {
  * Fills in the default fallback policy. By default, a task for a named machine fails rather than run locally (ADR 0032), and a task that
  * needs specific hardware never moves here automatically.
  */
-export function fallbackOf(
+export function resolveFallbackPolicy(
   {
     on,
     demand = {},
@@ -104,7 +109,7 @@ export function checkRequestedNode(on: string | undefined, known: readonly NodeI
 }
 
 /** Array concurrency on a mesh with fewer cores than this. It exceeds the core count because many tasks wait for disk or network. */
-export const AT_ONCE_ON_SMALL_MESH = 4
+export const SMALL_MESH_ARRAY_CONCURRENCY = 4
 
 /**
  * The reservation of an array member. `asked`: the requested resources. `filler`: one core in addition. `few`: no core, because the
@@ -122,10 +127,12 @@ export function chooseMemberReservation(
   const hasOwnGpus = (resources.gpus ?? 0) > 0 && resources.share_gpu !== true
   if (array === undefined || array.atOnce !== undefined || resources.cores !== undefined || hasOwnGpus)
     return 'asked'
-  return coresFor({ ...asFiller(whole), array: undefined }) < AT_ONCE_ON_SMALL_MESH ? 'few' : 'filler'
+  return coresFor({ ...withOneCoreReserved(whole), array: undefined }) < SMALL_MESH_ARRAY_CONCURRENCY
+    ? 'few'
+    : 'filler'
 }
 
-export const asFiller = <About extends PlacementFields>(whole: About): About => ({
+export const withOneCoreReserved = <About extends PlacementFields>(whole: About): About => ({
   ...whole,
   isFiller: true,
   demand: { ...whole.demand, resources: { ...whole.demand.resources, cores: 1 } },

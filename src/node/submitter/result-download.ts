@@ -8,10 +8,10 @@ import {
   type DownloadState,
   type EarlierAttempt,
   type FilesProgress,
-  filesOf,
   isFinal,
+  listAttemptsWithUnfetchedFiles,
+  readUploadedFolder,
   type TaskRecord,
-  withUnfetchedFiles,
 } from '../../task/index.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
@@ -49,7 +49,7 @@ export class ResultDownload {
   /** Earlier attempts that may have been the last to use a shared copy, and so may hold the results of other array members. */
   get sharedAttempts(): readonly EarlierAttempt[] {
     const { work, earlier = [] } = this.init.record()
-    if (filesOf(work)?.shared === undefined) return []
+    if (readUploadedFolder(work)?.shared === undefined) return []
     return earlier.filter(
       ({ outcome, home }) => home === undefined && (outcome === undefined || outcome.files?.files),
     )
@@ -77,7 +77,7 @@ export class ResultDownload {
     const { checkpoint, home } = folder ?? {}
     const mayHaveAny = isAsked || checkpoint !== undefined || earlier.some(({ outcome }) => outcome?.files)
     const isOutdated = home?.state === 'home' || checkpoint?.home !== undefined || state === 'completed'
-    if (filesOf(work)?.checkpoint === undefined || !isFinal(state) || !mayHaveAny || isOutdated)
+    if (readUploadedFolder(work)?.checkpoint === undefined || !isFinal(state) || !mayHaveAny || isOutdated)
       return this.placingCheckpoints ?? Promise.resolve(undefined)
     this.placingCheckpoints ??= context
       .resultDownloads()
@@ -196,7 +196,7 @@ export class ResultDownload {
   private getEarlier(number: number): Promise<void> {
     const { context, record, report, told } = this.init
     return this.enqueue(async () => {
-      const earlier = withUnfetchedFiles(record()).find((one) => one.number === number)
+      const earlier = listAttemptsWithUnfetchedFiles(record()).find((one) => one.number === number)
       if (earlier !== undefined)
         told(await context.resultDownloads().bringHome(record(), report, earlier), number)
     })
@@ -230,7 +230,7 @@ export class ResultDownload {
     // A cancel skips the download, so that the prompt returns at once. After Ctrl-C, small results are downloaded, because the command may have saved its work.
     const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
     const isKept = bytes > (outcome?.cause === 'cancelled' ? cancelledMax : LIMITS.resultDownloadBytesMax)
-    if (isKept && !isAsked && filesOf(record().work)?.shared === undefined)
+    if (isKept && !isAsked && readUploadedFolder(record().work)?.shared === undefined)
       return told(buildDownloadState({ state: 'kept', files: count, bytes }))
     try {
       await this.placingCheckpoints?.catch(() => undefined)

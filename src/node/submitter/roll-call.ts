@@ -14,7 +14,7 @@ import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { SUBMITTING_ROLES } from '../roles/role-table.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import { SETTLING_MS } from './submitter-context.ts'
+import { PEER_SETTLING_MS } from './submitter-context.ts'
 
 const ANSWER_MS = 2000
 /** Two processes with one identity displace each other's connections until one exits, which takes less than this (ADR 0027). */
@@ -82,7 +82,7 @@ export class RollCall {
   isSettled(task: TaskId): boolean {
     if (!this.isInherited(task)) return true
     const sinceMs = this.init.scheduler.now() - this.startedAt
-    return sinceMs >= (this.hasLostConnection ? COPY_NOTICED_MS : SETTLING_MS)
+    return sinceMs >= (this.hasLostConnection ? COPY_NOTICED_MS : PEER_SETTLING_MS)
   }
 
   /** @returns what a new attempt of the task has to wait for, as text for people. */

@@ -19,8 +19,8 @@ import type { ImagePullProgress, SecretValues } from '../../task/index.ts'
 import {
   type Attempt,
   addMemberDownload,
+  arrayMemberPosition,
   attemptFields,
-  attemptNameIn,
   commandOf,
   copyAttemptFields,
   type DownloadState,
@@ -30,23 +30,29 @@ import {
   isFinal,
   isGroupRankWork,
   type OrderedEffect,
-  positionOf,
+  parseTraceId,
+  readAttemptName,
   type SubmittedTask,
   type SubmitterEffect,
   type SubmitterEvent,
   type TaskChange,
   type TaskMessage,
   type TaskRecord,
-  traceIdOf,
 } from '../../task/index.ts'
 import type { FileTransferProgress, WindowSize } from '../control/views/task-view.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { LateOutput, type ReadableLog } from './late-output.ts'
 import { needsNewScan, ResultDownload } from './result-download.ts'
-import { canSend, connectToWorker, SETTLING_MS, type SubmitterContext, wakeAt } from './submitter-context.ts'
+import {
+  connectToWorker,
+  maySendTaskMessage,
+  PEER_SETTLING_MS,
+  type SubmitterContext,
+  scheduleSpanOverEvent,
+} from './submitter-context.ts'
 import { TaskInput } from './task-input.ts'
 import { TaskLease } from './task-lease.ts'
-import { gapText, type Output, TaskOutput } from './task-output.ts'
+import { encodeOutputGapNotice, TaskOutput, type TaskOutputChunk } from './task-output.ts'
 import { type RunEventListener, TaskReader } from './task-reader.ts'
 import { secretsOfTask } from './task-secrets.ts'
 import { taskView } from './task-views.ts'
@@ -107,7 +113,7 @@ export class Submission {
     this.context = context
     this.task = task
     const { taskId, traceparent } = task.record
-    this.logger = context.logger.child({ task: taskId, traceId: traceIdOf(traceparent) })
+    this.logger = context.logger.child({ task: taskId, traceId: parseTraceId(traceparent) })
     this.reader = new TaskReader(reader, this.logger)
     this.lease = new TaskLease({
       context,
@@ -133,7 +139,7 @@ export class Submission {
       record: () => this.task.record,
       report: (progress) => this.filesMoved({ way: 'home', ...progress }),
       told: (home, attempt) => this.recordHome({ ...home, atUnixMs: context.clock.wall() }, attempt),
-      onCheckpoint: (change) => this.handle({ type: 'folder-noted', change }),
+      onCheckpoint: (change) => this.handle({ type: 'folder-updated', change }),
     })
     this.done = this.ended.then(() => this.home()).then(() => this.reader.settled)
     if (this.isEnded) this.settle()
@@ -175,10 +181,10 @@ export class Submission {
       array &&
       all &&
       node &&
-      (attempt !== undefined || !array.open.includes(positionOf(partOf, taskId)))
+      (attempt !== undefined || !array.open.includes(arrayMemberPosition(partOf, taskId)))
     )
       whole?.handle({
-        type: 'folder-noted',
+        type: 'folder-updated',
         change: addMemberDownload(all, node, home, attempt === undefined ? folder?.home : undefined),
       })
     this.handle({ type: 'files-home', home, attempt })
@@ -187,7 +193,7 @@ export class Submission {
   /** Rescans the folder, so that its current content is uploaded. @throws CodedError */
   async rescan(): Promise<void> {
     const git = await this.context.resultDownloads().rescan(this.task.record)
-    if (git !== undefined) this.handle({ type: 'folder-noted', change: { git } })
+    if (git !== undefined) this.handle({ type: 'folder-updated', change: { git } })
   }
 
   /** Resolves when the task has changed or its log has grown. */
@@ -297,7 +303,7 @@ export class Submission {
       case 'take-back-lease':
         return this.lease.takeBack(effect.leaseId)
       case 'wake-at':
-        return wakeAt(this.context, effect.at, (event) => this.handle(event))
+        return scheduleSpanOverEvent(this.context, effect.at, (event) => this.handle(event))
       case 'reach':
         return connectToWorker(this.context, effect.peer, (event) => this.handle(event))
       case 'pulling':
@@ -313,7 +319,7 @@ export class Submission {
       case 'give-input':
       case 'input-read':
       case 'changed':
-      case 'noted':
+      case 'history-added':
       case 'files-recorded':
       case 'cancelling':
       case 'ended':
@@ -360,7 +366,7 @@ export class Submission {
       case 'late-output':
         return this.takeLate(effect)
       case 'output-missing':
-        void this.reader.say({ type: 'output', stream: 'stderr', chunk: gapText(effect.bytes) })
+        void this.reader.say({ type: 'output', stream: 'stderr', chunk: encodeOutputGapNotice(effect.bytes) })
         return this.output.skip(effect.bytes)
       case 'give-input':
         return this.giveInput(effect.to)
@@ -372,7 +378,7 @@ export class Submission {
         if (effect.change.state === 'offered' && !this.task.record.attached) this.context.binder.watch()
         this.logChange(effect.change)
         return this.tell(effect.change)
-      case 'noted':
+      case 'history-added':
         return this.tell(effect.change)
       case 'files-recorded':
         return this.resultDownload.recorded(effect.attempt)
@@ -394,7 +400,11 @@ export class Submission {
       if (next.type === 'journal' && (array === undefined || !isFinal(next.record.state))) {
         newest = next.record
         this.waiting.splice(at, 1)
-      } else if (next.type === 'changed' || next.type === 'noted' || (array && next.type === 'output'))
+      } else if (
+        next.type === 'changed' ||
+        next.type === 'history-added' ||
+        (array && next.type === 'output')
+      )
         at += 1
       else break
     }
@@ -418,7 +428,7 @@ export class Submission {
   private place({ exclude, patient, short }: Extract<SubmitterEffect, { type: 'place' }>): void {
     const poll = (): void =>
       this.handle(this.missingSecret() ?? this.context.place(this.task.record, exclude, short))
-    if (patient) this.context.scheduler.after(SETTLING_MS, poll)
+    if (patient) this.context.scheduler.after(PEER_SETTLING_MS, poll)
     // A failed rescan is ignored here, because the attempt then fails with an error about the folder.
     else if (needsNewScan(this.task.record)) this.rescan().then(poll, poll)
     else poll()
@@ -447,13 +457,14 @@ export class Submission {
     if (message.type === 'remote_task_result_ack') return link.sendSoon(to, message)
     const lost = (): void => {
       if (message.type === 'remote_task_envelope')
-        this.handle({ type: 'offer-unsent', ...attemptNameIn(message) })
+        this.handle({ type: 'offer-unsent', ...readAttemptName(message) })
     }
-    if (canSend(this.context, this.task.record, to, message)) link.send(to, this.withSecrets(message), lost)
+    if (maySendTaskMessage(this.context, this.task.record, to, message))
+      link.send(to, this.withSecrets(message), lost)
     else lost()
   }
 
-  private passOn({ stream, chunk }: Output, acknowledge: () => void): void {
+  private passOn({ stream, chunk }: TaskOutputChunk, acknowledge: () => void): void {
     const read = chunk.length === 0 ? this.reader.settled : this.reader.say({ type: 'output', stream, chunk })
     this.output.take({ stream, chunk }, read, acknowledge)
   }

@@ -21,7 +21,7 @@ import type {
   TaskRecord,
 } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
-import type { EventSources } from '../events/event-sources.ts'
+import type { EventRecorder } from '../events/event-sources.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { WorkerClocks } from '../peers/worker-clocks.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
@@ -31,7 +31,7 @@ import type { PlacementFields } from './placing.ts'
 import type { TaskSecrets } from './task-secrets.ts'
 
 /** How long a newly started node waits for its peers' connections and records. Any that take longer are unlikely to come soon. */
-export const SETTLING_MS = 3000
+export const PEER_SETTLING_MS = 3000
 
 export type FolderGitState = NonNullable<TaskRecord['folder']>['git']
 
@@ -92,7 +92,7 @@ export interface SubmitterContext {
   readonly sleptMs: () => number | undefined
   readonly scheduler: Scheduler
   readonly logger: Logger
-  readonly events: EventSources
+  readonly events: EventRecorder
   readonly leaseTtlMs: number
   readonly returns: LeaseReleaseBatcher
   /** Asks placement where the task should run. */
@@ -120,7 +120,7 @@ export interface SubmitterContext {
 }
 
 /** Whether a message may be sent. An offer is withheld if remote work was switched off while the task waited for its lease. */
-export function canSend(
+export function maySendTaskMessage(
   { transport, isRemoteOff }: SubmitterContext,
   { attempt }: TaskRecord,
   to: PeerId,
@@ -147,7 +147,7 @@ export const NO_RESULT_DOWNLOADS: ResultDownloads = {
 type Tell = (event: SubmitterEvent) => void
 
 /** Emits `span-over` when the boot clock reaches `at`. */
-export function wakeAt({ clock, scheduler }: SubmitterContext, at: BootMs, tell: Tell): void {
+export function scheduleSpanOverEvent({ clock, scheduler }: SubmitterContext, at: BootMs, tell: Tell): void {
   const poll = (): void => {
     const leftMs = at - clock.now()
     // A timer may fire slightly early, and does not count the time that this machine slept.
@@ -157,12 +157,12 @@ export function wakeAt({ clock, scheduler }: SubmitterContext, at: BootMs, tell:
   poll()
 }
 
-/** Emits `peer-connected` if the peer is connected. Otherwise dials it, and emits `peer-lost` if that takes over `SETTLING_MS`. */
+/** Emits `peer-connected` if the peer is connected. Otherwise dials it, and emits `peer-lost` if that takes over `PEER_SETTLING_MS`. */
 export function connectToWorker({ transport, scheduler }: SubmitterContext, peer: PeerId, tell: Tell): void {
   const isThere = (): boolean => peer === transport.self || transport.isConnected(peer)
   if (isThere()) return tell({ type: 'peer-connected', peer })
-  transport.want(peer, SETTLING_MS)
-  scheduler.after(SETTLING_MS, () => {
+  transport.want(peer, PEER_SETTLING_MS)
+  scheduler.after(PEER_SETTLING_MS, () => {
     if (!isThere()) tell({ type: 'peer-lost', peer })
   })
 }

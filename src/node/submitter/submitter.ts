@@ -23,27 +23,27 @@ import {
   knownOutputEndOf,
   newTaskRecord,
   newTraceparent,
+  parseTraceId,
   runsInSessionOrder,
   SubmittedTask,
   type TaskMessage,
   type TaskRecord,
-  traceIdOf,
   type Work,
 } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import type { Rights } from '../roles/rights.ts'
-import { ArrayMembers } from './array-members.ts'
+import { TaskArrayDriver } from './array-members.ts'
 import { EndedTasks } from './ended-tasks.ts'
 import { createRankOutputReader } from './group-output.ts'
-import { groupFields } from './group-request.ts'
+import { buildGroupTaskFields } from './group-request.ts'
 import { driveGroup } from './group-round.ts'
 import { lateLogKey } from './late-output.ts'
 import { LeaseReleaseBatcher } from './lease-returns.ts'
-import { ArrayMemberOutput, arrayOfLog, hasMemberOutput } from './member-output.ts'
-import { batchFields, type NewTask } from './new-task.ts'
+import { ArrayMemberOutput, hasMemberOutput, parseArrayIdFromLogKey } from './member-output.ts'
+import { buildBatchTaskFields, type NewTask } from './new-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
-import { SETTLING_MS, type SubmitterContext } from './submitter-context.ts'
-import type { TaskIds } from './task-ids.ts'
+import { PEER_SETTLING_MS, type SubmitterContext } from './submitter-context.ts'
+import type { TaskIdGenerator } from './task-ids.ts'
 import type { RunEventListener } from './task-reader.ts'
 import { buildTaskWork, checkFunctionResources, checkWorkSize, workBytes } from './task-work.ts'
 
@@ -53,7 +53,7 @@ export const COPIED_LOG_PREFIX = 'copy-'
 interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'find' | 'isStopped'> {
   readonly self: { readonly peer: PeerId; readonly nodeId: NodeId }
   readonly scope: string
-  readonly taskIds: TaskIds
+  readonly taskIds: TaskIdGenerator
   readonly random: Random
   /** The authority's `expirySpanMs`, with this mesh's drift bound. */
   readonly spanMs: (ttlMs: number) => number
@@ -79,7 +79,7 @@ export class Submitter {
   /** Keyed by idempotency key, which is how messages identify a task. */
   private readonly byKey = new Map<string, Submission>()
   /** The drivers of unfinished arrays. */
-  private readonly arrays = new Map<TaskId, ArrayMembers>()
+  private readonly arrays = new Map<TaskId, TaskArrayDriver>()
   /** How many of the unfinished tasks are members of arrays. */
   private openMembers = 0
   readonly memberOutput: ArrayMemberOutput
@@ -133,8 +133,8 @@ export class Submitter {
       // Give the user time to reattach to the terminal.
       if (hasTerminal(record.work)) submission.endUnseen()
     }
-    for (const key of logs) if (this.submissions.has(arrayOfLog(key) as TaskId)) logs.delete(key)
-    for (const submission of this.unfinished()) this.awaitOthers(submission, SETTLING_MS)
+    for (const key of logs) if (this.submissions.has(parseArrayIdFromLogKey(key) as TaskId)) logs.delete(key)
+    for (const submission of this.unfinished()) this.awaitOthers(submission, PEER_SETTLING_MS)
     if (this.open.size > 0) this.init.binder.watch()
     await Promise.all([...logs].map((key) => outputs.remove(key)))
   }
@@ -149,7 +149,7 @@ export class Submitter {
     const { name, names, folder, mayBind, typedOn, model } = request
     this.checkSessionGpus(request)
     const work = buildTaskWork(request)
-    const batch = batchFields(request)
+    const batch = buildBatchTaskFields(request)
     const task = { work, name, on, demand, attached, fallback, mayBind, traceparent, deadlineUnixMs, names }
     return this.submitWork(
       {
@@ -157,7 +157,7 @@ export class Submitter {
         ...(typedOn ? { typedOn } : request.keeper && { keeper: 'here' as const }),
         ...(model && { model }),
         ...batch,
-        ...groupFields(request),
+        ...buildGroupTaskFields(request),
         folder: folder && {
           path: folder.path,
           deletes: folder.deletes,
@@ -204,7 +204,7 @@ export class Submitter {
       taskId: names?.taskId ?? taskIds.newTaskId(),
       idempotencyKey: names?.idempotencyKey ?? taskIds.newIdempotencyKey(),
       scope,
-      ...(task.traceparent && traceIdOf(task.traceparent)
+      ...(task.traceparent && parseTraceId(task.traceparent)
         ? { traceparent: task.traceparent, continuesTrace: true }
         : { traceparent: newTraceparent(random) }),
       createdUnixMs: clock.wall(),
@@ -352,7 +352,7 @@ export class Submitter {
       )
     if (array === undefined) return
     const { taskId } = submission.task
-    const members = new ArrayMembers(this.context, this, submission, this.init.self.nodeId)
+    const members = new TaskArrayDriver(this.context, this, submission, this.init.self.nodeId)
     this.arrays.set(taskId, members)
     const known = this.records().flatMap((one) => (one.partOf === taskId ? one.taskId : []))
     this.init.scheduler.after(

@@ -4,14 +4,14 @@ import { type TaskId, taskId } from '../../base/index.ts'
 const TASK_ID_BITS = 49
 
 /** Generates task ids and idempotency keys. Injected, so that simulations are reproducible. */
-export interface TaskIds {
+export interface TaskIdGenerator {
   newTaskId(): TaskId
   /** Chosen once per task, and the same for every attempt. */
   newIdempotencyKey(): string
 }
 
 /** Cryptographically random ids and keys. */
-export const unpredictableTaskIds: TaskIds = {
+export const unpredictableTaskIds: TaskIdGenerator = {
   /** Uses as many random bits as fit into 15 digits. The chance of a collision among 1,000 unfinished tasks is one in a billion. */
   newTaskId() {
     const value = BigInt.asUintN(TASK_ID_BITS, randomBytes(8).readBigUInt64BE())

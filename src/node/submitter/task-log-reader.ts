@@ -10,7 +10,7 @@ import type { LogEvent, LogRequest } from '../control/views/task-view.ts'
 import type { ReadableLog } from './late-output.ts'
 
 /** The task whose output is read. */
-export interface PrintingTask {
+export interface FollowableTask {
   /** All of the task's output is in its log. */
   readonly isSettled: boolean
   /** Resolves when the log has grown or the task has changed. */
@@ -27,7 +27,7 @@ const TAIL_SEARCH_BYTES = 64 * 1024
  */
 export async function readTaskLog(
   log: ReadableLog,
-  task: PrintingTask,
+  task: FollowableTask,
   { follow, tail, tellsPosition }: LogRequest,
   report: (event: LogEvent) => Promise<void>,
   signal: AbortSignal,

@@ -6,10 +6,10 @@
 import type { OutputLog, OutputLogs, OutputPiece } from '../../task/index.ts'
 
 /** Marks a gap in a stream, so that the text before and after it is not mistaken for one line. */
-export const gapText = (bytes: number): Uint8Array =>
+export const encodeOutputGapNotice = (bytes: number): Uint8Array =>
   new TextEncoder().encode(`\n[populi: ${bytes} bytes of output are missing here]\n`)
 
-export type Output = Pick<OutputPiece, 'stream' | 'chunk'>
+export type TaskOutputChunk = Pick<OutputPiece, 'stream' | 'chunk'>
 
 interface TaskOutputInit {
   readonly logs: OutputLogs
@@ -50,7 +50,7 @@ export class TaskOutput {
    * @param read settles when the reader has the output.
    * @param acknowledge is called in output order, once both the reader and the log have the chunk.
    */
-  take({ stream, chunk }: Output, read: Promise<void>, acknowledge: () => void): void {
+  take({ stream, chunk }: TaskOutputChunk, read: Promise<void>, acknowledge: () => void): void {
     const kept = chunk.length === 0 ? Promise.resolve() : this.change((log) => log.append(stream, chunk))
     this.acknowledgedSoFar = Promise.all([this.acknowledgedSoFar, kept, read]).then(acknowledge)
     // A rejection means that the log was removed, so no worker is waiting for the acknowledgement.

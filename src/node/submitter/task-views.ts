@@ -4,16 +4,16 @@ import {
   cancelLatencyMs,
   commandOf,
   countArrayMembersByState,
+  describeTaskHold,
   type EarlierAttempt,
-  filesOf,
   hasTerminal,
-  holdOf,
   isFinal,
+  listAttemptsWithUnfetchedFiles,
   mayBeRunning,
   type OutputLog,
+  readUploadedFolder,
   type TaskRecord,
   timeoutMsOf,
-  withUnfetchedFiles,
 } from '../../task/index.ts'
 import type { TaskDetailView, TaskView } from '../control/views/task-view.ts'
 
@@ -22,7 +22,7 @@ export function taskView(record: TaskRecord): TaskView {
   const { attempt, outcome, partOf, typedOn, array } = record
   const usage = array?.usage ?? outcome?.usage
   const secrets = commandOf(record.work)?.secrets
-  const hold = record.state === 'queued' ? holdOf(record) : undefined
+  const hold = record.state === 'queued' ? describeTaskHold(record) : undefined
   return {
     taskId: record.taskId,
     argv: 'command' in record.work ? record.work.command.argv : [record.work.function.name],
@@ -66,9 +66,10 @@ function folderView(
   record: TaskRecord,
 ): NonNullable<TaskView['folder']> {
   const { files } = record.outcome ?? {}
-  const last = isFinal(record.state) && files === undefined ? withUnfetchedFiles(record).at(-1) : undefined
+  const last =
+    isFinal(record.state) && files === undefined ? listAttemptsWithUnfetchedFiles(record).at(-1) : undefined
   const left = last?.outcome?.files
-  const { inside, owner } = filesOf(record.work) ?? {}
+  const { inside, owner } = readUploadedFolder(record.work) ?? {}
   return {
     ...(owner && { isCopy: true }),
     ...(record.folder?.deletes && { deletes: true }),

@@ -11,13 +11,13 @@ export {
   TASK_NAME_KIND,
 } from './parsers.ts'
 export {
+  entryAcceptsOption,
   findUsedOptions,
-  isTakenBy,
   optionName,
   requiredFeature,
   type TaskEntry,
   type TaskOption,
-  writeField,
+  writeOptionField,
 } from './task-option.ts'
 
 export interface TaskOptionsOwner {

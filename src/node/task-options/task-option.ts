@@ -1,6 +1,6 @@
 /** The declaration of a task option. Flags, TOML keys, MCP arguments and version checks derive from it (ADR 0101). */
 
-import { optionFeature, type ProtocolFeature } from '../../base/index.ts'
+import { featureNameForOption, type ProtocolFeature } from '../../base/index.ts'
 import type { ValueKind } from '../../base/values/index.ts'
 
 /** A way to start a task. The Python package uses `submit`, and `mesh.toml` uses `schedule`. */
@@ -40,18 +40,18 @@ export interface TaskOption {
 /** Such as `gpus`. */
 export const optionName = ({ flag }: TaskOption): string => flag.slice(2).replace(/ .*/, '')
 
-export const isTakenBy = (entry: TaskEntry, { entries = DEFAULT_ENTRIES }: TaskOption): boolean =>
+export const entryAcceptsOption = (entry: TaskEntry, { entries = DEFAULT_ENTRIES }: TaskOption): boolean =>
   entries.includes(entry)
 
 export function requiredFeature({ field, needs }: TaskOption): string | undefined {
   const [, name] = field.split('.extra.')
-  return name === undefined ? needs : optionFeature(name)
+  return name === undefined ? needs : featureNameForOption(name)
 }
 
 const readField = (request: object, { field }: TaskOption): unknown =>
   field.split('.').reduce<unknown>((holder, key) => Object(holder)[key], request)
 
-export function writeField(request: object, { field }: TaskOption, value: unknown): void {
+export function writeOptionField(request: object, { field }: TaskOption, value: unknown): void {
   const keys = field.split('.')
   keys.reduce((holder, key, at) => {
     holder[key] = at === keys.length - 1 ? value : { ...holder[key] }

@@ -22,10 +22,10 @@ export function fromJson<Schema extends z.ZodType>(
   }
   const result = schema.safeParse(value, options)
   if (result.success) return result.data
-  throw new CodedError('wire.malformed', { what, reason: firstIssue(result.error) })
+  throw new CodedError('wire.malformed', { what, reason: describeFirstIssue(result.error) })
 }
 
-export function firstIssue(error: z.ZodError): string {
+export function describeFirstIssue(error: z.ZodError): string {
   const issue = error.issues[0]
   if (issue === undefined) return 'does not fit'
   return issue.path.length === 0 ? issue.message : `${issue.path.join('.')}: ${issue.message}`

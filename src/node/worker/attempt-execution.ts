@@ -1,7 +1,7 @@
 /** The single execution that an attempt can have, from the last check before the start to the outcome. */
 
 import { bootMs, CodedError, type Logger, present, toCodedError } from '../../base/index.ts'
-import { expandNamedPath, pathVariable } from '../../base/values/index.ts'
+import { expandNamedPath, pathVariableName } from '../../base/values/index.ts'
 import type {
   Execution,
   ExecutionDeadline,
@@ -18,11 +18,11 @@ import {
   encodeReattachState,
   functionOf,
   isGroupRankWork,
+  listSecretValues,
   type OfferRecord,
   type Outcome,
   type ReattachState,
   type StopCause,
-  secretsIn,
   timeoutMsOf,
 } from '../../task/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
@@ -31,13 +31,13 @@ import type { AttemptInput } from './attempt-input.ts'
 import type { AttemptLeases } from './attempt-leases.ts'
 import type { AttemptWatch } from './attempt-watch.ts'
 import {
-  commandSpec,
-  containerSpec,
-  errorText,
+  buildAttemptOutcome,
+  buildCommandSpec,
+  buildContainerSpec,
+  buildFunctionSpec,
   executionIdOf,
   formatEnvOverrideNotices,
-  functionSpec,
-  outcomeOf,
+  formatOutcomeError,
 } from './execution-spec.ts'
 import type { GroupSeat } from './group-seat.ts'
 import type { ReplayedOutput } from './replayed-output.ts'
@@ -167,7 +167,7 @@ export class AttemptExecution {
   private failedToStart(error: CodedError): void {
     this.notStarted(
       'spawn-failed',
-      errorText(error.toShape()),
+      formatOutcomeError(error.toShape()),
       error.code.startsWith('container.') ? error.code : undefined,
     )
   }
@@ -210,8 +210,8 @@ export class AttemptExecution {
     }
     if (output.totalBytes === 0) this.notices = notices
     const spec = {
-      ...commandSpec(record, command, deadline, {}, input),
-      container: containerSpec(record, around, undefined, {}),
+      ...buildCommandSpec(record, command, deadline, {}, input),
+      container: buildContainerSpec(record, around, undefined, {}),
       isResumed: true,
     }
     const execution = context.executor.run(spec, (stream, chunk) => this.passOn(stream, chunk))
@@ -303,7 +303,7 @@ export class AttemptExecution {
     logger.debug({ function: call?.name, command: commandOf(work)?.argv[0] }, 'execution starts')
     if (call !== undefined)
       return context.functions.run(
-        functionSpec(record, call, leases?.deadline, this.devicesOf(record, {})),
+        buildFunctionSpec(record, call, leases?.deadline, this.devicesOf(record, {})),
         reader,
       )
     const asked = present(commandOf(work), 'a command')
@@ -364,12 +364,12 @@ export class AttemptExecution {
       present(context.config.paths[name], 'a named path'),
     )
     return {
-      ...commandSpec(record, command, leases?.deadline, given, input),
+      ...buildCommandSpec(record, command, leases?.deadline, given, input),
       folders: [
         ...own.map((path) => ({ path, isNamedPath: false })),
         ...named.map((path) => ({ path, isNamedPath: true })),
       ],
-      container: containerSpec(
+      container: buildContainerSpec(
         record,
         around,
         imageId,
@@ -407,7 +407,7 @@ export class AttemptExecution {
     const command = work && commandOf(work)
     // No warnings in a terminal, where an inserted line would corrupt the program's screen.
     if (command !== undefined && command.terminal === undefined)
-      this.warnable = { since: this.init.context.clock.now(), hasSecrets: secretsIn(work).length > 0 }
+      this.warnable = { since: this.init.context.clock.now(), hasSecrets: listSecretValues(work).length > 0 }
     void ended.then((end) => {
       this.warnable = undefined
       if (this.warning === undefined) this.onEnded(end, resources)
@@ -458,7 +458,7 @@ export class AttemptExecution {
       )
     const inputBytes = this.init.input?.readBytes || undefined
     const outcome = {
-      ...outcomeOf(end, output.totalBytes, resources),
+      ...buildAttemptOutcome(end, output.totalBytes, resources),
       inputBytes,
       sleptMs: this.init.context.sleptMs(),
     }
@@ -499,7 +499,7 @@ export function expandNamedPaths(
     cwd: command.cwd && placed(command.cwd),
     env: Object.fromEntries([
       ...Object.entries(command.env).map(([name, value]) => [name, placed(value)]),
-      ...Array.from(paths, ([name, path]) => [pathVariable(name), path]),
+      ...Array.from(paths, ([name, path]) => [pathVariableName(name), path]),
     ]),
   }
 }

@@ -5,9 +5,9 @@
 import { type CodedError, toCodedError } from '../../base/index.ts'
 import {
   type FilesProgress,
-  filesOf,
   type OfferRecord,
   type Outcome,
+  readUploadedFolder,
   type StopCause,
 } from '../../task/index.ts'
 import type { WorkerContext } from './worker-context.ts'
@@ -36,12 +36,12 @@ interface AttemptFilesInit {
 }
 
 /** @returns `undefined` for a task without files. */
-export function attemptFiles(
+export function createAttemptFiles(
   context: AttemptFilesInit['context'],
   record: OfferRecord,
   report: AttemptFilesInit['report'],
 ): AttemptFiles | undefined {
-  const hasFiles = record.work !== undefined && filesOf(record.work) !== undefined
+  const hasFiles = record.work !== undefined && readUploadedFolder(record.work) !== undefined
   return hasFiles ? new AttemptFiles({ context, record, report }) : undefined
 }
 

@@ -17,17 +17,17 @@ import {
   type FunctionSpec,
   type InputSource,
   NO_DEADLINE,
-  type RemainingProcess,
+  type UnkillableProcess,
 } from '../../exec/index.ts'
 import {
   type AttemptName,
   attemptLabel,
   type Command,
   type FunctionCall,
+  listSecretValues,
   type OfferRecord,
   type Outcome,
   runTraceparent,
-  secretsIn,
 } from '../../task/index.ts'
 
 /** The id of the single execution that an attempt can have. */
@@ -39,7 +39,7 @@ export function executionIdOf(attempt: AttemptName & { readonly taskId: number |
  * @param deadline `undefined`: no lease limits the execution.
  * @param given variables of the node, such as those that select GPUs. The task's own variables cannot override them.
  */
-export function commandSpec(
+export function buildCommandSpec(
   record: OfferRecord,
   command: Command,
   deadline: ExecutionDeadline | undefined,
@@ -74,7 +74,7 @@ export function commandSpec(
 }
 
 /** @param around the enclosing task, if the command runs inside one. @returns `undefined` for a task without an image. */
-export function containerSpec(
+export function buildContainerSpec(
   record: OfferRecord,
   around: OfferRecord | undefined,
   imageId: string | undefined,
@@ -89,7 +89,7 @@ export function containerSpec(
     inside: around && executionIdOf(around),
     gpus: devices['CUDA_VISIBLE_DEVICES']?.split(',').filter(Boolean),
     deviceFiles,
-    secretNames: [...secretsIn(record.work), ...secretsIn(around?.work)].map(([name]) => name),
+    secretNames: [...listSecretValues(record.work), ...listSecretValues(around?.work)].map(([name]) => name),
   }
 }
 
@@ -108,8 +108,8 @@ export function formatEnvOverrideNotices(
     .join('')
 }
 
-/** The same as `commandSpec` for the call of a function. */
-export function functionSpec(
+/** The same as `buildCommandSpec` for the call of a function. */
+export function buildFunctionSpec(
   record: OfferRecord,
   call: FunctionCall,
   deadline: ExecutionDeadline | undefined,
@@ -128,7 +128,11 @@ export function functionSpec(
   }
 }
 
-export function outcomeOf(end: ExecutionEnd, outputBytes: number, resources: Resources = {}): Outcome {
+export function buildAttemptOutcome(
+  end: ExecutionEnd,
+  outputBytes: number,
+  resources: Resources = {},
+): Outcome {
   const unproven = end.remaining && remainingText(end.remaining)
   const { signal, quiet, usage } = end
   const about = { exitCode: end.exitCode, signal, quiet, unproven, outputBytes, ...(usage && { usage }) }
@@ -137,7 +141,7 @@ export function outcomeOf(end: ExecutionEnd, outputBytes: number, resources: Res
       return {
         cause: 'exited',
         ...about,
-        ...(end.error === undefined ? {} : { error: errorText(end.error) }),
+        ...(end.error === undefined ? {} : { error: formatOutcomeError(end.error) }),
         ...(end.left === undefined ? {} : { left: [...end.left] }),
         ...(end.valueJson === undefined ? {} : { valueJson: end.valueJson }),
         ...memoryFailure(end, resources),
@@ -145,7 +149,7 @@ export function outcomeOf(end: ExecutionEnd, outputBytes: number, resources: Res
     case 'spawn-failed':
     case 'guardian-lost': {
       const shape = end.error ?? new CodedError('internal', { reason: end.cause }).toShape()
-      return { cause: end.cause, ...about, error: errorText(shape), errorCode: shape.code }
+      return { cause: end.cause, ...about, error: formatOutcomeError(shape), errorCode: shape.code }
     }
     case 'deadline':
       return { cause: 'lease-lost', ...about, error: 'the lease ran out, so the guardian ended the command' }
@@ -167,7 +171,7 @@ function memoryFailure(
 }
 
 /** Describes the surviving processes and how to kill them. The caller's sentence names the node. */
-function remainingText(remaining: readonly RemainingProcess[]): string {
+function remainingText(remaining: readonly UnkillableProcess[]): string {
   const barred = remaining.filter(({ isProtected }) => isProtected)
   const named = barred.length === 0 ? remaining : barred
   const names = named.map(({ pid, command }) => `${command} (pid ${pid})`).join(', ')
@@ -178,5 +182,5 @@ function remainingText(remaining: readonly RemainingProcess[]): string {
 }
 
 /** Container errors include their hint, because only the worker knows which container engine it uses. */
-export const errorText = ({ code, message, hint }: ErrorShape): string =>
+export const formatOutcomeError = ({ code, message, hint }: ErrorShape): string =>
   (code.startsWith('container.') ? `${message}; ${hint}` : message).slice(0, LIMITS.errorTextBytesMax)

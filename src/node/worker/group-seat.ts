@@ -7,13 +7,13 @@ import { CodedError, LIMITS, type PeerId, present } from '../../base/index.ts'
 import type { LinkFacts } from '../../net/index.ts'
 import {
   type GroupMember,
+  type GroupRankInfo,
   type GroupRendezvous,
-  type Membership,
-  membershipOf,
   type OfferRecord,
   type RankStatusAnswer,
   rankStatusAnswerSchema,
   rankStatusRequestSchema,
+  readGroupRankInfo,
   type StopCause,
 } from '../../task/index.ts'
 import { peerRequest } from '../peers/request.ts'
@@ -32,14 +32,14 @@ export interface SeatContext {
 
 const ABOUT_SEAT = { input: rankStatusRequestSchema, output: rankStatusAnswerSchema }
 /** Sent by the group's submitter to poll or start a rank. */
-export const LEAD_SEAT = peerRequest('group.lead', { roles: SUBMITTING_ROLES, ...ABOUT_SEAT })
+export const LEAD_RANK_RPC = peerRequest('group.lead', { roles: SUBMITTING_ROLES, ...ABOUT_SEAT })
 /** Sent by the worker of another rank to check this rank's state. */
-export const WATCH_SEAT = peerRequest('group.watch', { roles: EXECUTING_ROLES, ...ABOUT_SEAT })
+export const WATCH_RANK_RPC = peerRequest('group.watch', { roles: EXECUTING_ROLES, ...ABOUT_SEAT })
 
 /** @returns `undefined` when the worker does not answer. */
-export async function askSeat(
+export async function requestRankStatus(
   rpc: Rpc,
-  request: typeof LEAD_SEAT,
+  request: typeof LEAD_RANK_RPC,
   { peer, taskId }: GroupMember,
   meeting?: GroupRendezvous,
 ): Promise<RankStatusAnswer | undefined> {
@@ -56,7 +56,7 @@ export class GroupSeat {
   /** The command's environment variables; `undefined` until the group starts. */
   variables: Readonly<Record<string, string>> | undefined
   private readonly context: SeatContext
-  private readonly membership: Membership
+  private readonly membership: GroupRankInfo
   private readonly gpus: number
   private readonly stop: (cause: StopCause) => void
   private readonly stopPolling: StopTimer
@@ -70,7 +70,7 @@ export class GroupSeat {
   constructor(context: SeatContext, record: OfferRecord, stop: (cause: StopCause) => void) {
     this.context = context
     this.submitter = record.submitter
-    this.membership = present(record.work && membershipOf(record.work), 'the group of a member')
+    this.membership = present(record.work && readGroupRankInfo(record.work), 'the group of a member')
     this.gpus = record.resources?.gpus ?? 0
     this.stop = stop
     this.takenAt = context.scheduler.now()
@@ -145,7 +145,7 @@ export class GroupSeat {
 
   private async watch(other: GroupMember): Promise<void> {
     const { rpc, scheduler } = this.context
-    const answer = await askSeat(rpc, WATCH_SEAT, other)
+    const answer = await requestRankStatus(rpc, WATCH_RANK_RPC, other)
     const heardAt = this.others.get(other)
     if (heardAt === undefined) return
     if (answer?.state === 'absent') this.stop('member-ended')

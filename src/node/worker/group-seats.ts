@@ -2,7 +2,7 @@
 
 import { LIMITS, type PeerId } from '../../base/index.ts'
 import type { GroupRendezvous, OfferRecord, RankStatusAnswer, StopCause } from '../../task/index.ts'
-import { GroupSeat, LEAD_SEAT, type SeatContext, WATCH_SEAT } from './group-seat.ts'
+import { GroupSeat, LEAD_RANK_RPC, type SeatContext, WATCH_RANK_RPC } from './group-seat.ts'
 
 /** The default port of `torchrun`, used in simulations, which have no sockets. */
 const USUAL_PORT = 29_500
@@ -19,8 +19,8 @@ export class GroupSeats {
 
   constructor(init: GroupSeatsInit) {
     this.init = init
-    init.rpc.handle(LEAD_SEAT, ({ taskId, meeting }, from) => this.led(from, taskId, meeting))
-    init.rpc.handle(WATCH_SEAT, ({ taskId }) => this.stateOf(taskId))
+    init.rpc.handle(LEAD_RANK_RPC, ({ taskId, meeting }, from) => this.led(from, taskId, meeting))
+    init.rpc.handle(WATCH_RANK_RPC, ({ taskId }) => this.stateOf(taskId))
   }
 
   take(record: OfferRecord, stop: (cause: StopCause) => void): GroupSeat {

@@ -4,7 +4,7 @@ import { LIMITS } from '../../base/index.ts'
 import type { Outcome, OutputPiece } from '../../task/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { ReplayedOutput } from './replayed-output.ts'
-import { maskedText, SecretMask, type SecretPattern } from './secret-mask.ts'
+import { maskSecretsInText, SecretMask, type SecretPattern } from './secret-mask.ts'
 
 type Stream = OutputPiece['stream']
 
@@ -41,7 +41,7 @@ export class MaskedOutput {
   }
 
   notify(line: Uint8Array): Promise<void> {
-    return this.output.notify(Buffer.from(maskedText(this.patterns, Buffer.from(line).toString())))
+    return this.output.notify(Buffer.from(maskSecretsInText(this.patterns, Buffer.from(line).toString())))
   }
 
   async take(stream: Stream, chunk: Uint8Array): Promise<void> {
@@ -71,7 +71,7 @@ export class MaskedOutput {
     } catch {
       // Report the result even if the spool cannot be opened.
     }
-    const masked = (text: string): string => maskedText(this.patterns, text)
+    const masked = (text: string): string => maskSecretsInText(this.patterns, text)
     const { error, unproven, left } = outcome
     return {
       ...outcome,

@@ -10,7 +10,7 @@ import type {
   ExecutionDeadline,
   ExecutionEnd,
   ExecutionSpec,
-  Leftover,
+  LeftoverExecution,
   OutputReader,
 } from '../../exec/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
@@ -50,7 +50,7 @@ export class GpuReleaseExecutor implements Executor {
   }
 
   /** Executions left over from before a restart also count as terminated only once their GPUs are released. */
-  proveLeftovers(leftovers: readonly Leftover[]): Promise<readonly Leftover[]> {
+  proveLeftovers(leftovers: readonly LeftoverExecution[]): Promise<readonly LeftoverExecution[]> {
     return Promise.all(
       leftovers.map(async (leftover) => {
         const isTerminated = await this.devices.prove(leftover.processes, undefined)

@@ -37,10 +37,10 @@ const claimSchema = z.object({
   need: z.object({ cores: z.number().nonnegative(), memoryMib: z.number().nonnegative() }),
   priority: z.int().min(0).max(LIMITS.taskPriorityMax),
 })
-export type Claim = z.output<typeof claimSchema>
+export type CapacityClaim = z.output<typeof claimSchema>
 
 /** Replaces the submitter's claims. A long poll: returns the ready claims as soon as they differ from `ready`. */
-export const CLAIM = peerRequest('worker.claim', {
+export const CLAIM_CAPACITY_RPC = peerRequest('worker.claim', {
   roles: SUBMITTING_ROLES,
   input: z.object({
     claims: z.array(claimSchema).max(LIMITS.claimsMax),
@@ -50,7 +50,7 @@ export const CLAIM = peerRequest('worker.claim', {
 })
 
 /** The abbreviated peer id that identifies a submitter in node records. */
-export const shortPeer = (peer: PeerId): string => peer.slice(-12)
+export const abbreviatePeerId = (peer: PeerId): string => peer.slice(-12)
 
 export interface MachineMeter {
   /** The cores and memory that the machine offers to tasks. */
@@ -91,7 +91,7 @@ export class Reservations {
 
   constructor(init: ReservationsInit) {
     this.init = init
-    init.rpc.handle(CLAIM, ({ claims, ready }, from) => this.claim(from, claims, ready))
+    init.rpc.handle(CLAIM_CAPACITY_RPC, ({ claims, ready }, from) => this.claim(from, claims, ready))
   }
 
   /** The number of attempts that hold cores. */
@@ -170,7 +170,8 @@ export class Reservations {
       const before = entries.get(by) ?? { ...NO_AMOUNT, tasks: 0 }
       entries.set(by, { ...addAmounts(before, need), tasks: before.tasks + tasks })
     }
-    for (const { submitter, need } of this.line.held) add(shortPeer(submitter), need, Number(need.cores > 0))
+    for (const { submitter, need } of this.line.held)
+      add(abbreviatePeerId(submitter), need, Number(need.cores > 0))
     const heldCores = [...entries.values()].reduce((sum, { cores }) => sum + cores, 0)
     for (const [ticket, need] of this.line.position(available).heldBack)
       if (!this.offers.has(ticket)) add(undefined, need, 0)
@@ -223,9 +224,13 @@ export class Reservations {
     return Math.min(machine.total.memoryMib, mib)
   }
 
-  private claim(submitter: PeerId, claims: readonly Claim[], known: readonly number[]): Promise<number[]> {
+  private claim(
+    submitter: PeerId,
+    claims: readonly CapacityClaim[],
+    known: readonly number[],
+  ): Promise<number[]> {
     const { scheduler, serves } = this.init
-    const isOffered = ({ taskId }: Claim): boolean =>
+    const isOffered = ({ taskId }: CapacityClaim): boolean =>
       [...this.tickets.values()].some((one) => one.taskId === taskId && one.submitter === submitter)
     const wanted = serves(submitter) ? claims.filter((one) => !isOffered(one)) : []
     // Enqueue the new claims before dropping the old ones, so that renewed claims keep their queue position.

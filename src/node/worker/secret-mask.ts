@@ -79,7 +79,7 @@ function beginningAtEnd(bytes: Buffer, value: Buffer): number {
 }
 
 /** Masks the secrets in a text, including a partial secret at the end of a truncated text. */
-export function maskedText(patterns: readonly SecretPattern[], text: string): string {
+export function maskSecretsInText(patterns: readonly SecretPattern[], text: string): string {
   const mask = new SecretMask(patterns)
   const most = mask.take(Buffer.from(text))
   const rest = Buffer.from(mask.release())

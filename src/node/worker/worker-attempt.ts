@@ -25,17 +25,17 @@ import {
   hasTerminal,
   type OfferedTask,
   type OutputLog,
+  parseTraceId,
   type ReattachState,
   type StopCause,
   secretsToMask,
   type TaskMessage,
-  traceIdOf,
   type WorkerEffect,
   type WorkerEvent,
 } from '../../task/index.ts'
 import { ON_DEMAND_DIAL_TIMEOUT_MS } from '../transport/demand-queue.ts'
 import { AttemptExecution } from './attempt-execution.ts'
-import { attemptFiles } from './attempt-files.ts'
+import { createAttemptFiles } from './attempt-files.ts'
 import { AttemptInput } from './attempt-input.ts'
 import { AttemptLeases, type LeaseRenewal, NEVER_DUE } from './attempt-leases.ts'
 import type { AttemptOutput, SendOutput } from './attempt-output.ts'
@@ -88,7 +88,7 @@ export class WorkerAttempt {
     this.task = task
     const { record } = task
     this.key = attemptKey(record.idempotencyKey, record)
-    const traceId = traceIdOf(record.traceparent)
+    const traceId = parseTraceId(record.traceparent)
     this.logger = context.logger.child({
       task: record.taskId,
       leaseId: record.leaseId,
@@ -285,7 +285,7 @@ export class WorkerAttempt {
 
   private carryOut(effect: Exclude<WorkerEffect, { type: 'journal' }>): void {
     switch (effect.type) {
-      case 'note':
+      case 'journal-later':
         return this.context.journal.track(this.key, () => this.encoded())
       case 'execute':
         return this.begin()
@@ -452,7 +452,7 @@ export class WorkerAttempt {
       input,
       leases,
       watch,
-      files: attemptFiles(context, this.task.record, (going) =>
+      files: createAttemptFiles(context, this.task.record, (going) =>
         this.send({ type: 'remote_task_files', ...this.names(), ...going }),
       ),
       onPull: (pull) => this.send({ type: 'remote_task_files', ...this.names(), ...NO_FILE_PROGRESS, pull }),

@@ -30,7 +30,7 @@ import type {
 } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { NodeConfig } from '../config/index.ts'
-import type { EventSources } from '../events/event-sources.ts'
+import type { EventRecorder } from '../events/event-sources.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { TaskLink } from '../transport/task-link.ts'
 import type { GroupSeats } from './group-seats.ts'
@@ -175,7 +175,7 @@ export interface WorkerContext {
   readonly life: number
   readonly scheduler: Scheduler
   readonly logger: Logger
-  readonly events: EventSources
+  readonly events: EventRecorder
   /** See `SuspendDetector.recentMs`. */
   readonly sleptMs: () => number | undefined
   readonly driftRatio: number

@@ -15,11 +15,10 @@ import {
   type TaskId,
   toCodedError,
 } from '../../base/index.ts'
-import { isFunctionHost, type Leftover } from '../../exec/index.ts'
-import { blockerOf, isDrainOver } from '../../membership/index.ts'
+import { isFunctionHost, type LeftoverExecution } from '../../exec/index.ts'
+import { findNewWorkBlocker, isDrainOver } from '../../membership/index.ts'
 import {
   attemptKey,
-  attemptNameIn,
   copyAttemptFields,
   deadlineLeftMs,
   decodeOfferRecord,
@@ -30,6 +29,7 @@ import {
   type OfferRecord,
   offerFromCancel,
   offerFromEnvelope,
+  readAttemptName,
   readableRecords,
   type StopCause,
   type TaskMessage,
@@ -87,7 +87,7 @@ export class Worker {
   private readonly closed = new WeakSet<WorkerAttempt>()
   private lastEndNumber = 0
   /** Executions from before the restart whose processes may still be running. */
-  private unterminated: readonly Leftover[] = []
+  private unterminated: readonly LeftoverExecution[] = []
   private cancelTick: StopTimer | undefined
   private stage: 'running' | 'stopping' | 'stopped' = 'running'
 
@@ -130,7 +130,7 @@ export class Worker {
    * Resumes from the journal: surviving commands are taken over, ended attempts are relayed in the order of their ends, and the rest are reported as lost.
    * @param leftovers executions whose end the guardian did not observe. All others have survived, or are proven to have terminated.
    */
-  async start(leftovers: readonly Leftover[]): Promise<void> {
+  async start(leftovers: readonly LeftoverExecution[]): Promise<void> {
     this.unterminated = leftovers.filter(({ quiet }) => !quiet)
     const { journal, logger, clock } = this.init
     const unreadable: string[] = []
@@ -457,7 +457,7 @@ export class Worker {
     if (envelope.populi_scope_id !== this.init.scope) return 'wrong_scope'
     // A remote submitter that still sends offers here may be too old to understand `worker_runs_no_commands`.
     if (this.init.config.runsNoCommands) return remote ? 'worker_refuses_remote' : 'worker_runs_no_commands'
-    const blocker = blockerOf(this.init.adminState())
+    const blocker = findNewWorkBlocker(this.init.adminState())
     if (blocker !== undefined) return blocker
     if (remote && (!this.init.remote.lends || this.init.ignoresFreeze?.(from))) return 'worker_refuses_remote'
     if (remote && !this.isLeasedEnough(envelope)) return 'lease_unavailable'
@@ -474,7 +474,7 @@ export class Worker {
   }
 
   private isExecutionTaken(from: PeerId, envelope: Envelope): boolean {
-    const id = executionIdOf({ taskId: envelope.task_id, ...attemptNameIn(envelope) })
+    const id = executionIdOf({ taskId: envelope.task_id, ...readAttemptName(envelope) })
     return [...this.attemptTable.live].some(
       ({ task }) => task.submitter !== from && executionIdOf(task.record) === id,
     )
@@ -492,7 +492,7 @@ export class Worker {
 
   /** Whether the attempt may still be running from before the restart, with no journal record. A refusal would then be a false guarantee. */
   private mayBeLeft(message: Envelope | CancelMessage): boolean {
-    const id = executionIdOf({ taskId: message.task_id, ...attemptNameIn(message) })
+    const id = executionIdOf({ taskId: message.task_id, ...readAttemptName(message) })
     return this.unterminated.some(({ executionId }) => executionId === id || isFunctionHost(executionId))
   }
 
@@ -556,7 +556,7 @@ export class Worker {
  * After a restart the node does not know which call a function host was running, so any surviving host counts as a leftover of every
  * function call.
  */
-function isLeft(record: OfferRecord, unterminated: readonly Leftover[]): boolean {
+function isLeft(record: OfferRecord, unterminated: readonly LeftoverExecution[]): boolean {
   const isCall = record.work !== undefined && functionOf(record.work) !== undefined
   return unterminated.some(({ executionId }) =>
     isCall ? isFunctionHost(executionId) : executionId === executionIdOf(record),
@@ -568,5 +568,5 @@ const isOfOneGeneration = ({ exec_lease_id: leaseId, attempt_serial: serial }: E
   (leaseId ?? serial) !== undefined
 
 function keyOf(message: TaskMessage): string {
-  return attemptKey(message.idempotency_key, attemptNameIn(message))
+  return attemptKey(message.idempotency_key, readAttemptName(message))
 }

@@ -15,7 +15,7 @@ export function hasMount(pid: number, part: string): boolean {
 }
 
 /** The pid of a process inside its container; `undefined` if it is in our pid namespace or has ended. */
-export function innerPidOf(pid: number): number | undefined {
+export function readPidInContainer(pid: number): number | undefined {
   const status = readProcessFile(pid, 'status') ?? ''
   const inner = /^NSpid:.*\d\t(\d+)$/m.exec(status)?.[1]
   return inner === undefined ? undefined : Number(inner)

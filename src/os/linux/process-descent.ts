@@ -3,7 +3,7 @@
 import { readFileSync, readlinkSync } from 'node:fs'
 import { tryOrUndefined } from '../../base/index.ts'
 import { listKernelFolder } from './kernel-files.ts'
-import { readProcess, readStatus } from './processes.ts'
+import { readProcess, readProcessStatus } from './processes.ts'
 
 interface Ancestor {
   readonly pid: number
@@ -15,7 +15,7 @@ interface Ancestor {
 export function ancestryOf(pid: number): readonly Ancestor[] {
   const found: Ancestor[] = []
   for (let at = pid; at > 1 && !found.some((one) => one.pid === at); at = readProcess(at)?.parent ?? 0) {
-    const name = readStatus(at)?.name
+    const name = readProcessStatus(at)?.name
     if (name === undefined || name === 'systemd') break
     found.push({ pid: at, name })
   }

@@ -114,7 +114,7 @@ export function isAlive({ pid, startTicks }: ProcessIdentity): boolean {
 }
 
 /** The name of the program, and whether it has a handler for INT. `undefined` when the process has ended. */
-export function readStatus(
+export function readProcessStatus(
   pid: number,
 ): { readonly name: string; readonly handlesInterrupt: boolean } | undefined {
   const status = readProcessFile(pid, 'status')
@@ -143,7 +143,7 @@ export function commandLineOf(pid: number): string {
  * Returns the variables that begin with `prefix`, as `NAME=value`, from the environment that the process was started
  * with or inherited. `undefined`: the process has ended, or this account may not read its environment.
  */
-export function environmentOf(pid: number, prefix: string): readonly string[] | undefined {
+export function readProcessVariables(pid: number, prefix: string): readonly string[] | undefined {
   const environment = tryReadProcFile(() => readFileSync(`/proc/${pid}/environ`))
   if (environment === undefined) return undefined
   // Most processes have none of these variables, so searching the bytes first avoids splitting the text.

@@ -109,7 +109,7 @@ export const findSocketPid = (inode: string | undefined): Promise<number | undef
   findHolder(inode, async () => true)
 
 /** Whether a process in our pid namespace holds the socket. No process can leave its pid namespace. */
-export async function isHeldInOwnNamespace(inode: string): Promise<boolean> {
+export async function isSocketInOwnPidNamespace(inode: string): Promise<boolean> {
   const namespaceOf = (pid: string) => readlink(`/proc/${pid}/ns/pid`).catch(() => undefined)
   const own = await namespaceOf('self')
   if (own === undefined) return false
@@ -144,5 +144,5 @@ export async function describeSocketHolder(inode: string | undefined): Promise<s
 const DESKTOP_SOCKET = / (@\S*(?:\.X11-unix\/|dbus-)\S*)$/m
 
 /** An abstract socket of a desktop. Such a socket has no file, so every process in the network namespace reaches it. */
-export const desktopSocket = (table = readFileSync('/proc/self/net/unix', 'utf8')): string | undefined =>
+export const findDesktopSocket = (table = readFileSync('/proc/self/net/unix', 'utf8')): string | undefined =>
   DESKTOP_SOCKET.exec(table)?.[1]

@@ -4,7 +4,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
-import { dataDirOfPlist, parseJob, plistText } from '../../../src/cli/service/launch-daemon.ts'
+import {
+  dataDirOfPlist,
+  parseLaunchdJob,
+  renderLaunchdPlist,
+} from '../../../src/cli/service/launch-daemon.ts'
 import { type LaunchdHost, LaunchdService } from '../../../src/cli/service/launchd.ts'
 import { STATUS } from '../../node/control/fake-control.ts'
 
@@ -143,7 +147,11 @@ test('stop and remove fail when the node does not end in time', async () => {
 
 test('a killed node counts as failed', () => {
   const killed = printed('runs = 2', 'last exit code = 0', 'last terminating signal = Killed: 9')
-  expect(parseJob(killed)).toEqual({ pid: undefined, runs: 2, failure: 'a signal ended it (Killed: 9)' })
+  expect(parseLaunchdJob(killed)).toEqual({
+    pid: undefined,
+    runs: 2,
+    failure: 'a signal ended it (Killed: 9)',
+  })
 })
 
 const hasPython = spawnSync('python3', ['--version']).status === 0
@@ -151,7 +159,7 @@ const hasPython = spawnSync('python3', ['--version']).status === 0
 test.skipIf(!hasPython)("Python's parser of property lists reads odd paths as they were written", () => {
   const dataDir = '/Users/ada/R&D </string> &#38; "ü"\n x'
   const program = { argv: ['/a b/populi'], env: {} }
-  const text = plistText({
+  const text = renderLaunchdPlist({
     label: 'x',
     user: 'ada',
     home: '/Users/ada',

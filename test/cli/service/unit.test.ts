@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { dataDirOf, type UnitSpec, unitText } from '../../../src/cli/service/unit.ts'
+import { dataDirOfUnit, renderSystemdUnit, type UnitSpec } from '../../../src/cli/service/unit.ts'
 
 const SPEC: UnitSpec = {
   kind: 'user',
@@ -12,7 +12,7 @@ const SPEC: UnitSpec = {
 
 test('a unit of an ordinary account', () => {
   expect(
-    unitText(SPEC),
+    renderSystemdUnit(SPEC),
   ).toBe(`# Written by \`populi service install\`. Put your own changes into \`systemctl --user edit populi\`, which keeps them.
 [Unit]
 Description=Populi Mesh node
@@ -45,7 +45,7 @@ DataDir="/home/ada/.local/share/populi"
 })
 
 test('a unit of root starts with the machine, and its commands have a HOME', () => {
-  const text = unitText({ ...SPEC, kind: 'system', dataDir: '/srv/populi' })
+  const text = renderSystemdUnit({ ...SPEC, kind: 'system', dataDir: '/srv/populi' })
   expect(text).toContain('\nUser=root\n')
   expect(text).toContain('\nRequiresMountsFor="/srv/populi"\n')
   expect(text).toContain('\nWantedBy=multi-user.target\n')
@@ -54,23 +54,23 @@ test('a unit of root starts with the machine, and its commands have a HOME', () 
 test('spaces, quotes, backslashes, % and $ stay text', () => {
   const dataDir = `/d e/100%h/"q"/$HOME/back\\slash/'s'`
   const program = { argv: ['/p$A%h r/node', '--flag=$A'], env: { A: '$B %h' } }
-  const text = unitText({ ...SPEC, program, dataDir })
+  const text = renderSystemdUnit({ ...SPEC, program, dataDir })
   expect(text).toContain(
     String.raw`ExecStart="/p$A%%h r/node" "--flag=$$A" "up" "--data-dir" "/d e/100%%h/\"q\"/$$HOME/back\\slash/'s'"`,
   )
   expect(text).toContain('Environment="A=$B %%h" "PATH=/usr/bin:/bin"\n')
-  expect(dataDirOf(text)).toBe(dataDir)
+  expect(dataDirOfUnit(text)).toBe(dataDir)
 })
 
 test('a long grace for commands gives the node more time to stop', () => {
-  expect(unitText({ ...SPEC, stopGraceMs: 300_500 })).toContain('\nTimeoutStopSec=361\n')
+  expect(renderSystemdUnit({ ...SPEC, stopGraceMs: 300_500 })).toContain('\nTimeoutStopSec=361\n')
 })
 
 test('a witness may use its own folder and the network, and little else', () => {
-  const full = unitText({ ...SPEC, hardening: 'full' })
+  const full = renderSystemdUnit({ ...SPEC, hardening: 'full' })
   for (const line of ['ProtectSystem=strict', `ReadWritePaths="${SPEC.dataDir}"`, 'NoNewPrivileges=yes'])
     expect(full).toContain(`\n${line}\n`)
-  const calls = unitText({ ...SPEC, hardening: 'calls' })
+  const calls = renderSystemdUnit({ ...SPEC, hardening: 'calls' })
   expect(calls).toContain('\nNoNewPrivileges=yes\n')
   expect(calls).not.toContain('ProtectSystem')
   // An ordinary account may not set this one.
@@ -78,5 +78,5 @@ test('a witness may use its own folder and the network, and little else', () => 
 })
 
 test('a unit that somebody else wrote has no data directory', () => {
-  expect(dataDirOf('[Service]\nExecStart=/usr/bin/populi up\n')).toBeUndefined()
+  expect(dataDirOfUnit('[Service]\nExecStart=/usr/bin/populi up\n')).toBeUndefined()
 })

@@ -6,7 +6,7 @@ import { Readable } from 'node:stream'
 import { type CliCall, type CliResult, DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 import manifest from '../../../package.json' with { type: 'json' }
 import { type CliDeps, type CliIo, main } from '../../../src/cli/index.ts'
-import { processIo } from '../../../src/cli/io.ts'
+import { createProcessIo } from '../../../src/cli/io.ts'
 import { streamedInput } from '../../../src/cli/passed-input.ts'
 import { FEATURES } from '../../../src/features/index.ts'
 import { connect } from '../../../src/node/control/index.ts'
@@ -15,7 +15,7 @@ const CLIENT_COMMANDS =
   `admin artifacts audit cancel cp drain events exec explain files gpus guests invite leases logs models nodes
   reactions reload retry run schedule secret status submit task tasks wait`.split(/\s+/)
 
-const { account, interfaces, hasBattery, now, pause } = processIo()
+const { account, interfaces, hasBattery, now, pause } = createProcessIo()
 
 const deps: Partial<CliDeps> = {
   version: manifest.version,

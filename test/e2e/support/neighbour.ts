@@ -6,7 +6,7 @@
 import { CodedError, SystemClock, silentLogger, unixMs } from '../../../src/base/index.ts'
 import { createFacade } from '../../../src/http/index.ts'
 import { answerMdnsQueries } from '../../../src/mdns/index.ts'
-import { ShownInvite } from '../../../src/node/joining/shown-invite.ts'
+import { WordInviteServer } from '../../../src/node/joining/shown-invite.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 
 const [host = ''] = process.argv.slice(2)
@@ -16,7 +16,7 @@ const logger = {
   info: (_: object, message: string) => void process.stdout.write(`${message}\n`),
   warn: (_: object, message: string) => void process.stdout.write(`${message}\n`),
 }
-const words = new ShownInvite({
+const words = new WordInviteServer({
   clock,
   scheduler: new SystemScheduler(),
   urls: () => facade.urls(),

@@ -4,8 +4,8 @@ import { qualifyImageName } from '../../../src/exec/containers/arguments.ts'
 import {
   findIgnoredLimitWarning,
   PullProgress,
-  pullFailure,
-  startFailure,
+  parseContainerStartError,
+  parsePullError,
 } from '../../../src/exec/containers/engine-output.ts'
 
 function linesOf(pieces: readonly string[]) {
@@ -50,14 +50,14 @@ test('a missing image and an unreachable registry have different next steps', ()
     'Error response from daemon: manifest for nas:5000/nope:latest not found: manifest unknown: manifest unknown'
   const refused =
     'Error response from daemon: Get "http://nas:5000/v2/": dial tcp 127.0.0.1:5000: connect: connection refused'
-  expect(pullFailure(about, missing).hint).toContain('`docker login nas:5000`')
-  expect(pullFailure(about, refused).hint).toContain('`docker pull nas:5000/nope`')
+  expect(parsePullError(about, missing).hint).toContain('`docker login nas:5000`')
+  expect(parsePullError(about, refused).hint).toContain('`docker pull nas:5000/nope`')
 })
 
 test('a failed start names its cause, without the long id and the log of the client', () => {
   const id = '6f38b19ced60ecc4fd56f54083e8d316206a2b4a5238c6cf6646d123e965c20d'
   const said = `Error: unable to start container ${id}: runc: runc create failed\ntime="2026-12-26T23:13:28Z" level=error msg="context canceled"\n`
-  expect(startFailure({ engine: 'podman', image: 'app' }, said).message).toBe(
+  expect(parseContainerStartError({ engine: 'podman', image: 'app' }, said).message).toBe(
     'podman could not start a container of docker.io/app: unable to start container 6f38b19ced60: runc: runc create failed',
   )
 })

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { decode, LIMITS, silentLogger } from '../../../src/base/index.ts'
-import type { FedExecution } from '../../../src/exec/execution.ts'
-import { frameOf } from '../../../src/exec/frames.ts'
+import type { ExecutionWithInput } from '../../../src/exec/execution.ts'
+import { encodePipeFrame } from '../../../src/exec/frames.ts'
 import { callSchema } from '../../../src/exec/functions/host-protocol.ts'
 import { ModuleCall } from '../../../src/exec/functions/module-call.ts'
 import {
@@ -308,7 +308,7 @@ interface FakeHost {
 /** Fake hosts, which answer and end when the test says so. */
 function fakeHosts(): { readonly registry: FunctionRegistry; readonly hosts: FakeHost[] } {
   const hosts: FakeHost[] = []
-  const runFed = (spec: ExecutionSpec, reader: OutputReader): FedExecution => {
+  const runFed = (spec: ExecutionSpec, reader: OutputReader): ExecutionWithInput => {
     const ended = Promise.withResolvers<ExecutionEnd>()
     const host: FakeHost = {
       deadlines: [spec.deadline],
@@ -318,7 +318,10 @@ function fakeHosts(): { readonly registry: FunctionRegistry; readonly hosts: Fak
         const bytes = host.fed?.bytes ?? expect.unreachable('it has a call')
         const mark = Buffer.from(decode(callSchema, bytes.subarray(4), 'call').mark, 'hex')
         await reader('stderr', mark)
-        await reader('stdout', Buffer.concat([mark, frameOf({ valueJson: '"done"', isSpent: false })]))
+        await reader(
+          'stdout',
+          Buffer.concat([mark, encodePipeFrame({ valueJson: '"done"', isSpent: false })]),
+        )
       },
       end: () => ended.resolve({ exitCode: undefined, signal: 'SIGKILL', cause: 'exited', quiet: true }),
     }

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { LIMITS, type NodeId, Random, taskId, unixMs } from '../../../src/base/index.ts'
 import { matchesTaskQuery, newestFirst } from '../../../src/features/anywhere/listing.ts'
-import { History } from '../../../src/features/anywhere/node/history.ts'
+import { TaskHistory } from '../../../src/features/anywhere/node/history.ts'
 import type { TaskQuery, TaskView } from '../../../src/node/control/index.ts'
 
 const NOW = 1_800_000_000_000
@@ -16,7 +16,7 @@ function open(tasksMax: number = LIMITS.historyTasksMax) {
   const path = join(folder, 'history.sqlite')
   const [time, warnings] = [{ now: NOW }, [] as unknown[]]
   const logger = { warn: (details: unknown) => void warnings.push(details) }
-  const history = new History({ path, clock: { wall: () => unixMs(time.now) }, logger, tasksMax })
+  const history = new TaskHistory({ path, clock: { wall: () => unixMs(time.now) }, logger, tasksMax })
   onTestFinished(() => {
     history.close()
     rmSync(folder, { recursive: true })
@@ -47,7 +47,7 @@ const series = (first: number, count: number, more: Partial<TaskView> = {}): Tas
 const idsOf = (tasks: readonly TaskView[]): readonly string[] => tasks.map((one) => one.taskId)
 
 /** The ids on all pages. */
-function listed(history: History, query: Partial<TaskQuery> = {}): readonly string[] {
+function listed(history: TaskHistory, query: Partial<TaskQuery> = {}): readonly string[] {
   const { limit = 100 } = query
   const ids: string[] = []
   let { before } = query

@@ -4,7 +4,7 @@ import {
   abridgeTaskView,
   mergeTaskPages,
   newestFirst,
-  pageOf,
+  selectTaskPage,
 } from '../../../src/features/anywhere/listing.ts'
 import { findTask } from '../../../src/features/anywhere/node/task-names.ts'
 import type { TaskQuery, TaskView } from '../../../src/node/control/index.ts'
@@ -22,7 +22,7 @@ test('the pages of three machines list each task once and in order, also when on
   let before: TaskQuery['before']
   do {
     const page = mergeTaskPages(
-      machines.map((tasks, at) => pageOf(tasks, { before, limit: at === 1 ? 2 : 7 })),
+      machines.map((tasks, at) => selectTaskPage(tasks, { before, limit: at === 1 ? 2 : 7 })),
       7,
     )
     listed.push(...page.tasks)
@@ -58,7 +58,7 @@ test.each<[Partial<TaskQuery>, number[]]>([
     task(21, 3, { argv: ['x'], name: 'sweep[1]', partOf: taskId('20') }),
     task(30, 4, { argv: ['x'], ...unfinished }),
   ]
-  expect(pageOf(tasks, { ...query, limit: 9 }).tasks.map((one) => Number(one.taskId))).toEqual(ids)
+  expect(selectTaskPage(tasks, { ...query, limit: 9 }).tasks.map((one) => Number(one.taskId))).toEqual(ids)
 })
 
 test('a long command is cut between characters', () => {
@@ -82,7 +82,10 @@ describe('the task that a person means', () => {
     const found = await findTask(
       {
         mesh: true,
-        search: async (query) => ({ ...pageOf(query.mesh ? [...own, ...others] : own, query), unasked: [] }),
+        search: async (query) => ({
+          ...selectTaskPage(query.mesh ? [...own, ...others] : own, query),
+          unasked: [],
+        }),
         own: (id) => own.find((one) => one.taskId === id),
         isTyped: ({ name }) => name !== 'nightly',
       },
@@ -110,7 +113,7 @@ describe('the task that a person means', () => {
 
 test('a member on another machine is found by its whole id, however short that is', async () => {
   const tasks = [task(4500, 1), task(4501, 2, { partOf: taskId('4500') })]
-  const search = async (query: TaskQuery) => ({ ...pageOf(tasks, query), unasked: [] })
+  const search = async (query: TaskQuery) => ({ ...selectTaskPage(tasks, query), unasked: [] })
   const sources = { mesh: true, search, own: () => undefined, isTyped: () => true }
   const find = async (typed: string) => (await findTask(sources, { typed, ends: false })).task.taskId
   expect([await find('4501'), await find('450')]).toEqual(['4501', '4500'])

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { AuthorityStateMachine } from '../../../src/authority/index.ts'
 import { featureFormat, inviteFormat } from '../../../src/authority/rows.ts'
 import { encode, unixMs } from '../../../src/base/index.ts'
-import { fingerprintOf, type MeshCopy } from '../../../src/features/backup/file/contents.ts'
+import { fingerprintMeshState, type MeshCopy } from '../../../src/features/backup/file/contents.ts'
 import { type Backup, readBackup } from '../../../src/features/backup/file/index.ts'
 import { prepareRestore } from '../../../src/features/backup/node/restore.ts'
 import { initNode } from '../../../src/library/index.ts'
@@ -109,8 +109,10 @@ it('a file that was cut or changed counts as damaged, whatever the passphrase', 
 
 it('the digest depends on each key, value and order, and not on the sequence of the rows', () => {
   const digest = (rows: Record<string, string>, orders: MeshCopy['orders'] = []): string =>
-    fingerprintOf({ records: Object.entries(rows).map(([key, value]) => [key, Buffer.from(value)]), orders })
-      .digest
+    fingerprintMeshState({
+      records: Object.entries(rows).map(([key, value]) => [key, Buffer.from(value)]),
+      orders,
+    }).digest
   const order = { statement: Buffer.of(1), signature: Buffer.of(2) }
   expect(digest({ 't/a': '1', 't/b': '2' })).toBe(digest({ 't/b': '2', 't/a': '1' }))
   const all = [

@@ -8,7 +8,7 @@ import { CodedError, present } from '../../../src/base/index.ts'
 import { collectFindings } from '../../../src/features/doctor/cli/findings.ts'
 import * as atRest from '../../../src/features/doctor/node/at-rest.ts'
 import type {
-  AddressTrialView,
+  AddressProbeView,
   DoctorView,
   ExaminedMember,
   WslView,
@@ -20,14 +20,14 @@ import { ATTIC, DESK, FakeControl, NODES, NOW, STATUS } from '../../node/control
 import { SOUND_EXAMINATION } from '../../node/control/fake-examination.ts'
 
 const DAY_MS = 24 * 3_600_000
-const WORKS: AddressTrialView = {
+const WORKS: AddressProbeView = {
   host: '192.168.1.5',
   port: 9846,
   outcome: 'works',
   isNear: true,
   via: { name: 'wg0', mtu: 1420 },
 }
-const trial = (fields: Partial<AddressTrialView>): AddressTrialView => ({ ...WORKS, ...fields })
+const trial = (fields: Partial<AddressProbeView>): AddressProbeView => ({ ...WORKS, ...fields })
 const SILENT = trial({ outcome: 'silent', via: undefined })
 const MEMBER: ExaminedMember = { node: ATTIC, there: [WORKS], back: { trials: [WORKS] }, isTooOld: false }
 
@@ -504,7 +504,7 @@ test('the node does not come back after a reboot', async () => {
 })
 
 describe('a member without a connection, which this node cannot open either', () => {
-  const cutOff = (status: NodeView['status'], outcome: AddressTrialView['outcome']): FakeControl =>
+  const cutOff = (status: NodeView['status'], outcome: AddressProbeView['outcome']): FakeControl =>
     controlOf({
       member: { there: [trial({ outcome, via: undefined })], back: undefined },
       view: { status, link: link({ path: undefined }) },

@@ -22,7 +22,7 @@ import { MeshNetwork } from '../../../src/net/index.ts'
 import { PROTOCOLS } from '../../../src/net/protocols.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { Rpc } from '../../../src/node/peers/rpc.ts'
-import { connectStream, StreamRouter } from '../../../src/node/peers/stream-router.ts'
+import { StreamRouter, spliceToLoopbackPort } from '../../../src/node/peers/stream-router.ts'
 import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
@@ -180,7 +180,7 @@ export class Scene {
     const events: NewEvent[] = []
     const remote = { remoteExecute: true, leaseGating: true, lends: false, because: [] }
     const streams = new StreamRouter(network.streams, FULL_RIGHTS)
-    streams.handle(FILES_STREAM, (_, stream) => connectStream(stream, this.filesPort))
+    streams.handle(FILES_STREAM, (_, stream) => spliceToLoopbackPort(stream, this.filesPort))
     const forwards = new Forwards({
       rpc,
       transport: network,

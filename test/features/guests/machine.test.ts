@@ -8,7 +8,7 @@ import { GuestCallerDetector } from '../../../src/features/guests/node/callers.t
 import { findPathWithSecrets, findPrivatePaths } from '../../../src/features/guests/node/machine-view.ts'
 import { Sandbox } from '../../../src/features/guests/node/sandbox.ts'
 import { SystemScheduler } from '../../../src/node/index.ts'
-import { desktopSocket, findNvidiaDeviceNodes } from '../../../src/os/index.ts'
+import { findDesktopSocket, findNvidiaDeviceNodes } from '../../../src/os/index.ts'
 import { temporaryFolder, write } from '../files/process/support.ts'
 
 test('a GPU gets its own device node, and an unknown one such as a MIG instance gets all', () => {
@@ -46,10 +46,10 @@ test('a named path that contains the data directory is found, and one beside it 
 test('only an abstract socket of X or D-Bus counts as that of a desktop', () => {
   const row = (path: string) => `0000000000000000: 00000002 00000000 00010000 0001 01 20563 ${path}\n`
   expect(
-    desktopSocket(row('/tmp/.X11-unix/X0') + row('@/org/kernel/linux/storage/multipathd')),
+    findDesktopSocket(row('/tmp/.X11-unix/X0') + row('@/org/kernel/linux/storage/multipathd')),
   ).toBeUndefined()
-  expect(desktopSocket(row('/run/a') + row('@/tmp/.X11-unix/X0'))).toBe('@/tmp/.X11-unix/X0')
-  expect(desktopSocket(row('@/tmp/dbus-Ab3'))).toBe('@/tmp/dbus-Ab3')
+  expect(findDesktopSocket(row('/run/a') + row('@/tmp/.X11-unix/X0'))).toBe('@/tmp/.X11-unix/X0')
+  expect(findDesktopSocket(row('@/tmp/dbus-Ab3'))).toBe('@/tmp/dbus-Ab3')
 })
 
 function sandboxWith(script: string | undefined, isRoot = false): Sandbox {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { chooseKeeper, type Machine } from '../../../src/features/keepers/node/choice.ts'
+import { chooseKeeper, type KeeperCandidate } from '../../../src/features/keepers/node/choice.ts'
 
 const FREE = { isQuarantined: false, isRetired: false, maintenance: undefined }
 const machine = (name: string, record: object = {}, more: object = {}) =>
@@ -11,8 +11,8 @@ const machine = (name: string, record: object = {}, more: object = {}) =>
     adminState: FREE,
     ...more,
     record: { version: '0.3.0', features: ['keepers'], remote_execute: true, ...record },
-  }) as unknown as Machine
-const chosen = (machines: readonly Machine[], on: string[] = [], related: string[] = []) => {
+  }) as unknown as KeeperCandidate
+const chosen = (machines: readonly KeeperCandidate[], on: string[] = [], related: string[] = []) => {
   const keeper = chooseKeeper(machines, { on, related: related as never })
   return typeof keeper === 'string' ? keeper : keeper.name
 }

@@ -6,7 +6,7 @@ import { LegacyExecution } from '../../../src/features/legacy/node/hand-over.ts'
 import {
   buildLegacyWorkerEnv,
   LegacyExecutor,
-  legacyWorkerOf,
+  parseLegacyWorker,
 } from '../../../src/features/legacy/node/legacy-executor.ts'
 import type { LegacyMesh, NewMessage } from '../../../src/http/index.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
@@ -74,7 +74,7 @@ it.each([
 it('either kill switch closes the way to old workers', () => {
   const record = { capabilities: { labels: ['agent=5'] } }
   const open = { remoteExecute: true, leaseGating: true, lends: false, because: [] }
-  expect(legacyWorkerOf({ remote: open }, 'old', record)).toEqual(WORKER)
-  expect(legacyWorkerOf({ remote: { ...open, remoteExecute: false } }, 'old', record)).toBeUndefined()
-  expect(legacyWorkerOf({ remote: { ...open, leaseGating: false } }, 'old', record)).toBeUndefined()
+  expect(parseLegacyWorker({ remote: open }, 'old', record)).toEqual(WORKER)
+  expect(parseLegacyWorker({ remote: { ...open, remoteExecute: false } }, 'old', record)).toBeUndefined()
+  expect(parseLegacyWorker({ remote: { ...open, leaseGating: false } }, 'old', record)).toBeUndefined()
 })

@@ -5,7 +5,7 @@ import { afterAll, expect, it } from 'vitest'
 import { FEATURES } from '../../../src/features/index.ts'
 import { MODELS_SETTINGS, modelsConfig } from '../../../src/features/models/settings.ts'
 import { loadConfig } from '../../../src/node/config/index.ts'
-import { settingsOf } from '../../../src/node/config/load-config.ts'
+import { readFeatureSettings } from '../../../src/node/config/load-config.ts'
 
 const dataDir = mkdtempSync(join(tmpdir(), 'populi-models-'))
 afterAll(() => rmSync(dataDir, { recursive: true }))
@@ -13,7 +13,7 @@ afterAll(() => rmSync(dataDir, { recursive: true }))
 function load(toml: string) {
   writeFileSync(join(dataDir, 'populi.toml'), `[models]\n${toml}`)
   return modelsConfig(
-    settingsOf(loadConfig({ features: FEATURES, dataDir, env: {}, flags: {} }), MODELS_SETTINGS),
+    readFeatureSettings(loadConfig({ features: FEATURES, dataDir, env: {}, flags: {} }), MODELS_SETTINGS),
   )
 }
 

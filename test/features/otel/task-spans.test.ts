@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { nodeId, present } from '../../../src/base/index.ts'
 import { taskSpans } from '../../../src/features/otel/node/task-spans.ts'
-import { traceContextOf } from '../../../src/task/index.ts'
+import { parseTraceparent } from '../../../src/task/index.ts'
 import {
   endedBy,
   exited,
@@ -17,7 +17,7 @@ import {
 } from '../../task/support.ts'
 
 const spansOf = ({ task: { record } }: SubmitterScript) =>
-  taskSpans(record, present(traceContextOf(record.traceparent), 'a trace'))
+  taskSpans(record, present(parseTraceparent(record.traceparent), 'a trace'))
 
 /** One line for each span: name, times, node, lease, reason and failure. Children are indented. */
 function treeOf(script: SubmitterScript, parent?: string): readonly string[] {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LIMITS, nodeId, type PeerId, silentLogger } from '../../../src/base/index.ts'
-import { Claims } from '../../../src/features/reactions/node/claims.ts'
-import { Relay, subscriptionsOf } from '../../../src/features/reactions/node/relay.ts'
+import { EventClaims } from '../../../src/features/reactions/node/claims.ts'
+import { listEventSubscriptions, RuleEventRelay } from '../../../src/features/reactions/node/relay.ts'
 import type { RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
 import type { MemberView } from '../../../src/membership/index.ts'
 import type { Rpc } from '../../../src/node/peers/rpc.ts'
@@ -14,8 +14,8 @@ const CLAIM = { key: 'event', isUnique: true }
 function claiming(mayAnswer = () => true) {
   const time = new VirtualTime()
   const { asking, serving, left, right } = pair()
-  const at = (self: PeerId, other: PeerId, rpc: Rpc): Claims =>
-    new Claims({
+  const at = (self: PeerId, other: PeerId, rpc: Rpc): EventClaims =>
+    new EventClaims({
       self,
       rpc,
       clock: time,
@@ -77,7 +77,7 @@ function relaying() {
   const { asking, serving, left } = pair()
   const heard: RuleEvent[] = []
   const { rules } = rulesOf('[reaction]\non = "task:failed"\nranLongerThan = "1m"\ndo.run = "true"')
-  const hearer = { peer: B, record: { rules: { hear: subscriptionsOf(rules) } } } as MemberView
+  const hearer = { peer: B, record: { rules: { hear: listEventSubscriptions(rules) } } } as MemberView
   const common = {
     self: nodeId('rented'),
     clock: time,
@@ -89,8 +89,8 @@ function relaying() {
     isRunning: () => true,
     isUnfetched: (taskId: string) => taskId === 'left',
   }
-  new Relay({ ...common, rpc: serving, hear: (one) => heard.push(one) })
-  return { time, left, heard, relay: new Relay({ ...common, rpc: asking, hear: () => undefined }) }
+  new RuleEventRelay({ ...common, rpc: serving, hear: (one) => heard.push(one) })
+  return { time, left, heard, relay: new RuleEventRelay({ ...common, rpc: asking, hear: () => undefined }) }
 }
 
 test('2 machines: only wanted events travel, without their error texts, and old ones are given up', async () => {

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest'
-import { deliver } from '../../../src/features/reactions/node/deliver.ts'
+import { deliverMessage } from '../../../src/features/reactions/node/deliver.ts'
 import type { Channel } from '../../../src/features/reactions/node/rule.ts'
 import { event, Receiver } from './support.ts'
 
@@ -22,7 +22,7 @@ afterAll(() => {
 const text = '-"größe $(echo x) <b>" has failed.'
 const name = 'phone'
 const send = (channel: Channel, signal = new AbortController().signal): Promise<void> =>
-  deliver(channel, { id: '1', text, rule: 'long', event: event(1, 'task:failed', 'attic') }, signal)
+  deliverMessage(channel, { id: '1', text, rule: 'long', event: event(1, 'task:failed', 'attic') }, signal)
 
 test('a webhook and ntfy get the text as JSON, with their credentials', async () => {
   await send({

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { RuleJudge, replayRuleEvents } from '../../../src/features/reactions/node/judge.ts'
-import { orderReasonOf, type RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
+import { formatRuleOrderReason, type RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
 import { event, MINUTE, rulesOf } from './support.ts'
 
 const rule = (...lines: string[]): string => `[[reaction]]\n${lines.join('\n')}\ndo.speak = "say"\n`
@@ -96,7 +96,7 @@ test('no rule fires for what it has caused, and a chain ends after three rules',
     failed(1, { causedBy: 'me other' }),
     failed(2, { causedBy: 'a b' }),
     failed(3, { causedBy: 'a b c' }),
-    event(4, 'admin:order_accepted', 'attic', { why: orderReasonOf(['me']) }),
+    event(4, 'admin:order_accepted', 'attic', { why: formatRuleOrderReason(['me']) }),
   ]
   expect(judged(rule('name = "me"', 'on = "task:failed, admin:order_accepted"'), events)).toEqual([
     '1 recursion',

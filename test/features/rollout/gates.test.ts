@@ -4,7 +4,7 @@ import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { CodedError, LIMITS } from '../../../src/base/index.ts'
-import { answerCall } from '../../../src/features/dashboard/node/page-calls.ts'
+import { answerPageCall } from '../../../src/features/dashboard/node/page-calls.ts'
 import type { BrowserView } from '../../../src/features/dashboard/spec.ts'
 import { ALL_CALLS } from '../../../src/features/index.ts'
 import { RuleActionRunner } from '../../../src/features/reactions/node/deeds.ts'
@@ -189,7 +189,7 @@ it('companions: one of 100 returns may be late', async () => {
   }
   const after = async (count: number, backAfterMs: number) => {
     for (let done = 0; done < count; done++)
-      await answerCall('look', { ...asked, body: JSON.stringify({ backAfterMs }) })
+      await answerPageCall('look', { ...asked, body: JSON.stringify({ backAfterMs }) })
     return verdict('companions', 'companions')
   }
   expect([await after(99, 900), await after(1, 11_000), await after(1, 11_000)]).toEqual([

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { setting, textKind } from '../../../src/base/values/index.ts'
 import { addCommand } from '../../../src/cli/index.ts'
 import { defineFeature } from '../../../src/features/feature.ts'
-import { settingsOf } from '../../../src/node/config/index.ts'
+import { readFeatureSettings } from '../../../src/node/config/index.ts'
 import { call } from '../../../src/node/control/index.ts'
 import type { FeatureParts, Host } from '../../../src/node/index.ts'
 import { peerRequest } from '../../../src/node/peers/index.ts'
@@ -33,14 +33,16 @@ export const GREET_CALLS = {
 const GREET = peerRequest('greet.send', { roles: ALL, input: z.string(), output: z.string() })
 
 function create({ node, registry, config, identity }: Host): FeatureParts<typeof GREET_CALLS> {
-  node.rpc.handle(GREET, (name) => `${settingsOf(config, SETTINGS).greeting}, ${name}`)
+  node.rpc.handle(GREET, (name) => `${readFeatureSettings(config, SETTINGS).greeting}, ${name}`)
   return {
     handlers: {
       greet: (asked) => node.rpc.request(registry.find(asked.node).peer, GREET, identity.nodeId, 60_000),
     },
     filter: ({ extra }, { id }) => (extra?.['greet'] === id ? 'a machine does not greet itself' : undefined),
     prestart: ({ resources: { extra: { greet } = {} } }) =>
-      greet === undefined ? {} : { env: { GREETING: `${settingsOf(config, SETTINGS).greeting}, ${greet}` } },
+      greet === undefined
+        ? {}
+        : { env: { GREETING: `${readFeatureSettings(config, SETTINGS).greeting}, ${greet}` } },
   }
 }
 

@@ -3,7 +3,7 @@
  * their proposals are lost, repeated and applied late. `npm run sim -- --scenario schedules` does the same with whole nodes.
  */
 import { expect, it } from 'vitest'
-import { executeSchedule } from '../../../src/authority/schedule-commands.ts'
+import { applyScheduleCommand } from '../../../src/authority/schedule-commands.ts'
 import type { ScheduleCommand } from '../../../src/authority/schedule-rows.ts'
 import { Tables } from '../../../src/authority/tables.ts'
 import { logIndex, type PeerId, present, Random, taskId, term, unixMs } from '../../../src/base/index.ts'
@@ -27,7 +27,7 @@ it('100,000 due times under changing leaders: none begins two runs, and each tha
   let missed = 0
   const apply = (command: ScheduleCommand): boolean => {
     const proposal = { requester: place.peer, atUnixMs: unixMs(START), command }
-    const { ok } = executeSchedule(
+    const { ok } = applyScheduleCommand(
       { tables, index: logIndex(1), term: term(1), proposal, events: [] },
       command,
     )

@@ -6,7 +6,7 @@ import type { WakeSystem } from '../../../src/features/wake/node/system.ts'
 import { createWaking, type WakeSettings } from '../../../src/features/wake/node/waking.ts'
 import type { WakeNotice } from '../../../src/features/wake/spec.ts'
 import type { NodeEvent, RunRequest } from '../../../src/node/control/index.ts'
-import { fallbackOf } from '../../../src/node/index.ts'
+import { resolveFallbackPolicy } from '../../../src/node/index.ts'
 import { done } from '../../node/support/expelling.ts'
 import type { VirtualMesh } from '../../node/support/virtual-mesh.ts'
 import { Scene } from '../schedules/scene.ts'
@@ -88,7 +88,7 @@ export class WakeScene {
     const task = { argv: ['sleep', '100'], cwd: undefined, env: {}, on: undefined, timeoutMs: undefined }
     return this.mesh.get('rover').node.submitter.submit({
       ...task,
-      ...fallbackOf({ on: more.on, demand: more.demand ?? {} }, nodeId('rover')),
+      ...resolveFallbackPolicy({ on: more.on, demand: more.demand ?? {} }, nodeId('rover')),
       attached: false,
       ...more,
     })

@@ -3,8 +3,8 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import type { NetworkInterfaceInfo } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { broadcastsFor } from '../../../src/features/wake/core/magic-packet.ts'
-import { cardsOf, LINUX_WAKE_SYSTEM } from '../../../src/features/wake/node/system.ts'
+import { buildWakeBroadcasts } from '../../../src/features/wake/core/magic-packet.ts'
+import { LINUX_WAKE_SYSTEM, listNetworkCards } from '../../../src/features/wake/node/system.ts'
 import { temporaryFolder } from '../../node/control/harness.ts'
 
 const MAC = '02:00:00:00:00:01'
@@ -49,7 +49,7 @@ it('finds the card below a bridge and a bond, puts Wi-Fi last, and leaves out VP
     docker0: at('172.17.0.1/16'),
     vmbr0: [...at('fd00::1/64'), ...at('169.254.0.7/16'), ...at('192.168.1.20/24')],
   }
-  expect(cardsOf(table, system)).toEqual([
+  expect(listNetworkCards(table, system)).toEqual([
     { name: 'eth0', mac: MAC, cidr: '192.168.1.20/24', isWireless: false, mayWake: true },
     { name: 'wlan0', mac: OTHER_MAC, cidr: '192.168.1.30/24', isWireless: true, mayWake: false },
   ])
@@ -66,7 +66,7 @@ it.each([
   ['192.168.1.20/24', '00:00:00:00:00:00', []],
   ['192.168.1.20/24', 'reboot', []],
 ])('a record with %s and %s leads only to broadcasts in own networks', (cidr, mac, expected) => {
-  const all = broadcastsFor([{ mac, cidr }], ['10.9.9.9/32', '10.1.2.1/23', '192.168.1.2/24'])
+  const all = buildWakeBroadcasts([{ mac, cidr }], ['10.9.9.9/32', '10.1.2.1/23', '192.168.1.2/24'])
   expect(all.map(({ from, to }) => `${from} > ${to}`)).toEqual(expected)
 })
 

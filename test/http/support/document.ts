@@ -1,7 +1,7 @@
 /** Compares every answer in a test with the OpenAPI document: status, headers, body, and the order of keys. */
 import { Ajv2020 } from 'ajv/dist/2020.js'
 import { expect } from 'vitest'
-import { openApiDocument } from '../../../src/contract/index.ts'
+import { buildOpenApiDocument } from '../../../src/contract/index.ts'
 
 interface Schema {
   readonly $ref?: string
@@ -31,7 +31,7 @@ export interface OpenApi {
 }
 
 /** The document as a client reads it. */
-export const DOCUMENT: OpenApi = JSON.parse(JSON.stringify(openApiDocument()))
+export const DOCUMENT: OpenApi = JSON.parse(JSON.stringify(buildOpenApiDocument()))
 
 const ajv = new Ajv2020({ strict: false, formats: { uint32: true, uint64: true, float: true } })
 ajv.addSchema(DOCUMENT, 'document')

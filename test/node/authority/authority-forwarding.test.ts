@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import type { ClientRequest } from '../../../src/authority/index.ts'
 import { CodedError, decodeUnchecked, LIMITS } from '../../../src/base/index.ts'
-import { AuthorityForwarding } from '../../../src/node/authority/authority-forwarding.ts'
-import { type AuthorityReply, PROPOSE } from '../../../src/node/authority/authority-protocol.ts'
+import { AuthorityRequestBatcher } from '../../../src/node/authority/authority-forwarding.ts'
+import { type AuthorityReply, PROPOSE_COMMANDS_RPC } from '../../../src/node/authority/authority-protocol.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import { A, B, pair } from '../support/rpc-pair.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
@@ -23,13 +23,13 @@ const answer = (id: number): AuthorityReply => ({ type: 'answer', answer: { ok: 
 function leader(answerOf: (tag: number) => AuthorityReply = answer) {
   const { asking, serving, left } = pair()
   const batches: number[][] = []
-  serving.handle(PROPOSE, (batch) => {
+  serving.handle(PROPOSE_COMMANDS_RPC, (batch) => {
     const tags = batch.map(tagOf)
     batches.push(tags)
     return tags.map(answerOf)
   })
   return {
-    forwarding: new AuthorityForwarding(asking, new SystemScheduler(), A),
+    forwarding: new AuthorityRequestBatcher(asking, new SystemScheduler(), A),
     batches,
     left,
     asking,
@@ -97,12 +97,12 @@ describe('batched forwarding', () => {
   it('in a crowd a batch gathers until it is as large as the one on its way, or that one is answered', async () => {
     const { asking, serving } = pair()
     const batches: { readonly count: number; readonly answer: () => void }[] = []
-    serving.handle(PROPOSE, async ({ length: count }) => {
+    serving.handle(PROPOSE_COMMANDS_RPC, async ({ length: count }) => {
       await new Promise<void>((resolve) => batches.push({ count, answer: resolve }))
       return Array.from({ length: count }, () => answer(1))
     })
     const time = new VirtualTime()
-    const forwarding = new AuthorityForwarding(asking, time, A)
+    const forwarding = new AuthorityRequestBatcher(asking, time, A)
     const ask = async (count: number): Promise<void> => {
       for (let at = 1; at <= count; at += 1) void forwarding.ask(B, request(at), 1000)
       await time.run(0)
@@ -134,7 +134,7 @@ describe('batched forwarding', () => {
       id?.session === 2
         ? { type: 'error', code: 'authority.overloaded', message: 'm', hint: 'h' }
         : answer(100 + (id?.session ?? 0))
-    const forwarding = new AuthorityForwarding(asking, new SystemScheduler(), A, here)
+    const forwarding = new AuthorityRequestBatcher(asking, new SystemScheduler(), A, here)
     const settled = await Promise.allSettled([1, 2].map((tag) => forwarding.ask(A, request(tag), 1000)))
     expect(settled).toMatchObject([{ value: answer(101) }, { reason: { code: 'authority.overloaded' } }])
     expect(batches).toEqual([])
@@ -148,7 +148,7 @@ describe('batched forwarding', () => {
     const answers: (() => void)[] = []
     const here = (): Promise<AuthorityReply> =>
       new Promise((resolve) => answers.push(() => resolve(answer(1))))
-    const forwarding = new AuthorityForwarding(asking, time, A, here)
+    const forwarding = new AuthorityRequestBatcher(asking, time, A, here)
     const ask = async (count: number): Promise<void> => {
       for (let at = 1; at <= count; at += 1) void forwarding.ask(A, request(at), 1000)
       await time.run(0)
@@ -168,8 +168,8 @@ describe('batched forwarding', () => {
 
   it('a leader that answers too few is told from one that refuses', async () => {
     const { asking, serving } = pair()
-    serving.handle(PROPOSE, () => [answer(1)])
-    const forwarding = new AuthorityForwarding(asking, new SystemScheduler(), A)
+    serving.handle(PROPOSE_COMMANDS_RPC, () => [answer(1)])
+    const forwarding = new AuthorityRequestBatcher(asking, new SystemScheduler(), A)
     const settled = await Promise.allSettled([1, 2].map((tag) => forwarding.ask(B, request(tag), 1000)))
     expect(settled[0]).toMatchObject({ value: answer(1) })
     expect(settled[1]).toMatchObject({ reason: expect.any(CodedError) })

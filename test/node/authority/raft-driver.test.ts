@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { CodedError, LIMITS } from '../../../src/base/index.ts'
 import {
-  chunkAt,
+  buildSnapshotChunk,
   encodeSnapshotFrame,
   type SnapshotFrame,
   SnapshotReceiver,
@@ -263,7 +263,7 @@ const [one, other] = ids as readonly [(typeof ids)[0], (typeof ids)[0]]
 type Chunk = Extract<SnapshotFrame, { type: 'chunk' }>
 const CHUNK = LIMITS.snapshotChunkBytesMax
 const message = new Uint8Array(3 * CHUNK).map((_, at) => at % 251)
-const chunk = (at: number, transfer = 1): Chunk => chunkAt(transfer, message, at * CHUNK) as Chunk
+const chunk = (at: number, transfer = 1): Chunk => buildSnapshotChunk(transfer, message, at * CHUNK) as Chunk
 
 test('chunks in order make the message again', () => {
   const receiver = new SnapshotReceiver()

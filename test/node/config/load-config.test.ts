@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
 import { FEATURES } from '../../../src/features/index.ts'
-import { flagsOf, type NodeSettings } from '../../../src/library/settings.ts'
+import { convertSettingsToFlags, type NodeSettings } from '../../../src/library/settings.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig } from '../../../src/node/config/load-config.ts'
 import { PRESETS } from '../../../src/node/config/timings.ts'
 
@@ -166,7 +166,7 @@ describe('values', () => {
     expect(load({ toml })).toMatchObject({ commandsEnv: variables, peerPort: 7 })
     const lines = 'PATH=/opt/cuda/bin:/usr/bin:/bin\nOMP_NUM_THREADS=8\nX.Y=a = b'
     expect(load({ toml: '', env: { POPULI_COMMANDS_ENV: lines } }).commandsEnv).toEqual(variables)
-    expect(load({ flags: flagsOf({ commandsEnv: variables }) }).commandsEnv).toEqual(variables)
+    expect(load({ flags: convertSettingsToFlags({ commandsEnv: variables }) }).commandsEnv).toEqual(variables)
   })
 
   test.each([
@@ -308,7 +308,13 @@ describe('errors', () => {
 
 describe('settings of a program', () => {
   const fromProgram = (settings: NodeSettings): NodeConfig =>
-    loadConfig({ features: FEATURES, dataDir, env: {}, flags: flagsOf(settings), flagsFrom: 'program' })
+    loadConfig({
+      features: FEATURES,
+      dataDir,
+      env: {},
+      flags: convertSettingsToFlags(settings),
+      flagsFrom: 'program',
+    })
 
   test('are values, checked like text, and win like flags', () => {
     writeFileSync(join(dataDir, 'populi.toml'), 'lease.ttlMs = 9000\npeer.port = 1')

@@ -1,5 +1,5 @@
 import { CodedError, nodeId, present, type TaskId, taskId, unixMs } from '../../../src/base/index.ts'
-import { pageOf } from '../../../src/features/anywhere/listing.ts'
+import { selectTaskPage } from '../../../src/features/anywhere/listing.ts'
 import type { BrowsersRequest, BrowserView, PageLinkRequest } from '../../../src/features/dashboard/spec.ts'
 import type { CopyNotice, CopyRequestView, KeptRequest, KeptView } from '../../../src/features/files/spec.ts'
 import type { ForwardRequest } from '../../../src/features/forward/spec.ts'
@@ -322,7 +322,7 @@ export class FakeControl implements NodeControl {
   }
 
   searchTasks: NodeControl['searchTasks'] = async (query) => ({
-    ...pageOf(await this.tasks(), query),
+    ...selectTaskPage(await this.tasks(), query),
     unasked: [],
   })
 

@@ -15,7 +15,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
 import { initNode } from '../../../src/library/index.ts'
 import { type Account, checkDataDirAccess } from '../../../src/node/data-dir/folder-access.ts'
-import { FolderWatch } from '../../../src/node/data-dir/folder-watch.ts'
+import { DataDirWatch } from '../../../src/node/data-dir/folder-watch.ts'
 
 let dataDir: string
 beforeEach(async () => {
@@ -180,7 +180,7 @@ describe('the folder of a running node', () => {
     const errors: CodedError[] = []
     const told = Promise.withResolvers<CodedError>()
     let poll: () => void = () => undefined
-    const watch = new FolderWatch(dataDir)
+    const watch = new DataDirWatch(dataDir)
     const scheduler = {
       now: () => 0,
       after: () => () => undefined,

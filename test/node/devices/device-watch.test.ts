@@ -4,7 +4,10 @@ import { describe, expect, it } from 'vitest'
 import { bootMs, LIMITS, nodeId, silentLogger } from '../../../src/base/index.ts'
 import type { Device, DevicePower, DriverSample } from '../../../src/gpu/index.ts'
 import { type DeviceDriver, DeviceWatch } from '../../../src/node/devices/device-watch.ts'
-import { ALL_DEVICES_PLACEHOLDER, withheldFields } from '../../../src/node/devices/withheld-devices.ts'
+import {
+  ALL_DEVICES_PLACEHOLDER,
+  buildWithheldRecordFields,
+} from '../../../src/node/devices/withheld-devices.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import type { ProcessIdentity } from '../../../src/os/linux/processes.ts'
 import type { MetaStore } from '../../../src/store/index.ts'
@@ -91,7 +94,7 @@ class World {
       meta,
       events: { record: (event) => this.events.push(event) },
       self: nodeId('attic'),
-      livesAs: (pid) => this.living.get(pid),
+      startTicksOf: (pid) => this.living.get(pid),
       pollEveryMs: AGAIN_MS,
       desktopMib: 1536,
       onSample: (sample) => this.seen.push(sample.state),
@@ -325,10 +328,10 @@ describe('a device that is withheld', () => {
   it('is told to the others in the record, with reason and since when', async () => {
     const world = await withheld()
     const [device] = world.watch.withheld()
-    expect(withheldFields(world.watch.withheld())).toEqual({
+    expect(buildWithheldRecordFields(world.watch.withheld())).toEqual({
       gpus_withheld: [{ uuid: 'GPU-0', reason: 'gpu_not_quiet', since_unix_ms: device?.sinceUnixMs }],
     })
-    expect(withheldFields([])).toEqual({})
+    expect(buildWithheldRecordFields([])).toEqual({})
   })
 
   it('is withheld in the next life of the node, and looked at right away', async () => {

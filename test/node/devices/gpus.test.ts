@@ -6,8 +6,8 @@ import { describe, expect, it } from 'vitest'
 import { type LeaseId, nodeId, type PeerId, type Resources, silentLogger } from '../../../src/base/index.ts'
 import type { ProcessOwner } from '../../../src/exec/index.ts'
 import type { Device } from '../../../src/gpu/index.ts'
-import type { DeviceFinding } from '../../../src/node/devices/device-findings.ts'
-import { Gpus } from '../../../src/node/devices/gpus.ts'
+import type { WithholdFinding } from '../../../src/node/devices/device-findings.ts'
+import { GpuManager } from '../../../src/node/devices/gpus.ts'
 import type { WithheldDevice } from '../../../src/node/devices/withheld-devices.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
@@ -37,9 +37,9 @@ class Machine {
   gpus = this.begin()
 
   /** Restarts the node over the same folder. */
-  begin(): Gpus {
+  begin(): GpuManager {
     const { time, saved } = this
-    this.gpus = new Gpus({
+    this.gpus = new GpuManager({
       clock: time,
       logger: silentLogger,
       meta: { get: (key) => saved.get(key), put: async (key, value) => void saved.set(key, value) },
@@ -379,7 +379,7 @@ describe('evidence against a GPU', () => {
 
   it('a task that it did not let go of: probation the first time, quarantine the second', () => {
     const machine = new Machine()
-    const finding: DeviceFinding = { uuid: 'GPU-0', reason: 'gpu_not_quiet', detail: 'pid 4242' }
+    const finding: WithholdFinding = { uuid: 'GPU-0', reason: 'gpu_not_quiet', detail: 'pid 4242' }
     machine.sample({})
     machine.gpus.heldChanged(finding)
     expect(machine.offers).toEqual(['probation'])

@@ -5,7 +5,7 @@ import { encode, LIMITS, unixMs, validateDecoded } from '../../../src/base/index
 import type { DriverSample, SystemGpu } from '../../../src/gpu/index.ts'
 import { type NodeRecord, nodeRecordSchema } from '../../../src/membership/node-record.ts'
 import type { NodeConfig } from '../../../src/node/config/index.ts'
-import { MachineRecord } from '../../../src/node/devices/machine-record.ts'
+import { MachineRecordBuilder } from '../../../src/node/devices/machine-record.ts'
 import type { OfferedGpu } from '../../../src/node/devices/offered-gpus.ts'
 import { played, ready } from './fake-sample.ts'
 
@@ -34,7 +34,7 @@ function told(
   more: { sample?: DriverSample; others?: readonly SystemGpu[] } = {},
 ): Partial<NodeRecord> {
   const facts = { gpus, sample: ready([]), others: [], ...more }
-  return new MachineRecord({ ...configFor('lan'), ...config }).fields(facts, NOW)
+  return new MachineRecordBuilder({ ...configFor('lan'), ...config }).fields(facts, NOW)
 }
 
 const ABSENT: DriverSample = { state: 'absent', reason: 'no driver is loaded' }
@@ -115,7 +115,7 @@ describe('the record of a machine', () => {
   })
 
   it('does not follow every MiB: memory that wavers is told once', () => {
-    const record = new MachineRecord(configFor('lan'))
+    const record = new MachineRecordBuilder(configFor('lan'))
     const free = (freeMib: number): number | undefined => {
       const facts = { gpus: [gpu(0, { freeMib })], sample: ready([]), others: [] }
       const fields: Partial<NodeRecord> = record.fields(facts, NOW)

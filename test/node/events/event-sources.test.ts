@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { AuthorityEvent } from '../../../src/authority/index.ts'
 import { incarnation, type LeaseId, LIMITS, nodeId, type PeerId, unixMs } from '../../../src/base/index.ts'
-import { EventSources } from '../../../src/node/events/event-sources.ts'
+import { EventRecorder } from '../../../src/node/events/event-sources.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import type { RaftStatus } from '../../../src/raft/index.ts'
 import { VirtualMesh } from '../support/virtual-mesh.ts'
@@ -15,7 +15,7 @@ function sources() {
   const events: NewEvent[] = []
   const nodeIdOf = (peer: PeerId) => (peer === STRANGER ? undefined : nodeId(`node-${peer}`))
   const time = new VirtualTime()
-  return { events, time, from: new EventSources({ record: (event) => events.push(event) }, time, nodeIdOf) }
+  return { events, time, from: new EventRecorder({ record: (event) => events.push(event) }, time, nodeIdOf) }
 }
 
 const status = (leader: PeerId | undefined, term: number, committedConfiguration: object): RaftStatus =>

@@ -13,7 +13,7 @@ import { LIMITS, type UnixMs, unixMs } from '../../../src/base/index.ts'
 import { ROUTES } from '../../../src/contract/index.ts'
 import { createFacade, type Facade } from '../../../src/http/index.ts'
 import { exchangeWordsForInvite } from '../../../src/node/joining/invite-for-words.ts'
-import { ShownInvite } from '../../../src/node/joining/shown-invite.ts'
+import { WordInviteServer } from '../../../src/node/joining/shown-invite.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import { readWords, WordExchangeInitiator } from '../../../src/words/index.ts'
 import { ANSWER, LogCapture, TestClock } from '../../http/support/fixtures.ts'
@@ -40,7 +40,7 @@ async function desk(urls = ['http://192.168.1.4:9847', 'http://127.0.0.1:9847'])
     usedBy: undefined,
   }
   const searched: string[] = []
-  const shown = new ShownInvite({
+  const shown = new WordInviteServer({
     clock,
     scheduler: new SystemScheduler(),
     urls: () => urls,

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { type NodeId, unixMs } from '../../../src/base/index.ts'
 import { type NodeRecord, OrderTable } from '../../../src/membership/index.ts'
 import {
+  buildAdminStateFields,
+  buildNodeOrdersView,
   buildOrderFromRequest,
-  nodeOrdersView,
-  orderView,
-  ownOrderFields,
+  buildOrderView,
 } from '../../../src/node/members/order-views.ts'
 import { A, B, NOW, order } from '../../membership/order-support.ts'
 
@@ -20,16 +20,19 @@ const adminState = (...orders: ReturnType<typeof order>[]) => {
 
 test('a node confirms an order when its record says the same, and not before', () => {
   const drained = adminState(order({ field: 'maintenance', untilUnixMs: NOW + 5 }))
-  expect(nodeOrdersView(drained, undefined)).toMatchObject({ maintenance: true, isFollowed: false })
-  expect(nodeOrdersView(drained, RECORD)).toMatchObject({ maintenance: true, isFollowed: false })
-  const record = { ...RECORD, ...ownOrderFields(drained) }
-  expect(nodeOrdersView(drained, record)).toMatchObject({ isFollowed: true, maintenanceUntilUnixMs: NOW + 5 })
-  expect(nodeOrdersView(adminState(), record)).toMatchObject({ maintenance: false, isFollowed: false })
-  expect(nodeOrdersView(adminState(), RECORD)).toMatchObject({ isFollowed: true })
+  expect(buildNodeOrdersView(drained, undefined)).toMatchObject({ maintenance: true, isFollowed: false })
+  expect(buildNodeOrdersView(drained, RECORD)).toMatchObject({ maintenance: true, isFollowed: false })
+  const record = { ...RECORD, ...buildAdminStateFields(drained) }
+  expect(buildNodeOrdersView(drained, record)).toMatchObject({
+    isFollowed: true,
+    maintenanceUntilUnixMs: NOW + 5,
+  })
+  expect(buildNodeOrdersView(adminState(), record)).toMatchObject({ maintenance: false, isFollowed: false })
+  expect(buildNodeOrdersView(adminState(), RECORD)).toMatchObject({ isFollowed: true })
 })
 
 test('a retired node is quarantined to clients that know no better', () => {
-  expect(ownOrderFields(adminState(order({ field: 'retire' })))).toEqual({
+  expect(buildAdminStateFields(adminState(order({ field: 'retire' })))).toEqual({
     quarantined: true,
     maintenance: false,
     maintenance_until_unix_ms: null,
@@ -49,7 +52,7 @@ test('spans count from the clock of the node that gives the order', () => {
 
 test('a peer without a name is shown by its id', () => {
   const nameOf = (peer: string) => (peer === A ? ('attic' as NodeId) : undefined)
-  expect(orderView(order(), nameOf)).toMatchObject({
+  expect(buildOrderView(order(), nameOf)).toMatchObject({
     node: B,
     issuer: 'attic',
     field: 'quarantine',

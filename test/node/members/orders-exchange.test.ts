@@ -11,7 +11,7 @@ import {
   silentLogger,
   unixMs,
 } from '../../../src/base/index.ts'
-import { OrderTable, readOrder, type SignedOrder } from '../../../src/membership/index.ts'
+import { decodeAdminOrder, OrderTable, type SignedOrder } from '../../../src/membership/index.ts'
 import { LegacyOrderSubjects } from '../../../src/node/members/legacy-subjects.ts'
 import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { OrdersDriver } from '../../../src/node/members/orders-driver.ts'
@@ -35,7 +35,7 @@ function registries() {
   const line = pair()
   const [left, right] = [new OrderTable(), new OrderTable()]
   const takeInto = (registry: OrderTable) => (_: PeerId, some: readonly SignedOrder[]) =>
-    some.filter((signed) => registry.merge(readOrder(signed)) === 'new').length
+    some.filter((signed) => registry.merge(decodeAdminOrder(signed)) === 'new').length
   const take = { left: takeInto(left), right: takeInto(right) }
   const ours = new OrdersExchange({
     rpc: line.asking,

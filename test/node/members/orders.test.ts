@@ -2,9 +2,9 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { CodedError, encode } from '../../../src/base/index.ts'
 import {
   type AdminState,
-  blockerOf,
   encodeGossip,
-  encodeStatement,
+  encodeOrderStatement,
+  findNewWorkBlocker,
   type OrderStatement,
   type SignedOrder,
 } from '../../../src/membership/index.ts'
@@ -61,7 +61,8 @@ async function give(at: string, wanted: NewOrder): Promise<void> {
   if (failure !== undefined) throw failure
 }
 
-const adminState = (at: string, of: string) => blockerOf(mesh.get(at).node.orders.adminState(peerOf(of)))
+const adminState = (at: string, of: string) =>
+  findNewWorkBlocker(mesh.get(at).node.orders.adminState(peerOf(of)))
 
 /** Makes the node forget every order. */
 function blind(name: string): void {
@@ -429,7 +430,7 @@ describe('what is no order is refused, counted and told', () => {
     }) as OrderStatement
 
   const signed = (says: OrderStatement, by = says.issuer): SignedOrder => {
-    const bytes = encodeStatement(says)
+    const bytes = encodeOrderStatement(says)
     return { statement: bytes, signature: standInKeys(by).sign(bytes) }
   }
 
@@ -443,7 +444,10 @@ describe('what is no order is refused, counted and told', () => {
     ['forged', () => signed(statement(), peerOf('a'))],
     [
       'forged',
-      () => ({ ...signed(statement()), statement: encodeStatement(statement({ subject: peerOf('a') })) }),
+      () => ({
+        ...signed(statement()),
+        statement: encodeOrderStatement(statement({ subject: peerOf('a') })),
+      }),
     ],
     ['foreign_scope', () => signed(statement({ scopeId: 'another' }))],
     ['not_admin', () => signed(statement({ issuer: peerOf('d') }))],

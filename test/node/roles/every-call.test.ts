@@ -11,7 +11,7 @@ import type { ServedPaths } from '../../../src/features/files/node/served-paths.
 import type { FilesClient } from '../../../src/features/files/process/index.ts'
 import { ControlServer } from '../../../src/node/control/control-server.ts'
 import { controlSocketPath } from '../../../src/node/control/index.ts'
-import { HEADER_CHARS, STREAM_STATUS, StreamRouter } from '../../../src/node/peers/stream-router.ts'
+import { STREAM_HEADER_CHARS, STREAM_STATUS, StreamRouter } from '../../../src/node/peers/stream-router.ts'
 import { Rights } from '../../../src/node/roles/rights.ts'
 import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
 import { listening } from '../../http/support/client.ts'
@@ -135,7 +135,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
     for (const kind of kinds)
       router.handle(kind, (_, stream) => void stream.write(Buffer.of(STREAM_STATUS.connected)))
     const opened: string[] = []
-    for (const { name, header = 'x'.repeat(HEADER_CHARS) } of kinds) {
+    for (const { name, header = 'x'.repeat(STREAM_HEADER_CHARS) } of kinds) {
       const answer = await new Promise((resolve) => {
         const stream = new Duplex({ read: () => undefined, write: (chunk: Buffer) => resolve(chunk[0]) })
         accept(A, stream)

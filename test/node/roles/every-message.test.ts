@@ -18,9 +18,9 @@ import {
   silentLogger,
   type UnixMs,
 } from '../../../src/base/index.ts'
-import { encodeStatement, type OrderStatement } from '../../../src/membership/index.ts'
+import { encodeOrderStatement, type OrderStatement } from '../../../src/membership/index.ts'
 import { PROTOCOLS } from '../../../src/net/protocols.ts'
-import { PROPOSE } from '../../../src/node/authority/authority-protocol.ts'
+import { PROPOSE_COMMANDS_RPC } from '../../../src/node/authority/authority-protocol.ts'
 import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { Rights } from '../../../src/node/roles/rights.ts'
 import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
@@ -168,9 +168,9 @@ describe.each(ROLES)('%s', (role) => {
         command: withType(one) as ClientCommand,
       }),
     )
-    const answer = await ask(PROPOSE.name, PROPOSE.input.encode(requests))
+    const answer = await ask(PROPOSE_COMMANDS_RPC.name, PROPOSE_COMMANDS_RPC.input.encode(requests))
     if (answer instanceof CodedError) throw answer
-    const replies = PROPOSE.output.decode(answer, 'replies')
+    const replies = PROPOSE_COMMANDS_RPC.output.decode(answer, 'replies')
     const taken = Object.keys(COMMANDS).filter((_, at) => {
       const reply = replies[at]
       return reply?.type !== 'error' || reply.code !== 'role.not_allowed'
@@ -184,7 +184,7 @@ describe.each(ROLES)('%s', (role) => {
     for (const [counter, name] of Object.keys(ROLE_TABLE.order).entries()) {
       const [field = '', subject] = name.startsWith('own ') ? [name.slice(4), GUEST] : [name, ATTIC]
       const about = { scopeId: 'scope', issuer: GUEST, subject, wallMs: 1_700_000_000_000, counter, on: true }
-      const statement = encodeStatement({ version: 1, field, ...about } as unknown as OrderStatement)
+      const statement = encodeOrderStatement({ version: 1, field, ...about } as unknown as OrderStatement)
       const signature = standInKeys(GUEST).sign(statement)
       await ask('orders.tell', encode({ orders: [{ statement, signature }], fresh: true }))
       if (desk.orders.list().some(({ says }) => says.counter === counter)) given.push(name)

@@ -3,7 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import type { Identity } from '../../../src/node/identity/index.ts'
 import { ExpulsionCommands } from '../../../src/node/mesh/expelling.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
-import { shortPeer } from '../../../src/node/worker/reservations.ts'
+import { abbreviatePeerId } from '../../../src/node/worker/reservations.ts'
 import { peerOf, TEST_CONFIG, VirtualMesh } from '../support/virtual-mesh.ts'
 
 const ROLES = { box: 'worker', shed: 'worker', laptop: 'submitter' } as const
@@ -129,7 +129,9 @@ it('a guest avoids a worker without a sandbox unless it is trusted there, and th
   }
   mesh.facts.set('box', { no_guests: { reason: 'sandbox_missing', trusted: [] } })
   expect(await end()).toMatchObject({ reason: 'sandbox_missing', attempts: 0 })
-  mesh.facts.set('box', { no_guests: { reason: 'sandbox_missing', trusted: [shortPeer(peerOf('laptop'))] } })
+  mesh.facts.set('box', {
+    no_guests: { reason: 'sandbox_missing', trusted: [abbreviatePeerId(peerOf('laptop'))] },
+  })
   expect(await end()).toMatchObject({ state: 'completed' })
   mesh.get('box').node.hooks.add({
     guests: {

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LIMITS, taskId, unixMs } from '../../../src/base/index.ts'
 import { buildRetryRequest } from '../../../src/node/submitter/repeated-task.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
-import { memberId } from '../../../src/task/index.ts'
+import { deriveMemberTaskId } from '../../../src/task/index.ts'
 import { type Options, printed, TaskScene } from '../support/task-scene.ts'
 
 let scene: TaskScene
@@ -148,7 +148,7 @@ describe('--array', () => {
       },
     })
     await scene.mesh.time.run(200)
-    scene.mesh.get('a').node.submitter.find(memberId(task.task.taskId, 1)).cancel()
+    scene.mesh.get('a').node.submitter.find(deriveMemberTaskId(task.task.taskId, 1)).cancel()
     expect((await scene.finish(task)).error).toContain('1 of 4 members')
     expect(await printed(task)).toMatch(/9: task \d+ has completed on .\n.* --array 7\n$/)
   })

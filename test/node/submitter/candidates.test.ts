@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { incarnation, LIMITS, nodeId } from '../../../src/base/index.ts'
 import type { MemberView, NodeRecord } from '../../../src/membership/index.ts'
 import type { LinkState } from '../../../src/node/members/link-watch.ts'
-import { candidatesOf, type MeshFacts } from '../../../src/node/submitter/candidates.ts'
+import { buildPlacementCandidates, type MeshFacts } from '../../../src/node/submitter/candidates.ts'
 import { peerOf } from '../support/virtual-mesh.ts'
 
 const RECORD: NodeRecord = {
@@ -41,7 +41,7 @@ const member = (fields: Partial<MemberView> = {}): MemberView => ({
 })
 
 function candidateOf(fields: Partial<MemberView> = {}, mesh: Partial<MeshFacts> = {}) {
-  const [candidate] = candidatesOf({
+  const [candidate] = buildPlacementCandidates({
     members: [member(fields)],
     canReach: () => true,
     linkOf: () => undefined,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../src/base/index.ts'
 import { TASK_STATES } from '../../../src/base/index.ts'
-import { stateText } from '../../../src/node/submitter/explaining.ts'
+import { describeTaskState } from '../../../src/node/submitter/explaining.ts'
 import { newAttempt } from '../../../src/task/task-record.ts'
 import { newRecord, WORKER } from '../../task/support.ts'
 
@@ -23,7 +23,9 @@ const SENTENCES: Readonly<Record<(typeof TASK_STATES)[number], string>> = {
 test.each(TASK_STATES)('a task that is %s says how it stands', (state) => {
   const attempt = newAttempt(WORKER, 'attic' as NodeId, 0)
   const outcome = { cause: 'exited', exitCode: 3, quiet: true, outputBytes: 0 } as const
-  expect(stateText(newRecord({ state, attempt, outcome, reason: 'worker_lost' }))).toBe(SENTENCES[state])
+  expect(describeTaskState(newRecord({ state, attempt, outcome, reason: 'worker_lost' }))).toBe(
+    SENTENCES[state],
+  )
   // Also for a record in which nothing else is known.
-  expect(stateText(newRecord({ state }))).not.toMatch(/undefined|null/)
+  expect(describeTaskState(newRecord({ state }))).not.toMatch(/undefined|null/)
 })

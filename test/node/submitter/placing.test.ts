@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../src/base/index.ts'
-import { checkRequestedNode, fallbackOf } from '../../../src/node/submitter/placing.ts'
+import { checkRequestedNode, resolveFallbackPolicy } from '../../../src/node/submitter/placing.ts'
 
 test.each([
   ['any machine', undefined, {}, 'local'],
@@ -13,7 +13,7 @@ test.each([
     'local',
   ],
 ] as const)('a task asks for %s: without --fallback it is %j', (_, on, demand, fallback) => {
-  expect(fallbackOf({ on, demand }, nodeId('desk'))).toEqual({ fallback, mayBind: true })
+  expect(resolveFallbackPolicy({ on, demand }, nodeId('desk'))).toEqual({ fallback, mayBind: true })
 })
 
 test('a node that does not exist is named, with the one that was probably meant', () => {

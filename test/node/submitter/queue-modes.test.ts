@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type Demand, unixMs } from '../../../src/base/index.ts'
-import { stateText } from '../../../src/node/submitter/explaining.ts'
+import { describeTaskState } from '../../../src/node/submitter/explaining.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { type Options, TaskScene } from '../support/task-scene.ts'
 
@@ -47,7 +47,7 @@ test('3 nodes, interrupt, the worker is cut off and the submitter restarts: the 
   scene.cut('ab', 'bc')
   const next = submit('interrupt', 100, { on: 'c' })
   await scene.mesh.time.run(100)
-  expect(stateText(next.task.record)).toBe(
+  expect(describeTaskState(next.task.record)).toBe(
     'waits until the earlier tasks of the session "notebook" have ended',
   )
   expect((await scene.finish(await scene.restart(next.task.taskId))).state).toBe('completed')

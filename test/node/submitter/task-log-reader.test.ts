@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import type { CodedError } from '../../../src/base/index.ts'
 import type { LogEvent, LogRequest } from '../../../src/node/control/index.ts'
-import { type PrintingTask, readTaskLog } from '../../../src/node/submitter/task-log-reader.ts'
+import { type FollowableTask, readTaskLog } from '../../../src/node/submitter/task-log-reader.ts'
 import type { OutputLog } from '../../../src/task/index.ts'
 
 const noSignal = new AbortController().signal
@@ -20,7 +20,7 @@ async function logOf(...chunks: readonly string[]): Promise<OutputLog> {
   return log
 }
 
-class Task implements PrintingTask {
+class Task implements FollowableTask {
   isSettled = false
   private next = Promise.withResolvers<void>()
 

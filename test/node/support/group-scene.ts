@@ -3,7 +3,7 @@ import { expect } from 'vitest'
 import { taskId } from '../../../src/base/index.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import type { Device } from '../../../src/placement/index.ts'
-import { membersOf, type TaskRecord } from '../../../src/task/index.ts'
+import { listGroupRanks, type TaskRecord } from '../../../src/task/index.ts'
 import type { Options } from './task-scene.ts'
 import { VirtualMesh, type VirtualNode } from './virtual-mesh.ts'
 
@@ -70,7 +70,7 @@ export class GroupScene {
   async finish({ task }: Submission, at = 'a'): Promise<TaskRecord> {
     const group = this.mesh.get(at).node.submitter.find(task.taskId)
     await this.mesh.time.until('the group has its result', () => group.isSettled, 600_000)
-    const ids = new Set<string>(membersOf(group.task.record).map((member) => member.taskId))
+    const ids = new Set<string>(listGroupRanks(group.task.record).map((member) => member.taskId))
     const spans = this.mesh.nodes.flatMap(({ executor }) => executor.spans)
     expect(spans.filter(({ key, to }) => ids.has(key) && to === undefined)).toEqual([])
     return group.task.record

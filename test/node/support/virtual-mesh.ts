@@ -25,7 +25,7 @@ import type {
   Execution,
   ExecutionEnd,
   ExecutionSpec,
-  Leftover,
+  LeftoverExecution,
   OutputReader,
 } from '../../../src/exec/index.ts'
 import { create as createSchedules } from '../../../src/features/schedules/node/index.ts'
@@ -301,7 +301,7 @@ export class VirtualMesh {
   async boot(
     name: string,
     config: Partial<NodeConfig> = {},
-    leftovers: readonly Leftover[] = [],
+    leftovers: readonly LeftoverExecution[] = [],
   ): Promise<void> {
     const entry = this.get(name)
     const features = this.versions.get(name) ?? LOG_FEATURES

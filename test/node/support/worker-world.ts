@@ -12,10 +12,10 @@ import {
   type PeerId,
   silentLogger,
 } from '../../../src/base/index.ts'
-import type { Execution, ExecutionSpec, Leftover, OutputReader } from '../../../src/exec/index.ts'
+import type { Execution, ExecutionSpec, LeftoverExecution, OutputReader } from '../../../src/exec/index.ts'
 import type { AdminState } from '../../../src/membership/index.ts'
 import type { AuthorityClient } from '../../../src/node/authority/authority-client.ts'
-import { EventSources } from '../../../src/node/events/event-sources.ts'
+import { EventRecorder } from '../../../src/node/events/event-sources.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { TaskLink } from '../../../src/node/transport/task-link.ts'
@@ -182,7 +182,7 @@ export class WorkerWorld {
     return submitter
   }
 
-  async boot(leftovers: readonly Leftover[] = []): Promise<void> {
+  async boot(leftovers: readonly LeftoverExecution[] = []): Promise<void> {
     this.life = new Incarnation(this.time)
     this.lives += 1
     this.stores = await openMemoryStores(this.disk)
@@ -212,7 +212,7 @@ export class WorkerWorld {
       life: this.lives,
       scheduler: this.life,
       logger: silentLogger,
-      events: new EventSources({ record }, this.life, (peer) => peer as string as NodeId),
+      events: new EventRecorder({ record }, this.life, (peer) => peer as string as NodeId),
       sleptMs: () => undefined,
       driftRatio: DRIFT,
       stopBudget: { graceMs: 500, proofMs: 250 },
@@ -228,7 +228,7 @@ export class WorkerWorld {
   }
 
   /** SIGKILL. Executions are proven to be gone unless `leftovers` lists them. */
-  async restart(leftovers: readonly Leftover[] = []): Promise<void> {
+  async restart(leftovers: readonly LeftoverExecution[] = []): Promise<void> {
     this.kill()
     await this.boot(leftovers)
     await this.time.run(50)

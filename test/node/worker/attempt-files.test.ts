@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { CodedError, silentLogger } from '../../../src/base/index.ts'
-import { attemptFiles } from '../../../src/node/worker/attempt-files.ts'
+import { createAttemptFiles } from '../../../src/node/worker/attempt-files.ts'
 import { NO_FILES, type TaskFiles } from '../../../src/node/worker/worker-context.ts'
 import type { OfferRecord, Outcome } from '../../../src/task/index.ts'
 
@@ -23,7 +23,7 @@ function attempt(files: Partial<TaskFiles> = {}) {
     ...files,
   }
   const context = { files: () => parts, logger: silentLogger }
-  const made = attemptFiles(context, RECORD, () => undefined)
+  const made = createAttemptFiles(context, RECORD, () => undefined)
   if (made === undefined) throw new RangeError('a task with files')
   const end = (outcome: Outcome) => new Promise<Outcome>((resolve) => made.collect(outcome, resolve))
   return { made, asked, end }

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
-import type { RemainingProcess } from '../../../src/exec/index.ts'
-import { outcomeOf } from '../../../src/node/worker/execution-spec.ts'
+import type { UnkillableProcess } from '../../../src/exec/index.ts'
+import { buildAttemptOutcome } from '../../../src/node/worker/execution-spec.ts'
 
 const root = { pid: 42, command: 'sleep 300', isProtected: true }
 const hung = { pid: 43, command: 'tar -x', isProtected: false }
 
-function unproven(...remaining: RemainingProcess[]): string | undefined {
+function unproven(...remaining: UnkillableProcess[]): string | undefined {
   const end = { exitCode: undefined, signal: 'SIGHUP', cause: 'killed-on-order', quiet: false } as const
-  return outcomeOf({ ...end, remaining }, 0).unproven
+  return buildAttemptOutcome({ ...end, remaining }, 0).unproven
 }
 
 test('an end that is not proven names the processes that are left, and what ends them', () => {

@@ -16,7 +16,7 @@ import {
   silentLogger,
 } from '../../../src/base/index.ts'
 import { type Execution, type ExecutionDeadline, GuardianClient } from '../../../src/exec/index.ts'
-import { DriverClient } from '../../../src/gpu/index.ts'
+import { NvidiaClient } from '../../../src/gpu/index.ts'
 import { DeviceWatch } from '../../../src/node/devices/device-watch.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
@@ -48,14 +48,14 @@ async function world(fake = FakeDriver.build()): Promise<World> {
   const events: NewEvent[] = []
   const watch = new DeviceWatch({
     kind: 'nvidia',
-    driver: new DriverClient({ library: fake.library, logger: silentLogger }),
+    driver: new NvidiaClient({ library: fake.library, logger: silentLogger }),
     clock,
     scheduler: new SystemScheduler(),
     logger: silentLogger,
     meta: { get: () => undefined, put: () => Promise.resolve() },
     events: { record: (event) => events.push(event) },
     self: nodeId('attic'),
-    livesAs: (pid) => readProcess(pid)?.startTicks,
+    startTicksOf: (pid) => readProcess(pid)?.startTicks,
     pollEveryMs: 5000,
     desktopMib: 1536,
     onSample: () => undefined,

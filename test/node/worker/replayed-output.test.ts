@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bootMs, type ExecutionId } from '../../../src/base/index.ts'
 import { NO_DEADLINE } from '../../../src/exec/index.ts'
-import { creditOf, type GuardianEvent } from '../../../src/exec/protocol.ts'
+import { computeOutputCredit, type GuardianEvent } from '../../../src/exec/protocol.ts'
 import { SurvivingCommand } from '../../../src/exec/surviving-command.ts'
 import type { AttemptOutput } from '../../../src/node/worker/attempt-output.ts'
 import { MaskedOutput } from '../../../src/node/worker/masked-output.ts'
@@ -72,7 +72,7 @@ test('wherever the node crashes, each byte is stored once, secrets are masked, a
       const deliver = async (count: number) => {
         for (const event of events.splice(0, count).filter((one) => one.kind === 'output')) {
           await node.masked.take(event.stream, event.bytes)
-          guardian.acknowledge(creditOf(event.bytes))
+          guardian.acknowledge(computeOutputCredit(event.bytes))
         }
       }
 
@@ -80,7 +80,7 @@ test('wherever the node crashes, each byte is stored once, secrets are masked, a
         if (does === 'stdout' || does === 'stderr') {
           const bytes = new TextEncoder().encode(text.slice(printed[does], printed[does] + count))
           printed[does] += count
-          owed += creditOf(bytes)
+          owed += computeOutputCredit(bytes)
           guardian.onEvent({ kind: 'output', executionId, stream: does, bytes }, bootMs(0))
         } else if (does === 'deliver') await deliver(count)
         else if (does === 'warn') await node.masked.notify(Buffer.from('!!!'))

@@ -3,7 +3,7 @@ import type { Cli } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import { formatUnaskedNodes, nameOfTask } from '../listing.ts'
-import { ANYWHERE_CALLS, isWholeId } from '../spec.ts'
+import { ANYWHERE_CALLS, isFullTaskId } from '../spec.ts'
 
 /** Ignores the error from an older node (not restarted since an update), which supports only full task ids. */
 export function ignoreUnknownCallError(thrown: unknown): undefined {
@@ -13,7 +13,7 @@ export function ignoreUnknownCallError(thrown: unknown): undefined {
 
 /** @returns `undefined` if `typed` must be treated as a full task id. */
 export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined> {
-  if (isWholeId(typed) || typed === '') return undefined
+  if (isFullTaskId(typed) || typed === '') return undefined
   const found = await cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends }).catch(ignoreUnknownCallError)
   if (found === undefined) return undefined
   const { task, unasked } = found
@@ -27,7 +27,7 @@ export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<
   return task.taskId
 }
 
-export async function tasksOfMesh(cli: Cli): Promise<readonly TaskView[] | undefined> {
+export async function listRunningMeshTasks(cli: Cli): Promise<readonly TaskView[] | undefined> {
   const query = { mesh: true, states: ['running'], limit: LIMITS.taskPageMax } as const
   const page = await cli
     .clientOf(ANYWHERE_CALLS)

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { commandLine, LIMITS, TASK_STATES, unixMs } from '../../../base/index.ts'
+import { LIMITS, quoteForShell, TASK_STATES, unixMs } from '../../../base/index.ts'
 import {
   addCommand,
   type Cli,
@@ -19,7 +19,7 @@ import {
   stateColour,
 } from '../../../cli/render/index.ts'
 import type { TaskPage, TaskQuery, TaskState, TaskView } from '../../../node/control/index.ts'
-import { newestFirst, pageOf } from '../listing.ts'
+import { newestFirst, selectTaskPage } from '../listing.ts'
 import { ANYWHERE_CALLS } from '../spec.ts'
 import { ignoreUnknownCallError } from './find-task.ts'
 
@@ -144,7 +144,7 @@ async function collect(cli: Cli, query: Omit<TaskQuery, 'limit'>, limit: number)
       limit: Math.min(limit - all.tasks.length, LIMITS.taskPageMax),
     }
     const page = (await cli.clientOf(ANYWHERE_CALLS).searchTasks(asked).catch(ignoreUnknownCallError)) ?? {
-      ...pageOf(await cli.client.tasks(), asked),
+      ...selectTaskPage(await cli.client.tasks(), asked),
       unasked: [],
     }
     all = { ...page, tasks: all.tasks.concat(page.tasks), unasked: all.unasked.concat(page.unasked) }
@@ -175,7 +175,7 @@ function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): read
     },
     {
       title: 'COMMAND',
-      cell: ({ name, argv }) => `${name === undefined ? '' : `${name}: `}${commandLine(argv)}`,
+      cell: ({ name, argv }) => `${name === undefined ? '' : `${name}: `}${quoteForShell(argv)}`,
     },
   ]
 }

@@ -13,9 +13,9 @@ import {
   matchesTaskQuery,
   mergeTaskPages,
   nameOfTask,
-  type Page,
   searchTextOf,
-  wordsOf,
+  splitSearchWords,
+  type TaskPageSlice,
 } from '../listing.ts'
 
 /** A key combines the submission time and a serial number, so every index is already in list order. */
@@ -50,7 +50,7 @@ interface HistoryInit {
   readonly tasksMax?: number
 }
 
-export class History {
+export class TaskHistory {
   private readonly init: HistoryInit
   private database: DatabaseSync | undefined
   private untrimmed = TRIM_EVERY
@@ -76,7 +76,7 @@ export class History {
     return task?.taskId === id ? task : undefined
   }
 
-  search(query: TaskQuery, id?: TaskId): Page {
+  search(query: TaskQuery, id?: TaskId): TaskPageSlice {
     const since = Math.max(query.sinceUnixMs ?? 0, this.init.clock.wall() - LIMITS.historyKeptMs)
     const tasks: TaskView[] = []
     this.withDatabase(false, (database) => {
@@ -180,11 +180,13 @@ function insert(database: DatabaseSync, tasks: readonly TaskView[]): void {
 function buildSelect(query: TaskQuery, since: number, id?: TaskId): { sql: string; values: SQLInputValue[] } {
   const { states, name, idPrefix, node, partOf, members, before } = query
   const isFolded = partOf === undefined && members !== 'all'
-  const indexed = isFolded ? wordsOf(query).filter((word) => [...word].length >= INDEXED_CHARS_MIN) : []
+  const indexed = isFolded
+    ? splitSearchWords(query).filter((word) => [...word].length >= INDEXED_CHARS_MIN)
+    : []
   const key = indexed.length > 0 ? 'words.rowid' : 'tasks.key'
   // A unary `+` stops SQLite from using the indexes on state and parent. They are slower than a lookup by name or id, and slow a text scan down.
   const isSelective = (name ?? idPrefix ?? partOf) !== undefined
-  const isScan = node !== undefined || wordsOf(query).length > 0
+  const isScan = node !== undefined || splitSearchWords(query).length > 0
   const plus = isSelective || isScan ? '+' : ''
   const conditions: (readonly [string, ...SQLInputValue[]] | false | undefined)[] = [
     ['ended >= ?', since],
@@ -197,7 +199,7 @@ function buildSelect(query: TaskQuery, since: number, id?: TaskId): { sql: strin
       'words MATCH ?',
       indexed.map((word) => `"${word.replaceAll('"', '""')}"`).join(' '),
     ],
-    ...wordsOf(query).map((word) => ['instr(tasks.text, ?)', word] as const),
+    ...splitSearchWords(query).map((word) => ['instr(tasks.text, ?)', word] as const),
     isFolded && [`${plus}part_of IS NULL`],
     partOf && ['part_of = ?', partOf],
     // The `by_state` index is in list order only for a single state with array members excluded.

@@ -1,33 +1,34 @@
 import { join } from 'node:path'
 import type { TaskView } from '../../../node/control/index.ts'
-import { causeOf, type FeatureParts, type Host, noSuchNode, taskView } from '../../../node/index.ts'
+import { type FeatureParts, type Host, noSuchNode, readCausingRules, taskView } from '../../../node/index.ts'
 import { commandOf } from '../../../task/index.ts'
 import type { ANYWHERE_CALLS } from '../spec.ts'
 import { TaskCallForwarder } from './forwarding.ts'
-import { History } from './history.ts'
+import { TaskHistory } from './history.ts'
 import { KnownTasks } from './known-tasks.ts'
 import { MeshTasks } from './mesh-tasks.ts'
 import { findTask } from './task-names.ts'
 
 // Exported for benchmarks.
-export { History } from './history.ts'
+export { TaskHistory } from './history.ts'
 
 /** The service that the keeper feature uses. */
 export interface TaskLookupService {
-  readonly history: Pick<History, 'add' | 'get'>
+  readonly history: Pick<TaskHistory, 'add' | 'get'>
   readonly forwarding: Pick<TaskCallForwarder, 'forward' | 'callAt'>
   readonly mesh: Pick<MeshTasks, 'locate'>
 }
 
 export function create(host: Host): FeatureParts<typeof ANYWHERE_CALLS, TaskLookupService> {
-  const history = new History({ ...host, path: join(host.dataDir, 'history.sqlite') })
+  const history = new TaskHistory({ ...host, path: join(host.dataDir, 'history.sqlite') })
   host.onStop(() => history.close())
   const known = new KnownTasks(host, history)
   const mesh = new MeshTasks(host, known)
   const forwarding = new TaskCallForwarder(host, known, mesh)
   const isTyped = ({ taskId, typedOn = host.identity.nodeId }: TaskView): boolean => {
     const { schedule, model, work } = host.node.submitter.get(taskId)?.task.record ?? {}
-    const isDerived = (schedule ?? model ?? causeOf(work) ?? (work && commandOf(work)?.inside)) !== undefined
+    const isDerived =
+      (schedule ?? model ?? readCausingRules(work) ?? (work && commandOf(work)?.inside)) !== undefined
     return typedOn === host.identity.nodeId && !isDerived
   }
   const search: MeshTasks['search'] = async (query) => {

@@ -11,25 +11,25 @@ import {
   type TaskView,
 } from '../../../node/control/index.ts'
 import { type Host, taskView, type WorkerAttempt } from '../../../node/index.ts'
-import { buildEmptyTaskDetail, mergeTaskPages, type Page, pageOf } from '../listing.ts'
+import { buildEmptyTaskDetail, mergeTaskPages, selectTaskPage, type TaskPageSlice } from '../listing.ts'
 import { WorkerTaskCalls } from './at-worker.ts'
-import type { History } from './history.ts'
+import type { TaskHistory } from './history.ts'
 
 /** The origin of a query. `mesh` means this machine, collecting its own part of a mesh-wide listing. */
 type Asker = 'here' | 'mesh' | 'other machine'
 
 export class KnownTasks {
   private readonly host: Host
-  private readonly history: History
+  private readonly history: TaskHistory
   private readonly worker: WorkerTaskCalls
 
-  constructor(host: Host, history: History) {
+  constructor(host: Host, history: TaskHistory) {
     this.host = host
     this.history = history
     this.worker = new WorkerTaskCalls(host)
   }
 
-  list(query: TaskQuery, asker: Asker): Page {
+  list(query: TaskQuery, asker: Asker): TaskPageSlice {
     const own = this.host.core.tasks()
     const current = [
       ...own.filter((task) => this.isShown(task, asker)),
@@ -37,7 +37,7 @@ export class KnownTasks {
     ]
     const old = this.history.search(query)
     const shown = { ...old, tasks: old.tasks.filter((task) => this.isShown(task, asker)) }
-    return mergeTaskPages([pageOf(current, query), shown], query.limit)
+    return mergeTaskPages([selectTaskPage(current, query), shown], query.limit)
   }
 
   get(id: TaskId, asker: Asker): TaskView | undefined {

@@ -9,7 +9,7 @@ import {
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
-import { blockerOf, type MemberView } from '../../../membership/index.ts'
+import { findNewWorkBlocker, type MemberView } from '../../../membership/index.ts'
 import {
   absent,
   type TaskPage,
@@ -25,7 +25,7 @@ import {
 import type { Host } from '../../../node/index.ts'
 import { jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { abridgeTaskView, mergeTaskPages, type Page, rankTaskSource } from '../listing.ts'
+import { abridgeTaskView, mergeTaskPages, rankTaskSource, type TaskPageSlice } from '../listing.ts'
 import type { KnownTasks } from './known-tasks.ts'
 
 const LIST = peerRequest('tasks.list', {
@@ -79,7 +79,7 @@ export class MeshTasks {
 
   refuseBarred(peer: PeerId): void {
     const { orders, rpc } = this.host.node
-    const blocker = blockerOf({ ...orders.adminState(peer), maintenance: undefined })
+    const blocker = findNewWorkBlocker({ ...orders.adminState(peer), maintenance: undefined })
     if (blocker !== undefined)
       throw new CodedError('task.asker_barred', { node: rpc.nameOf(peer), how: blocker })
   }
@@ -89,7 +89,7 @@ export class MeshTasks {
     if (query.mesh !== true) return { ...this.known.list(query, 'here'), unasked: [] }
     const refusal = node.rights.refusalHere(ADMIN)
     if (refusal !== undefined) throw refusal
-    const pages = new Map<NodeId, Page>([[identity.nodeId, this.known.list(query, 'mesh')]])
+    const pages = new Map<NodeId, TaskPageSlice>([[identity.nodeId, this.known.list(query, 'mesh')]])
     const hidden: UnqueriedNode[] = []
     const unasked = await this.askAll(async ({ peer, nodeId }) => {
       const page = await node.rpc.request(peer, LIST, query, LIMITS.taskSearchTimeoutMs)
@@ -149,7 +149,7 @@ export class MeshTasks {
   }
 }
 
-function shrinkToSizeLimit(page: Page): Page {
+function shrinkToSizeLimit(page: TaskPageSlice): TaskPageSlice {
   const { length } = page.tasks
   if (length <= 1 || Buffer.byteLength(toJson(page)) <= LIMITS.taskPageBytesMax) return page
   return shrinkToSizeLimit(mergeTaskPages([page], Math.floor(length / 2)))

@@ -28,7 +28,7 @@ import type { TaskRecord } from '../../../task/index.ts'
 import type { ArtifactsRequest, ArtifactsView } from '../spec.ts'
 import { ArtifactStore } from './kept-artifacts.ts'
 import { Outbox } from './outbox.ts'
-import { type Piece, pieceSchema, readArtifactPieces } from './piece.ts'
+import { type ArtifactPiece, artifactPieceSchema, readArtifactPieces } from './piece.ts'
 
 interface ArtifactsInit {
   readonly dataDir: string
@@ -52,7 +52,11 @@ const PIECE_MS_MAX = 30_000
 /** The timeout of a fetch is short, because a user is waiting. The transfer continues after the timeout. */
 const FETCH_MS_MAX = 5000
 
-const PUT = peerRequest('artifacts.put', { roles: EXECUTING_ROLES, input: pieceSchema, output: EMPTY_BODY })
+const PUT = peerRequest('artifacts.put', {
+  roles: EXECUTING_ROLES,
+  input: artifactPieceSchema,
+  output: EMPTY_BODY,
+})
 /** Asks a worker to send the artifacts of an execution now. The answer says whether all have arrived. */
 const FETCH = peerRequest('artifacts.fetch', {
   roles: SUBMITTING_ROLES,
@@ -108,7 +112,7 @@ export class Artifacts {
     }
     const { record } = this.node.submitter.find(id).task
     const missing = fetches ? await this.fetch(record) : undefined
-    if (add !== undefined) await this.store.put(id, await piecesToAdd(add))
+    if (add !== undefined) await this.store.put(id, await readAddedFilePieces(add))
     if (piece !== undefined)
       await this.store.put(id, [{ ...piece, bytes: Buffer.from(piece.base64, 'base64') }])
     const { artifacts, trouble = missing } = await this.store.list(id)
@@ -116,7 +120,7 @@ export class Artifacts {
   }
 
   /** @throws CodedError `task.no_artifact`, `limit.exceeded` */
-  async read(id: TaskId, name: string): Promise<readonly Piece[]> {
+  async read(id: TaskId, name: string): Promise<readonly ArtifactPiece[]> {
     const path = (await this.of(id, { fetches: false })).artifacts.find((one) => one.name === name)?.path
     const pieces =
       path === undefined ? undefined : await readArtifactPieces(path, name).catch(() => undefined)
@@ -142,7 +146,10 @@ export class Artifacts {
   }
 
   /** Fencing: only the worker of the newest attempt changes the artifacts of a task. */
-  private async receive(from: PeerId, { execution, ...piece }: Piece & { execution: string }): Promise<void> {
+  private async receive(
+    from: PeerId,
+    { execution, ...piece }: ArtifactPiece & { execution: string },
+  ): Promise<void> {
     const id = taskId(taskOf(execution))
     const { attempt } = this.node.submitter.find(id).task.record
     if (attempt?.peer !== from || executionIdOf({ ...attempt, taskId: id }) !== execution)
@@ -165,7 +172,7 @@ export class Artifacts {
   }
 }
 
-export async function piecesToAdd(path: string): Promise<readonly Piece[]> {
+export async function readAddedFilePieces(path: string): Promise<readonly ArtifactPiece[]> {
   try {
     return await readArtifactPieces(await realpath(path), basename(path))
   } catch (cause) {

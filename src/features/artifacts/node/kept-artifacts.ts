@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { CodedError, describeFileError, LIMITS, type TaskId, unixMs } from '../../../base/index.ts'
 import { syncFolder } from '../../../node/identity/index.ts'
 import type { ArtifactsView, ArtifactView } from '../spec.ts'
-import type { Piece } from './piece.ts'
+import type { ArtifactPiece } from './piece.ts'
 
 interface TaskArtifacts {
   readonly files: Map<string, ArtifactView>
@@ -51,7 +51,7 @@ export class ArtifactStore {
    * The last piece makes the artifact durable, and replaces its earlier version.
    * @throws CodedError `limit.exceeded`, `wire.malformed` for a piece out of order, `store.write_failed`
    */
-  put(task: TaskId, pieces: readonly Piece[]): Promise<void> {
+  put(task: TaskId, pieces: readonly ArtifactPiece[]): Promise<void> {
     return this.inTurn(async (tasks) => {
       const kept = tasks.get(task) ?? { files: new Map(), bytes: 0, next: undefined }
       tasks.delete(task)
@@ -92,7 +92,7 @@ export class ArtifactStore {
   }
 }
 
-async function write(folder: string, kept: TaskArtifacts, piece: Piece): Promise<void> {
+async function write(folder: string, kept: TaskArtifacts, piece: ArtifactPiece): Promise<void> {
   const { name, size, offset, bytes } = piece
   const total = kept.bytes - (kept.files.get(name)?.bytes ?? 0) + size
   const refusal = refusalOf(piece, total, kept.files.size + (kept.files.has(name) ? 0 : 1))
@@ -116,7 +116,7 @@ async function write(folder: string, kept: TaskArtifacts, piece: Piece): Promise
   await syncFolder(folder)
 }
 
-function refusalOf({ name, size }: Piece, total: number, count: number): CodedError | undefined {
+function refusalOf({ name, size }: ArtifactPiece, total: number, count: number): CodedError | undefined {
   const shown = name.slice(0, LIMITS.fileNameBytesMax)
   const exceeded = [
     {

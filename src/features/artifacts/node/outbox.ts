@@ -17,7 +17,7 @@ import {
 } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import type { ArtifactView } from '../spec.ts'
-import { type Piece, readArtifactPieces } from './piece.ts'
+import { type ArtifactPiece, readArtifactPieces } from './piece.ts'
 
 interface OutboxInit {
   readonly folder: string
@@ -26,7 +26,7 @@ interface OutboxInit {
   readonly logger: Logger
   readonly canReach: (peer: PeerId) => boolean
   /** @throws CodedError `limit.exceeded` or `task.unknown` when the submitter will never take the file. */
-  readonly send: (to: PeerId, execution: ExecutionId, piece: Piece) => Promise<void>
+  readonly send: (to: PeerId, execution: ExecutionId, piece: ArtifactPiece) => Promise<void>
   readonly lost: (submitter: PeerId, execution: ExecutionId) => void
 }
 

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { bytesSchema, CodedError, LIMITS } from '../../../base/index.ts'
 import { isOpenFileInFolder } from '../../../os/index.ts'
 
-export const pieceSchema = z.object({
+export const artifactPieceSchema = z.object({
   /** Names the task and its lease. */
   execution: z.string().max(LIMITS.idBytesMax),
   name: z.string().min(1),
@@ -12,7 +12,7 @@ export const pieceSchema = z.object({
   offset: z.int().nonnegative(),
   bytes: bytesSchema,
 })
-export type Piece = Omit<z.infer<typeof pieceSchema>, 'execution'>
+export type ArtifactPiece = Omit<z.infer<typeof artifactPieceSchema>, 'execution'>
 
 /**
  * Reads the whole file up front, because the task may rewrite it during the transfer. An oversized file is not read; it yields one empty
@@ -24,7 +24,7 @@ export async function readArtifactPieces(
   path: string,
   name: string,
   within?: string,
-): Promise<readonly Piece[]> {
+): Promise<readonly ArtifactPiece[]> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
     if (within !== undefined && !isOpenFileInFolder(file.fd, within))

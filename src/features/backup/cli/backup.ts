@@ -1,7 +1,7 @@
 /** `populi backup` and `populi restore`. Their code is loaded when they are called, because it would slow other commands down. */
 
 import type { Command } from 'commander'
-import { commandLine } from '../../../base/index.ts'
+import { quoteForShell } from '../../../base/index.ts'
 import { formatDuration as duration, formatLocalTime as moment } from '../../../base/values/index.ts'
 import { absolutePath, addCommand, type Cli, confirmWithUser } from '../../../cli/index.ts'
 import { joinWithAnd, printable, renderFields } from '../../../cli/render/index.ts'
@@ -73,7 +73,7 @@ export function addRestore(cli: Cli, program: Command): void {
       const text = `This machine will become ${nodeId} as of ${moment(madeUnixMs)}. Later changes of the mesh are lost, and the former disk of ${nodeId} must never be started again.\n${planText(plan, 'will be')}`
       if (!yes && !(await confirmWithUser(cli, text, 'Restore the mesh here?', 'populi restore'))) return
       const restored = { ...summary, ...(await carryOut()), ...plan, dataDir: cli.dataDir }
-      const up = commandLine(['populi', 'up', ...cli.meshWords])
+      const up = quoteForShell(['populi', 'up', ...cli.meshWords])
       await cli.answer(
         restored,
         () =>

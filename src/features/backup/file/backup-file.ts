@@ -8,12 +8,12 @@ import {
   BACKUP_FILE_NAMES,
   type BackupContents,
   type BackupSummary,
-  contentsSchema,
+  backupContentsSchema,
   type MeshCopy,
   meshCopySchema,
-  summaryOf,
+  summarizeBackup,
 } from './contents.ts'
-import { HEAD_BYTES, isBackup, seal, unseal } from './seal.ts'
+import { BACKUP_HEADER_BYTES, decryptBackup, encryptBackup, isBackup } from './seal.ts'
 
 export interface Backup {
   readonly mesh: MeshCopy
@@ -35,11 +35,11 @@ export async function writeBackup(path: string, init: NewBackup): Promise<Backup
   const passphrase = await init.passphrase()
   const copy = init.copy()
   const [bytes, summary] = await Promise.all([
-    seal(
+    encryptBackup(
       copy.then((mesh) => encode({ mesh, files } satisfies BackupContents)),
       passphrase,
     ),
-    copy.then((mesh) => summaryOf(path, decode(meshCopySchema, mesh, 'state of the mesh'))),
+    copy.then((mesh) => summarizeBackup(path, decode(meshCopySchema, mesh, 'state of the mesh'))),
   ])
   try {
     replaceFile({ path: target, mode: 0o600 }, bytes)
@@ -53,9 +53,13 @@ export async function writeBackup(path: string, init: NewBackup): Promise<Backup
 export async function readBackup(path: string, passphrase: () => Promise<string>): Promise<Backup> {
   const flaw = await flawOf(path)
   if (flaw !== undefined) throw invalidFile(path, `a file of \`populi backup\` (${flaw})`)
-  const contents = decode(contentsSchema, await unseal(path, await readFile(path), passphrase), 'backup')
+  const contents = decode(
+    backupContentsSchema,
+    await decryptBackup(path, await readFile(path), passphrase),
+    'backup',
+  )
   const mesh = decode(meshCopySchema, contents.mesh, 'backup')
-  return { mesh, files: contents.files, summary: summaryOf(path, mesh) }
+  return { mesh, files: contents.files, summary: summarizeBackup(path, mesh) }
 }
 
 /** Resolves symlinks in `path`. An existing file must be a backup or empty, such as one from `mktemp`. */
@@ -74,7 +78,7 @@ async function flawOf(path: string): Promise<string | undefined> {
     const found = await stat(path)
     if (!found.isFile()) return found.isDirectory() ? 'it is a folder' : 'it is not a regular file'
     const file = await open(path)
-    const { buffer } = await file.read(Buffer.alloc(HEAD_BYTES)).finally(() => file.close())
+    const { buffer } = await file.read(Buffer.alloc(BACKUP_HEADER_BYTES)).finally(() => file.close())
     return isBackup(buffer) && found.size <= LIMITS.backupBytesMax ? undefined : 'it contains something else'
   } catch (cause) {
     return describeFileError(cause)

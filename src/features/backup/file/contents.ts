@@ -21,7 +21,7 @@ const machineSchema = z.object({
   isAdmin: z.boolean(),
   isVoter: z.boolean(),
 })
-export type Machine = z.output<typeof machineSchema>
+export type BackupMachine = z.output<typeof machineSchema>
 
 /** The part of a backup that the running node supplies. It contains none of the machine's keys. */
 export const meshCopySchema = z.object({
@@ -40,12 +40,12 @@ export const meshCopySchema = z.object({
 })
 export type MeshCopy = z.output<typeof meshCopySchema>
 
-export const contentsSchema = z.object({
+export const backupContentsSchema = z.object({
   /** An encoded `MeshCopy`. */
   mesh: bytesSchema,
   files: z.partialRecord(z.enum(BACKUP_FILE_NAMES), bytesSchema),
 })
-export type BackupContents = z.output<typeof contentsSchema>
+export type BackupContents = z.output<typeof backupContentsSchema>
 
 export interface Fingerprint {
   /** The number of rows in each table that has any. Admin orders count as the table `order`. */
@@ -54,7 +54,7 @@ export interface Fingerprint {
   readonly digest: string
 }
 
-export function fingerprintOf({ records, orders }: Pick<MeshCopy, 'records' | 'orders'>): Fingerprint {
+export function fingerprintMeshState({ records, orders }: Pick<MeshCopy, 'records' | 'orders'>): Fingerprint {
   const all = [...records, ...orders.map((order, at) => [`order/${at}`, encode(order)] as const)]
   const rows: Record<string, number> = {}
   const hash = createHash('sha256')
@@ -72,7 +72,7 @@ export interface BackupSummary extends Fingerprint, Pick<MeshCopy, 'scopeId' | '
   readonly nodeId: string
 }
 
-export function summaryOf(path: string, mesh: MeshCopy): BackupSummary {
+export function summarizeBackup(path: string, mesh: MeshCopy): BackupSummary {
   const { self, scopeId, madeUnixMs } = mesh
-  return { path, nodeId: self.node, scopeId, madeUnixMs, ...fingerprintOf(mesh) }
+  return { path, nodeId: self.node, scopeId, madeUnixMs, ...fingerprintMeshState(mesh) }
 }

@@ -14,7 +14,7 @@ const FORMAT = 1
 const CIPHER = 'aes-256-gcm'
 const SALT_AT = MARK.length + 1
 const NONCE_AT = SALT_AT + 16
-export const HEAD_BYTES = NONCE_AT + 12
+export const BACKUP_HEADER_BYTES = NONCE_AT + 12
 const TAG_BYTES = 16
 const HASH_BYTES = 32
 /** Each passphrase attempt needs 128 MiB of memory, which even a small machine can spare. */
@@ -23,8 +23,8 @@ const COST = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 }
 export const isBackup = (bytes: Uint8Array): boolean => MARK.equals(bytes.subarray(0, MARK.length))
 
 /** @param contents a promise, so that collecting the contents overlaps with key derivation. */
-export async function seal(contents: Promise<Uint8Array>, passphrase: string): Promise<Buffer> {
-  const head = Buffer.concat([MARK, Buffer.of(FORMAT), randomBytes(HEAD_BYTES - SALT_AT)])
+export async function encryptBackup(contents: Promise<Uint8Array>, passphrase: string): Promise<Buffer> {
+  const head = Buffer.concat([MARK, Buffer.of(FORMAT), randomBytes(BACKUP_HEADER_BYTES - SALT_AT)])
   const [key, plain] = await Promise.all([keyOf(passphrase, head), contents])
   const cipher = createCipheriv(CIPHER, key, head.subarray(NONCE_AT)).setAAD(head)
   const body = Buffer.concat([head, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
@@ -32,20 +32,20 @@ export async function seal(contents: Promise<Uint8Array>, passphrase: string): P
 }
 
 /** @param passphrase called only if the file is intact. @throws CodedError `backup.damaged`, `backup.too_new`, `backup.wrong_passphrase` */
-export async function unseal(
+export async function decryptBackup(
   path: string,
   bytes: Buffer,
   passphrase: () => Promise<string>,
 ): Promise<Buffer> {
   const body = bytes.subarray(0, -HASH_BYTES)
-  if (body.length < HEAD_BYTES + TAG_BYTES || !hashOf(body).equals(bytes.subarray(-HASH_BYTES)))
+  if (body.length < BACKUP_HEADER_BYTES + TAG_BYTES || !hashOf(body).equals(bytes.subarray(-HASH_BYTES)))
     throw new CodedError('backup.damaged', { path, why: 'a part of it is missing or was changed' })
   if (body[MARK.length] !== FORMAT) throw new CodedError('backup.too_new', { path })
-  const head = body.subarray(0, HEAD_BYTES)
+  const head = body.subarray(0, BACKUP_HEADER_BYTES)
   const decipher = createDecipheriv(CIPHER, await keyOf(await passphrase(), head), head.subarray(NONCE_AT))
   decipher.setAAD(head).setAuthTag(body.subarray(-TAG_BYTES))
   try {
-    return Buffer.concat([decipher.update(body.subarray(HEAD_BYTES, -TAG_BYTES)), decipher.final()])
+    return Buffer.concat([decipher.update(body.subarray(BACKUP_HEADER_BYTES, -TAG_BYTES)), decipher.final()])
   } catch (cause) {
     throw new CodedError('backup.wrong_passphrase', { path }, { cause })
   }

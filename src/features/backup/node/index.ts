@@ -1,8 +1,8 @@
 import { encode } from '../../../base/index.ts'
 import type { Credential } from '../../../node/identity/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
-import { credentialOf } from '../../../node/index.ts'
-import type { Machine, MeshCopy } from '../file/contents.ts'
+import { readMeshCredential } from '../../../node/index.ts'
+import type { BackupMachine, MeshCopy } from '../file/contents.ts'
 import type { BACKUP_CALLS } from '../spec.ts'
 
 /** Long enough to wait out a leader election. */
@@ -22,7 +22,7 @@ async function copyOfMesh({ identity, clock, registry, config, node, network }: 
   const { machine } = authority
   const { term, configuration } = core.status
   const { peerId, scopeId, rootPublicKey } = identity
-  const machineOf = ({ peerId: peer, nodeId }: Credential): Machine => ({
+  const machineOf = ({ peerId: peer, nodeId }: Credential): BackupMachine => ({
     peer,
     node: nodeId,
     addresses: peer === peerId ? ownAddresses : addresses.addressesOf(peer),
@@ -38,7 +38,7 @@ async function copyOfMesh({ identity, clock, registry, config, node, network }: 
     self: machineOf(identity.credential),
     others: registry
       .list()
-      .flatMap((entry) => (entry.peer === peerId ? [] : machineOf(credentialOf(identity, entry)))),
+      .flatMap((entry) => (entry.peer === peerId ? [] : machineOf(readMeshCredential(identity, entry)))),
     ttlMs: Math.max(config.leaseTtlMs, ...machine.leases().map(({ ttlMs }) => ttlMs)),
     records: machine.records(),
     orders: orders.list().map(({ signed }) => signed),

@@ -17,7 +17,12 @@ import {
   type UnixMs,
 } from '../../../base/index.ts'
 import { formatLocalTime } from '../../../base/values/index.ts'
-import { encodeStatement, OrderTable, readOrder, type SignedOrder } from '../../../membership/index.ts'
+import {
+  decodeAdminOrder,
+  encodeOrderStatement,
+  OrderTable,
+  type SignedOrder,
+} from '../../../membership/index.ts'
 import {
   createOrderSigner,
   createPrivateFile,
@@ -33,8 +38,8 @@ import {
   generationAfterLoss,
   loadOrders,
   saveAddresses,
-  saveEndedInvites,
   saveGeneration,
+  saveInvalidatedInvites,
   saveOrders,
   saveRoster,
   saveTrustedSubmitters,
@@ -45,9 +50,9 @@ import { type NodeStores, openStores } from '../../../store/index.ts'
 import type { Backup } from '../file/backup-file.ts'
 import {
   BACKUP_FILE_NAMES,
+  type BackupMachine,
   type Fingerprint,
-  fingerprintOf,
-  type Machine,
+  fingerprintMeshState,
   type MeshCopy,
 } from '../file/contents.ts'
 import { findSurvivors } from './survivors.ts'
@@ -104,7 +109,7 @@ export async function prepareRestore(dataDir: string, backup: Backup): Promise<P
   return { plan, carryOut: () => restore(dataDir, backup, machine) }
 }
 
-const namesOf = (machines: readonly Machine[]): readonly string[] => machines.map(({ node }) => node)
+const namesOf = (machines: readonly BackupMachine[]): readonly string[] => machines.map(({ node }) => node)
 
 function refuseUsed(dataDir: string): void {
   const used = [
@@ -163,7 +168,10 @@ async function fillStores(
   })
   return withStores(draft, false, async ({ state, meta }) => {
     const { records } = await state.load()
-    const fingerprint = fingerprintOf({ records: [...records], orders: loadOrders(meta, silentLogger) })
+    const fingerprint = fingerprintMeshState({
+      records: [...records],
+      orders: loadOrders(meta, silentLogger),
+    })
     if (fingerprint.digest !== summary.digest)
       throw new CodedError('backup.damaged', {
         path: summary.path,
@@ -179,7 +187,7 @@ async function fillStores(
       saveAddresses(meta, new Map(mesh.others.map(({ peer, addresses }) => [peer, addresses]))),
       saveOrders(meta, [...mesh.orders, ...expulsions(identity, mesh, now)]),
       // Invalidate all invites, because they may have been used since the backup.
-      saveEndedInvites(
+      saveInvalidatedInvites(
         meta,
         machine.invites().map(({ inviteId }) => inviteId),
       ),
@@ -200,12 +208,12 @@ async function withStores<Result>(
 /** The orders that `populi expel` would give about the other voters. */
 function expulsions({ key, peerId: issuer, scopeId }: Identity, mesh: MeshCopy, now: UnixMs): SignedOrder[] {
   const registry = new OrderTable()
-  for (const signed of mesh.orders) registry.merge(readOrder(signed))
+  for (const signed of mesh.orders) registry.merge(decodeAdminOrder(signed))
   return mesh.others
     .filter(({ isVoter }) => isVoter)
     .flatMap(({ peer: subject }) =>
       (['expel', 'retire'] as const).map((field) => {
-        const statement = encodeStatement({
+        const statement = encodeOrderStatement({
           version: 1,
           scopeId,
           issuer,

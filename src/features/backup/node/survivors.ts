@@ -15,13 +15,13 @@ import { readCredential, roleOfCredential } from '../../../node/identity/index.t
 import { LIST_ROSTER, SystemScheduler } from '../../../node/index.ts'
 import { Rpc } from '../../../node/peers/index.ts'
 import type { Backup } from '../file/backup-file.ts'
-import type { Machine, MeshCopy } from '../file/contents.ts'
+import type { BackupMachine, MeshCopy } from '../file/contents.ts'
 
 interface Survivors {
   /** Machines in the backup that are still running. None of them is an admin. */
-  readonly answering: readonly Machine[]
+  readonly answering: readonly BackupMachine[]
   /** Machines that joined after the backup, as far as the answering ones know. */
-  readonly newer: readonly Machine[]
+  readonly newer: readonly BackupMachine[]
 }
 
 /** @throws CodedError `backup.original_runs`, `backup.mesh_lives` */
@@ -38,8 +38,8 @@ export async function findSurvivors(backup: Backup): Promise<Survivors> {
 /** Returns the machines that answer. Throws if one is an admin, because it has newer state than the backup and may be a voter. */
 async function probeAndRefuseAdmins(
   { scopeId, self }: MeshCopy,
-  machines: readonly Machine[],
-): Promise<readonly Machine[]> {
+  machines: readonly BackupMachine[],
+): Promise<readonly BackupMachine[]> {
   const answering = await findRunningPeers(scopeId, machines, LIMITS.restoreAnswerMsMax)
   if (answering.includes(self)) throw new CodedError('backup.original_runs', { node: self.node })
   const admins = answering.filter(({ isAdmin }) => isAdmin).map(({ node }) => node)
@@ -51,8 +51,8 @@ async function probeAndRefuseAdmins(
 /** Asks surviving workers and submitters for machines that joined after the backup, and for the admins' current addresses. */
 async function askSurvivors(
   { mesh, files }: Backup,
-  witnesses: readonly Machine[],
-): Promise<{ readonly newer: readonly Machine[]; readonly located: readonly Machine[] }> {
+  witnesses: readonly BackupMachine[],
+): Promise<{ readonly newer: readonly BackupMachine[]; readonly located: readonly BackupMachine[] }> {
   const network = new MeshNetwork({
     scopeId: mesh.scopeId,
     listen: [],
@@ -91,7 +91,11 @@ async function askSurvivors(
 
 const ROSTER_TIMEOUT_MS = 5000
 
-async function fetchNewerMachines(witness: PeerId, rpc: Rpc, mesh: MeshCopy): Promise<readonly Machine[]> {
+async function fetchNewerMachines(
+  witness: PeerId,
+  rpc: Rpc,
+  mesh: MeshCopy,
+): Promise<readonly BackupMachine[]> {
   const known = [mesh.self, ...mesh.others].map(({ peer }) => peer)
   const { entries } = await rpc.request(witness, LIST_ROSTER, { known, withTold: true }, ROSTER_TIMEOUT_MS)
   return entries.map((entry) => {

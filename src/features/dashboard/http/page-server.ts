@@ -8,7 +8,13 @@ import { extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
-import { ByteBudget, Connections, HTTP_SERVER_TIMEOUTS, listenError, readBody } from '../../../http/index.ts'
+import {
+  ByteBudget,
+  ConnectionLimiter,
+  HTTP_SERVER_TIMEOUTS,
+  listenError,
+  readBody,
+} from '../../../http/index.ts'
 import { refusePortShadowing } from '../../../os/index.ts'
 import { checkPageHostHeader, checkSameOrigin, PAGE_SECURITY_HEADERS } from './own-page.ts'
 
@@ -38,7 +44,7 @@ const COMPRESSED_FROM_BYTES = 1024
 export class PageServer {
   private readonly init: PageServerInit
   private readonly servers = new Map<string, Server>()
-  private readonly connections = new Connections(LIMITS.pageConnectionsMax)
+  private readonly connections = new ConnectionLimiter(LIMITS.pageConnectionsMax)
   private readonly bodyBudget = new ByteBudget(LIMITS.pageConnectionsMax * LIMITS.pageRequestBytesMax)
 
   constructor(init: PageServerInit) {

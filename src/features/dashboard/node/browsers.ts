@@ -45,7 +45,7 @@ interface Visitor {
 const newSecret = (): string => randomBytes(16).toString('base64url')
 const hashOf = (secret: string): string => hash('sha256', secret)
 
-export class Browsers {
+export class BrowserSessions {
   private readonly meta: MetaStore
   private readonly clock: Clock
   private readonly saved: z.infer<typeof savedSchema>

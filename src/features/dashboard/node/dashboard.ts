@@ -22,8 +22,8 @@ import type { RoleGuard } from '../../../node/roles/index.ts'
 import { findClientUid } from '../../../os/index.ts'
 import type { PageRequest, PageServer } from '../http/index.ts'
 import type { BrowsersRequest, BrowserView, PageLinkRequest, PageLinkView } from '../spec.ts'
-import { Browsers, browserName } from './browsers.ts'
-import { answerCall, PAGE_CONTROL_CALLS } from './page-calls.ts'
+import { BrowserSessions, browserName } from './browsers.ts'
+import { answerPageCall, PAGE_CONTROL_CALLS } from './page-calls.ts'
 
 interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger' | 'audit'> {
   readonly stores: { readonly meta: Pick<OpenedNode['stores']['meta'], 'get' | 'put'> }
@@ -46,7 +46,7 @@ const signInSchema = z.object({ code: z.string() })
 
 export class Dashboard {
   private readonly init: DashboardInit
-  private readonly browsers: Browsers
+  private readonly browsers: BrowserSessions
   private open: { readonly server: PageServer; readonly port: number } | undefined
   private overlays: { readonly wanted: string; readonly listening: ListenerManager } | undefined
   private stopWaiting: StopTimer = () => undefined
@@ -54,7 +54,7 @@ export class Dashboard {
 
   constructor(init: DashboardInit) {
     this.init = init
-    this.browsers = new Browsers(init.stores.meta, init.clock, init.logger)
+    this.browsers = new BrowserSessions(init.stores.meta, init.clock, init.logger)
   }
 
   /** Never rejects, because a dashboard failure must not keep the node from starting. */
@@ -103,7 +103,7 @@ export class Dashboard {
     const who = `browser ${browser.id} (${browser.name})`
     const control = this.init.control.as(who, PAGE_CONTROL_CALLS)
     if (call !== 'sign-out')
-      return answerCall(call, { control, rights, clock, events, browser, self: identity.nodeId, body })
+      return answerPageCall(call, { control, rights, clock, events, browser, self: identity.nodeId, body })
     await this.browsers.signOut(browser.id)
     audit.record({ who, action: 'page.sign_out', subject: `${browser.id}` })
     // Deferred, so that the response is sent before its listener closes.

@@ -5,7 +5,7 @@
  */
 
 import { z } from 'zod'
-import { type Clock, CodedError, commandLine, LIMITS, type NodeId, taskId } from '../../../base/index.ts'
+import { type Clock, CodedError, LIMITS, type NodeId, quoteForShell, taskId } from '../../../base/index.ts'
 import { type Client, CORE_CALLS, taskQuerySchema } from '../../../node/control/index.ts'
 import { type EventSink, fromJson } from '../../../node/index.ts'
 import { ADMIN, type RoleGuard } from '../../../node/roles/index.ts'
@@ -13,13 +13,13 @@ import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { fetchArtifact } from '../../artifacts/index.ts'
 import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
 import { MODELS_CALLS } from '../../models/spec.ts'
-import { listedTask, modelsSummary, scheduleSummary } from '../../overview/render/index.ts'
+import { modelsSummary, scheduleSummary, toListedTask } from '../../overview/render/index.ts'
 import { OVERVIEW_CALLS } from '../../overview/spec.ts'
 import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
 import type { BrowserView, PageCalls, PageRight } from '../spec.ts'
 import { fetchTaskContent } from './task-content.ts'
 import { collectTaskCurves } from './task-curves.ts'
-import { outputPiece, searchOutput } from './task-output.ts'
+import { readOutputPiece, searchOutput } from './task-output.ts'
 
 export const PAGE_CONTROL_CALLS = {
   ...CORE_CALLS,
@@ -107,8 +107,8 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
       [seesCommands ? 'text' : 'name']: text || undefined,
     })
     const rows = tasks.map((task) => ({
-      ...listedTask(task, asked.self),
-      command: seesCommands ? commandLine(task.argv).slice(0, LIMITS.pageCommandCharsMax) : undefined,
+      ...toListedTask(task, asked.self),
+      command: seesCommands ? quoteForShell(task.argv).slice(0, LIMITS.pageCommandCharsMax) : undefined,
     }))
     return { ...page, tasks: rows }
   },
@@ -116,11 +116,11 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
     const control = allowed(asked, 'task')
     const detail = await control.task(taskId(readInput(asked, taskSchema).taskId))
     const content = abilitiesOf(asked).output ? await fetchTaskContent(control, detail) : undefined
-    return { task: listedTask(detail, asked.self), content }
+    return { task: toListedTask(detail, asked.self), content }
   },
   output: (asked) => {
     const { taskId: id, from } = readInput(asked, outputSchema)
-    return outputPiece(allowed(asked, 'logs'), taskId(id), from)
+    return readOutputPiece(allowed(asked, 'logs'), taskId(id), from)
   },
   search: (asked) => {
     const { taskId: id, text } = readInput(asked, searchSchema)
@@ -158,7 +158,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
 const MACHINE_EVENTS = ['node', 'member', 'link', 'admin', 'gpu'] as const
 
 /** @throws CodedError `page.unknown_path`, `page.no_right`, `wire.malformed`, `role.not_allowed`, and the errors of the call. */
-export function answerCall(name: string, asked: Asked): Promise<object> {
+export function answerPageCall(name: string, asked: Asked): Promise<object> {
   if (!Object.hasOwn(CALLS, name)) throw new CodedError('page.unknown_path')
   const right = REQUIRED_RIGHTS[name as Name]
   if (right !== 'see' && !asked.browser.may.includes(right)) throw new CodedError('page.no_right', { right })

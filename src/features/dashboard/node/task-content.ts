@@ -10,7 +10,7 @@ import {
 import type { CoreClient, TaskDetailView } from '../../../node/control/index.ts'
 import { counted } from '../../overview/render/index.ts'
 import type { TaskContent } from '../spec.ts'
-import { lastLines } from './task-output.ts'
+import { readLastOutputLines } from './task-output.ts'
 
 export async function fetchTaskContent(control: CoreClient, detail: TaskDetailView): Promise<TaskContent> {
   const { taskId, state, source, array } = detail
@@ -28,7 +28,7 @@ async function outputOf(
 ): Promise<TaskContent['output']> {
   if (source === 'history') return { missing: 'Its output is no longer kept.' }
   try {
-    const lines = await lastLines(control, taskId)
+    const lines = await readLastOutputLines(control, taskId)
     return lines.length === 0 ? { missing: 'It has printed nothing.' } : { lines }
   } catch (thrown) {
     return { missing: formatErrorSentences(toCodedError(thrown)) }

@@ -4,7 +4,7 @@ import { LIMITS, type NodeId, type TaskId, toCodedError } from '../../../base/in
 import type { Client, CoreClient } from '../../../node/control/index.ts'
 import type { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import type { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
-import { hasEnded, type ListedTask, listedTask } from '../../overview/render/index.ts'
+import { hasEnded, type ListedTask, toListedTask } from '../../overview/render/index.ts'
 import type { Curve, PageCalls, PageRight, TaskCurve } from '../spec.ts'
 import { MetricReader } from './metric-reader.ts'
 import { LineSplitter, readOutput } from './task-output.ts'
@@ -52,14 +52,14 @@ async function find(
   taskId: TaskId,
 ): Promise<{ tasks: readonly Named[]; isFinal: boolean }> {
   try {
-    const task = listedTask(await control.task(taskId), self)
+    const task = toListedTask(await control.task(taskId), self)
     if (!task.hasMembers) return { tasks: [task], isFinal: hasEnded(task) }
     const { tasks } = await control.searchTasks({
       mesh,
       partOf: taskId,
       limit: LIMITS.pageCurvesMax + 1,
     })
-    const members = tasks.map((member) => listedTask(member, self))
+    const members = tasks.map((member) => toListedTask(member, self))
     return { tasks: members.toReversed(), isFinal: hasEnded(task) }
   } catch (thrown) {
     return {

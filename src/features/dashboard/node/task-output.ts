@@ -22,13 +22,13 @@ export function readOutput(
   )
 }
 
-export async function lastLines(control: Logs, id: TaskId): Promise<readonly string[]> {
+export async function readLastOutputLines(control: Logs, id: TaskId): Promise<readonly string[]> {
   const output = new OutputLines()
   await readOutput(control, id, { bytes: LIMITS.pageOutputBytesMax }, (chunk) => output.add(chunk))
   return output.lines
 }
 
-export async function outputPiece(
+export async function readOutputPiece(
   control: Logs,
   id: TaskId,
   from: number,

@@ -5,7 +5,7 @@ import { formatErrorSentences, orderText } from '../../../cli/render/index.ts'
 import { findCancelNode, hasEnded } from '../../overview/render/index.ts'
 import type { MeshTaskView } from '../../overview/spec.ts'
 import type { PageCalls } from '../spec.ts'
-import { call } from './calls.ts'
+import { callNode } from './calls.ts'
 import type { Action, DashboardContext, MachineProps } from './scene.ts'
 
 export async function callAndDescribeResult<Name extends keyof PageCalls>(
@@ -14,7 +14,7 @@ export async function callAndDescribeResult<Name extends keyof PageCalls>(
   success: (value: PageCalls[Name]['gets']) => string,
   beforeFailure = '',
 ): Promise<string> {
-  const answer = await call(name, asks)
+  const answer = await callNode(name, asks)
   return answer.failure === undefined
     ? success(answer.value)
     : beforeFailure + formatErrorSentences(answer.failure)
@@ -38,7 +38,13 @@ export function ActionButton({
   )
 }
 
-export function Stop({ task, scene }: { task: MeshTaskView; scene: DashboardContext }): VNode | null {
+export function StopTaskButton({
+  task,
+  scene,
+}: {
+  task: MeshTaskView
+  scene: DashboardContext
+}): VNode | null {
   const { taskId, name, node, submitter } = task
   const isOwn = submitter === scene.view.node
   if (hasEnded(task) || !(isOwn ? scene.may.stop : scene.may.stopAny)) return null
@@ -50,7 +56,7 @@ export function Stop({ task, scene }: { task: MeshTaskView; scene: DashboardCont
   return <ActionButton scene={scene} label="Stop" of={name} question={question} run={run} />
 }
 
-export function Drain({ machine, scene }: MachineProps): VNode | null {
+export function DrainButton({ machine, scene }: MachineProps): VNode | null {
   if (!scene.may.drain) return null
   const { nodeId: node, orders } = machine
   const on = !orders.maintenance
@@ -60,7 +66,7 @@ export function Drain({ machine, scene }: MachineProps): VNode | null {
   return <ActionButton scene={scene} title={title} label={on ? 'Drain' : 'Resume'} of={node} run={run} />
 }
 
-export function StopLending({ machine, scene }: MachineProps): VNode | null {
+export function StopLendingButton({ machine, scene }: MachineProps): VNode | null {
   const { nodeId, self, remoteExecute } = machine
   if (!self || !remoteExecute || !scene.may.stopLending) return null
   const question = `Should ${nodeId} take no more tasks of other machines? Only \`populi lend on\` switches that on again.`
@@ -73,7 +79,7 @@ export function StopLending({ machine, scene }: MachineProps): VNode | null {
   return <ActionButton scene={scene} label="Stop lending" of={nodeId} question={question} run={run} />
 }
 
-export function SignOut({ scene }: { scene: DashboardContext }): VNode {
+export function SignOutButton({ scene }: { scene: DashboardContext }): VNode {
   const question = 'Sign this browser out? `populi dashboard` signs it in again.'
   const run = (): Promise<string> =>
     callAndDescribeResult('sign-out', {}, () => 'This browser is signed out.')

@@ -6,17 +6,17 @@ import {
   counted,
   filterOverview,
   METRICS_STALE_MS,
-  summaryOf,
+  summarizeOverview,
   timeSince,
 } from '../../overview/render/index.ts'
 import type { PageCalls } from '../spec.ts'
-import { SignOut } from './actions.tsx'
+import { SignOutButton } from './actions.tsx'
 import { Banners, ServerProblem } from './banners.tsx'
-import type { Failure } from './calls.ts'
-import { DIALOGS, refresh, useHashRoute, useNow, usePolledCall } from './live.ts'
+import type { PageCallFailure } from './calls.ts'
+import { DIALOGS, refreshPolledCalls, useHashRoute, useNow, usePolledCall } from './live.ts'
 import { Machines } from './machines.tsx'
 import { OnDemand } from './on-demand.tsx'
-import { Dialog, Sentence } from './parts.tsx'
+import { Dialog, TextWithCode } from './parts.tsx'
 import type { Action, DashboardContext } from './scene.ts'
 import { Tasks } from './tasks.tsx'
 
@@ -26,7 +26,7 @@ const NOTICE_MS = 10_000
 const VIEWS = ['Overview', 'Tasks', 'Schedules', 'Models'] as const
 
 /** @param refusal why the link with which the page was opened did not work. */
-export function App({ refusal }: { refusal: Failure | undefined }): VNode {
+export function App({ refusal }: { refusal: PageCallFailure | undefined }): VNode {
   const { value, failure, heardAt } = usePolledCall('look', {})
   const isOut = failure?.code === 'page.signed_out'
   if (value !== undefined && !isOut) return <Mesh state={value} failure={failure} heardAt={heardAt} />
@@ -40,7 +40,7 @@ export function App({ refusal }: { refusal: Failure | undefined }): VNode {
 
 interface MeshProps {
   readonly state: PageCalls['look']['gets']
-  readonly failure: Failure | undefined
+  readonly failure: PageCallFailure | undefined
   readonly heardAt: number
 }
 
@@ -63,7 +63,7 @@ function Mesh({ state, failure, heardAt }: MeshProps): VNode {
         <span class={`tag ${isOld ? 'red' : 'green'}`}>
           {isOld ? `not live: ${timeSince(heardAt, now)} old` : 'live'}
         </span>
-        <p class="dim">{summaryOf(view).join(' · ')}</p>
+        <p class="dim">{summarizeOverview(view).join(' · ')}</p>
         <Navigation current={shownView} />
         <input
           type="search"
@@ -89,7 +89,7 @@ function Mesh({ state, failure, heardAt }: MeshProps): VNode {
         <p class="dim">
           Leader: {view.authority.leader ?? 'none'} · Voters: {view.authority.voters.join(', ') || 'unknown'}
         </p>
-        <SignOut scene={scene} />
+        <SignOutButton scene={scene} />
       </footer>
       {DIALOGS.some((kind) => opened.has(kind)) ? (
         <OnDemand>
@@ -159,14 +159,14 @@ function useActions(): { begin: DashboardContext['begin']; question: VNode | und
   }, [result])
   const run = (action: Action): void => {
     setResult('One moment…')
-    void action.run().then(setResult).then(refresh)
+    void action.run().then(setResult).then(refreshPolledCalls)
   }
   return {
     begin: (action) => (action.question === undefined ? run(action) : setAsked(action)),
     question: asked && (
       <Dialog kind="question" label={asked.label} onClose={() => setAsked(undefined)}>
         <p>
-          <Sentence text={asked.question ?? ''} />
+          <TextWithCode text={asked.question ?? ''} />
         </p>
         <form method="dialog">
           <button type="submit">Go back</button>
@@ -180,7 +180,7 @@ function useActions(): { begin: DashboardContext['begin']; question: VNode | und
       <output class="toast">
         {result !== '' && (
           <p>
-            <Sentence text={result} />
+            <TextWithCode text={result} />
           </p>
         )}
       </output>

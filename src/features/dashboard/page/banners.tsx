@@ -3,9 +3,9 @@
 import type { VNode } from 'preact'
 import { capitalizeFirst, formatErrorSentences, shortenGpuName } from '../../../cli/render/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
-import type { Failure } from './calls.ts'
-import { linkTo } from './live.ts'
-import { Sentence } from './parts.tsx'
+import type { PageCallFailure } from './calls.ts'
+import { buildDialogLink } from './live.ts'
+import { TextWithCode } from './parts.tsx'
 
 /** More banners would push the machines off the screen. */
 const UNFOLDED_MAX = 3
@@ -30,26 +30,26 @@ function Banner({ node, subject, fault, remedy }: BannerView): VNode {
   return (
     <div class="banner yellow">
       <p>
-        {node !== undefined && <a href={linkTo('machine', node)}>{node}</a>}
+        {node !== undefined && <a href={buildDialogLink('machine', node)}>{node}</a>}
         {subject !== undefined && `${node === undefined ? '' : ', '}${shortenGpuName(subject)}`}
         {(node ?? subject) !== undefined && ': '}
-        <Sentence text={fault} />
+        <TextWithCode text={fault} />
       </p>
       {remedy !== undefined && (
         <p class="dim">
-          <Sentence text={`${capitalizeFirst(remedy)}.`} />
+          <TextWithCode text={`${capitalizeFirst(remedy)}.`} />
         </p>
       )}
     </div>
   )
 }
 
-export function ServerProblem({ failure }: { failure: Failure | undefined }): VNode | null {
+export function ServerProblem({ failure }: { failure: PageCallFailure | undefined }): VNode | null {
   if (failure === undefined) return null
   return (
     <div class="banner red" role="alert">
       <p>
-        <Sentence text={formatErrorSentences(failure)} />
+        <TextWithCode text={formatErrorSentences(failure)} />
       </p>
     </div>
   )

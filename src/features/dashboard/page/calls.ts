@@ -1,21 +1,21 @@
 /** The page's calls to its node, and the key that they carry. */
 import type { PageCalls } from '../spec.ts'
 
-export interface Failure {
+export interface PageCallFailure {
   /** Absent if the node did not respond. */
   readonly code?: string
   readonly message: string
   readonly hint: string
 }
 
-export type Answer<Name extends keyof PageCalls> =
+export type PageCallResult<Name extends keyof PageCalls> =
   | { readonly value: PageCalls[Name]['gets']; readonly failure?: undefined }
-  | { readonly value?: undefined; readonly failure: Failure }
+  | { readonly value?: undefined; readonly failure: PageCallFailure }
 
 const KEY_NAME = 'populi-key'
 /** Long enough to stop a task that ignores its first signal. */
 const TIMEOUT_MS = 15_000
-const NO_ANSWER: Failure = {
+const NO_ANSWER: PageCallFailure = {
   message: 'the node behind this page does not answer',
   hint: 'the page goes on when it is back; `populi up` on its machine starts it',
 }
@@ -32,11 +32,11 @@ function storedKey(): string {
 }
 
 /** Never rejects. */
-export async function call<Name extends keyof PageCalls>(
+export async function callNode<Name extends keyof PageCalls>(
   name: Name,
   asks: PageCalls[Name]['asks'],
   timeoutMs = TIMEOUT_MS,
-): Promise<Answer<Name>> {
+): Promise<PageCallResult<Name>> {
   try {
     const response = await fetch(`api/${name}`, {
       method: 'POST',
@@ -47,15 +47,15 @@ export async function call<Name extends keyof PageCalls>(
     const body: unknown = await response.json()
     if (response.ok) return { value: body as PageCalls[Name]['gets'] }
     // An error without a hint comes from a proxy, not from the node.
-    return { failure: 'hint' in (body as object) ? (body as Failure) : NO_ANSWER }
+    return { failure: 'hint' in (body as object) ? (body as PageCallFailure) : NO_ANSWER }
   } catch {
     return { failure: NO_ANSWER }
   }
 }
 
 /** Exchanges a link's code for a key. @returns the failure, if any. */
-export async function signIn(code: string): Promise<Failure | undefined> {
-  const { value, failure } = await call('sign-in', { code })
+export async function signIn(code: string): Promise<PageCallFailure | undefined> {
+  const { value, failure } = await callNode('sign-in', { code })
   if (value === undefined) return failure
   try {
     localStorage.setItem(KEY_NAME, value.key)

@@ -16,7 +16,7 @@ interface ChartProps {
   readonly isLarge?: boolean
 }
 
-export function Chart({ name, values, max, text, isLarge = false }: ChartProps): VNode {
+export function HourChart({ name, values, max, text, isLarge = false }: ChartProps): VNode {
   const bars = values.flatMap((value, at) =>
     typeof value === 'number' ? [{ value, x: MINUTES - values.length + at }] : [],
   )
@@ -57,5 +57,5 @@ export function Chart({ name, values, max, text, isLarge = false }: ChartProps):
   )
 }
 
-export const percent = (value: number): string => `${Math.round(value)} %`
-export const degrees = (value: number): string => `${Math.round(value)} °C`
+export const formatPercent = (value: number): string => `${Math.round(value)} %`
+export const formatCelsius = (value: number): string => `${Math.round(value)} °C`

@@ -1,12 +1,12 @@
 /** The entry point of the dashboard page. This code runs in the browser, and `bootstrap/build/page.ts` bundles it. */
 import { h, render } from 'preact'
 import { App } from './app.tsx'
-import { type Failure, signIn } from './calls.ts'
+import { type PageCallFailure, signIn } from './calls.ts'
 
 const CODE = '#code='
 
 async function show(): Promise<void> {
-  let refusal: Failure | undefined
+  let refusal: PageCallFailure | undefined
   if (location.hash.startsWith(CODE)) {
     const code = location.hash.slice(CODE.length)
     history.replaceState(null, '', location.pathname)

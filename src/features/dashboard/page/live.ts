@@ -2,7 +2,7 @@
 
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { PageCalls } from '../spec.ts'
-import { call, type Failure } from './calls.ts'
+import { callNode, type PageCallFailure } from './calls.ts'
 
 const POLL_MS = 2000
 const PAUSE_MS_MIN = 500
@@ -15,7 +15,7 @@ const CHANGED = 'populi-changed'
 interface Live<Name extends keyof PageCalls> {
   /** The last successful response, kept even if a later call fails. */
   readonly value?: PageCalls[Name]['gets']
-  readonly failure?: Failure | undefined
+  readonly failure?: PageCallFailure | undefined
   readonly heardAt: number
 }
 
@@ -29,7 +29,7 @@ interface Polling<Name extends keyof PageCalls> {
 }
 
 /** Makes every `usePolledCall` hook poll at once. */
-export const refresh = (): void => void document.dispatchEvent(new Event(CHANGED))
+export const refreshPolledCalls = (): void => void document.dispatchEvent(new Event(CHANGED))
 
 /** Polls while the tab is visible, so a hidden tab costs the mesh nothing. */
 export function usePolledCall<Name extends keyof PageCalls>(
@@ -45,7 +45,7 @@ export function usePolledCall<Name extends keyof PageCalls>(
     let report: PageCalls['look']['asks'] = {}
     const ask = async (): Promise<void> => {
       const [turn, from] = [++newest, Date.now()]
-      const { value, failure } = await call(name, { ...asks, ...report }, timeoutMs)
+      const { value, failure } = await callNode(name, { ...asks, ...report }, timeoutMs)
       if (turn !== newest) return
       report = value !== undefined && failedFrom !== undefined ? { backAfterMs: Date.now() - failedFrom } : {}
       failedFrom = value === undefined ? from : undefined
@@ -87,7 +87,7 @@ const viewHash = (): string => /^#view=\w+/.exec(location.hash)?.[0] ?? ''
 
 export const DIALOGS = ['machine', 'task', 'compare'] as const
 
-export const linkTo = (kind: (typeof DIALOGS)[number], id: string): string =>
+export const buildDialogLink = (kind: (typeof DIALOGS)[number], id: string): string =>
   `${viewHash() === '' ? '#' : `${viewHash()}&`}${kind}=${encodeURIComponent(id)}`
 
 /** The view and the open machine or task are kept in the URL, so that the back button of a phone works. */

@@ -3,22 +3,22 @@
 import type { VNode } from 'preact'
 import { hasLinkProblem, linkText, shortenGpuName } from '../../../cli/render/index.ts'
 import {
+  buildUsageMeters,
+  describeGpuWork,
+  describeMachineWork,
+  formatGpuMemory,
   formatNoGpuLabel,
   formatOfflineStatus,
   type Gpu,
-  gpuWork,
   isMachineOnline,
   METRICS_STALE_MS,
   type Meter,
   machineNotices,
-  machineWork,
-  memoryText,
-  metersOf,
 } from '../../overview/render/index.ts'
 import type { MeshMachineView } from '../../overview/spec.ts'
-import { Drain } from './actions.tsx'
-import { Chart, degrees, percent } from './chart.tsx'
-import { linkTo } from './live.ts'
+import { DrainButton } from './actions.tsx'
+import { formatCelsius, formatPercent, HourChart } from './chart.tsx'
+import { buildDialogLink } from './live.ts'
 import { Tags } from './parts.tsx'
 import type { DashboardContext, MachineProps } from './scene.ts'
 
@@ -57,7 +57,7 @@ function Machine({ machine, scene }: MachineProps): VNode {
     <li class={`machine${isAway || isOld ? ' old' : ''}`}>
       <div class="subject">
         <i class={`dot ${isAway ? 'hollow' : colour}`} />
-        <a href={linkTo('machine', nodeId)}>{nodeId}</a>
+        <a href={buildDialogLink('machine', nodeId)}>{nodeId}</a>
         <p class="dim">{describeMachineLink(machine)}</p>
         {!isAway && gpus.length === 0 && (machine.others.length > 0 || status === 'legacy') && (
           <p class="dim">{formatNoGpuLabel(machine)}</p>
@@ -70,12 +70,12 @@ function Machine({ machine, scene }: MachineProps): VNode {
             <GpuLine key={gpu.uuid} gpu={gpu} scene={scene} />
           ))}
           <div class="usage">
-            <Meters of={metersOf(machine)} />
-            {gpus.length === 0 && <Tags spans={machineWork(machine, scene.view)} />}
+            <Meters of={buildUsageMeters(machine)} />
+            {gpus.length === 0 && <Tags spans={describeMachineWork(machine, scene.view)} />}
           </div>
         </div>
       )}
-      {!isAway && <Drain machine={machine} scene={scene} />}
+      {!isAway && <DrainButton machine={machine} scene={scene} />}
     </li>
   )
 }
@@ -102,13 +102,13 @@ function GpuLine({ gpu, scene }: { gpu: Gpu; scene: DashboardContext }): VNode {
   return (
     <div class="gpu">
       <span class="name">{shortenGpuName(name)}</span>
-      {hour && <Chart name="Load" values={hour.gpuPercent} max={100} text={percent} />}
-      {now?.gpuPercent !== undefined && <b class="load">{percent(now.gpuPercent)}</b>}
-      {now?.temperatureC !== undefined && <span class="heat">{degrees(now.temperatureC)}</span>}
+      {hour && <HourChart name="Load" values={hour.gpuPercent} max={100} text={formatPercent} />}
+      {now?.gpuPercent !== undefined && <b class="load">{formatPercent(now.gpuPercent)}</b>}
+      {now?.temperatureC !== undefined && <span class="heat">{formatCelsius(now.temperatureC)}</span>}
       <span class="meter memory" style={{ '--used': `${Math.round(usedShare * 100)}%` }}>
-        {memoryText(gpu)}
+        {formatGpuMemory(gpu)}
       </span>
-      <Tags spans={gpuWork(gpu, scene.view)} />
+      <Tags spans={describeGpuWork(gpu, scene.view)} />
     </div>
   )
 }

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { Span } from '../../../cli/render/index.ts'
 
 /** Renders text, with backquoted parts as code. */
-export function Sentence({ text }: { text: string }): VNode {
+export function TextWithCode({ text }: { text: string }): VNode {
   return (
     <>{text.split(/`([^`]+)`/).map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}</>
   )

@@ -4,9 +4,9 @@ import type { VNode } from 'preact'
 import { ago, stateColour } from '../../../cli/render/index.ts'
 import { formatTaskProgress, waitingReasons } from '../../overview/render/index.ts'
 import type { MeshTaskView } from '../../overview/spec.ts'
-import { Stop } from './actions.tsx'
-import { linkTo } from './live.ts'
-import { Sentence } from './parts.tsx'
+import { StopTaskButton } from './actions.tsx'
+import { buildDialogLink } from './live.ts'
+import { TextWithCode } from './parts.tsx'
 import type { DashboardContext } from './scene.ts'
 
 interface TasksProps {
@@ -29,7 +29,7 @@ export function Tasks({ title, tasks, none, isWide = false, scene }: TasksProps)
         ))}
         {tasks.length === 0 && (
           <li class="dim">
-            <Sentence text={none ?? ''} />
+            <TextWithCode text={none ?? ''} />
           </li>
         )}
       </ul>
@@ -44,14 +44,14 @@ function Task({ task, scene }: { task: MeshTaskView; scene: DashboardContext }):
     <li class="task">
       <div class="subject">
         <i class={`dot ${state === 'queued' ? 'hollow' : stateColour(state)}`} />
-        <a href={linkTo('task', taskId)}>{name}</a>
+        <a href={buildDialogLink('task', taskId)}>{name}</a>
         <p class="dim">
           {view.ended.includes(task) ? `${now}, ${ago(time - sinceUnixMs)}` : formatTaskProgress(task, time)}
           {typedOn !== view.node && `, from ${typedOn}`}
         </p>
         {state === 'queued' && <Reasons of={waitingReasons(task, view)} />}
       </div>
-      <Stop task={task} scene={scene} />
+      <StopTaskButton task={task} scene={scene} />
     </li>
   )
 }
@@ -61,7 +61,7 @@ export function Reasons({ of }: { of: readonly string[] }): VNode {
     <div class="reasons">
       {of.map((reason) => (
         <p key={reason}>
-          <Sentence text={reason} />
+          <TextWithCode text={reason} />
         </p>
       ))}
     </div>

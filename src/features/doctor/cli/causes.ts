@@ -1,7 +1,7 @@
 /** Explains why a machine is unreachable at an address: the definite cause if known, otherwise the possible causes. */
 
 import { BlockList, isIPv6 } from 'node:net'
-import type { AddressTrialView, FirewallView, TailscaleOptions, TailscaleView } from '../spec.ts'
+import type { AddressProbeView, FirewallView, TailscaleOptions, TailscaleView } from '../spec.ts'
 
 /** The known firewall and Tailscale settings of the unreachable machine. */
 export interface NetworkFilterSettings {
@@ -10,22 +10,22 @@ export interface NetworkFilterSettings {
   readonly tailscale: TailscaleOptions | undefined
 }
 
-export interface Cause {
+export interface UnreachableCause {
   readonly text: string
   readonly remedy: string
   readonly likelihood: 'certain' | 'likely' | 'possible'
 }
 
-type Trial = Pick<AddressTrialView, 'host' | 'port' | 'isTailscale'>
+type Trial = Pick<AddressProbeView, 'host' | 'port' | 'isTailscale'>
 
 export function findUnreachableCauses(
   trial: Trial,
   barriers: NetworkFilterSettings,
   routers: TailscaleView['routers'],
-): readonly Cause[] {
+): readonly UnreachableCause[] {
   const { node, firewall, tailscale } = barriers
   const command = formatOpenPortCommand(firewall, trial.port)
-  const wall: readonly Cause[] =
+  const wall: readonly UnreachableCause[] =
     command === undefined
       ? []
       : [{ text: `the firewall of ${node}`, remedy: `on ${node}, run ${command}`, likelihood: 'likely' }]
@@ -33,8 +33,8 @@ export function findUnreachableCauses(
     // ufw cannot be the cause: Tailscale's accept rules come before ufw's in the same table.
     return tailnetCauses(trial.port, barriers, firewall?.kind === 'ufw' ? [] : wall)
   }
-  const router = routerOf(routers, trial.host, node)
-  const route: readonly Cause[] =
+  const router = findSubnetRouter(routers, trial.host, node)
+  const route: readonly UnreachableCause[] =
     router === undefined || tailscale?.acceptsRoutes === false
       ? []
       : [
@@ -44,7 +44,7 @@ export function findUnreachableCauses(
             likelihood: tailscale === undefined ? 'possible' : 'certain',
           },
         ]
-  const unknown: Cause = {
+  const unknown: UnreachableCause = {
     text: `a firewall on ${node}, or a network that keeps its machines apart`,
     remedy: `on ${node}, \`sudo nft list ruleset\` shows whether a rule drops TCP port ${trial.port}`,
     likelihood: 'possible',
@@ -55,14 +55,14 @@ export function findUnreachableCauses(
 function tailnetCauses(
   port: number,
   { node, tailscale }: NetworkFilterSettings,
-  wall: readonly Cause[],
-): readonly Cause[] {
-  const shields: Cause = {
+  wall: readonly UnreachableCause[],
+): readonly UnreachableCause[] {
+  const shields: UnreachableCause = {
     text: `the option --shields-up of Tailscale on ${node}`,
     remedy: `on ${node}, run \`sudo tailscale set --shields-up=false\``,
     likelihood: tailscale === undefined ? 'possible' : 'certain',
   }
-  const rule: Cause = {
+  const rule: UnreachableCause = {
     text: 'an access rule of the tailnet',
     remedy: `in the admin console of Tailscale, allow TCP port ${port} between your machines`,
     likelihood: tailscale === undefined ? 'possible' : 'likely',
@@ -71,7 +71,7 @@ function tailnetCauses(
 }
 
 /** Formats the cause and remedy of a finding. If any cause is certain, the uncertain ones are omitted. */
-export function formatCauseAndRemedy(causes: readonly Cause[]): {
+export function formatCauseAndRemedy(causes: readonly UnreachableCause[]): {
   readonly cause: string
   readonly remedy: string
 } {
@@ -87,7 +87,7 @@ export function formatCauseAndRemedy(causes: readonly Cause[]): {
 }
 
 /** The machine of the tailnet that offers a route to the host. */
-export const routerOf = (
+export const findSubnetRouter = (
   routers: TailscaleView['routers'],
   host: string,
   except?: string,

@@ -6,8 +6,8 @@ import {
   addCommand,
   type Cli,
   captureLocalGpus,
+  currentUserName,
   EXIT_FAILED,
-  userOf,
   withLocalAdvice,
   writeNewJson,
 } from '../../../cli/index.ts'
@@ -21,10 +21,10 @@ import { collectFindings } from './findings.ts'
 import { deniedFolderNotices } from './owner-advice.ts'
 import {
   findRefusedProbe,
-  isRunning,
+  findTailscaleRelay,
+  isPeerRunning,
   isThisMachineLaptop,
   mayBeOnOtherNetwork,
-  relayOf,
 } from './path-findings.ts'
 import { checkWslMachine, wslNotices } from './wsl-findings.ts'
 
@@ -124,7 +124,7 @@ async function examine(
     service,
     isMeshOff: switched?.switches.some(({ name, on }) => name === 'mesh' && !on) === true,
     about: about === undefined ? undefined : (only?.node ?? status.nodeId),
-    user: userOf(cli.io),
+    user: currentUserName(cli.io),
     nowUnixMs: cli.io.now(),
   }
 }
@@ -205,7 +205,7 @@ function noticesOf(facts: DoctorFacts, findings: readonly Finding[]): readonly s
 function relayNotices(facts: DoctorFacts, findings: readonly Finding[]): readonly string[] {
   if (findings.some(({ code }) => code === 'tailscale.relayed')) return []
   return facts.nodes.flatMap((view) =>
-    relayOf(facts, view) === undefined
+    findTailscaleRelay(facts, view) === undefined
       ? []
       : `The connection to ${view.nodeId} goes through a relay of Tailscale, so large files are slow.`,
   )
@@ -242,7 +242,7 @@ function uncheckedText(facts: DoctorFacts, findings: readonly Finding[]): readon
   return examined.members.flatMap((member) => {
     const { node, isTooOld } = member
     const view = nodes.find(({ nodeId }) => nodeId === node)
-    if (view !== undefined && !isRunning({ view, member })) {
+    if (view !== undefined && !isPeerRunning({ view, member })) {
       if (findings.some((one) => one.node === node && /^(node|path|tailscale)\./.test(one.code))) return []
       const isMobile = view.isLaptop === true || isTravelling
       if (findRefusedProbe(member) !== undefined && !isMobile)

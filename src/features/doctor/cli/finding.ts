@@ -38,7 +38,7 @@ export interface Finding {
   readonly hint: string
 }
 
-export const finding = (node: string, code: ErrorCode, details: ErrorDetails = {}): Finding =>
+export const buildFinding = (node: string, code: ErrorCode, details: ErrorDetails = {}): Finding =>
   findingFromError(node, new CodedError(code, details))
 
 export const findingFromError = (node: string, { code, message, hint }: Omit<Finding, 'node'>): Finding => ({

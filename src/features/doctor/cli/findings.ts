@@ -5,7 +5,7 @@ import { formatNodeClockSkews, joinWithAnd } from '../../../cli/render/index.ts'
 import type { WakeCheck } from '../../wake/spec.ts'
 import { sleepLockRuleCommand, suspendRuleCommand } from '../polkit-rules.ts'
 import type { MachineView } from '../spec.ts'
-import { type DoctorFacts, type Finding, finding, findingFromError } from './finding.ts'
+import { buildFinding, type DoctorFacts, type Finding, findingFromError } from './finding.ts'
 import { adaptFindingsToMacos } from './macos-findings.ts'
 import { pathFindings } from './path-findings.ts'
 import { wslFindings } from './wsl-findings.ts'
@@ -58,9 +58,9 @@ function leaderFindings({ status, nodes }: DoctorFacts): readonly Finding[] {
     nodes.some(({ nodeId, status: state, self }) => nodeId === name && (self || state === 'alive'))
   const missing = voters.filter((name) => !isThere(name))
   if (2 * missing.length < voters.length || missing.length === 0)
-    return [finding(status.nodeId, 'authority.no_leader')]
+    return [buildFinding(status.nodeId, 'authority.no_leader')]
   const details = { missing: joinWithAnd(missing), count: voters.length }
-  return [finding(status.nodeId, 'authority.voters_missing', details)]
+  return [buildFinding(status.nodeId, 'authority.voters_missing', details)]
 }
 
 function clockFindings({ status, nodes, about }: DoctorFacts): readonly Finding[] {
@@ -71,7 +71,7 @@ function clockFindings({ status, nodes, about }: DoctorFacts): readonly Finding[
   )
   return apart.length === 0
     ? []
-    : [finding(status.nodeId, 'clock.apart', { clocks: formatNodeClockSkews(apart) })]
+    : [buildFinding(status.nodeId, 'clock.apart', { clocks: formatNodeClockSkews(apart) })]
 }
 
 function machineFindings(
@@ -84,15 +84,21 @@ function machineFindings(
   const reasons = [...new Set(withheld.map(({ reason }) => reason))].filter(isReason)
   const days = daysBetween(nowUnixMs, tailscale?.keyExpiresUnixMs)
   return [
-    ...(isDiskFull ? [finding(node, 'store.full', { path: dataDir })] : []),
+    ...(isDiskFull ? [buildFinding(node, 'store.full', { path: dataDir })] : []),
     ...reasons.map((code) => ({ code, node, message: REASONS[code].sentence, hint: REASONS[code].hint })),
     ...(tailscale?.state === undefined ? [] : [stoppedTailscale(node, tailscale.state, days)]),
     ...(days < KEY_NOTICE_DAYS && tailscale?.state === undefined
-      ? [finding(node, 'tailscale.key_expires', { node, days: Math.max(0, days) })]
+      ? [buildFinding(node, 'tailscale.key_expires', { node, days: Math.max(0, days) })]
       : []),
     ...(user === undefined
       ? []
-      : [finding(node, 'sleep.lock_denied', { node, user, command: sleepLockRuleCommand(user, dataDir) })]),
+      : [
+          buildFinding(node, 'sleep.lock_denied', {
+            node,
+            user,
+            command: sleepLockRuleCommand(user, dataDir),
+          }),
+        ]),
     ...(wake === undefined ? [] : wakeFindings(node, wake)),
   ]
 }
@@ -102,7 +108,7 @@ function memberKeyFindings({ examined, nowUnixMs }: DoctorFacts): readonly Findi
   return examined.members.flatMap(({ node, tailnet, machine }) => {
     const days = daysBetween(nowUnixMs, tailnet?.keyExpiresUnixMs)
     if (days >= KEY_NOTICE_DAYS || machine?.tailscale !== undefined) return []
-    return [finding(node, days < 0 ? 'tailscale.key_expired' : 'tailscale.key_expires', { node, days })]
+    return [buildFinding(node, days < 0 ? 'tailscale.key_expired' : 'tailscale.key_expires', { node, days })]
   })
 }
 
@@ -110,7 +116,7 @@ const daysBetween = (fromUnixMs: number, toUnixMs = Number.POSITIVE_INFINITY): n
   Math.floor((toUnixMs - fromUnixMs) / DAY_MS)
 
 const stoppedTailscale = (node: string, state: string, days: number): Finding =>
-  finding(node, state === 'NeedsLogin' && days < 0 ? 'tailscale.key_expired' : 'tailscale.down', {
+  buildFinding(node, state === 'NeedsLogin' && days < 0 ? 'tailscale.key_expired' : 'tailscale.down', {
     node,
     state,
   })
@@ -119,11 +125,11 @@ const stoppedTailscale = (node: string, state: string, days: number): Finding =>
 function wakeFindings(node: string, { cards, suspendDeniedTo: user }: WakeCheck): readonly Finding[] {
   const off = cards.some(({ state }) => state === 'on') ? [] : cards.filter(({ state }) => state === 'off')
   return [
-    ...(cards.length === 0 ? [finding(node, 'wake.no_card', { node })] : []),
-    ...off.map(({ name: card }) => finding(node, 'wake.card_off', { node, card })),
+    ...(cards.length === 0 ? [buildFinding(node, 'wake.no_card', { node })] : []),
+    ...off.map(({ name: card }) => buildFinding(node, 'wake.card_off', { node, card })),
     ...(user === undefined
       ? []
-      : [finding(node, 'wake.suspend_denied', { node, user, command: suspendRuleCommand(user) })]),
+      : [buildFinding(node, 'wake.suspend_denied', { node, user, command: suspendRuleCommand(user) })]),
   ]
 }
 
@@ -131,7 +137,7 @@ const isReason = (code: string): code is keyof typeof REASONS => Object.hasOwn(R
 
 function serviceFindings({ service, status, user }: DoctorFacts): readonly Finding[] {
   if (service === undefined) return []
-  if (service === 'none') return [finding(status.nodeId, 'service.absent')]
+  if (service === 'none') return [buildFinding(status.nodeId, 'service.absent')]
   if (service.startsAtBoot) return []
-  return [finding(status.nodeId, 'service.not_at_boot', { user })]
+  return [buildFinding(status.nodeId, 'service.not_at_boot', { user })]
 }

@@ -1,8 +1,8 @@
 /** Adapts network path findings to Macs, which lack the Linux tools and can be denied access to the local network. */
 
 import { joinWithAnd } from '../../../cli/render/index.ts'
-import { type DoctorFacts, type Finding, finding } from './finding.ts'
-import { isRunning } from './path-findings.ts'
+import { buildFinding, type DoctorFacts, type Finding } from './finding.ts'
+import { isPeerRunning } from './path-findings.ts'
 
 const FIREWALL = 'allow incoming connections for `node` under System Settings > Network > Firewall > Options'
 
@@ -39,13 +39,13 @@ function deniedNetwork({ examined, nodes, service, status }: DoctorFacts): Findi
   const members = examined.members.map((member) => {
     const view = nodes.find(({ nodeId }) => nodeId === member.node)
     const outcomes = member.there.flatMap(({ host, outcome }) => (LOCAL_NETWORK.test(host) ? outcome : []))
-    return { node: member.node, outcomes, runs: view !== undefined && isRunning({ view, member }) }
+    return { node: member.node, outcomes, runs: view !== undefined && isPeerRunning({ view, member }) }
   })
   if (members.some(({ outcomes }) => outcomes.some((outcome) => outcome !== 'no_route'))) return undefined
   const suspects = members.some(({ runs }) => runs) ? members.filter(({ runs }) => runs) : members
   const others = suspects.flatMap(({ node, outcomes }) => (outcomes.length > 0 ? node : []))
   if (others.length === 0) return undefined
-  return finding(status.nodeId, 'path.local_network_denied', {
+  return buildFinding(status.nodeId, 'path.local_network_denied', {
     node: status.nodeId,
     others: joinWithAnd(others),
   })

@@ -23,7 +23,7 @@ export async function adviseOwner(cli: Cli, lends: boolean): Promise<readonly st
 async function sleepLockNotices({ dataDir, features }: Cli): Promise<readonly string[]> {
   const { loadOfflineConfig } = await import('../../../node/config/index.ts')
   if (!loadOfflineConfig(dataDir, features).keepsAwake) return []
-  const missing = await (await import('../node/sleep-lock.ts')).findMissingRule(dataDir)
+  const missing = await (await import('../node/sleep-lock.ts')).findMissingPolkitRule(dataDir)
   return missing === undefined ? [] : [`Warning: ${sleepRuleAdvice(missing.user, dataDir)}`]
 }
 

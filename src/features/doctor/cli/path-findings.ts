@@ -1,16 +1,16 @@
 /** Finds network problems between this machine and the others, from the probes of both ends. */
 
 import { joinWithAnd } from '../../../cli/render/index.ts'
-import type { AddressTrialView } from '../spec.ts'
+import type { AddressProbeView } from '../spec.ts'
 import {
-  type Cause,
+  findSubnetRouter,
   findUnreachableCauses,
   formatCauseAndRemedy,
   formatOpenPortCommand,
   type NetworkFilterSettings,
-  routerOf,
+  type UnreachableCause,
 } from './causes.ts'
-import { type DoctorFacts, type Finding, finding, type MachinePair } from './finding.ts'
+import { buildFinding, type DoctorFacts, type Finding, type MachinePair } from './finding.ts'
 
 export function pathFindings(facts: DoctorFacts): readonly Finding[] {
   const pairs = facts.examined.members.flatMap((member): readonly MachinePair[] => {
@@ -21,25 +21,25 @@ export function pathFindings(facts: DoctorFacts): readonly Finding[] {
     member.back === undefined && member.there.some(({ isTailscale }) => isTailscale)
   const self = facts.status.nodeId
   if (facts.examined.isTailscaleStopped === true && pairs.some(needsTailscale))
-    return [finding(self, 'tailscale.down', { node: self, state: 'Stopped' })]
+    return [buildFinding(self, 'tailscale.down', { node: self, state: 'Stopped' })]
   const captured = pairs.map((pair) => capturedRoute(facts, pair))
   return [
     ...captured.filter((one) => one !== undefined),
     ...longMessagesLost(pairs),
     ...connectionFindings(
       facts,
-      pairs.filter((pair, at) => isRunning(pair) && captured[at] === undefined),
+      pairs.filter((pair, at) => isPeerRunning(pair) && captured[at] === undefined),
     ),
-    ...pairs.flatMap((pair) => (isRunning(pair) ? [] : notRunningFindings(facts, pair))),
+    ...pairs.flatMap((pair) => (isPeerRunning(pair) ? [] : notRunningFindings(facts, pair))),
     ...pairs.flatMap((pair) => relay(facts, pair)),
   ]
 }
 
 /** An isolated node suspects its peers for minutes (ADR 0010), so a suspect peer counts as running only if it is reachable. */
-export const isRunning = (pair: Pick<MachinePair, 'view' | 'member'>): boolean =>
+export const isPeerRunning = (pair: Pick<MachinePair, 'view' | 'member'>): boolean =>
   pair.view.status === 'alive' || (pair.view.status === 'suspect' && !isCutOff(pair))
 
-const trialsOf = ({ member }: MachinePair): readonly AddressTrialView[] => [
+const trialsOf = ({ member }: MachinePair): readonly AddressProbeView[] => [
   ...member.there,
   ...(member.back?.trials ?? []),
 ]
@@ -61,7 +61,7 @@ function longMessagesLost(pairs: readonly MachinePair[]): readonly Finding[] {
     const machines = joinWithAnd([first.self, ...others])
     const mesh = { node: first.self, others: joinWithAnd(others), machines }
     const details = { ...mesh, interface: device, mtu, smaller, keep }
-    return [finding(first.self, 'path.long_lost', details)]
+    return [buildFinding(first.self, 'path.long_lost', details)]
   })
 }
 
@@ -69,14 +69,14 @@ function longMessagesLost(pairs: readonly MachinePair[]): readonly Finding[] {
 const SAFE_MTU = 1280
 const MTU_STEP = 100
 
-const isLossy = ({ outcome }: AddressTrialView): boolean => outcome === 'long_lost'
+const isLossy = ({ outcome }: AddressProbeView): boolean => outcome === 'long_lost'
 
 /** The local interface, or the peer's interface if only the peer's long messages are lost. */
-const interfaceOf = (pair: MachinePair): AddressTrialView['via'] =>
+const interfaceOf = (pair: MachinePair): AddressProbeView['via'] =>
   (pair.member.there.find(isLossy) ?? trialsOf(pair).find(isLossy))?.via
 
-const FAILED: ReadonlySet<AddressTrialView['outcome']> = new Set(['silent', 'refused', 'no_route'])
-const blockedAmong = (trials: readonly AddressTrialView[]): readonly AddressTrialView[] =>
+const FAILED: ReadonlySet<AddressProbeView['outcome']> = new Set(['silent', 'refused', 'no_route'])
+const blockedAmong = (trials: readonly AddressProbeView[]): readonly AddressProbeView[] =>
   trials.filter(({ isNear, isGuess, outcome }) => isNear && isGuess !== true && FAILED.has(outcome))
 
 /** Two machines in one network should reach each other there in both directions. */
@@ -116,8 +116,8 @@ const isUnresponsive = ({ back, isTooOld, there }: MachinePair['member']): boole
 /** A pair with the first failed probe of a same-network address in each direction. */
 interface BlockedPair {
   readonly pair: MachinePair
-  readonly there: AddressTrialView | undefined
-  readonly back: AddressTrialView | undefined
+  readonly there: AddressProbeView | undefined
+  readonly back: AddressProbeView | undefined
 }
 
 /** Whether this node cannot reach the peer. If the peer is `alive`, other nodes still reach it. */
@@ -139,7 +139,7 @@ const barriersThere = ({ member: { node, back } }: MachinePair): NetworkFilterSe
 const causesAt = (
   { examined }: DoctorFacts,
   ...at: [Parameters<typeof findUnreachableCauses>[0], NetworkFilterSettings]
-): readonly Cause[] => findUnreachableCauses(...at, examined.machine.tailscale?.routers)
+): readonly UnreachableCause[] => findUnreachableCauses(...at, examined.machine.tailscale?.routers)
 
 function apartFinding(facts: DoctorFacts, { pair, there, back }: BlockedPair): Finding {
   const { self, member } = pair
@@ -152,7 +152,7 @@ function apartFinding(facts: DoctorFacts, { pair, there, back }: BlockedPair): F
     ),
   ]
   const consequence = consequenceOf(pair, there ?? back, 'so their connection cannot be made again')
-  return finding(self, 'path.apart', {
+  return buildFinding(self, 'path.apart', {
     node: self,
     other: member.node,
     consequence,
@@ -174,20 +174,23 @@ function blockedFinding(
   pair: MachinePair,
   from: string,
   to: NetworkFilterSettings,
-  trial: AddressTrialView,
+  trial: AddressProbeView,
 ): Finding {
   const details = { from, to: to.node, address: addressOf(trial), consequence: consequenceOf(pair, trial) }
-  return finding(to.node, 'path.blocked', { ...details, ...formatCauseAndRemedy(causesAt(facts, trial, to)) })
+  return buildFinding(to.node, 'path.blocked', {
+    ...details,
+    ...formatCauseAndRemedy(causesAt(facts, trial, to)),
+  })
 }
 
-const addressOf = ({ host, port }: AddressTrialView): string => `${host} port ${port}`
+const addressOf = ({ host, port }: AddressProbeView): string => `${host} port ${port}`
 
 const portOf = ({ status }: DoctorFacts): number =>
   Number(/\/tcp\/(\d+)/.exec(status.peerAddresses[0] ?? '')?.[1] ?? 0)
 
 function consequenceOf(
   { view }: MachinePair,
-  trial: AddressTrialView | undefined,
+  trial: AddressProbeView | undefined,
   onThisPath = 'so only one of the two can open their connection',
 ): string {
   const { path, remoteAddress } = view.link ?? {}
@@ -214,14 +217,18 @@ function notRunningFindings(facts: DoctorFacts, pair: MachinePair): readonly Fin
   )
     return []
   if (refusing === undefined)
-    return about === undefined ? [] : [finding(node, view.isAsleep ? 'wake.asleep' : 'node.silent', { node })]
+    return about === undefined
+      ? []
+      : [buildFinding(node, view.isAsleep ? 'wake.asleep' : 'node.silent', { node })]
   if (isExpected) return []
   const mayBeElsewhere = refusing.isTailscale !== true && isThisMachineLaptop(facts)
-  return [finding(node, mayBeElsewhere ? 'node.refuses' : 'node.stopped', { node, address: refusing.host })]
+  return [
+    buildFinding(node, mayBeElsewhere ? 'node.refuses' : 'node.stopped', { node, address: refusing.host }),
+  ]
 }
 
 /** A refused connection at the node's known address shows that its machine is on, unless Tailscale reports it offline. */
-export const findRefusedProbe = ({ there, tailnet }: MachinePair['member']): AddressTrialView | undefined =>
+export const findRefusedProbe = ({ there, tailnet }: MachinePair['member']): AddressProbeView | undefined =>
   there.find(
     ({ isNear, isGuess, isTailscale, outcome }) =>
       isNear &&
@@ -236,7 +243,7 @@ function unreachedInTailnet(facts: DoctorFacts, pair: MachinePair): Finding | un
   const trial = there.find(({ host }) => host === tailnet?.host)
   if (tailnet?.isOnline !== true || trial === undefined) return undefined
   if (trial.outcome === 'refused')
-    return finding(node, 'tailscale.not_listening', { node, address: addressOf(trial) })
+    return buildFinding(node, 'tailscale.not_listening', { node, address: addressOf(trial) })
   if (trial.outcome !== 'silent') return undefined
   return blockedFinding(facts, pair, pair.self, barriersThere(pair), trial)
 }
@@ -245,16 +252,19 @@ export const isThisMachineLaptop = ({ nodes }: DoctorFacts): boolean =>
   nodes.some(({ self, isLaptop }) => self && isLaptop)
 
 /** The Tailscale relay that carries the connection to a peer. */
-export const relayOf = ({ examined }: DoctorFacts, view: MachinePair['view']): string | undefined =>
+export const findTailscaleRelay = (
+  { examined }: DoctorFacts,
+  view: MachinePair['view'],
+): string | undefined =>
   examined.machine.tailscale?.relayed.find(({ host }) => host === view.link?.remoteAddress)?.relay
 
 /** Reports a connection through a Tailscale relay. Laptops are exempt, because they often use foreign networks that allow no direct path. */
 function relay(facts: DoctorFacts, { self, member, view }: MachinePair): readonly Finding[] {
-  const relay = relayOf(facts, view)
+  const relay = findTailscaleRelay(facts, view)
   if (relay === undefined || view.isLaptop === true || isThisMachineLaptop(facts)) return []
   const known = formatOpenPortCommand(facts.examined.firewall, TAILSCALE_PORT, 'udp')
   const command = known === undefined ? '' : `, here with ${known}`
-  return [finding(self, 'tailscale.relayed', { node: self, other: member.node, relay, command })]
+  return [buildFinding(self, 'tailscale.relayed', { node: self, other: member.node, relay, command })]
 }
 
 const TAILSCALE_PORT = 41_641
@@ -273,17 +283,17 @@ function capturedRoute(facts: DoctorFacts, { self, member }: MachinePair): Findi
   const [node, other] = here === undefined ? [member.node, self] : [self, member.node]
   const { through, insteadOf } = trial.detour
   const routers = here === undefined ? [] : (facts.examined.machine.tailscale?.routers ?? [])
-  const name = routerOf(routers, trial.host)
+  const name = findSubnetRouter(routers, trial.host)
   const router = name === undefined ? '' : ` and the router ${name}`
   const command = /^tailscale/.test(through)
     ? '`sudo tailscale set --accept-routes=false`'
     : `\`ip route get ${trial.host}\`, and remove this route from the settings of ${through}`
   const details = { node, other, address: trial.host, through, insteadOf, router, command }
-  return finding(node, 'path.captured', details)
+  return buildFinding(node, 'path.captured', details)
 }
 
 const capturedAmong = (
-  trials: readonly AddressTrialView[],
-  opposite: readonly AddressTrialView[],
-): AddressTrialView | undefined =>
+  trials: readonly AddressProbeView[],
+  opposite: readonly AddressProbeView[],
+): AddressProbeView | undefined =>
   trials.find(({ detour }) => opposite.some(({ isNear, host }) => isNear && host === detour?.ownHost))

@@ -1,12 +1,12 @@
 /** Findings and notices about machines whose node runs under WSL2. */
 
-import type { AddressTrialView, WslView } from '../spec.ts'
-import { type DoctorFacts, type Finding, finding } from './finding.ts'
+import type { AddressProbeView, WslView } from '../spec.ts'
+import { buildFinding, type DoctorFacts, type Finding } from './finding.ts'
 
 interface WslMachine extends WslView {
   readonly node: string
   /** The attempts of other machines to connect to this WSL machine. */
-  readonly trials: readonly AddressTrialView[]
+  readonly trials: readonly AddressProbeView[]
 }
 
 function wslMachines({ status, examined }: DoctorFacts): readonly WslMachine[] {
@@ -28,9 +28,9 @@ export function checkWslMachine(machine: WslMachine): readonly Finding[] {
   const { node, networking, trials, staysOn, hasSystemd } = machine
   const isHidden = trials.length > 0 && !trials.some(({ outcome }) => outcome === 'works')
   return [
-    ...(networking === 'nat' && isHidden ? [finding(node, 'wsl.nat', { node })] : []),
-    ...(staysOn === false ? [finding(node, 'wsl.idle_shutdown', { node })] : []),
-    ...(hasSystemd ? [] : [finding(node, 'wsl.no_systemd', { node })]),
+    ...(networking === 'nat' && isHidden ? [buildFinding(node, 'wsl.nat', { node })] : []),
+    ...(staysOn === false ? [buildFinding(node, 'wsl.idle_shutdown', { node })] : []),
+    ...(hasSystemd ? [] : [buildFinding(node, 'wsl.no_systemd', { node })]),
   ]
 }
 

@@ -16,7 +16,7 @@ interface FirewallHost {
 /** Ordinary accounts seldom have these folders on their PATH, and `firewall-cmd` and `nft` are there. */
 const SYSTEM_FOLDERS = '/usr/sbin:/sbin'
 
-export const THIS_MACHINE: FirewallHost = {
+export const LOCAL_FIREWALL_HOST: FirewallHost = {
   run: (program, args) =>
     new Promise((resolve) => {
       const env = { ...process.env, PATH: `${process.env['PATH'] ?? ''}:${SYSTEM_FOLDERS}` }
@@ -28,7 +28,7 @@ export const THIS_MACHINE: FirewallHost = {
 }
 
 /** `undefined` if no known firewall is found. */
-export async function findFirewall(host = THIS_MACHINE): Promise<FirewallView | undefined> {
+export async function findFirewall(host = LOCAL_FIREWALL_HOST): Promise<FirewallView | undefined> {
   const found = await firewallOfLinux(host)
   return found !== undefined && isWsl() ? { ...found, isWsl: true } : found
 }

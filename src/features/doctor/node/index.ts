@@ -3,18 +3,18 @@
 import { CodedError, EVENT_TYPES, LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
 import {
-  endpointOf,
   isOverlayAddress,
+  parseTcpEndpoint,
   probeLargeMessages,
   probePeerAddresses,
   tcpAddress,
 } from '../../../net/index.ts'
 import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
-import { type FeatureParts, type Host, warningsOf } from '../../../node/index.ts'
+import { type FeatureParts, type Host, listNodeWarnings } from '../../../node/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
 import type {
-  AddressTrialView,
+  AddressProbeView,
   DOCTOR_CALLS,
   DoctorRequest,
   DoctorView,
@@ -78,7 +78,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
       machine(),
       findFirewall(),
     ])
-    const warnings = [...warningsOf(node, listening), ...takenNames(host, since)]
+    const warnings = [...listNodeWarnings(node, listening), ...takenNames(host, since)]
     const { problem } = host.containers.images
     const engine =
       problem === undefined
@@ -134,9 +134,9 @@ async function examine(
 
 /** Clears `isNear` if an unrelated machine has the probed address, as in another network with the same subnet. @param macs the MAC addresses of the intended machine. */
 function classifyProbe(
-  { mac, ...trial }: AddressTrialView,
+  { mac, ...trial }: AddressProbeView,
   macs: readonly string[] | undefined,
-): AddressTrialView {
+): AddressProbeView {
   const isStranger = mac !== undefined && macs?.includes(mac) === false
   return {
     ...trial,
@@ -153,10 +153,10 @@ function inTailnet({ search }: Host, peer: PeerId): ExaminedMember['tailnet'] {
 }
 
 /** Probes the unannounced addresses at which a disconnected peer is also dialled. */
-async function tryGuesses(host: Host, peer: PeerId): Promise<readonly AddressTrialView[]> {
+async function tryGuesses(host: Host, peer: PeerId): Promise<readonly AddressProbeView[]> {
   const { node, search, network, config } = host
   if (network.isConnected(peer)) return []
-  const announced = node.addresses.newestOf(peer).map((address) => endpointOf(address)?.host)
+  const announced = node.addresses.newestOf(peer).map((address) => parseTcpEndpoint(address)?.host)
   const found = inTailnet(host, peer)?.host
   const guesses = [
     ...search.givenAddressesOf(peer),

@@ -3,7 +3,7 @@ import { isMacos, isWsl } from '../../../os/index.ts'
 import { isDiskFull } from '../../../store/index.ts'
 import type { MachineView } from '../spec.ts'
 import { findDeniedFolders } from './protected-folders.ts'
-import { findMissingRule } from './sleep-lock.ts'
+import { findMissingPolkitRule } from './sleep-lock.ts'
 import { askTailscale } from './tailscale.ts'
 import { readWslSettings } from './wsl.ts'
 
@@ -16,7 +16,7 @@ export async function inspectLocalMachine(
   const [isFull, tailscale, rule, wsl, deniedFolders] = await Promise.all([
     isDiskFull(dataDir),
     askTailscale(tailscaleSocket),
-    hasToStayAwake ? findMissingRule(dataDir) : undefined,
+    hasToStayAwake ? findMissingPolkitRule(dataDir) : undefined,
     isWsl() ? readWslSettings() : undefined,
     isMacos() ? findDeniedFolders() : undefined,
   ])

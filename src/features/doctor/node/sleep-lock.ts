@@ -15,7 +15,7 @@ export interface MissingRule {
 }
 
 /** Polkit decides per session, so the result applies only to this process. */
-export async function findMissingRule(dataDir: string): Promise<MissingRule | undefined> {
+export async function findMissingPolkitRule(dataDir: string): Promise<MissingRule | undefined> {
   const user = needsPolkitRule() ? plainAccountName() : undefined
   if (user === undefined) return undefined
   if (await isSleepLockDenied()) return { user, isDenied: true }

@@ -4,10 +4,10 @@ import { LIMITS } from '../../../base/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
 import { wslConfigFiles } from '../../../os/index.ts'
 import type { WslView } from '../spec.ts'
-import { THIS_MACHINE } from './firewall.ts'
+import { LOCAL_FIREWALL_HOST } from './firewall.ts'
 
 export async function readWslSettings(): Promise<WslView> {
-  const printed = await THIS_MACHINE.run('wslinfo', ['--networking-mode'])
+  const printed = await LOCAL_FIREWALL_HOST.run('wslinfo', ['--networking-mode'])
   return {
     networking: /^\w{1,32}$/m.exec(printed ?? '')?.[0],
     staysOn: wslConfigFiles()?.some((path) => switchesIdleTimeoutOff(textOrNothing(path))),

@@ -2,7 +2,12 @@ import { posix } from 'node:path'
 import type { Command } from 'commander'
 import { CodedError, toCodedError, unreachable } from '../../../base/index.ts'
 import { absolutePath, addCommand, type Cli, type CliIo, TransferProgressLine } from '../../../cli/index.ts'
-import { formatCopySummary, formatTruncatedList, paintFor, printable } from '../../../cli/render/index.ts'
+import {
+  createPainter,
+  formatCopySummary,
+  formatTruncatedList,
+  printable,
+} from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { type CopyNotice, type CopyRequestView, FILES_CALLS } from '../spec.ts'
 
@@ -82,7 +87,7 @@ async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
   const begunMs = cli.io.now()
   const here = to.node === undefined ? 'receives' : from.node === undefined ? 'sends' : undefined
   const say = (text: string, colour: 'green' | 'yellow'): Promise<void> =>
-    cli.say(`${paintFor(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
+    cli.say(`${createPainter(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
   const tell = async (notice: CopyNotice): Promise<void> => {
     if (cli.json) return cli.io.stdout.write(`${toJson(notice)}\n`)
     if (notice.type === 'progress')

@@ -1,6 +1,6 @@
 /**
  * Matches `.gitignore` patterns as git does. Git compares bytes, so patterns and paths are byte strings here: each character is one byte
- * of the UTF-8 text (`toBytes`). The npm package `ignore` compares characters, treats two stars after a letter differently, and takes
+ * of the UTF-8 text (`toByteString`). The npm package `ignore` compares characters, treats two stars after a letter differently, and takes
  * four times as long.
  */
 
@@ -22,7 +22,7 @@ const ANY_BYTE = new Uint8Array(256).fill(1)
 ANY_BYTE[SLASH] = 0
 
 /** Leaves text as it is when it has only ASCII characters, which is the usual case. */
-export function toBytes(text: string): string {
+export function toByteString(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the range of ASCII begins with them.
   if (/^[\x00-\x7f]*$/.test(text)) return text
   // URI percent escapes are the UTF-8 bytes.

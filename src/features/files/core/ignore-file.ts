@@ -1,4 +1,4 @@
-import { type Glob, matchesGlob, parseGlob, toBytes } from './glob.ts'
+import { type Glob, matchesGlob, parseGlob, toByteString } from './glob.ts'
 
 /** One line of a `.gitignore` or `.populiignore`. */
 interface IgnoreRule {
@@ -88,7 +88,7 @@ function parseRule(line: string): IgnoreRule | undefined {
   if (line.startsWith('#')) return undefined
   const text = withoutSpaces(line)
   const isNegated = text.startsWith('!')
-  const whole = toBytes(isNegated ? text.slice(1) : text)
+  const whole = toByteString(isNegated ? text.slice(1) : text)
   const isForFolders = whole.endsWith('/')
   const pattern = isForFolders ? whole.slice(0, -1) : whole
   const isForNames = !pattern.includes('/')

@@ -39,17 +39,17 @@ export { buildUnignoreLine, IgnoreFile } from './ignore-file.ts'
 export { isInIdRanges, LayeredFolder } from './layers.ts'
 export {
   CACHE_TAG,
-  isDisposable,
-  isEnvironment,
+  isDisposableCacheName,
   isMachineSpecificFolder,
   isMachineSpecificName,
+  isPythonEnvironment,
   isRepositoryName,
   NODE_FILES,
   OWN_FOLDER,
   SETUP_BEGUN,
   setupFileOf,
 } from './machine.ts'
-export { decodeManifest, encodeManifest, readColumns } from './manifest.ts'
+export { decodeManifest, encodeManifest, readManifestColumns } from './manifest.ts'
 export {
   conflictName,
   escapedName,

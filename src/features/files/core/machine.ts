@@ -37,7 +37,7 @@ export const CACHE_TAG = 'CACHEDIR.TAG'
 
 export const isMachineSpecificName = (name: string): boolean => MACHINE_NAMES.has(name)
 
-export const isDisposable = (name: string): boolean => DISPOSABLE.has(name)
+export const isDisposableCacheName = (name: string): boolean => DISPOSABLE.has(name)
 
 /** Many file systems ignore case, and those of Windows also ignore trailing dots and spaces. */
 export function isRepositoryName(name: string): boolean {
@@ -45,12 +45,12 @@ export function isRepositoryName(name: string): boolean {
 }
 
 /** Whether a folder that contains these names is a Python or conda environment, which has machine-specific absolute paths. */
-export const isEnvironment = (names: readonly string[]): boolean =>
+export const isPythonEnvironment = (names: readonly string[]): boolean =>
   names.includes('pyvenv.cfg') || names.includes('conda-meta')
 
 /** Whether a folder that contains these names is machine-specific, and so is not copied. */
 export const isMachineSpecificFolder = (names: readonly string[]): boolean =>
-  isEnvironment(names) || names.includes(CACHE_TAG)
+  isPythonEnvironment(names) || names.includes(CACHE_TAG)
 
 /** A folder with both of these files is a node's data directory, and contains the node's key. */
 export const NODE_FILES = ['identity.key', 'identity.cbor'] as const

@@ -68,7 +68,7 @@ interface ManifestColumns {
 }
 
 /** Reads a manifest without validating its paths. */
-export function readColumns(bytes: Uint8Array): ManifestColumns {
+export function readManifestColumns(bytes: Uint8Array): ManifestColumns {
   const { kinds, texts, numbers } = decode(columnsSchema, bytes, 'manifest')
   if (kinds.length > LIMITS.folderEntriesMax) throw malformed(`${kinds.length} entries are too many`)
   if (numbers.length % Float64Array.BYTES_PER_ELEMENT !== 0) throw malformed('half a number')
@@ -85,7 +85,7 @@ export function readColumns(bytes: Uint8Array): ManifestColumns {
  * @throws CodedError `wire.malformed` when a path could lie outside of its tree, also through a link, or when the order is wrong.
  */
 export function decodeManifest(bytes: Uint8Array): Entry[] {
-  const { kinds, flags, texts, numbers } = readColumns(bytes)
+  const { kinds, flags, texts, numbers } = readManifestColumns(bytes)
   const order = new WalkOrder()
   const entries: Entry[] = []
   let [word, value] = [0, 0]

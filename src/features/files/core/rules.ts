@@ -4,7 +4,7 @@
  * own `FolderRules`.
  */
 
-import { toBytes } from './glob.ts'
+import { toByteString } from './glob.ts'
 import type { IgnoreFile } from './ignore-file.ts'
 import { isMachineSpecificName, OWN_FOLDER } from './machine.ts'
 import { isConflictName } from './names.ts'
@@ -63,7 +63,7 @@ export class FolderRules {
       path: '',
       git: placed(first?.git ?? [], 0),
       populi: placed(first?.populi ?? [], 0),
-      asked: { file: asked, base: names.reduce((length, name) => length + toBytes(name).length + 1, 0) },
+      asked: { file: asked, base: names.reduce((length, name) => length + toByteString(name).length + 1, 0) },
       isAsked: false,
       inherited: undefined,
     })
@@ -88,7 +88,7 @@ export class FolderRules {
     if (special !== undefined)
       return name !== OWN_FOLDER && this.isSpelledOut(name, false) ? undefined : special
     const { git, populi, asked, isAsked, inherited } = this.place
-    const bytes = toBytes(name)
+    const bytes = toByteString(name)
     const path = this.place.path + bytes
     if (isNamed(asked, bytes, path, isFolder)) return undefined
     const own = decide(populi, bytes, path, isFolder)
@@ -101,12 +101,12 @@ export class FolderRules {
   /** Whether `--with` names exactly this path or, with `below`, a path inside it. */
   isSpelledOut(name: string, below: boolean): boolean {
     const { file, base } = this.place.asked
-    return file.rules.length > 0 && file.spellsOut((this.place.path + toBytes(name)).slice(base), below)
+    return file.rules.length > 0 && file.spellsOut((this.place.path + toByteString(name)).slice(base), below)
   }
 
   /** Whether a path below an excluded folder may be uploaded anyway. */
   leadsToMore(name: string): boolean {
-    const path = `${this.place.path}${toBytes(name)}/`
+    const path = `${this.place.path}${toByteString(name)}/`
     return [this.place.asked, ...this.place.populi].some(({ file, base }) =>
       file.mayBringBackBelow(path.slice(base)),
     )
@@ -115,7 +115,7 @@ export class FolderRules {
   /** Returns the rules for a subfolder. `reason` is what `reasonAgainst` returned for that subfolder. */
   enter(name: string, files: IgnoreFiles, reason?: LeftOutReason): FolderRules {
     const { git, populi, asked, isAsked } = this.place
-    const bytes = toBytes(name)
+    const bytes = toByteString(name)
     const own = this.place.path + bytes
     const path = `${own}/`
     return new FolderRules({

@@ -7,7 +7,12 @@
 
 import { type Clock, type Logger, type PeerId, toCodedError } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
-import { type Attempt, filesOf, type SubmitterEvent, type TaskRecord } from '../../../task/index.ts'
+import {
+  type Attempt,
+  readUploadedFolder,
+  type SubmitterEvent,
+  type TaskRecord,
+} from '../../../task/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import { askForFiles, type FileLinks, releaseFiles } from './file-links.ts'
 import { CHECKPOINTS, type TreeRequest } from './messages.ts'
@@ -60,7 +65,7 @@ export class CheckpointFetcher {
     const running = new Set<string>()
     for (const { task } of this.init.unfinished()) {
       const { record } = task
-      if (filesOf(record.work)?.checkpoint === undefined) continue
+      if (readUploadedFolder(record.work)?.checkpoint === undefined) continue
       running.add(record.taskId)
       const { state, attempt, taskId } = record
       if (state === 'running' && attempt !== undefined && !this.busy.has(taskId))
@@ -86,7 +91,7 @@ export class CheckpointFetcher {
     const { taskId: task, work } = record
     const { peer, number = 0 } = attempt
     const { clock, lacksLiveResults, unfinished } = this.init
-    const below = filesOf(work)?.checkpoint ?? ''
+    const below = readUploadedFolder(work)?.checkpoint ?? ''
     const execution = resultsIdOf(record, attempt)
     const newest = lacksLiveResults(peer)
       ? await this.fetchByName(task, peer, execution)
@@ -94,7 +99,7 @@ export class CheckpointFetcher {
     if (!newest) return
     const checkpoint = { path: `${below}/${newest}`, atUnixMs: clock.wall(), attempt: number }
     for (const one of unfinished())
-      if (one.task.record.taskId === task) one.handle({ type: 'folder-noted', change: { checkpoint } })
+      if (one.task.record.taskId === task) one.handle({ type: 'folder-updated', change: { checkpoint } })
   }
 
   private async sync(task: string, peer: PeerId, tree: TreeRequest): Promise<string | null> {

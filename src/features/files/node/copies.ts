@@ -5,7 +5,7 @@ import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/ind
 import { KEEP_CONNECTED_MS, type Scheduler, sleep } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { CopyNotice, CopyRequestView } from '../spec.ts'
-import { isLostLink } from './file-links.ts'
+import { isTransientTransferError } from './file-links.ts'
 import { COPY, type CopyAnswer, END_COPY } from './messages.ts'
 import { FilePeers, type FilePeersInit } from './other-nodes.ts'
 import type { ServedPaths } from './served-paths.ts'
@@ -113,7 +113,7 @@ export class CopyCoordinator {
     } catch (thrown) {
       const error = toCodedError(thrown)
       const isOver = heardAt === undefined || scheduler.now() - heardAt > LIMITS.copySilenceMsMax
-      if (isOver || !isLostLink(error)) throw error
+      if (isOver || !isTransientTransferError(error)) throw error
     }
     await sleep(scheduler, RETRY_MS)
     return undefined

@@ -6,23 +6,28 @@
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId, toCodedError } from '../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
+  type AccessRuleContext,
   type EventSink,
+  findInboundAccessError,
   KEEP_CONNECTED_MS,
-  type RuleContext,
-  refusalToServe,
   type Scheduler,
   type StopTimer,
   sleep,
 } from '../../../node/index.ts'
 import type { CopySummary, FilesClient, Progress } from '../process/index.ts'
 import { type CopyPaths, requireMatchingSourceName, updatesTargetInPlace } from './copy-paths.ts'
-import { askForPath, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
+import {
+  askForFilesWithMetadata,
+  type FileLinks,
+  isTransientTransferError,
+  releaseFiles,
+} from './file-links.ts'
 import { COPY, type CopyAnswer, type CopyJob, END_COPY, type PathRequest } from './messages.ts'
 
 /** An answer waits this long for the end of the copy, so that small files need no second request. */
 const LONG_POLL_MS = 250
 
-type CopyJobsInit = IncomingCopyInit & RuleContext & { readonly events: EventSink }
+type CopyJobsInit = IncomingCopyInit & AccessRuleContext & { readonly events: EventSink }
 
 interface Job {
   readonly copy: IncomingCopy
@@ -83,7 +88,9 @@ export class CopyJobs {
   }
 
   private refusal(from: PeerId, isOpen: boolean): CodedError | undefined {
-    return from === this.init.transport.self ? undefined : refusalToServe(this.init, 'files', from, isOpen)
+    return from === this.init.transport.self
+      ? undefined
+      : findInboundAccessError(this.init, 'files', from, isOpen)
   }
 
   private check(key: string, from: PeerId): void {
@@ -171,7 +178,11 @@ class IncomingCopy {
     try {
       if (this.source !== transport.self && !transport.canReach(this.source))
         throw new CodedError('net.peer_unreachable', { peer: nameOf(this.source) })
-      const { from, name = '', isFolder = false } = await askForPath(this.init, this.source, this.tree)
+      const {
+        from,
+        name = '',
+        isFolder = false,
+      } = await askForFilesWithMetadata(this.init, this.source, this.tree)
       const { path, to } = this.job
       requireMatchingSourceName(path, name)
       const place =
@@ -187,7 +198,7 @@ class IncomingCopy {
       const isOver = scheduler.now() - this.heardAt > LIMITS.copySilenceMsMax
       // A copy that fails before it has started is reported to the user instead of retried.
       const hasBegun = this.state.progress !== undefined || this.job.place !== undefined
-      if (signal.aborted || isOver || !hasBegun || !isLostLink(error)) throw error
+      if (signal.aborted || isOver || !hasBegun || !isTransientTransferError(error)) throw error
     }
     this.state = { ...this.state, isWaiting: true }
     await new Promise<void>((resolve) => {

@@ -27,11 +27,11 @@ export async function askForFiles(
   peer: PeerId,
   tree: TreeRequest,
 ): Promise<TransferSource> {
-  return (await askForPath(links, peer, tree)).from
+  return (await askForFilesWithMetadata(links, peer, tree)).from
 }
 
 /** Like `askForFiles`, but also returns the node's metadata about the tree. */
-export async function askForPath(
+export async function askForFilesWithMetadata(
   links: FileLinks,
   peer: PeerId,
   tree: TreeRequest,
@@ -64,7 +64,7 @@ export async function dropFiles({ rpc }: FileLinks, peer: PeerId, tree: TreeRequ
 }
 
 /** Whether the error is transient, so that a retry can succeed. */
-export function isLostLink({ code }: CodedError): boolean {
+export function isTransientTransferError({ code }: CodedError): boolean {
   return (
     code.startsWith('net.') ||
     code === 'operation.timeout' ||

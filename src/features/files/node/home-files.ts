@@ -3,25 +3,25 @@
 import { isAbsolute, join, relative } from 'node:path'
 import {
   CodedError,
-  commandLine,
   formatSize,
   LIMITS,
   type Logger,
   type PeerId,
   present,
+  quoteForShell,
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
-import type { ResultDownloads, Scheduler, TaskIds } from '../../../node/index.ts'
+import type { ResultDownloads, Scheduler, TaskIdGenerator } from '../../../node/index.ts'
 import { taskView } from '../../../node/index.ts'
 import {
   attemptLabel,
   type DownloadState,
   type EarlierAttempt,
-  filesOf,
   isFinal,
   isGroupRankWork,
+  readUploadedFolder,
   type TaskRecord,
 } from '../../../task/index.ts'
 import { areNested, isAtOrBelow } from '../core/index.ts'
@@ -36,7 +36,7 @@ import {
   askForFiles,
   dropFiles,
   type FileLinks,
-  isLostLink,
+  isTransientTransferError,
   type ReportProgress,
   releaseFiles,
 } from './file-links.ts'
@@ -50,7 +50,7 @@ const RELEASE_AGAIN_MS = 10_000
 interface HomeFilesInit extends FileLinks {
   readonly client: FilesClient
   readonly logger: Logger
-  readonly taskIds: TaskIds
+  readonly taskIds: TaskIdGenerator
   readonly scheduler: Pick<Scheduler, 'after'>
   readonly freeSpaces: FreeSpaces
   readonly lacksLiveResults: (peer: PeerId) => boolean
@@ -178,7 +178,7 @@ export class SubmitterFiles implements ResultDownloads {
   async rescan({ taskId: task, folder, work }: TaskRecord): Promise<GitState | undefined> {
     if (folder === undefined) return undefined
     const { path, also = [], keep, after } = folder
-    const checkpoint = filesOf(work)?.checkpoint
+    const checkpoint = readUploadedFolder(work)?.checkpoint
     const alsoIfThere = checkpoint === undefined ? also : [...also, checkpoint]
     const request = { task, folder: path, also: [], alsoIfThere, keep, after }
     const { git } = await this.init.client.scan({ ...request, followsEdits: true, startsAtOnce: true })
@@ -198,7 +198,7 @@ export class SubmitterFiles implements ResultDownloads {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
     const from = await askForFiles(this.init, attempt.peer, { kind: 'held', execution })
-    const isLayer = of === undefined || filesOf(record.work)?.shared !== undefined
+    const isLayer = of === undefined || readUploadedFolder(record.work)?.shared !== undefined
     const deletes = record.folder?.deletes === true && isLayer
     const request = {
       ...originOf(record, attempt),
@@ -236,7 +236,7 @@ export class SubmitterFiles implements ResultDownloads {
 
   async bringCheckpoints(record: TaskRecord): Promise<DownloadState | undefined> {
     const { client, catchUp } = this.init
-    const below = filesOf(record.work)?.checkpoint
+    const below = readUploadedFolder(record.work)?.checkpoint
     const attempt = record.attempt?.started ? record.attempt : (record.earlier?.at(-1) ?? record.attempt)
     if (below === undefined || attempt === undefined) return undefined
     await catchUp(record)
@@ -260,7 +260,8 @@ export class SubmitterFiles implements ResultDownloads {
     const { attempt, taskId } = record
     if (attempt !== undefined) this.releaseAt(attempt.peer, resultsIdOf(record, attempt))
     // An array member has no local files to delete: it only uses the snapshot of its array.
-    if (record.partOf && !record.folder?.followsChanges && !filesOf(record.work)?.checkpoint) return
+    if (record.partOf && !record.folder?.followsChanges && !readUploadedFolder(record.work)?.checkpoint)
+      return
     this.init.client.forget({ task: taskId }).catch(this.notDeleted)
   }
 
@@ -272,7 +273,7 @@ export class SubmitterFiles implements ResultDownloads {
     const { logger, scheduler } = this.init
     dropFiles(this.init, peer, { kind: 'held', execution, isHome: true }).catch((thrown: unknown) => {
       const error = toCodedError(thrown)
-      if (triesLeft > 1 && isLostLink(error))
+      if (triesLeft > 1 && isTransientTransferError(error))
         scheduler.after(RELEASE_AGAIN_MS, () => this.releaseAt(peer, execution, triesLeft - 1))
       else logger.info({ err: error, peer }, 'downloaded results stay on their worker for a while')
     })
@@ -287,9 +288,9 @@ function originOf(
   return {
     task,
     partOf,
-    ...(folder?.snapshot && { poolCopy: `${filesOf(work)?.shared ?? task} ${node}` }),
+    ...(folder?.snapshot && { poolCopy: `${readUploadedFolder(work)?.shared ?? task} ${node}` }),
     // The next round of a group starts from scratch, unless it has checkpoints.
-    submission: isGroupRankWork(work) && filesOf(work)?.checkpoint === undefined ? task : partOf,
+    submission: isGroupRankWork(work) && readUploadedFolder(work)?.checkpoint === undefined ? task : partOf,
     folder: present(folder, 'the folder of the task').path,
     node,
     label: `${node}-${attemptLabel(attempt)}`,
@@ -335,5 +336,5 @@ function requireStart(needed: string, { inside: start = '', setup }: Folder, { l
   if (stays === undefined || isMade) return
   const path = relative(`/${start}`, `/${stays.path}`) || '.'
   if (stays.because === 'machine') throw new CodedError('files.of_this_machine', { path })
-  throw new CodedError('files.stays_here', { path, quoted: commandLine([path]) })
+  throw new CodedError('files.stays_here', { path, quoted: quoteForShell([path]) })
 }

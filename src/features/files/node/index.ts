@@ -5,17 +5,17 @@ import { LIMITS, type PeerId, type TaskId, taskId } from '../../../base/index.ts
 import { findMatchingName } from '../../../base/values/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import {
+  buildPeerContext,
   CancellableScheduler,
   type FeatureParts,
   type Host,
   noSuchNode,
-  peerContextOf,
   type Scheduler,
   type Submission,
   taskView,
   unpredictableTaskIds,
 } from '../../../node/index.ts'
-import { connectStream } from '../../../node/peers/index.ts'
+import { spliceToLoopbackPort } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
 import { type DownloadState, isFinal, sumDownloads } from '../../../task/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
@@ -27,7 +27,7 @@ import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
 import { CopyCoordinator } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATHS } from './copy-paths.ts'
-import { type FileLinks, isLostLink, resolveTransferSource } from './file-links.ts'
+import { type FileLinks, isTransientTransferError, resolveTransferSource } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { type FreeSpaces, SubmitterFiles } from './home-files.ts'
 import { KeeperFiles } from './keeper-files.ts'
@@ -44,7 +44,7 @@ import { WorkerFiles } from './worker-files.ts'
 export interface FileTransfers {
   readonly client: Pick<FilesClient, 'serve' | 'stopServing' | 'relay' | 'endRelay'>
   readonly sourceAt: (peer: PeerId, served: ServedTreeAccess) => Promise<TransferSource>
-  readonly isLostLink: typeof isLostLink
+  readonly isLostLink: typeof isTransientTransferError
 }
 
 type FilesService = { readonly keeperFiles: KeeperFiles; readonly transfers: FileTransfers }
@@ -56,12 +56,12 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const client = new FilesClient({ folder: join(dataDir, 'files'), node: host.identity.nodeId, logger })
   host.onStop(() => client.stop())
   followNetwork(host, client)
-  streams.handle(FILES_STREAM, (_, stream) => connectStream(stream, client.port))
+  streams.handle(FILES_STREAM, (_, stream) => spliceToLoopbackPort(stream, client.port))
   const tunnels = new FileTunnels(streams)
   const scheduler = new CancellableScheduler(host.scheduler)
   const parts = {
     ...host,
-    ...peerContextOf(host),
+    ...buildPeerContext(host),
     rights,
     logger,
     client,
@@ -129,7 +129,11 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     folders: home,
     service: {
       keeperFiles,
-      transfers: { client, sourceAt: (...at) => resolveTransferSource(parts, ...at), isLostLink },
+      transfers: {
+        client,
+        sourceAt: (...at) => resolveTransferSource(parts, ...at),
+        isLostLink: isTransientTransferError,
+      },
     },
     cautions: () =>
       unfetchedCautions(

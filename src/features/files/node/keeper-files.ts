@@ -13,7 +13,7 @@ import { type DownloadState, sumDownloads } from '../../../task/index.ts'
 import { KEEPER_LABEL } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import { askForFiles, dropFiles, type FileLinks, type ReportProgress, releaseFiles } from './file-links.ts'
-import { workspaceOf } from './worker-files.ts'
+import { qualifyWorkspaceId } from './worker-files.ts'
 
 /** Limits the rounds of one download from a keeper of version 0.3. Later results wait for the next download. */
 const ROUNDS_MAX = 3
@@ -52,7 +52,7 @@ export class KeeperFiles {
     use: (folder: string) => Promise<Result>,
   ): Promise<Result> {
     const { client } = this.init
-    const copy = workspaceOf(owner, workspace)
+    const copy = qualifyWorkspaceId(owner, workspace)
     const tree = { kind: 'sent', task: taskId } as const
     this.updating.add(copy)
     try {

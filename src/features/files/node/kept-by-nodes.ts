@@ -4,14 +4,14 @@
  */
 
 import { type Logger, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
-import { type EventSink, refusalToServe, type Scheduler } from '../../../node/index.ts'
+import { type EventSink, findInboundAccessError, type Scheduler } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { FilesClient, KeptList } from '../process/index.ts'
 import type { KeptRequest, KeptView } from '../spec.ts'
 import { LIST_KEPT_FILES } from './messages.ts'
 import { FilePeers, type FilePeersInit } from './other-nodes.ts'
 import { taskOfResults } from './results-id.ts'
-import { ownerOf, type WorkerFiles } from './worker-files.ts'
+import { findWorkspaceOwner, type WorkerFiles } from './worker-files.ts'
 
 /** The first cleanup waits until the node has finished starting up. */
 const FIRST_POLL_MS = 60_000
@@ -52,7 +52,7 @@ export class KeptFilesManager {
     const { rpc, scheduler, transport } = init
     this.advertise(init.client.spaceWhenEmpty())
     rpc.handle(LIST_KEPT_FILES, (question, from) => {
-      const refusal = from === transport.self ? undefined : refusalToServe(init, 'files', from, false)
+      const refusal = from === transport.self ? undefined : findInboundAccessError(init, 'files', from, false)
       if (refusal !== undefined) throw refusal
       return this.here(question)
     })
@@ -133,7 +133,7 @@ export class KeptFilesManager {
     return {
       node: this.nodes.nameOf(transport.self),
       copies: copies.map(({ id, name, files, bytes, usedUnixMs, isTaken }) => {
-        const owner = ownerOf(id, peers())
+        const owner = findWorkspaceOwner(id, peers())
         const of = owner && this.nodes.nameOf(owner)
         return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken }
       }),

@@ -1,9 +1,9 @@
 /** Resolves node names, and checks that this node may access their files. */
 
 import { CodedError, type NodeId, type PeerId } from '../../../base/index.ts'
-import { type RuleContext, refusalToUse, type Transport } from '../../../node/index.ts'
+import { type AccessRuleContext, findOutboundAccessError, type Transport } from '../../../node/index.ts'
 
-export interface FilePeersInit extends RuleContext {
+export interface FilePeersInit extends AccessRuleContext {
   readonly transport: Transport
   readonly peerOf: (node: string) => PeerId | undefined
   readonly noSuchNode: (node: string) => CodedError
@@ -38,7 +38,7 @@ export class FilePeers {
   /** @param isOpen whether the access is already in progress. @throws CodedError `files.off_here`, `files.barred` */
   requireAllowed(peer: PeerId, isOpen: boolean): void {
     const isHere = peer === this.init.transport.self
-    const refusal = isHere ? undefined : refusalToUse(this.init, 'files', peer, isOpen)
+    const refusal = isHere ? undefined : findOutboundAccessError(this.init, 'files', peer, isOpen)
     if (refusal !== undefined) throw refusal
   }
 

@@ -11,7 +11,7 @@ import { type PathRequest, RELEASE, SERVE, TREE_ROLES, type TreeRequest } from '
 import type { ServedPaths } from './served-paths.ts'
 import type { TaskInputs } from './task-inputs.ts'
 
-import { workspaceOf } from './worker-files.ts'
+import { qualifyWorkspaceId } from './worker-files.ts'
 
 interface ServedFilesInit {
   readonly rpc: Rpc
@@ -88,7 +88,10 @@ export function serveFiles(init: ServedFilesInit): void {
     const id = served.get(keyOf(tree, from))
     served.delete(keyOf(tree, from))
     if (tree.kind === 'gathered' && tree.hash !== undefined)
-      await client.call('recordDownloaded', { copy: workspaceOf(from, tree.workspace), hash: tree.hash })
+      await client.call('recordDownloaded', {
+        copy: qualifyWorkspaceId(from, tree.workspace),
+        hash: tree.hash,
+      })
     if (id !== undefined) await client.stopServing(id)
     if (tree.kind === 'held') init.onReleased(tree.execution)
     // The record of the uploaded folder is kept, because the download of the results needs it.
@@ -100,9 +103,9 @@ export function serveFiles(init: ServedFilesInit): void {
 type TaskTree = Exclude<TreeRequest, PathRequest>
 
 function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' }>, from: PeerId): Tree {
-  if (tree.kind === 'gathered') return { kind: 'gathered', copy: workspaceOf(from, tree.workspace) }
+  if (tree.kind === 'gathered') return { kind: 'gathered', copy: qualifyWorkspaceId(from, tree.workspace) }
   if (tree.kind === 'pending')
-    return { kind: 'pending', copy: workspaceOf(from, tree.workspace), after: tree.after }
+    return { kind: 'pending', copy: qualifyWorkspaceId(from, tree.workspace), after: tree.after }
   if (tree.kind === 'sent') return { kind: 'sent', task: tree.task, isForKeeper: true }
   return tree.kind === 'held' ? { kind: 'held', execution: tree.execution } : tree
 }

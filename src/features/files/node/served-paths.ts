@@ -3,11 +3,11 @@
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
+  type AccessRuleContext,
   type EventSink,
+  findInboundAccessError,
+  findOutboundAccessError,
   KEEP_CONNECTED_MS,
-  type RuleContext,
-  refusalToServe,
-  refusalToUse,
   type Scheduler,
   type StopTimer,
   type Transport,
@@ -16,7 +16,7 @@ import type { FilesClient } from '../process/index.ts'
 import type { CopyPaths } from './copy-paths.ts'
 import type { PathRequest, ServeAnswer } from './messages.ts'
 
-interface ServedPathsInit extends RuleContext {
+interface ServedPathsInit extends AccessRuleContext {
   readonly client: Pick<FilesClient, 'serve' | 'stopServing'>
   readonly transport: Transport
   readonly scheduler: Scheduler
@@ -123,8 +123,8 @@ export class ServedPaths {
   private refusal(from: PeerId, request: PathRequest, isOpen: boolean): CodedError | undefined {
     if (from === this.init.transport.self) return undefined
     return this.isGiven(from, request)
-      ? refusalToUse(this.init, 'files', from, isOpen)
-      : refusalToServe(this.init, 'files', from, isOpen)
+      ? findOutboundAccessError(this.init, 'files', from, isOpen)
+      : findInboundAccessError(this.init, 'files', from, isOpen)
   }
 
   /** Ends a running transfer as well. */

@@ -2,7 +2,7 @@
 
 import type { ExecutionId } from '../../../base/index.ts'
 import { executionIdOf, type Scheduler, sleep } from '../../../node/index.ts'
-import { filesOf, type OfferRecord } from '../../../task/index.ts'
+import { type OfferRecord, readUploadedFolder } from '../../../task/index.ts'
 import type { FilesClient, FilledWorkspace } from '../process/index.ts'
 import { KeyedSerialQueue } from '../process/index.ts'
 import { resultsIdOf } from './results-id.ts'
@@ -32,7 +32,7 @@ export class SharedCopies {
     signal: AbortSignal,
     fill: () => Promise<FilledWorkspace>,
   ): Promise<FilledWorkspace> {
-    const { shared, setup } = (record.work && filesOf(record.work)) ?? {}
+    const { shared, setup } = (record.work && readUploadedFolder(record.work)) ?? {}
     if (shared === undefined) return fill()
     const [array, execution] = [`${record.submitter} ${shared}`, resultsIdOf(record, record)]
     for (; ; await sleep(this.init.scheduler, POLL_MS)) {
@@ -53,7 +53,7 @@ export class SharedCopies {
   }
 
   resume(record: OfferRecord, copy: FilledWorkspace): void {
-    const shared = record.work && filesOf(record.work)?.shared
+    const shared = record.work && readUploadedFolder(record.work)?.shared
     if (shared === undefined) return
     const [array, execution] = [`${record.submitter} ${shared}`, resultsIdOf(record, record)]
     this.members.set(executionIdOf(record), { array, execution, copy, hasStarted: true })

@@ -8,7 +8,7 @@ import {
   sleep,
   type Transport,
 } from '../../../node/index.ts'
-import { filesOf, membershipOf, type TaskRecord } from '../../../task/index.ts'
+import { readGroupRankInfo, readUploadedFolder, type TaskRecord } from '../../../task/index.ts'
 import { describePaths } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import type { ServeAnswer } from './messages.ts'
@@ -41,7 +41,7 @@ export class TaskInputs {
     const { partOf, work, folder, attempt, earlier, starts } = record
     await Promise.all(ended.map((execution) => this.untilReported(execution)))
     const lacking = [...(await this.awaitResults(record)), ...(await catchUpKept(folder?.path ?? ''))]
-    const round = membershipOf(work)?.members[0]?.taskId
+    const round = readGroupRankInfo(work)?.members[0]?.taskId
     const {
       warnings = [],
       newer = [],
@@ -53,7 +53,7 @@ export class TaskInputs {
           lacking,
       }),
     )
-    const { checkpoint, shared } = filesOf(work) ?? {}
+    const { checkpoint, shared } = readUploadedFolder(work) ?? {}
     if (shared !== undefined && lacksSharing(worker))
       warnings.push(
         `${attempt?.nodeId} needs an update for --shared-folder, and gives each member a copy of its own`,
@@ -123,6 +123,6 @@ export class TaskInputs {
     const submission = id && this.init.submitter.get(id)
     const known = submission?.task.record.folder?.warnings ?? []
     const warnings = [...new Set([...known, ...more])].slice(0, LIMITS.folderWarningsMax)
-    if (warnings.length > known.length) submission?.handle({ type: 'folder-noted', change: { warnings } })
+    if (warnings.length > known.length) submission?.handle({ type: 'folder-updated', change: { warnings } })
   }
 }

@@ -8,7 +8,7 @@ import type { FilesClient, Request } from '../process/index.ts'
 import type { CopyRequestView } from '../spec.ts'
 import { LOCATE } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
-import { workspaceOf } from './worker-files.ts'
+import { qualifyWorkspaceId } from './worker-files.ts'
 
 const TIMEOUT_MS = 15_000
 
@@ -55,7 +55,7 @@ export function createTaskPathResolver({
   ): Promise<{ path: string }> => ({
     path: await client.call('locate', {
       ...asked,
-      workspace: workspaceOf((owner as PeerId) ?? submitter, asked.workspace),
+      workspace: qualifyWorkspaceId((owner as PeerId) ?? submitter, asked.workspace),
     }),
   })
   rpc.handle(LOCATE, locate)

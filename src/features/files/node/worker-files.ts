@@ -17,17 +17,17 @@ import {
   type Command,
   commandOf,
   type FilesProgress,
-  filesOf,
   type OfferRecord,
   type Outcome,
   type ReattachState,
+  readUploadedFolder,
 } from '../../../task/index.ts'
 import { type FilesClient, type FilledWorkspace, staysInsideFolder } from '../process/index.ts'
 import {
   askForFiles,
-  askForPath,
+  askForFilesWithMetadata,
   type FileLinks,
-  isLostLink,
+  isTransientTransferError,
   type ReportProgress,
   releaseFiles,
 } from './file-links.ts'
@@ -97,7 +97,7 @@ export class WorkerFiles implements TaskFiles {
       ...(git && { POPULI_GIT_COMMIT: git.commit, POPULI_GIT_DIRTY: git.isDirty ? '1' : '0' }),
       ...command.env,
     }
-    const uploaded = filesOf(present((around ?? record).work, 'the work of what runs'))
+    const uploaded = readUploadedFolder(present((around ?? record).work, 'the work of what runs'))
     const inside = { ...command, env, cwd: join(root, uploaded?.inside ?? ''), at_home: false }
     return around === undefined && uploaded?.setup !== undefined
       ? wrapWithSetup(inside, root, uploaded.setup)
@@ -107,7 +107,7 @@ export class WorkerFiles implements TaskFiles {
   foldersOf(record: OfferRecord): readonly string[] {
     const root = this.folders.get(executionIdOf(record))?.folder
     if (root === undefined) return []
-    const hasSetup = record.work !== undefined && filesOf(record.work)?.setup !== undefined
+    const hasSetup = record.work !== undefined && readUploadedFolder(record.work)?.setup !== undefined
     return hasSetup ? [root, ensureSetupFile(root)] : [root]
   }
 
@@ -245,7 +245,7 @@ export class WorkerFiles implements TaskFiles {
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { client } = this.init
-    const { name, checkpoint } = present(record.work && filesOf(record.work), 'the folder')
+    const { name, checkpoint } = present(record.work && readUploadedFolder(record.work), 'the folder')
     const id = this.reserve(record)
     const results = resultsIdOf(record, record)
     const filled = await this.shared.enter(record, signal, async () => {
@@ -253,7 +253,7 @@ export class WorkerFiles implements TaskFiles {
         origin === originOf(record) ? execution : [],
       )
       const tree = { kind: 'sent', task: String(record.taskId), ended } as const
-      const answer = await untilAborted(askForPath(this.init, record.submitter, tree), signal)
+      const answer = await untilAborted(askForFilesWithMetadata(this.init, record.submitter, tree), signal)
       const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
       const isMember = isArrayMember(record)
@@ -280,9 +280,9 @@ export class WorkerFiles implements TaskFiles {
 
   /** Protects the task's workspace from eviction. @returns its id. */
   private reserve(record: OfferRecord): string {
-    const { workspace, owner } = present(record.work && filesOf(record.work), 'the folder')
+    const { workspace, owner } = present(record.work && readUploadedFolder(record.work), 'the folder')
     // Only an admin can be a keeper, and name the copy of another machine.
-    const id = workspaceOf(
+    const id = qualifyWorkspaceId(
       owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
       workspace,
     )
@@ -291,7 +291,7 @@ export class WorkerFiles implements TaskFiles {
   }
 
   private runIn(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void {
-    const checkpoint = record.work && filesOf(record.work)?.checkpoint
+    const checkpoint = record.work && readUploadedFolder(record.work)?.checkpoint
     const isOfGuest = this.init.isAdmin?.(record.submitter) === false
     if (checkpoint !== undefined)
       this.watchCheckpoints(resultsIdOf(record, record), copy.folder, checkpoint, isOfGuest)
@@ -303,7 +303,7 @@ const isArrayMember = ({ work }: OfferRecord): boolean =>
   (work && commandOf(work))?.env['POPULI_ARRAY_INDEX'] !== undefined
 
 const originOf = ({ submitter, work }: OfferRecord): string =>
-  `${submitter} ${work && filesOf(work)?.workspace}`
+  `${submitter} ${work && readUploadedFolder(work)?.workspace}`
 
 /** The submitter may answer late while it waits for other results, and that must not delay a cancellation. */
 async function untilAborted<Value>(asking: Promise<Value>, signal: AbortSignal): Promise<Value> {
@@ -314,15 +314,15 @@ async function untilAborted<Value>(asking: Promise<Value>, signal: AbortSignal):
 
 /** How long an error may last before an attempt fails with it. */
 function retryTimeoutMs(error: CodedError): number {
-  if (isLostLink(error)) return SILENCE_MS_MAX
+  if (isTransientTransferError(error)) return SILENCE_MS_MAX
   return error.code === 'files.disk_full' ? FULL_MS_MAX : 0
 }
 
 /** Prefixes the workspace id with its submitter, because two machines may have a folder of the same name. */
-export const workspaceOf = (submitter: PeerId, workspace: string): string =>
+export const qualifyWorkspaceId = (submitter: PeerId, workspace: string): string =>
   `${ownerMark(submitter)}-${workspace}`
 const ownerMark = (submitter: PeerId): string => submitter.slice(-12)
 
 /** Finds the node that owns a workspace's original folder. */
-export const ownerOf = (workspace: string, peers: readonly PeerId[]): PeerId | undefined =>
+export const findWorkspaceOwner = (workspace: string, peers: readonly PeerId[]): PeerId | undefined =>
   peers.find((peer) => workspace.startsWith(`${ownerMark(peer)}-`))

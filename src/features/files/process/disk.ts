@@ -23,7 +23,7 @@ export function statIfExists(path: string, stat = lstatSync): Stats | undefined 
     return stat(path, { throwIfNoEntry: false })
   } catch (thrown) {
     // `ENOTDIR`: a part of the path is a file.
-    if (!['ENOENT', 'ENOTDIR'].includes(codeOf(thrown))) throw thrown
+    if (!['ENOENT', 'ENOTDIR'].includes(systemErrorCode(thrown))) throw thrown
     return undefined
   }
 }
@@ -36,7 +36,7 @@ export function staysInsideFolder(folder: string, path: string): boolean {
   return tryOrUndefined(() => names.every(isPlain)) === true
 }
 
-export const codeOf = (thrown: unknown): string =>
+export const systemErrorCode = (thrown: unknown): string =>
   thrown instanceof Error && 'code' in thrown ? String(thrown.code) : ''
 
 /** Empty if the folder does not exist. */
@@ -108,7 +108,7 @@ export function setMachineNameForErrors(name: string): void {
 }
 
 /** @param cause an error of the system, or the reason in words. */
-export function readError(cause: unknown, path: string): CodedError {
+export function toReadError(cause: unknown, path: string): CodedError {
   const reason = typeof cause === 'string' ? cause : describeFileError(cause)
   return new CodedError('files.unreadable', { path, node: machine, reason }, { cause })
 }
@@ -118,7 +118,7 @@ export function wrapReadErrors<Result>(path: string, read: () => Result): Result
   try {
     return read()
   } catch (cause) {
-    throw readError(cause, path)
+    throw toReadError(cause, path)
   }
 }
 
@@ -126,21 +126,21 @@ const FULL = ['ENOSPC', 'EDQUOT']
 
 /** Turns a full disk into `files.disk_full`, and leaves every other error as it is. */
 export const mapDiskFullError = (cause: unknown, path: string): unknown =>
-  FULL.includes(codeOf(cause)) ? writeError(cause, path) : cause
+  FULL.includes(systemErrorCode(cause)) ? toWriteError(cause, path) : cause
 
 /** Turns a system error of a write into a `CodedError` that the user can act on. */
-export function writeError(cause: unknown, path: string): unknown {
+export function toWriteError(cause: unknown, path: string): unknown {
   if (!(cause instanceof Error) || cause instanceof CodedError || !('code' in cause)) return cause
-  if (FULL.includes(codeOf(cause))) return new CodedError('files.disk_full', { path }, { cause })
+  if (FULL.includes(systemErrorCode(cause))) return new CodedError('files.disk_full', { path }, { cause })
   return new CodedError('files.unwritable', { path, reason: describeFileError(cause) }, { cause })
 }
 
-/** Converts the errors of `write` with `writeError`. */
+/** Converts the errors of `write` with `toWriteError`. */
 export function wrapWriteErrors(path: string, write: () => void): void {
   try {
     write()
   } catch (cause) {
-    throw writeError(cause, path)
+    throw toWriteError(cause, path)
   }
 }
 
@@ -148,7 +148,7 @@ export function wrapWriteErrors(path: string, write: () => void): void {
 export const folderNameOf = (id: string): string => encodeURIComponent(id).replace(/^\./, '%2E')
 
 /** Checks one name from another machine. @throws CodedError `input.invalid` */
-export function requireName(name: string): string {
+export function requireFolderName(name: string): string {
   if (name === '' || name === '.' || name === '..' || name === '.populi' || /[/\0]/.test(name))
     throw new CodedError('input.invalid', { field: 'name of the folder', got: name, accepts: 'one name' })
   return name

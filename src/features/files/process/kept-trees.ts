@@ -7,11 +7,11 @@ import { bytesSchema, CodedError, decode, encode, tryOrUndefined } from '../../.
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
 import { folderNameOf, removeTree, writeViaRename } from './disk.ts'
 import { pathLeftOnWorkerSchema } from './operations.ts'
-import { submittedSchema, treeMetadataSchema } from './transfer/wire.ts'
+import { submissionOrderSchema, treeMetadataSchema } from './transfer/wire.ts'
 
 const noticesSchema = z.object({
   about: treeMetadataSchema.optional(),
-  snapshot: submittedSchema
+  snapshot: submissionOrderSchema
     .extend({
       /** The newest logged result that was in the folder. */
       since: z.number(),

@@ -1,7 +1,7 @@
 /** `populi leave`: removes this machine from its mesh before it is sold, given away or reinstalled. */
 
 import type { Command } from 'commander'
-import { CodedError, commandLine } from '../../../base/index.ts'
+import { CodedError, quoteForShell } from '../../../base/index.ts'
 import { absolutePath, addCommand, type Cli, confirmWithUser, stopNode } from '../../../cli/index.ts'
 import { formatErrorSentences, joinWithAnd, printable } from '../../../cli/render/index.ts'
 import type { ExpulsionView, StatusView } from '../../../node/control/index.ts'
@@ -120,7 +120,7 @@ function leftText(
       `Its orders do not count any more: ${joinWithAnd(orders.map(({ node, field }) => `${field} of ${node}`))}.`,
     archive &&
       `The archive is in ${printable(archive.path)} (tasks: ${archive.tasks}, events: ${archive.events}).`,
-    `Its keys, the output of its tasks, and the names and addresses of your other machines are still in ${dataDir}. To delete them, run \`${commandLine(['rm', '-r', dataDir])}\`.`,
+    `Its keys, the output of its tasks, and the names and addresses of your other machines are still in ${dataDir}. To delete them, run \`${quoteForShell(['rm', '-r', dataDir])}\`.`,
   ]
   return lines.map((line) => (line ? `${line}\n` : '')).join('')
 }

@@ -4,11 +4,16 @@ import { CodedError } from '../../../base/index.ts'
 import type { RoleGuard } from '../../../node/roles/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { AbsenceRequest, AbsenceView } from '../spec.ts'
-import { OBSERVE, VERDICT } from './absence-questions.ts'
+import { GET_ABSENCE_VERDICT, OBSERVE_ABSENCE } from './absence-questions.ts'
 import { Absentee, type AbsenteeInit } from './absentee.ts'
 import type { Dependents } from './dependents.ts'
-import { askAll, canAsk, type Machine, REQUEST_TIMEOUT_MS } from './fleet-context.ts'
-import { Observer, type ObserverInit } from './observer.ts'
+import {
+  canSendFleetRequest,
+  type Machine,
+  REQUEST_TIMEOUT_MS,
+  requestFromMachines,
+} from './fleet-context.ts'
+import { AbsenceObserver, type ObserverInit } from './observer.ts'
 import type { OwnAbsenceRecord } from './own-absence.ts'
 
 /** For this long after its return, a machine that cannot reach its observer is reported as `returning`. */
@@ -23,11 +28,11 @@ interface AbsenceControlInit extends AbsenteeInit, ObserverInit {
 
 export class AbsenceControl {
   private readonly init: AbsenceControlInit
-  private readonly observer: Observer
+  private readonly observer: AbsenceObserver
 
   constructor(init: AbsenceControlInit) {
     this.init = init
-    this.observer = new Observer(init)
+    this.observer = new AbsenceObserver(init)
     new Absentee(init, this.observer)
   }
 
@@ -58,14 +63,14 @@ export class AbsenceControl {
     node.features.refuseIfLacked('fleet', [peer])
     const { state } = this.ownView(machine) ?? (await this.newest(machine)) ?? {}
     if (state === 'away' || state === 'returning') throw new CodedError('absence.under_way', { node: nodeId })
-    if (!canAsk(this.init, peer)) throw new CodedError('absence.unreachable', { node: nodeId })
+    if (!canSendFleetRequest(this.init, peer)) throw new CodedError('absence.unreachable', { node: nodeId })
     const observer = this.observerFor(machine)
     const need = anyway
       ? undefined
       : (await dependents.of({ node: nodeId })).needs.find(({ when }) => when === 'off')
     if (need !== undefined) throw new CodedError('absence.needed', { node: nodeId, need: need.message })
     return node.rpc
-      .request(observer.peer, OBSERVE, { ...machine, forMs }, 2 * REQUEST_TIMEOUT_MS)
+      .request(observer.peer, OBSERVE_ABSENCE, { ...machine, forMs }, 2 * REQUEST_TIMEOUT_MS)
       .catch((thrown: unknown) => {
         // If this is the absent machine, it may have disconnected before the answer arrived.
         return this.ownView(machine) ?? Promise.reject(thrown)
@@ -102,7 +107,7 @@ export class AbsenceControl {
 
   private async newest(machine: Machine, observer?: string): Promise<AbsenceView | undefined> {
     const asked = this.adminsBeside(machine).filter(({ nodeId }) => nodeId === (observer ?? nodeId))
-    const answers = await askAll(this.init, asked, VERDICT, machine)
+    const answers = await requestFromMachines(this.init, asked, GET_ABSENCE_VERDICT, machine)
     return [...answers.values()]
       .flatMap((view) => view ?? [])
       .sort((one, other) => other.fromUnixMs - one.fromUnixMs)[0]
@@ -118,7 +123,7 @@ export class AbsenceControl {
     const [best] = this.adminsBeside(machine)
       .filter(
         ({ peer, status, barredBy }) =>
-          status === 'alive' && barredBy === undefined && canAsk(this.init, peer),
+          status === 'alive' && barredBy === undefined && canSendFleetRequest(this.init, peer),
       )
       .sort((one, other) => merit(other) - merit(one))
     if (best === undefined) throw new CodedError('absence.no_observer', { node: machine.nodeId })
@@ -132,7 +137,7 @@ export class AbsenceControl {
 
   /** The role is checked here because the call is open to all roles, so that every machine can see and end its own absence. */
   private requireAdmin(): void {
-    const refusal = this.init.rights.refusalHere(OBSERVE.roles)
+    const refusal = this.init.rights.refusalHere(OBSERVE_ABSENCE.roles)
     if (refusal !== undefined) throw refusal
   }
 }

@@ -7,14 +7,14 @@ import { ADMIN } from '../../../node/roles/index.ts'
 import { absenceDurationSchema, absenceSchema, returnReportSchema } from '../spec.ts'
 
 /** From the machine where the command was run to the observer. */
-export const OBSERVE = peerRequest('absence.observe', {
+export const OBSERVE_ABSENCE = peerRequest('absence.observe', {
   roles: ADMIN,
   input: jsonBodyCodec(z.object({ peer: peerIdField, nodeId: nodeIdField, forMs: absenceDurationSchema })),
   output: jsonBodyCodec(absenceSchema),
 })
 
 /** From the observer to the machine under test. */
-export const LEAVE = peerRequest('absence.leave', {
+export const BEGIN_ABSENCE = peerRequest('absence.leave', {
   roles: ADMIN,
   input: jsonBodyCodec(z.object({ forMs: absenceDurationSchema })),
   output: jsonBodyCodec(NO_FIELDS),
@@ -35,7 +35,7 @@ export const GET_ABSENTEE_STATE = peerRequest('absence.where', {
 })
 
 /** To every admin, because any of them may be the observer. */
-export const VERDICT = peerRequest('absence.verdict', {
+export const GET_ABSENCE_VERDICT = peerRequest('absence.verdict', {
   roles: ADMIN,
   input: jsonBodyCodec(z.object({ peer: peerIdField })),
   output: jsonBodyCodec(absent(absenceSchema)),

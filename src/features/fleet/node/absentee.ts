@@ -3,10 +3,10 @@
 import { CodedError, present } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import type { Audit } from '../../../node/index.ts'
-import { type AbsenteeState, GET_ABSENTEE_STATE, LEAVE } from './absence-questions.ts'
+import { type AbsenteeState, BEGIN_ABSENCE, GET_ABSENTEE_STATE } from './absence-questions.ts'
 import { type FleetContext, undefinedOnCodedError } from './fleet-context.ts'
 import { summarizeTasksAfterAbsence } from './kept-work.ts'
-import type { Observer } from './observer.ts'
+import type { AbsenceObserver } from './observer.ts'
 import type { OwnAbsence } from './own-absence.ts'
 
 /** How long tasks may take to settle after the return. Exceeds the default lease TTL, because a task may have to wait for a lease to expire. */
@@ -22,11 +22,11 @@ export class Absentee {
   private readonly init: AbsenteeInit
   private arrival: { readonly askedAt: number; tookMs?: number } | undefined
 
-  constructor(init: AbsenteeInit, observer: Pick<Observer, 'watched'>) {
+  constructor(init: AbsenteeInit, observer: Pick<AbsenceObserver, 'watched'>) {
     const { self, registry, ownAbsence, audit } = init
     this.init = init
     init.node.rpc.handle(GET_ABSENTEE_STATE, () => this.currentState())
-    init.node.rpc.handle(LEAVE, async ({ forMs }, from) => {
+    init.node.rpc.handle(BEGIN_ABSENCE, async ({ forMs }, from) => {
       if (observer.watched !== undefined)
         throw new CodedError('absence.under_way', { node: observer.watched })
       const by = present(registry.nodeIdOf(from), 'the name of an admin')

@@ -6,7 +6,7 @@ import { count, nodeIdField, peerIdField } from '../../../node/control/index.ts'
 import { jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { type DependsRequest, type DependsView, type Need, needSchema } from '../spec.ts'
-import { askAll, type Machine, truncateFleetText } from './fleet-context.ts'
+import { type Machine, requestFromMachines, truncateFleetText } from './fleet-context.ts'
 import {
   collectLocalNeeds,
   type LocalNeedsContext,
@@ -64,7 +64,7 @@ export class Dependents {
           !node.orders.adminState(peer).isRetired,
       )
     const machines = [...others, subject]
-    const answers = await askAll(this.init, machines, NEEDS, subject)
+    const answers = await requestFromMachines(this.init, machines, NEEDS, subject)
     const parts = machines.flatMap(({ peer }) => answers.get(peer) ?? [])
     // Worker and submitter both report a task. The first report is kept, which is the submitter's more detailed one.
     const reports = Map.groupBy(

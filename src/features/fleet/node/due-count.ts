@@ -1,7 +1,7 @@
 /** Counts the due times of schedules during an absence. A schedule lists only its newest runs, so runs are counted as they end. */
 
 import type { EndedRun, Schedule } from '../../../authority/index.ts'
-import { PUNCTUAL_MS, type ScheduleView } from '../../schedules/spec.ts'
+import { ON_TIME_TOLERANCE_MS, type ScheduleView } from '../../schedules/spec.ts'
 import { type ObservedAbsence, withProblem } from './verdict.ts'
 
 export const newestRuns = (rows: readonly Schedule[]): ObservedAbsence['counted'] =>
@@ -30,7 +30,9 @@ function withRun(watch: ObservedAbsence, name: string, run: EndedRun, times: num
   if (result.state === 'failed') return withTimes(watch, name, 1, `failed in run ${number}`)
   if (place?.peer !== watch.peer) return withTimes(watch, name, 1)
   // The absent machine can only have executed this run before it left, or after it came back.
-  return beganUnixMs - dueUnixMs > PUNCTUAL_MS ? withTimes(watch, name, 1, `waited for ${watch.node}`) : watch
+  return beganUnixMs - dueUnixMs > ON_TIME_TOLERANCE_MS
+    ? withTimes(watch, name, 1, `waited for ${watch.node}`)
+    : watch
 }
 
 /** Adds the due times that have no result when the absence ends. A run that has only just become due does not count. */
@@ -50,7 +52,7 @@ export function withUnfinishedDueTimes(
     const due = isOpen ? newest.dueUnixMs : dueSinceUnixMs
     if (due === undefined) continue
     if (machines.join() === watch.node) watch = withTimes(watch, name, 1, `waited for ${watch.node}`)
-    else if (blocker !== undefined && nowUnixMs - due > PUNCTUAL_MS)
+    else if (blocker !== undefined && nowUnixMs - due > ON_TIME_TOLERANCE_MS)
       watch = withTimes(watch, name, 1, `could not run (${blocker})`)
   }
   return watch

@@ -24,7 +24,7 @@ export interface FleetContext {
 /** This timeout is long enough for a busy machine, and short enough for an interactive command. */
 export const REQUEST_TIMEOUT_MS = 5000
 
-export const canAsk = ({ node, self }: FleetContext, peer: PeerId): boolean =>
+export const canSendFleetRequest = ({ node, self }: FleetContext, peer: PeerId): boolean =>
   peer === self.peer || (node.canReach(peer) && !node.features.lacks(peer, 'fleet'))
 
 export const truncateFleetText = (text: string): string =>
@@ -38,14 +38,14 @@ export const undefinedOnCodedError = <Value>(work: Promise<Value>): Promise<Valu
   })
 
 /** Sends a request to the machines and returns their answers, omitting machines that are unreachable or fail. */
-export async function askAll<Asked, Answer>(
+export async function requestFromMachines<Asked, Answer>(
   context: FleetContext,
   machines: readonly Machine[],
   request: PeerRequest<Asked, unknown, never, Answer>,
   asked: NoInfer<Asked>,
 ): Promise<ReadonlyMap<PeerId, Answer>> {
   const answers = new Map<PeerId, Answer>()
-  const waiting = machines.filter(({ peer }) => canAsk(context, peer)).values()
+  const waiting = machines.filter(({ peer }) => canSendFleetRequest(context, peer)).values()
   const askInTurn = async (): Promise<void> => {
     for (const { peer } of waiting) {
       const answer = await undefinedOnCodedError(

@@ -1,7 +1,7 @@
 /** Connects `populi depends` and `populi absence` with the parts of a real node. */
 
 import { present } from '../../../base/index.ts'
-import { type FeatureParts, followMeshSwitch, type Host } from '../../../node/index.ts'
+import { applyMeshSwitch, type FeatureParts, type Host } from '../../../node/index.ts'
 import { legacyFeature } from '../../legacy/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { schedulesFeature } from '../../schedules/index.ts'
@@ -33,7 +33,7 @@ export function create(host: Host): FeatureParts<typeof FLEET_CALLS> {
     ownAbsence,
     dependents,
     rights: node.rights,
-    followCut: () => followMeshSwitch(network, listening),
+    followCut: () => applyMeshSwitch(network, listening),
   })
   return {
     handlers: { depends: (request) => dependents.of(request), absence: (request) => absence.ask(request) },

@@ -1,7 +1,7 @@
 /** Evaluates what happened to a machine's tasks during and after its absence. */
 
 import { LIMITS, type Reason } from '../../../base/index.ts'
-import { stateText } from '../../../node/index.ts'
+import { describeTaskState } from '../../../node/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
 import type { ReturnReport } from '../spec.ts'
 import { truncateFleetText } from './fleet-context.ts'
@@ -54,5 +54,7 @@ function problemOf(task: TaskRecord): readonly string[] {
   if (isRepeated(task)) return [`task ${taskId} was started ${starts} times`]
   const isLost = state === 'failed' && outcome === undefined
   // The error may quote the command, which other machines must not learn.
-  return isLost || isOnItsWay(task) ? [`task ${taskId} ${stateText({ ...task, error: undefined })}`] : []
+  return isLost || isOnItsWay(task)
+    ? [`task ${taskId} ${describeTaskState({ ...task, error: undefined })}`]
+    : []
 }

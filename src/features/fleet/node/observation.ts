@@ -7,7 +7,7 @@ import type { Dependents } from './dependents.ts'
 import { withEndedRuns, withUnfinishedDueTimes } from './due-count.ts'
 import { type FleetContext, REQUEST_TIMEOUT_MS, undefinedOnCodedError } from './fleet-context.ts'
 import { DISCONNECT_DELAY_MS } from './own-absence.ts'
-import { type ObservedAbsence, returnMsMax, withProblem } from './verdict.ts'
+import { type ObservedAbsence, reconnectTimeoutMs, withProblem } from './verdict.ts'
 
 /** The approximate number of trial leases in a short absence. A long absence has one per minute. */
 const TRIALS = 20
@@ -23,7 +23,7 @@ export interface ObservationInit extends FleetContext {
   readonly dependents: Pick<Dependents, 'told'>
 }
 
-export class Observation {
+export class AbsenceObservation {
   watch: ObservedAbsence
   private readonly init: ObservationInit
   private nextTrialMs = 3 * DISCONNECT_DELAY_MS
@@ -75,7 +75,7 @@ export class Observation {
 
   private async awaitReturn(): Promise<boolean> {
     const answer = await this.askAbsenteeState()
-    const isLate = this.passedMs > this.watch.forMs + returnMsMax(this.watch)
+    const isLate = this.passedMs > this.watch.forMs + reconnectTimeoutMs(this.watch)
     // A late return fails only after several polls, because an observer that has just restarted needs time to connect.
     this.latePolls = isLate && answer?.state !== 'back' ? this.latePolls + 1 : 0
     if (answer?.report === undefined && this.latePolls < LATE_POLLS_MAX) return false

@@ -12,11 +12,11 @@ import {
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { loadSavedItems, type MetaStore } from '../../../store/index.ts'
 import type { AbsenceView } from '../spec.ts'
-import { LEAVE, OBSERVE, VERDICT } from './absence-questions.ts'
+import { BEGIN_ABSENCE, GET_ABSENCE_VERDICT, OBSERVE_ABSENCE } from './absence-questions.ts'
 import { newestRuns } from './due-count.ts'
 import { type Machine, REQUEST_TIMEOUT_MS } from './fleet-context.ts'
-import { Observation, type ObservationInit } from './observation.ts'
-import { observedAbsenceSchema, verdictOf } from './verdict.ts'
+import { AbsenceObservation, type ObservationInit } from './observation.ts'
+import { judgeAbsence, observedAbsenceSchema } from './verdict.ts'
 
 const KEY = 'observed-absences'
 const POLL_MS = 1000
@@ -27,21 +27,21 @@ export interface ObserverInit extends ObservationInit {
   readonly logger: Logger
 }
 
-export class Observer {
+export class AbsenceObserver {
   private readonly init: ObserverInit
   /** The oldest first. */
-  private readonly all = new Map<PeerId, Observation>()
+  private readonly all = new Map<PeerId, AbsenceObservation>()
   private readonly timers = new Map<PeerId, StopTimer>()
   private isStopped = false
 
   constructor(init: ObserverInit) {
     this.init = init
     for (const watch of loadSavedItems(init.meta, KEY, observedAbsenceSchema, 'absence', init.logger))
-      this.all.set(watch.peer, new Observation(init, watch, 'saved'))
-    init.node.rpc.handle(OBSERVE, ({ forMs, ...machine }) => this.begin(machine, forMs))
-    init.node.rpc.handle(VERDICT, ({ peer }) => {
+      this.all.set(watch.peer, new AbsenceObservation(init, watch, 'saved'))
+    init.node.rpc.handle(OBSERVE_ABSENCE, ({ forMs, ...machine }) => this.begin(machine, forMs))
+    init.node.rpc.handle(GET_ABSENCE_VERDICT, ({ peer }) => {
       const found = this.all.get(peer)
-      return found && verdictOf(found.watch)
+      return found && judgeAbsence(found.watch)
     })
   }
 
@@ -65,12 +65,12 @@ export class Observer {
       throw new CodedError('absence.under_way', { node: nodeId })
     if (!this.all.has(peer)) this.evictOldest()
     const fromUnixMs = clock.wall()
-    await node.rpc.request(peer, LEAVE, { forMs }, REQUEST_TIMEOUT_MS).catch((thrown: unknown) => {
+    await node.rpc.request(peer, BEGIN_ABSENCE, { forMs }, REQUEST_TIMEOUT_MS).catch((thrown: unknown) => {
       // The machine may have disconnected without answering. If it is still connected, the first poll detects that.
       const { code } = toCodedError(thrown)
       if (code !== 'operation.timeout' && code !== 'net.disconnected') throw thrown
     })
-    const observation = new Observation(
+    const observation = new AbsenceObservation(
       this.init,
       {
         peer,
@@ -92,7 +92,7 @@ export class Observer {
     this.all.set(peer, observation)
     this.pollSoon(observation)
     await this.save()
-    return verdictOf(observation.watch)
+    return judgeAbsence(observation.watch)
   }
 
   private evictOldest(): void {
@@ -104,7 +104,7 @@ export class Observer {
     this.all.delete(oldest.watch.peer)
   }
 
-  private pollSoon(observation: Observation): void {
+  private pollSoon(observation: AbsenceObservation): void {
     const { peer, phase } = observation.watch
     if (phase === 'over' || this.isStopped) this.timers.delete(peer)
     else
@@ -114,7 +114,7 @@ export class Observer {
       )
   }
 
-  private async poll(observation: Observation): Promise<void> {
+  private async poll(observation: AbsenceObservation): Promise<void> {
     try {
       if ((await observation.poll()) && !this.isStopped) await this.save()
     } catch (err) {

@@ -30,9 +30,10 @@ export function withProblem(watch: ObservedAbsence, about: string, sentence: str
 }
 
 /** How long the machine may take to reconnect. A laptop may be asleep when its absence ends. */
-export const returnMsMax = ({ forMs }: Pick<ObservedAbsence, 'forMs'>): number => Math.max(forMs, REBOOT_MS)
+export const reconnectTimeoutMs = ({ forMs }: Pick<ObservedAbsence, 'forMs'>): number =>
+  Math.max(forMs, REBOOT_MS)
 
-export function verdictOf(watch: ObservedAbsence): AbsenceView {
+export function judgeAbsence(watch: ObservedAbsence): AbsenceView {
   const { node, observer, fromUnixMs, forMs, phase, awayMs, unwatchedMs, dueTimes, leases, back } = watch
   const failures = [
     ...watch.troubles.map((one) => one.text),
@@ -64,7 +65,7 @@ function gapsOf(watch: ObservedAbsence): readonly string[] {
 
 function returnFailures({ node, back, forMs }: ObservedAbsence): readonly string[] {
   if (back === undefined)
-    return [`${node} has not come back within ${formatDuration(returnMsMax({ forMs }))}`]
+    return [`${node} has not come back within ${formatDuration(reconnectTimeoutMs({ forMs }))}`]
   return back.tookMs === undefined
     ? [`${node} is back, but reaches no leader`, ...back.troubles]
     : back.troubles

@@ -2,7 +2,7 @@
 
 import type { TaskId } from '../../../base/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
-import { type FeatureParts, type Host, noSuchNode, peerContextOf } from '../../../node/index.ts'
+import { buildPeerContext, type FeatureParts, type Host, noSuchNode } from '../../../node/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
 import type { FORWARD_CALLS } from '../spec.ts'
 import { type ForwardedTask, Forwards } from './forwards.ts'
@@ -15,7 +15,7 @@ export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
     ...hooks.all('urls').flatMap((own) => own()),
   ]
   const forwards = new Forwards({
-    ...peerContextOf(host),
+    ...buildPeerContext(host),
     isAdmin: (peer) => registry.isAdmin(peer),
     hasTaskHere: (peer) => node.worker.runningFor(peer).length > 0,
     peerOf: (name) => registry.peerOf(name),

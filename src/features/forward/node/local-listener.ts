@@ -3,7 +3,7 @@
 import { lstat, rm } from 'node:fs/promises'
 import { createServer, type Server, type Socket } from 'node:net'
 import { CodedError } from '../../../base/index.ts'
-import { isSocketListening, systemCode } from '../../../node/control/index.ts'
+import { isSocketListening, systemErrorCode } from '../../../node/control/index.ts'
 import { describeSocketHolder, listeningPorts, refusePortShadowing } from '../../../os/index.ts'
 
 /** The mode of the socket is 0600. */
@@ -44,7 +44,7 @@ export async function listenOnPort(
       return { port: first.port, close }
     } catch (cause) {
       close()
-      if (systemCode(cause) !== 'EADDRINUSE') throw notAllowed(port, cause)
+      if (systemErrorCode(cause) !== 'EADDRINUSE') throw notAllowed(port, cause)
       if (port !== 0 || attempt === ATTEMPTS_MAX) throw await taken(port, about)
     }
   }
@@ -66,7 +66,7 @@ export async function listenOnSocket(path: string, onConnection: OnConnection): 
     const { server } = await starting
     return { port: undefined, close: () => server.close() }
   } catch (cause) {
-    const accepts = `the path of a new socket, in a folder that you may write to (${systemCode(cause)})`
+    const accepts = `the path of a new socket, in a folder that you may write to (${systemErrorCode(cause)})`
     throw new CodedError('input.invalid', { field: '--socket', got: path, accepts }, { cause })
   }
 }
@@ -87,11 +87,11 @@ function listening(
 }
 
 function ignoreMissing(cause: unknown): undefined {
-  if (!['EADDRNOTAVAIL', 'EAFNOSUPPORT'].includes(systemCode(cause))) throw cause
+  if (!['EADDRNOTAVAIL', 'EAFNOSUPPORT'].includes(systemErrorCode(cause))) throw cause
 }
 
 function notAllowed(port: number, cause: unknown): CodedError {
-  const accepts = `a port that the account of the node may open (${systemCode(cause)})`
+  const accepts = `a port that the account of the node may open (${systemErrorCode(cause)})`
   return new CodedError('input.invalid', { field: 'port', got: port, accepts }, { cause })
 }
 

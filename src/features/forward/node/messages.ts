@@ -5,15 +5,15 @@
 
 import { z } from 'zod'
 import {
-  HEADER_CHARS,
   NO_FIELDS,
   peerErrorSchema,
   peerRequest,
+  STREAM_HEADER_CHARS,
   type StreamKind,
 } from '../../../node/peers/index.ts'
 import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 
-const id = z.string().length(HEADER_CHARS)
+const id = z.string().length(STREAM_HEADER_CHARS)
 
 export const OPEN_FORWARD = peerRequest('forward.open', {
   roles: SUBMITTING_ROLES,

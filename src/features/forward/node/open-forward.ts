@@ -11,12 +11,17 @@ import {
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
-import { ACCESS_CHECK_MS, KEEP_CONNECTED_MS, type PeerContext, refusalToUse } from '../../../node/index.ts'
 import {
-  HEADER_CHARS,
+  ACCESS_CHECK_MS,
+  findOutboundAccessError,
+  KEEP_CONNECTED_MS,
+  type PeerContext,
+} from '../../../node/index.ts'
+import {
   ignoreStreamErrors,
   readFirstBytes,
   resetConnection,
+  STREAM_HEADER_CHARS,
   STREAM_STATUS,
   spliceConnections,
 } from '../../../node/peers/index.ts'
@@ -41,7 +46,7 @@ interface OpenForwardInit extends PeerContext {
 }
 
 export class OpenForward {
-  readonly id = randomBytes(HEADER_CHARS / 2).toString('hex')
+  readonly id = randomBytes(STREAM_HEADER_CHARS / 2).toString('hex')
   private readonly init: OpenForwardInit
   private readonly sockets = new Set<Socket>()
   private readonly end = Promise.withResolvers<void>()
@@ -130,7 +135,7 @@ export class OpenForward {
   private refusal(peer: PeerId, isOpen: boolean): CodedError | undefined {
     const { transport, request } = this.init
     if (peer === transport.self) return new CodedError('forward.runs_here', { port: request.port })
-    return refusalToUse(this.init, 'forward', peer, isOpen)
+    return findOutboundAccessError(this.init, 'forward', peer, isOpen)
   }
 
   /** Opens the forward at the other node. */

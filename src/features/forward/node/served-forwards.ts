@@ -4,12 +4,17 @@ import type { Duplex } from 'node:stream'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
+  findInboundAccessError,
   KEEP_CONNECTED_MS,
   type PeerContext,
-  refusalToServe,
   type StopTimer,
 } from '../../../node/index.ts'
-import { connectStream, refuseStream, resetConnection, STREAM_STATUS } from '../../../node/peers/index.ts'
+import {
+  refuseStream,
+  resetConnection,
+  STREAM_STATUS,
+  spliceToLoopbackPort,
+} from '../../../node/peers/index.ts'
 import { listeningPorts } from '../../../os/index.ts'
 import { CLOSE_FORWARD, FORWARD_CLOSED, FORWARD_STREAM, OPEN_FORWARD } from './messages.ts'
 
@@ -78,7 +83,7 @@ export class ServedForwards {
 
   private refusalOf(user: PeerId, isOpen: boolean): CodedError | undefined {
     const { isAdmin, hasTaskHere, nameOf, transport } = this.init
-    const refusal = refusalToServe(this.init, 'forward', user, isOpen)
+    const refusal = findInboundAccessError(this.init, 'forward', user, isOpen)
     if (refusal !== undefined || isAdmin(user) || hasTaskHere(user)) return refusal
     return new CodedError('forward.no_task', { user: nameOf(user), node: nameOf(transport.self) })
   }
@@ -120,7 +125,7 @@ export class ServedForwards {
     // Registers the stream before connecting to the program, so that a reset during the connect ends both.
     connections.add(stream)
     stream.once('close', () => connections.delete(stream))
-    await connectStream(stream, port)
+    await spliceToLoopbackPort(stream, port)
   }
 
   private record(

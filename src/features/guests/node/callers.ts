@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
-import { findClientSocket, isHeldInOwnNamespace } from '../../../os/index.ts'
+import { findClientSocket, isSocketInOwnPidNamespace } from '../../../os/index.ts'
 
 /** Namespace checks continue at least this long after the last guest task, whose processes may still be running. */
 const AFTER_MS = 10_000
@@ -59,6 +59,8 @@ export class GuestCallerDetector {
     const client = (await findClientSocket(socket)) ?? (await findClientSocket(socket))
     // A missing client may be a guest that has exited: the kernel still delivers the data that it wrote.
     if (client === undefined) return true
-    return isWatching && client.uid === process.geteuid?.() && !(await isHeldInOwnNamespace(client.inode))
+    return (
+      isWatching && client.uid === process.geteuid?.() && !(await isSocketInOwnPidNamespace(client.inode))
+    )
   }
 }

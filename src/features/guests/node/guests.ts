@@ -12,11 +12,11 @@ import {
 } from '../../../base/index.ts'
 import type { ExecutionSpec } from '../../../exec/index.ts'
 import { executionIdOf, type Host, renumberRocmDevices, saveTrustedSubmitters } from '../../../node/index.ts'
-import { desktopSocket } from '../../../os/index.ts'
+import { findDesktopSocket } from '../../../os/index.ts'
 import { commandOf, type OfferRecord } from '../../../task/index.ts'
 import { GuestCallerDetector } from './callers.ts'
 import { findPathWithSecrets } from './machine-view.ts'
-import { type Blocker, Sandbox } from './sandbox.ts'
+import { Sandbox, type SandboxBlocker } from './sandbox.ts'
 
 interface Submitter {
   readonly peer: PeerId
@@ -29,7 +29,7 @@ export const guestHomesPath = (dataDir: string): string => join(dataDir, 'guests
 export class Guests {
   readonly callers: GuestCallerDetector
   /** The result of the last sandbox test. Before the first test, commands are attempted anyway: none can start without its sandbox. */
-  blocker: Blocker | undefined
+  blocker: SandboxBlocker | undefined
   private readonly host: Host
   private readonly sandbox: Sandbox
   private trusted: readonly PeerId[]
@@ -153,7 +153,7 @@ function inConfinedContainer(
   spec: ExecutionSpec,
   container: NonNullable<ExecutionSpec['container']>,
 ): ExecutionSpec {
-  const socket = desktopSocket()
+  const socket = findDesktopSocket()
   if (socket !== undefined) throw new CodedError('guest.desktop_exposed', { socket })
   const named = (spec.folders ?? []).flatMap(({ path, isNamedPath }) => (isNamedPath ? path : []))
   const path = findPathWithSecrets(dataDir, named)

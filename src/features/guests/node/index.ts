@@ -7,11 +7,11 @@ import { promisify } from 'node:util'
 import type { PeerId } from '../../../base/index.ts'
 import { knowsFeature, type NodeRecord } from '../../../membership/index.ts'
 import {
+  abbreviatePeerId,
   type FeatureParts,
   type Host,
   loadTrustedSubmitters,
   saveTrustedSubmitters,
-  shortPeer,
 } from '../../../node/index.ts'
 import type { GUESTS_CALLS } from '../spec.ts'
 import { Guests, guestHomesPath } from './guests.ts'
@@ -94,7 +94,7 @@ function recordFields(guests: Guests): Partial<NodeRecord> {
   if (blocker === undefined) return {}
   const submitters = guests.submitters()
   if (submitters.length === 0) return {}
-  const trusted = submitters.flatMap(({ peer, isTrusted }) => (isTrusted ? shortPeer(peer) : []))
+  const trusted = submitters.flatMap(({ peer, isTrusted }) => (isTrusted ? abbreviatePeerId(peer) : []))
   return { no_guests: { reason: blocker.reason, trusted } }
 }
 

@@ -6,7 +6,7 @@
 
 import { writeSync } from 'node:fs'
 import { constants } from 'node:os'
-import { desktopSocket } from '../../../os/index.ts'
+import { findDesktopSocket } from '../../../os/index.ts'
 import { OwnProcess } from '../../../os/native/index.ts'
 import { keyringFilter } from '../core/system-calls.ts'
 import { unwrapVariables } from '../core/variables.ts'
@@ -21,7 +21,7 @@ function refuse(cause: string): void {
 
 function becomeBubblewrap([bwrap = '', ...rest]: readonly string[]): void {
   const own = new OwnProcess()
-  const exposed = own.scopeAbstractSockets() ? undefined : desktopSocket()
+  const exposed = own.scopeAbstractSockets() ? undefined : findDesktopSocket()
   if (exposed !== undefined)
     return refuse(`this kernel cannot keep a guest from the desktop's socket ${exposed}`)
   const filter = keyringFilter(process.arch)

@@ -33,20 +33,20 @@ const FIND_PROGRAM = `command -v "$1" >/dev/null && exec "$@"
 printf 'populi: %s was not found. A guest sees its own folder and the programs of the system, and none in a home folder of this machine.\\n' "$1" >&2
 exit 127`
 
-export interface Blocker {
+export interface SandboxBlocker {
   readonly reason: Reason
   readonly cause: string
   readonly hint: string
 }
 
 /** Even without capabilities, root owns the settings of the kernel, and can run programs outside the sandbox through them. */
-const AS_ROOT: Blocker = {
+const AS_ROOT: SandboxBlocker = {
   reason: 'sandbox_refused',
   cause: 'its node runs as root, which no sandbox can hold',
   hint: 'run the node under an ordinary account',
 }
 
-const MISSING: Blocker = {
+const MISSING: SandboxBlocker = {
   reason: 'sandbox_missing',
   cause: 'bubblewrap is not installed',
   hint: 'install it, such as with `sudo apt install bubblewrap`',
@@ -69,7 +69,7 @@ export class Sandbox {
   }
 
   /** Returns a blocker that can be detected without starting the sandbox. */
-  plainBlocker(): Blocker | undefined {
+  plainBlocker(): SandboxBlocker | undefined {
     if (this.isRoot) return AS_ROOT
     return this.find() === undefined ? MISSING : undefined
   }
@@ -123,7 +123,7 @@ export class Sandbox {
   }
 
   /** Tests the sandbox by running `true` in it. */
-  async trial(): Promise<Blocker | undefined> {
+  async trial(): Promise<SandboxBlocker | undefined> {
     const plain = this.plainBlocker()
     if (plain !== undefined) return plain
     // bubblewrap may have been updated since its options were cached.
@@ -153,7 +153,7 @@ export class Sandbox {
   }
 }
 
-function refusal(said: string): Blocker {
+function refusal(said: string): SandboxBlocker {
   const [line = ''] = said.replace(/^populi: [^:]*: /, '').split('\n')
   const hint = line.includes("desktop's socket")
     ? 'boot Linux 6.12 or newer with Landlock, or end the desktop'

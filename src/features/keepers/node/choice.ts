@@ -1,9 +1,9 @@
 /** Decides which machines are expected to sleep, and chooses the keeper of a task. */
 
 import type { NodeId, PeerId } from '../../../base/index.ts'
-import { type AdminState, blockerOf, isFrozen, type NodeRecord } from '../../../membership/index.ts'
+import { type AdminState, findNewWorkBlocker, isFrozen, type NodeRecord } from '../../../membership/index.ts'
 
-export interface Machine {
+export interface KeeperCandidate {
   readonly peer: PeerId
   readonly name: NodeId
   readonly isAdmin: boolean
@@ -18,7 +18,7 @@ export const isExpectedToSleep = (record: NodeRecord | undefined): boolean =>
 
 /** Why a machine cannot be a keeper, even when `--keeper` names it. */
 export function findKeeperBlocker(
-  { isAdmin, isThere, record, adminState }: Machine,
+  { isAdmin, isThere, record, adminState }: KeeperCandidate,
   needs: readonly string[] = [],
 ): string | undefined {
   if (!isAdmin) return 'it is no admin'
@@ -27,7 +27,7 @@ export function findKeeperBlocker(
     return `populi ${record.version} there needs an update`
   if ((record.no_commands?.lends ?? record.remote_execute) !== true || record.remote_off === true)
     return 'it does not lend itself (`populi lend on`)'
-  const order = blockerOf(adminState)
+  const order = findNewWorkBlocker(adminState)
   return order && `it is ${order === 'maintenance' ? 'in maintenance' : order}`
 }
 
@@ -41,7 +41,7 @@ interface Wishes {
 }
 
 /** Why the machine is not chosen as keeper unless `--keeper` names it. */
-function blockerToChoosing(machine: Machine, { on, needs = [] }: Wishes): string | undefined {
+function blockerToChoosing(machine: KeeperCandidate, { on, needs = [] }: Wishes): string | undefined {
   const { record, name, adminState } = machine
   const blocker = findKeeperBlocker(machine, needs)
   if (blocker !== undefined) return blocker
@@ -55,15 +55,15 @@ function blockerToChoosing(machine: Machine, { on, needs = [] }: Wishes): string
 }
 
 /** @returns the keeper, or why there is none. */
-export function chooseKeeper(others: readonly Machine[], wishes: Wishes): Machine | string {
+export function chooseKeeper(others: readonly KeeperCandidate[], wishes: Wishes): KeeperCandidate | string {
   // A machine with GPUs is more likely to be switched off than a NAS.
-  const merits = ({ peer, name, record }: Machine): readonly boolean[] => [
+  const merits = ({ peer, name, record }: KeeperCandidate): readonly boolean[] => [
     wishes.related.includes(peer),
     wishes.on.includes(name),
     record?.fleet_role === 'production',
     (record?.gpus?.length ?? 0) === 0 && (record?.amd_gpus ?? []).every(({ system_memory }) => system_memory),
   ]
-  const rankOf = (machine: Machine): number =>
+  const rankOf = (machine: KeeperCandidate): number =>
     merits(machine).reduce((rank, has) => 2 * rank + Number(has), 0)
   const sorted = others.toSorted(
     (one, other) => rankOf(other) - rankOf(one) || (one.name < other.name ? -1 : 1),

@@ -23,7 +23,7 @@ import {
 } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
 import { KEEPER_REPEAT } from './messages.ts'
-import { machineOf } from './new-tasks.ts'
+import { describeKeeperCandidate } from './new-tasks.ts'
 import type { OutputCopies } from './output-copies.ts'
 
 /** The calls whose answers depend on the folder of this machine. */
@@ -48,7 +48,7 @@ interface HandedTasksInit {
   readonly outputs: Pick<OutputCopies, 'read'>
 }
 
-export class HandedTasks {
+export class HandedTaskCalls {
   private readonly init: HandedTasksInit
 
   constructor(init: HandedTasksInit) {
@@ -167,7 +167,8 @@ export class HandedTasks {
     )
     const wasUnanswered = withdrawn !== undefined && isUnanswered(withdrawn)
     const untilMs = host.scheduler.now() + TIMEOUT_MS
-    const isOver = (): boolean => host.scheduler.now() > untilMs || !machineOf(host, keeper.peer).isThere
+    const isOver = (): boolean =>
+      host.scheduler.now() > untilMs || !describeKeeperCandidate(host, keeper.peer).isThere
     if (wasUnanswered) await handOvers.untilAnswered({ taskId: id, keeper }, isOver)
     try {
       const entry = handOvers.get(id)
@@ -210,7 +211,7 @@ export class HandedTasks {
   ): Promise<TaskView> {
     const { host, downloads } = this.init
     const { keeper, folder } = entry
-    const isThere = machineOf(host, keeper.peer).isThere
+    const isThere = describeKeeperCandidate(host, keeper.peer).isThere
     const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
     // The new task starts with the results and checkpoints of the old one.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)

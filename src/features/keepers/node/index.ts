@@ -1,5 +1,5 @@
 import { CodedError, type PeerId, present } from '../../../base/index.ts'
-import { blockerOf } from '../../../membership/index.ts'
+import { findNewWorkBlocker } from '../../../membership/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
@@ -8,9 +8,9 @@ import { findKeeperBlocker } from './choice.ts'
 import { Downloads } from './downloads.ts'
 import { type HandOverRecord, isUnanswered } from './hand-over-record.ts'
 import { HandOvers } from './hand-overs.ts'
-import { HandedTasks } from './handed-tasks.ts'
+import { HandedTaskCalls } from './handed-tasks.ts'
 import { Keeper } from './keeper.ts'
-import { machineOf, NewTasks } from './new-tasks.ts'
+import { describeKeeperCandidate, HandOverStarter } from './new-tasks.ts'
 import { OutputCopies } from './output-copies.ts'
 
 export {
@@ -77,10 +77,10 @@ function connect(host: Host) {
       audit.record({ who: `machine ${request.typedOn}`, action: 'task.submit', subject, isFrequent: true })
     },
     blocker: (from) => {
-      const order = blockerOf({ ...node.orders.adminState(from), maintenance: undefined })
+      const order = findNewWorkBlocker({ ...node.orders.adminState(from), maintenance: undefined })
       return order
         ? `${node.rpc.nameOf(from)} is ${order}`
-        : findKeeperBlocker(machineOf(host, identity.peerId))
+        : findKeeperBlocker(describeKeeperCandidate(host, identity.peerId))
     },
     remembered: (id) => anywhere.history.get(id),
   })
@@ -109,7 +109,7 @@ function connect(host: Host) {
   })
   const outputs = new OutputCopies({ ...shared, ...anywhere, handOvers, logs: host.stores.outputs.submitter })
   const downloads = new Downloads({ ...host, files, handOvers })
-  const newTasks = new NewTasks({ host, anywhere, handOvers, downloads })
+  const newTasks = new HandOverStarter({ host, anywhere, handOvers, downloads })
   // The tasks of an expelled machine end, wherever they are kept.
   const endExpelled = (): void => {
     const gone = new Set(host.registry.everyone().map(({ nodeId }) => nodeId))
@@ -122,7 +122,7 @@ function connect(host: Host) {
   host.registry.onGone(() => host.scheduler.after(0, endExpelled))
   endExpelled()
   informFiles(host, files, handOvers, downloads)
-  const handedTasks = new HandedTasks({ host, anywhere, handOvers, downloads, outputs })
+  const handedTasks = new HandedTaskCalls({ host, anywhere, handOvers, downloads, outputs })
   return { keeper, handOvers, newTasks, handedTasks }
 }
 
@@ -136,5 +136,5 @@ function informFiles(host: Host, files: KeeperFiles, handOvers: HandOvers, downl
     )
 
   files.handed = () => handOvers.all().flatMap(({ taskId, state }) => (state === 'over' ? [] : taskId))
-  files.catchUp = (folder) => downloads.catchUp(folder, (peer) => machineOf(host, peer).isThere)
+  files.catchUp = (folder) => downloads.catchUp(folder, (peer) => describeKeeperCandidate(host, peer).isThere)
 }

@@ -25,7 +25,12 @@ import {
 } from '../../../node/index.ts'
 import { peerErrorSchema } from '../../../node/peers/index.ts'
 import type { ListedMetaStore } from '../../../store/index.ts'
-import { type FilesProgress, filesOf, redactSecretSources, type TaskRecord } from '../../../task/index.ts'
+import {
+  type FilesProgress,
+  readUploadedFolder,
+  redactSecretSources,
+  type TaskRecord,
+} from '../../../task/index.ts'
 import { abridgeTaskView } from '../../anywhere/spec.ts'
 import type { KeeperFiles } from '../../files/index.ts'
 import {
@@ -89,7 +94,7 @@ export class Keeper {
     for (const { taskId, typedOn, partOf } of submitter.records())
       if (typedOn !== undefined && partOf === undefined && this.verdicts.get(taskId) === undefined)
         this.answer(taskId, async () => undefined).catch((err: unknown) =>
-          logger.warn({ err }, 'a hand-over could not be noted'),
+          logger.warn({ err }, 'a hand-over could not be recorded'),
         )
     rpc.handle(KEEPER_TAKE, (offer, from) =>
       this.answer(offer.taskId, (deciding) => this.take(offer, from, deciding)),
@@ -195,7 +200,7 @@ export class Keeper {
       throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
     const { workspace, wanted, isSnapshot = false } = offer.files
     const spared = submitter.unfinished().flatMap(({ task: { record } }) => {
-      const uploaded = filesOf(record.work)
+      const uploaded = readUploadedFolder(record.work)
       const isSameFolder = uploaded?.owner === owner && uploaded.workspace === workspace
       return isSameFolder ? [...(record.folder?.also ?? []), uploaded.checkpoint ?? []].flat() : []
     })
@@ -222,7 +227,7 @@ export class Keeper {
       (placed && (await Promise.race([placed, sleep(this.init.scheduler, ANSWER_MS)])))
     const task = this.viewOf(taskId)
     if (task === undefined || !this.isOf(from, task)) return []
-    const workspace = submission && filesOf(submission.task.record.work)?.workspace
+    const workspace = submission && readUploadedFolder(submission.task.record.work)?.workspace
     const isSnapshot = task.folder && this.init.files?.isSnapshot(task.folder.path)
     return [{ task, isSettled: isSettled === true, workspace, isSnapshot }]
   }

@@ -13,7 +13,7 @@ import {
 import { knowsFeature } from '../../../membership/index.ts'
 import { CORE_CALLS, type RunRequest, type TaskView } from '../../../node/control/index.ts'
 import {
-  batchFields,
+  buildBatchTaskFields,
   buildTaskWork,
   checkWorkSize,
   type Host,
@@ -30,7 +30,7 @@ import { isTransientReason } from '../../../placement/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { abridgeTaskView } from '../../anywhere/spec.ts'
 import { areNested } from '../../files/index.ts'
-import { chooseKeeper, findKeeperBlocker, isExpectedToSleep, type Machine } from './choice.ts'
+import { chooseKeeper, findKeeperBlocker, isExpectedToSleep, type KeeperCandidate } from './choice.ts'
 import type { Downloads } from './downloads.ts'
 import type { HandOverRecord } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
@@ -56,11 +56,11 @@ interface NewTasksInit {
   readonly downloads: Pick<Downloads, 'inTurn'>
 }
 
-export function machineOf({ node, registry }: Host, peer: PeerId): Machine {
+export function describeKeeperCandidate({ node, registry }: Host, peer: PeerId): KeeperCandidate {
   const { record, status, self = false } = node.membership.member(peer) ?? {}
   return {
     peer,
-    name: registry.nameOf(peer) as Machine['name'],
+    name: registry.nameOf(peer) as KeeperCandidate['name'],
     record,
     isAdmin: registry.isAdmin(peer),
     isThere: self || (status === 'alive' && node.membership.isThere(peer)),
@@ -68,7 +68,7 @@ export function machineOf({ node, registry }: Host, peer: PeerId): Machine {
   }
 }
 
-export class NewTasks {
+export class HandOverStarter {
   private readonly init: NewTasksInit
   /** The tasks whose verdict `submit` is waiting for, each with its refusal if one has arrived. */
   readonly refusals = new Map<TaskId, CodedError | undefined>()
@@ -120,7 +120,8 @@ export class NewTasks {
   private get sleeps(): boolean {
     const { host } = this.init
     return (
-      host.node.rights.role === 'admin' && isExpectedToSleep(machineOf(host, host.identity.peerId).record)
+      host.node.rights.role === 'admin' &&
+      isExpectedToSleep(describeKeeperCandidate(host, host.identity.peerId).record)
     )
   }
 
@@ -133,10 +134,10 @@ export class NewTasks {
   }
 
   /** Checks a keeper that the task must use. An unreachable one is accepted and waited for. @returns `undefined` for this machine. */
-  private required(peer: PeerId, request: RunRequest): Machine | undefined {
+  private required(peer: PeerId, request: RunRequest): KeeperCandidate | undefined {
     const { host } = this.init
     if (peer === host.identity.peerId) return undefined
-    const machine = machineOf(host, peer)
+    const machine = describeKeeperCandidate(host, peer)
     const why =
       this.blockerHere(request) ??
       findKeeperBlocker({ ...machine, isThere: true }, this.requiredFeatures(request))
@@ -203,7 +204,7 @@ export class NewTasks {
   }
 
   /** @returns the keeper, or the reason why none is available, or `undefined` if the task needs no keeper. */
-  private async choose(request: RunRequest): Promise<Machine | string | undefined> {
+  private async choose(request: RunRequest): Promise<KeeperCandidate | string | undefined> {
     const { host, handOvers } = this.init
     const { node, identity, config, registry, core } = host
     const { folder, demand: { session } = {} } = request
@@ -232,7 +233,7 @@ export class NewTasks {
     const others = node.membership
       .members()
       .filter(({ self, peer }) => !self && !node.orders.adminState(peer).isRetired)
-    const machines = others.map(({ peer }) => machineOf(host, peer))
+    const machines = others.map(({ peer }) => describeKeeperCandidate(host, peer))
     const wishes = { on, related, needs: this.requiredFeatures(request) }
     // The task cannot start until another machine returns. Choose an offline keeper, so that the task does not need this machine then.
     const later =
@@ -243,7 +244,7 @@ export class NewTasks {
         machines.map((one) => ({ ...one, isThere: true })),
         wishes,
       )
-    if (typeof later === 'object') return machineOf(host, later.peer)
+    if (typeof later === 'object') return describeKeeperCandidate(host, later.peer)
     return chooseKeeper(machines, wishes)
   }
 
@@ -280,7 +281,7 @@ export class NewTasks {
     const startsHere = plan.node === identity.nodeId
     const isAlone = this.init.host.node.membership
       .members()
-      .every(({ self, peer }) => self || !machineOf(this.init.host, peer).isThere)
+      .every(({ self, peer }) => self || !describeKeeperCandidate(this.init.host, peer).isThere)
     const others = plan.nodes.filter(
       ({ node, eligible, reasons }) =>
         node !== identity.nodeId &&
@@ -293,7 +294,7 @@ export class NewTasks {
     }
   }
 
-  private async handOver(asked: RunRequest, keeper: Machine, isUnsent: boolean): Promise<TaskView> {
+  private async handOver(asked: RunRequest, keeper: KeeperCandidate, isUnsent: boolean): Promise<TaskView> {
     const { host, handOvers, downloads } = this.init
     const { secretValues: _, ...request } = { ...asked, keeper: asked.keeper && keeper.name }
     const names = {
@@ -302,14 +303,17 @@ export class NewTasks {
     }
     const { taskId } = names
     checkWorkSize(buildTaskWork(host.core.accepted(request)))
-    batchFields(request)
-    const begin = (): ReturnType<NewTasks['storeHandOver']> =>
+    buildBatchTaskFields(request)
+    const begin = (): ReturnType<HandOverStarter['storeHandOver']> =>
       this.storeHandOver({ ...request, names }, keeper, isUnsent)
     const sent = await withSecretsKept(host.hooks.one('secrets') ?? NO_SECRETS, taskId, asked, () =>
       request.folder === undefined ? begin() : downloads.inTurn(request.folder.path, begin),
     )
     this.refusals.set(taskId, undefined)
-    const syncing = handOvers.untilAnswered({ taskId, keeper }, () => !machineOf(host, keeper.peer).isThere)
+    const syncing = handOvers.untilAnswered(
+      { taskId, keeper },
+      () => !describeKeeperCandidate(host, keeper.peer).isThere,
+    )
     void host.awake.during(syncing)
     await Promise.race([syncing, sleep(host.scheduler, ANSWER_MS_MAX)])
     const refusal = this.refusals.get(taskId)
@@ -318,13 +322,13 @@ export class NewTasks {
     if (refusal !== undefined && own === undefined) throw refusal
     const view: TaskView = own
       ? { ...taskView(own.task.record), needsThisNode: 'waits_here', noKeeper: refusal?.message }
-      : handOvers.viewOf(present(entry, 'the note of a hand-over'))
+      : handOvers.viewOf(present(entry, 'the record of a hand-over'))
     return { ...view, argv: request.argv, folder: view.folder && { ...view.folder, sent } }
   }
 
   /** Whether the keeper will store the folder as a snapshot, and warnings about what the task will not see. */
   private planFolder(
-    { peer, name, record }: Machine,
+    { peer, name, record }: KeeperCandidate,
     { folder, after }: RunRequest,
   ): { isSnapshot: boolean; warnings: string[] } {
     const { host, handOvers } = this.init
@@ -367,7 +371,7 @@ export class NewTasks {
       folderSeen,
       ...request
     }: RunRequest & { readonly names: NonNullable<RunRequest['names']> },
-    keeper: Machine,
+    keeper: KeeperCandidate,
     isUnsent: boolean,
   ): Promise<NonNullable<TaskView['folder']>['sent']> {
     const { host, handOvers } = this.init

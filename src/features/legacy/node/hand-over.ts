@@ -15,9 +15,9 @@ import type {
   ExecutionSpec,
   OutputReader,
 } from '../../../exec/index.ts'
-import { dedupeKeyOf, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
+import { buildDedupeKey, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
 import { type Scheduler, sleep } from '../../../node/index.ts'
-import { parsedPayload } from './legacy-messages.ts'
+import { parseMessagePayload } from './legacy-messages.ts'
 
 const POLL_MS = 250
 
@@ -132,20 +132,20 @@ export class LegacyExecution implements Execution {
       type,
       payload: JSON.stringify(body),
       priority,
-      dedupeKey: dedupeKeyOf(this.sender, receiver, `${type}-${this.executionId}`),
+      dedupeKey: buildDedupeKey(this.sender, receiver, `${type}-${this.executionId}`),
       privacyClass: 'private',
     })
   }
 
   private result(): StoredMessage | undefined {
     return this.parts.inbox(this.sender).find((row) => {
-      const said = RESULT_TYPES.has(row.type) ? parsedPayload(remoteTaskResult, row) : undefined
+      const said = RESULT_TYPES.has(row.type) ? parseMessagePayload(remoteTaskResult, row) : undefined
       return said?.idempotency_key === this.executionId
     })
   }
 
   private async take(row: StoredMessage, onOutput: OutputReader): Promise<ExecutionEnd> {
-    const said = parsedPayload(remoteTaskResult, row)
+    const said = parseMessagePayload(remoteTaskResult, row)
     const print = async (stream: 'stdout' | 'stderr', text: string | null = null): Promise<void> => {
       if (text !== null && text !== '') await onOutput(stream, Buffer.from(`${text.replace(/\n$/, '')}\n`))
     }

@@ -1,17 +1,17 @@
 /** Connects the routes, workers and orchestrators of legacy clients with the core. */
 
 import type { Socket } from 'node:net'
-import { legacyPeer } from '../../../authority/index.ts'
+import { buildLegacyPeerId } from '../../../authority/index.ts'
 import { CodedError, LIMITS, unixMs } from '../../../base/index.ts'
 import { LEGACY_ROUTES, type RouteName } from '../../../contract/index.ts'
 import {
   blake3Hex,
-  isProtected,
+  hasConfiguredCredentials,
   type LegacyMesh,
   type LegacyOptions,
   type StoredMessage,
 } from '../../../http/index.ts'
-import { blockerOf } from '../../../membership/index.ts'
+import { findNewWorkBlocker } from '../../../membership/index.ts'
 import { loadFacadeCredentials, type WholeConfig } from '../../../node/config/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { ResultKey } from '../../../node/identity/index.ts'
@@ -22,7 +22,12 @@ import type { Fallback } from '../../../task/index.ts'
 import type { LEGACY_CALLS } from '../spec.ts'
 import type { LegacyExecutionParts } from './hand-over.ts'
 import { HubImport } from './hub-import.ts'
-import { buildLegacyWorkerEnv, isSilent, LegacyExecutor, legacyWorkerOf } from './legacy-executor.ts'
+import {
+  buildLegacyWorkerEnv,
+  hasMissedHeartbeats,
+  LegacyExecutor,
+  parseLegacyWorker,
+} from './legacy-executor.ts'
 import { createLegacyMesh } from './legacy-mesh.ts'
 import { decodeMailMessage } from './legacy-messages.ts'
 import { LegacyWork } from './legacy-work.ts'
@@ -43,7 +48,7 @@ export function create(host: Host): FeatureParts<typeof LEGACY_CALLS, LegacyServ
     config.facade.legacy &&
     node.rights.role === 'admin' &&
     servesOtherAccounts(config, stores.meta) &&
-    !isProtected(credentials)
+    !hasConfiguredCredentials(credentials)
   return {
     handlers: { importHub: (request) => hub.take(request) },
     service: { mesh, clients },
@@ -75,7 +80,7 @@ function toLegacyWorker(
   fallback: Fallback,
 ): RunRequest | undefined {
   const found = node.authority.machine.legacy.nodes.get(target)
-  const worker = found && legacyWorkerOf(config, target, found.record)
+  const worker = found && parseLegacyWorker(config, target, found.record)
   if (worker === undefined) return undefined
   const { env, demand = {} } = request
   if (node.queue.isOutsideCanary({ demand })) throw new CodedError('rollout.outside', { node: worker.nodeId })
@@ -172,8 +177,8 @@ function handOverParts(host: Host): LegacyExecutionParts {
     inbox: (agent) => readLocalInbox(host, agent),
     isThere: (nodeId) => {
       const found = node.authority.machine.legacy.nodes.get(nodeId)
-      if (found === undefined || isSilent(found.seenUnixMs, node.authorityNow)) return false
-      return blockerOf(node.orders.adminState(legacyPeer(found.since))) === undefined
+      if (found === undefined || hasMissedHeartbeats(found.seenUnixMs, node.authorityNow)) return false
+      return findNewWorkBlocker(node.orders.adminState(buildLegacyPeerId(found.since))) === undefined
     },
     clock,
     scheduler,

@@ -29,7 +29,7 @@ export const buildLegacyWorkerEnv = (
 })
 
 /** Returns `undefined` if the legacy node has no agent label, or remote work is off on this node. @param record the legacy node's own record. */
-export function legacyWorkerOf(
+export function parseLegacyWorker(
   { remote }: Pick<WholeConfig, 'remote'>,
   nodeId: string,
   record: Readonly<Record<string, unknown>>,
@@ -42,7 +42,8 @@ export function legacyWorkerOf(
   return agent === undefined ? undefined : { nodeId, agent }
 }
 
-export const isSilent = (seenUnixMs: number, now: number): boolean => now - seenUnixMs > SILENCE_MS_MAX
+export const hasMissedHeartbeats = (seenUnixMs: number, now: number): boolean =>
+  now - seenUnixMs > SILENCE_MS_MAX
 
 export class LegacyExecutor implements Executor {
   private readonly executor: Executor

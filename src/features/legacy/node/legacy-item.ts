@@ -3,9 +3,9 @@
 import { createHash } from 'node:crypto'
 import { CodedError, LIMITS, taskId, toCodedError } from '../../../base/index.ts'
 import { RESULT_TYPE, type RemoteTaskEnvelope, type RemoteTaskResult } from '../../../contract/index.ts'
-import { dedupeKeyOf, type ExecLease, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
+import { buildDedupeKey, type ExecLease, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
 import {
-  gapText,
+  encodeOutputGapNotice,
   readTaskLog,
   type Scheduler,
   type Submission,
@@ -24,7 +24,7 @@ const TASK_ID_BITS = 49
 /** A lease that is held while the task runs, and its holder. */
 type Held = Pick<ExecLease, 'leaseId' | 'holderNodeId'>
 
-export interface LegacyItemInit {
+export interface EnvelopeRunInit {
   /** The agent whose inbox holds the envelopes. */
   readonly agent: string
   /** A shell command that reads the envelope from standard input and prints the result. */
@@ -38,16 +38,21 @@ export interface LegacyItemInit {
   readonly scheduler: Scheduler
 }
 
-export class LegacyItem {
+export class EnvelopeRun {
   readonly key: string
-  private readonly init: LegacyItemInit
+  private readonly init: EnvelopeRunInit
   private readonly row: StoredMessage
   private readonly envelope: RemoteTaskEnvelope
   private readonly stopping: AbortSignal
   private submission: Submission | undefined
   private isUnwanted = false
 
-  constructor(init: LegacyItemInit, row: StoredMessage, envelope: RemoteTaskEnvelope, stopping: AbortSignal) {
+  constructor(
+    init: EnvelopeRunInit,
+    row: StoredMessage,
+    envelope: RemoteTaskEnvelope,
+    stopping: AbortSignal,
+  ) {
     this.key = envelope.idempotency_key
     this.init = init
     this.row = row
@@ -174,7 +179,7 @@ export class LegacyItem {
       request,
       async (event) => {
         if (event.type === 'output') pieces[event.stream].push(event.chunk)
-        else pieces.stderr.push(gapText(event.bytes))
+        else pieces.stderr.push(encodeOutputGapNotice(event.bytes))
       },
       this.stopping,
     )
@@ -194,7 +199,7 @@ export class LegacyItem {
       type: RESULT_TYPE,
       payload,
       priority: LIMITS.taskPriorityDefault,
-      dedupeKey: dedupeKeyOf(agent, receiver, key),
+      dedupeKey: buildDedupeKey(agent, receiver, key),
       privacyClass,
       traceparent,
     })

@@ -66,7 +66,7 @@ export function checkSize(what: string, got: number, max: number): void {
 }
 
 /** The parsed payload of a message; `undefined` for a payload of another shape. */
-export function parsedPayload<Value>(
+export function parseMessagePayload<Value>(
   schema: z.ZodType<Value>,
   { payload }: Pick<StoredMessage, 'payload'>,
 ): Value | undefined {

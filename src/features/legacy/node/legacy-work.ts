@@ -9,15 +9,15 @@ import { LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import { CANCEL_TYPE, ENVELOPE_TYPE, remoteTaskCancel, remoteTaskEnvelope } from '../../../contract/index.ts'
 import type { StoredMessage } from '../../../http/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
-import { LegacyItem, type LegacyItemInit } from './legacy-item.ts'
-import { parsedPayload } from './legacy-messages.ts'
+import { EnvelopeRun, type EnvelopeRunInit } from './legacy-item.ts'
+import { parseMessagePayload } from './legacy-messages.ts'
 
 /** Legacy workers poll every five seconds. A poll here costs no message, because the inbox is in the local replica. */
 const POLL_MS = 500
 /** Each acknowledgement is a write to the replicated log. Those beyond this number wait for a later poll. */
 const PENDING_ACKS_MAX = 256
 
-interface LegacyWorkInit extends LegacyItemInit {
+interface LegacyWorkInit extends EnvelopeRunInit {
   /** The whole inbox, newest first. Any number of messages can lie between an envelope and its cancel. */
   readonly inbox: () => readonly StoredMessage[]
   /** Read on each poll, to check whether this node still accepts work from others. */
@@ -28,7 +28,7 @@ interface LegacyWorkInit extends LegacyItemInit {
 export class LegacyWork {
   private readonly init: LegacyWorkInit
   /** By the id of the row. */
-  private readonly items = new Map<number, LegacyItem>()
+  private readonly items = new Map<number, EnvelopeRun>()
   private readonly pendingAcks = new Set<number>()
   private readonly stopping = new AbortController()
   private stopPolling: StopTimer | undefined
@@ -74,12 +74,12 @@ export class LegacyWork {
   }
 
   private take(row: StoredMessage, cancelled: ReadonlySet<string>): void {
-    const envelope = parsedPayload(remoteTaskEnvelope, row)
+    const envelope = parseMessagePayload(remoteTaskEnvelope, row)
     // An invalid envelope is acknowledged, because every poll would otherwise find it again.
     if (envelope === undefined)
       this.init.logger.warn({ message: row.id }, 'a message does not contain a valid task and was ignored')
     if (envelope === undefined || cancelled.has(envelope.idempotency_key)) return this.acknowledge(row)
-    const item = new LegacyItem(this.init, row, envelope, this.stopping.signal)
+    const item = new EnvelopeRun(this.init, row, envelope, this.stopping.signal)
     this.items.set(row.id, item)
     item
       .run()
@@ -110,6 +110,6 @@ const parsedKeys = new WeakMap<StoredMessage, string | undefined>()
 function keyOf(row: StoredMessage): string | undefined {
   const schema = row.type === CANCEL_TYPE ? remoteTaskCancel : remoteTaskEnvelope
   if (!parsedKeys.has(row))
-    parsedKeys.set(row, parsedPayload<{ idempotency_key: string }>(schema, row)?.idempotency_key)
+    parsedKeys.set(row, parseMessagePayload<{ idempotency_key: string }>(schema, row)?.idempotency_key)
   return parsedKeys.get(row)
 }

@@ -8,7 +8,7 @@ import {
   type StandardSchemaWithJSON,
 } from '@modelcontextprotocol/server'
 import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/stdio'
-import { CodedError, commandLine, LIMITS, toCodedError } from '../../../base/index.ts'
+import { CodedError, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
 import { type Cli, type CliDeps, type MeshOptions, resolveMeshOptions } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
 import { sanitizeAgentName } from '../../../node/control/index.ts'
@@ -145,5 +145,5 @@ function sentenceFor(error: CodedError, cli: Cli): string {
   const { dataDir, meshWords } = cli
   const [message, hint] = [formatForAgent(cli, error.message), formatForAgent(cli, error.hint)]
   const needsMesh = dataDir !== '' && meshWords.length > 0 && /`populi (?!mcp)/.test(hint)
-  return `${message}; ${hint}${needsMesh ? ` (add \`${commandLine(meshWords)}\`)` : ''}.`
+  return `${message}; ${hint}${needsMesh ? ` (add \`${quoteForShell(meshWords)}\`)` : ''}.`
 }

@@ -8,16 +8,22 @@ import { CodedError, LIMITS, type TaskId } from '../../../base/index.ts'
 import {
   addTaskFlags,
   applyProjectOptions,
-  buildRequest,
+  buildRunRequest,
   type Cli,
-  homeOf,
+  resolveHomeFolder,
   type TaskFlags,
 } from '../../../cli/index.ts'
 import { formatUpload, formatUploadWarnings } from '../../../cli/render/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
 import { flag, number, shellLine, text, texts } from '../core/arguments.ts'
-import { gpusOf, isAgentTask, isInside, resolveAllowedMachine, sessionOf } from '../core/rights.ts'
+import {
+  buildAgentSessionName,
+  countRequestedGpus,
+  isAgentTask,
+  isInside,
+  resolveAllowedMachine,
+} from '../core/rights.ts'
 import { type AgentCall, createCapturingCli, formatForAgent } from './agent-call.ts'
 
 export const TASK_TOOL_ARGUMENTS = {
@@ -51,8 +57,8 @@ export async function submitAgentTask(
   const notes: string[] = []
   const request = await requestFor(call, work, notes)
   const { maxGpus: max } = call.rights
-  const sessionGpus = max === undefined ? undefined : { prefix: sessionOf(''), max }
-  const asked = gpusOf(request.demand)
+  const sessionGpus = max === undefined ? undefined : { prefix: buildAgentSessionName(''), max }
+  const asked = countRequestedGpus(request.demand)
   const send = (): ReturnType<Cli['client']['submit']> => {
     if (call.signal.aborted) throw new CodedError('operation.cancelled', { what: 'the call' })
     return call.cli.client.submit({ ...request, sessionGpus })
@@ -76,7 +82,7 @@ async function gpusOfAgents({ client }: Cli): Promise<number> {
   for (const { taskId, endedUnixMs, partOf } of await client.tasks()) {
     if (endedUnixMs !== undefined || partOf !== undefined) continue
     const { demand } = await client.task(taskId)
-    if (isAgentTask(demand)) sum += gpusOf(demand)
+    if (isAgentTask(demand)) sum += countRequestedGpus(demand)
   }
   return sum
 }
@@ -88,7 +94,7 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
   const options = await optionsOf(cli, isInSeconds ? { ...work, timeout: `${work.timeout}s` } : work)
   if (cli.project !== undefined) notes.push(cli.project)
   const env = variablesOf(options, notes)
-  const request = buildRequest(cli, { ...options, env }, ['sh', '-c', work.command])
+  const request = buildRunRequest(cli, { ...options, env }, ['sh', '-c', work.command])
   if (request.machines !== undefined)
     throw new CodedError('agent.not_allowed', { what: 'run one task on several machines' })
   const { folder, fallback, name = programOf(work.command) } = request
@@ -98,7 +104,7 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
     on: resolveAllowedMachine(rights, request.on),
     // A local fallback is dropped, because it would bypass the list of allowed machines.
     fallback: rights.on !== undefined && fallback === 'local' ? undefined : fallback,
-    demand: { ...request.demand, session: sessionOf(agent) },
+    demand: { ...request.demand, session: buildAgentSessionName(agent) },
     folder: folder && restrictUpload(call, folder, options.projectVariables?.envFile ?? []),
     keeper: 'here',
   }
@@ -189,7 +195,7 @@ function restrictUpload(
 /** @returns the path without symbolic links. @throws CodedError `agent.no_folder`, `agent.outside_folder` */
 export function resolveAllowedPath({ cli, rights: { root } }: AgentCall, path: string): string {
   // Many clients start their servers in the home folder, where `.ssh` would count as inside.
-  if (isInside(root, homeOf(cli.io))) throw new CodedError('agent.no_folder', { root })
+  if (isInside(root, resolveHomeFolder(cli.io))) throw new CodedError('agent.no_folder', { root })
   const real = realPath(path)
   if (!isInside(root, real)) throw new CodedError('agent.outside_folder', { root, path: real })
   return real

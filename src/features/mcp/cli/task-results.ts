@@ -1,6 +1,6 @@
 /** Formats a task and its output as tool results. */
 
-import { commandLine, LIMITS, type TaskId } from '../../../base/index.ts'
+import { LIMITS, quoteForShell, type TaskId } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import {
   formatDownloadRemarks,
@@ -29,10 +29,10 @@ export function buildTaskSummary(cli: Cli, task: TaskView): object {
   }
 }
 
-export function commandOf({ argv }: TaskView): string {
+export function formatTaskCommand({ argv }: TaskView): string {
   const [program, option, line = ''] = argv
   return truncateAgentText(
-    argv.length === 3 && program === 'sh' && option === '-c' ? line : commandLine(argv),
+    argv.length === 3 && program === 'sh' && option === '-c' ? line : quoteForShell(argv),
   )
 }
 
@@ -69,7 +69,7 @@ function downloadedBy({ folder, createdUnixMs }: TaskView): readonly string[] | 
   if (folder?.home?.state !== 'home' || folder.home.files === 0) return undefined
   const { names, files } = folder.home
   const since = `${new Date(createdUnixMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
-  const find = commandLine(['find', folder.path, '-type', 'f', '-newerct', since])
+  const find = quoteForShell(['find', folder.path, '-type', 'f', '-newerct', since])
   return [
     ...truncateAgentList(names),
     ...(files > names.length
@@ -97,7 +97,7 @@ export async function reportWithOutput(call: AgentCall, id: TaskId): Promise<obj
   const task = await call.cli.client.task(id)
   const output =
     task.outputBytes === 0 ? undefined : await readOutputPage(call, task, -LIMITS.agentPageBytesMax)
-  const ended = { command: commandOf(task), exitCode: task.exitCode, output: output?.text ?? '' }
+  const ended = { command: formatTaskCommand(task), exitCode: task.exitCode, output: output?.text ?? '' }
   const hints = shellHints({ ...ended, hasFolder: task.folder !== undefined, root: call.rights.root })
   const hint = (isAgentTask(task.demand) && hints.join('; ')) || undefined
   return { ...(await buildTaskReport(call, task)), hint, output }

@@ -15,7 +15,7 @@ import { buildToolArguments, resolveAllowedPath, submitAgentTask, TASK_TOOL_ARGU
 import {
   buildTaskReport,
   buildTaskSummary,
-  commandOf,
+  formatTaskCommand,
   readOutputPage,
   reportWithOutput,
 } from './task-results.ts'
@@ -64,7 +64,7 @@ const READING = {
       const newest = page.tasks.toSorted((one, other) => other.createdUnixMs - one.createdUnixMs)
       return {
         tasks: truncateAgentList(
-          newest.map((one) => ({ ...buildTaskSummary(cli, one), command: commandOf(one) })),
+          newest.map((one) => ({ ...buildTaskSummary(cli, one), command: formatTaskCommand(one) })),
         ),
       }
     },
@@ -76,7 +76,11 @@ const READING = {
     run: async (call, args) => {
       const found = await detailOf(call, args.task)
       const { demand, usage, createdUnixMs } = found
-      const facts = { command: commandOf(found), created: new Date(createdUnixMs).toISOString(), usage }
+      const facts = {
+        command: formatTaskCommand(found),
+        created: new Date(createdUnixMs).toISOString(),
+        usage,
+      }
       return { ...(await buildTaskReport(call, found, true)), ...facts, ofAgent: isAgentTask(demand) }
     },
   }),

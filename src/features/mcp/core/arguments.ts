@@ -1,6 +1,6 @@
 /** Parses tool arguments. The published schemas are simple, because clients reject complex ones, but parsing also accepts the variants that models send. */
 import { z } from 'zod'
-import { CodedError, commandLine } from '../../../base/index.ts'
+import { CodedError, quoteForShell } from '../../../base/index.ts'
 
 /** Some clients send lists and objects as JSON in a string. */
 function unpacked(given: unknown): unknown {
@@ -39,7 +39,7 @@ export const texts = z.preprocess((given) => {
 export const shellLine = z.preprocess((given) => {
   const words = z.array(text).safeParse(unpacked(given)).data
   if (words === undefined) return given
-  return words.length === 1 ? words[0] : commandLine(words)
+  return words.length === 1 ? words[0] : quoteForShell(words)
 }, z.string().trim().min(1))
 
 /** Ignores `null` and empty strings, which models send for arguments that they do not need. @throws CodedError `input.invalid` */

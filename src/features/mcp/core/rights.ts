@@ -13,11 +13,12 @@ export interface AgentRights {
 /** Marks the tasks of agents. The session name is used for this because the node stores it with the task. */
 const SESSION_PREFIX = 'agent:'
 
-export const sessionOf = (agent: string): string => `${SESSION_PREFIX}${agent}`
+export const buildAgentSessionName = (agent: string): string => `${SESSION_PREFIX}${agent}`
 
 export const isAgentTask = ({ session = '' }: Demand): boolean => session.startsWith(SESSION_PREFIX)
 
-export const gpusOf = ({ resources = {} }: Demand = {}): number => resourcesSchema.parse(resources).gpus ?? 0
+export const countRequestedGpus = ({ resources = {} }: Demand = {}): number =>
+  resourcesSchema.parse(resources).gpus ?? 0
 
 /** Both paths are absolute and without symbolic links. */
 export const isInside = (folder: string, path: string): boolean =>

@@ -3,7 +3,7 @@
 import { present } from '../../../base/index.ts'
 import type { MetricsParts } from '../../../http/index.ts'
 import type { MeshNetwork } from '../../../net/index.ts'
-import { loadFacadeCredentials, settingsOf } from '../../../node/config/index.ts'
+import { loadFacadeCredentials, readFeatureSettings } from '../../../node/config/index.ts'
 import { countMembers, type FeatureParts, type Host, type MeshNode, VERSION } from '../../../node/index.ts'
 import { legacyFeature } from '../../legacy/index.ts'
 import { METRICS_SETTINGS } from '../spec.ts'
@@ -13,7 +13,7 @@ import type { MeshStats } from './mesh-series.ts'
 export function create(host: Host): FeatureParts {
   const { identity, config, audit, node, network, gpus, hooks, core } = host
   const { rpc, rights, membership, orders, features } = node
-  const { metricsDcgm: dcgm, metricsHostLabel: hostLabel } = settingsOf(config, METRICS_SETTINGS)
+  const { metricsDcgm: dcgm, metricsHostLabel: hostLabel } = readFeatureSettings(config, METRICS_SETTINGS)
   const handler = new MeshMetrics({
     self: identity,
     version: VERSION,

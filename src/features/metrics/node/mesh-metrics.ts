@@ -10,12 +10,12 @@ import { findMatchingName } from '../../../base/values/index.ts'
 import type { MetricsHandler } from '../../../http/index.ts'
 import type { AdminState, MemberView } from '../../../membership/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
-import { type Gpus, type MetricFamily, noSuchNode } from '../../../node/index.ts'
+import { type GpuManager, type MetricFamily, noSuchNode } from '../../../node/index.ts'
 import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, type Rights } from '../../../node/roles/index.ts'
 import { dcgmFamilies } from './dcgm-series.ts'
 import { gpuFamilies } from './gpu-series.ts'
-import { type MeshStats, meshFamilies, nodeInfo, problemFamilies } from './mesh-series.ts'
+import { buildNodeInfoFamily, type MeshStats, meshFamilies, problemFamilies } from './mesh-series.ts'
 import { formatPrometheusText } from './text-format.ts'
 
 const READ_METRICS = peerRequest('metrics.read', {
@@ -38,7 +38,7 @@ interface MeshMetricsInit {
   readonly stats: () => MeshStats
   readonly featureFamilies: () => readonly MetricFamily[]
   readonly problems: () => Promise<readonly BannerView[]>
-  readonly gpus: Pick<Gpus, 'facts' | 'tasksOn' | 'lastXids'>
+  readonly gpus: Pick<GpuManager, 'facts' | 'tasksOn' | 'lastXids'>
 }
 
 export class MeshMetrics implements MetricsHandler {
@@ -84,7 +84,7 @@ export class MeshMetrics implements MetricsHandler {
     const { gpus: offered, sample } = gpus.facts
     const info = { nodename: this.hostname, version, role: rights.role }
     const families = [
-      nodeInfo(info),
+      buildNodeInfoFamily(info),
       ...meshFamilies(stats()),
       ...problemFamilies(problems),
       ...this.init.featureFamilies(),
@@ -105,5 +105,5 @@ export class MeshMetrics implements MetricsHandler {
 function metricsOfOldNode({ nodeId, status, record }: MemberView): string {
   if (status !== 'alive' && status !== 'suspect')
     throw new CodedError('net.peer_unreachable', { peer: nodeId })
-  return formatPrometheusText([nodeInfo({ version: record?.version })], { node: nodeId })
+  return formatPrometheusText([buildNodeInfoFamily({ version: record?.version })], { node: nodeId })
 }

@@ -7,7 +7,7 @@ import {
   type EventCounts,
   type Labels,
   type MetricFamily,
-  type Outcomes,
+  type OutcomeCounts,
   type Sample,
   samplesByOutcome,
 } from '../../../node/index.ts'
@@ -25,7 +25,7 @@ export interface MeshStats {
   readonly running: number
   readonly refusedResults: number
   /** Entries of the audit log, by action. */
-  readonly changes?: Outcomes
+  readonly changes?: OutcomeCounts
   readonly traffic: Readonly<Record<string, Partial<Traffic>>>
 }
 
@@ -40,7 +40,7 @@ const family = (
 const each = (label: string, values: Readonly<Record<string, number>>): readonly Sample[] =>
   Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }))
 
-export const nodeInfo = (labels: Labels): MetricFamily =>
+export const buildNodeInfoFamily = (labels: Labels): MetricFamily =>
   family(
     'gauge',
     'node_info',

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { CodedError, formatSize, LIMITS, unreachable } from '../../../base/index.ts'
 import { addCommand, type Cli, TransferProgressLine } from '../../../cli/index.ts'
-import { paintFor, printable } from '../../../cli/render/index.ts'
+import { createPainter, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { type CopyModelNotice, type CopyModelRequest, MODELS_CALLS } from '../spec.ts'
 
@@ -29,7 +29,7 @@ async function copy(cli: Cli, request: CopyModelRequest): Promise<void> {
   const line = new TransferProgressLine(cli.io)
   const say = async (text: string, colour: 'green' | 'yellow'): Promise<void> => {
     await line.clear()
-    await cli.say(`${paintFor(cli.io, cli.io.stderr)(colour, 'populi:')} ${printable(text)}\n`)
+    await cli.say(`${createPainter(cli.io, cli.io.stderr)(colour, 'populi:')} ${printable(text)}\n`)
   }
   const tell = async (notice: CopyModelNotice): Promise<void> => {
     if (cli.json) return cli.io.stdout.write(`${toJson(notice)}\n`)

@@ -5,18 +5,26 @@ import type { Transform } from 'node:stream'
 import zlib from 'node:zlib'
 import { CodedError, formatSize, LIMITS, toCodedError } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
-import { BodyParts, type CallPath, Cancel, callPathOf, isForMedia, isGet, RequestBudget } from './call.ts'
+import {
+  BodyParts,
+  type CallPath,
+  Cancel,
+  findCallPath,
+  isGetPath,
+  isMediaPath,
+  RequestBudget,
+} from './call.ts'
 import { type CallerRules, checkCaller } from './callers.ts'
-import { boundaryOf } from './form.ts'
+import { parseFormBoundary } from './form.ts'
 import { Listeners } from './listeners.ts'
 import {
   findListHandler,
   type ListedModel,
-  openAiEntry,
   parseModelNameFromPath,
-  unknownModel,
+  toOpenAiModelEntry,
+  unknownModelError,
 } from './lists.ts'
-import { type Pull, refusePull } from './pull.ts'
+import { type PullHandler, refusePull } from './pull.ts'
 import { type ParsedModelRequest, parseModelRequest } from './question.ts'
 import { Reply } from './reply.ts'
 
@@ -37,7 +45,7 @@ const COMMENT_EVERY_MS = 10_000
 
 export class ModelProxy {
   readonly listeners: Listeners
-  private readonly pull: Pull
+  private readonly pull: PullHandler
   private readonly service: ModelService
   private readonly mayBeGuest: ((socket: Socket) => Promise<boolean>) | undefined
   private rules: CallerRules = { origins: [], token: undefined }
@@ -47,7 +55,7 @@ export class ModelProxy {
   constructor(
     service: ModelService,
     mayBeGuest?: (socket: Socket) => Promise<boolean>,
-    pull: Pull = refusePull,
+    pull: PullHandler = refusePull,
   ) {
     this.pull = pull
     this.service = service
@@ -58,7 +66,7 @@ export class ModelProxy {
         .replace(/\?.*/, '')
         .replace(/\/+/g, '/')
         .replace(/(?<=.)\/$/, '')
-      const path = callPathOf(request.method ?? '', asked) ?? asked
+      const path = findCallPath(request.method ?? '', asked) ?? asked
       const reply = new Reply(response, path)
       this.serve({ request, response, reply }, path, isOnLoopback).catch((thrown) =>
         reply.fail(toCodedError(thrown)),
@@ -79,7 +87,7 @@ export class ModelProxy {
     if (mayBeGuest && this.rules.token === undefined) throw new CodedError('guest.needs_token')
     checkCaller(method, headers, this.rules, isOnLoopback && !mayBeGuest)
     if (headers.origin !== undefined) allowOrigin(exchange, headers.origin)
-    const callPath = callPathOf(method, path)
+    const callPath = findCallPath(method, path)
     if (callPath !== undefined)
       return this.read(exchange, callPath, (question, cancel) => this.service.answer(question, reply, cancel))
     if (method === 'OPTIONS') return void response.writeHead(204).end()
@@ -99,7 +107,7 @@ export class ModelProxy {
     if (path === '/') return 'Ollama is running'
     if (path === '/health' || path === '/v1/health') return { status: 'ok' }
     const model = parseModelNameFromPath(path)
-    if (model !== undefined) return openAiEntry(await this.one(model))
+    if (model !== undefined) return toOpenAiModelEntry(await this.one(model))
     const list = findListHandler(path)
     return list?.(await this.service.list())
   }
@@ -107,7 +115,7 @@ export class ModelProxy {
   /** @throws CodedError `models.unknown` */
   private async one(model: string): Promise<ListedModel> {
     const [found] = await this.service.list(model)
-    if (found === undefined) throw unknownModel(model, await this.service.list())
+    if (found === undefined) throw unknownModelError(model, await this.service.list())
     return found
   }
 
@@ -125,14 +133,14 @@ export class ModelProxy {
     })
     try {
       const boundary =
-        isForMedia(path) && !isGet(path) ? boundaryOf(request.headers['content-type']) : undefined
+        isMediaPath(path) && !isGetPath(path) ? parseFormBoundary(request.headers['content-type']) : undefined
       const announced = Number(request.headers['content-length'] ?? 0)
       const body = await readBody(request, (more) => {
         checkSize(Math.max(announced, bytes + more), boundary !== undefined)
         this.budget.take(0, more)
         bytes += more
       })
-      const question = await parseModelRequest(path, isGet(path) ? queryAsBody(request) : body, boundary)
+      const question = await parseModelRequest(path, isGetPath(path) ? queryAsBody(request) : body, boundary)
       if (question.wantsEvents) comments = setInterval(() => reply.keepWaiting(), COMMENT_EVERY_MS)
       await answer(question, cancel)
     } finally {

@@ -3,12 +3,12 @@
 import { setImmediate } from 'node:timers/promises'
 import { CodedError, KiB, LIMITS, MiB, tryOrUndefined } from '../../../base/index.ts'
 
-export type Span = readonly [start: number, end: number]
+export type ByteRange = readonly [start: number, end: number]
 
-export interface Field {
-  readonly span: Span
+export interface BodyField {
+  readonly span: ByteRange
   /** The first items, if the value is a list. */
-  readonly items: readonly Span[]
+  readonly items: readonly ByteRange[]
 }
 
 /** Scanning one slice blocks the event loop for about five milliseconds. */
@@ -21,10 +21,10 @@ const ITEMS_KEPT = 8
 export async function findBodyFields(
   body: Buffer,
   names: readonly string[],
-): Promise<ReadonlyMap<string, Field>> {
-  const fields = new Map<string, Field>()
+): Promise<ReadonlyMap<string, BodyField>> {
+  const fields = new Map<string, BodyField>()
   let [start, itemStart] = [0, 0]
-  let [name, items]: [string | undefined, Span[]] = [undefined, []]
+  let [name, items]: [string | undefined, ByteRange[]] = [undefined, []]
   const outline = new JsonOutline((mark, at, depth) => {
     if (depth === 2) {
       const endsItem = mark === 'comma' || mark === 'close'
@@ -47,12 +47,13 @@ export async function findBodyFields(
       max: `${LIMITS.modelBodyDepthMax} levels`,
     })
   // A large body is checked only for balanced brackets. The server finds any other syntax errors.
-  if (body.length <= PARSED_BYTES_MAX ? valueAt(body) === undefined : !outline.isComplete) throw notJson(body)
+  if (body.length <= PARSED_BYTES_MAX ? parseSmallJson(body) === undefined : !outline.isComplete)
+    throw notJson(body)
   return fields
 }
 
 /** Parses a body, but rejects one with too many values to parse quickly. @throws CodedError `input.invalid`, `limit.exceeded` */
-export async function parsedBody(body: Buffer): Promise<unknown> {
+export async function parseBoundedBody(body: Buffer): Promise<unknown> {
   const max = LIMITS.modelTranslatedValuesMax
   let values = 0
   await readInSlices(
@@ -85,7 +86,7 @@ const notJson = (body: Buffer): CodedError =>
   })
 
 /** Returns `undefined` if the value is too large or is not valid JSON. */
-export function valueAt(body: Buffer, [start, end]: Span = [0, body.length]): unknown {
+export function parseSmallJson(body: Buffer, [start, end]: ByteRange = [0, body.length]): unknown {
   if (end - start > PARSED_BYTES_MAX) return undefined
   return tryOrUndefined(() => JSON.parse(body.toString('utf8', start, end)))
 }

@@ -83,12 +83,13 @@ export type CallPath = (typeof CALL_PATHS)[number]
 const isIn = (paths: readonly CallPath[], path: string): boolean => paths.some((one) => one === path)
 
 /** These paths are always forwarded as GET, because a POST would change the server's settings or voices. */
-export const isGet = (path: string): boolean => isIn(['/props', '/v1/audio/voices', '/sdapi/v1/loras'], path)
+export const isGetPath = (path: string): boolean =>
+  isIn(['/props', '/v1/audio/voices', '/sdapi/v1/loras'], path)
 
 /** Finds the route for a request. Like llama-server, it accepts clients whose base URL lacks `/v1`. */
-export function callPathOf(method: string, path: string): CallPath | undefined {
+export function findCallPath(method: string, path: string): CallPath | undefined {
   const full = /^\/(chat\/completions$|responses$|audio\/|images\/)/.test(path) ? `/v1${path}` : path
-  return method === (isGet(full) ? 'GET' : 'POST') ? ROUTES.find((one) => one === full) : undefined
+  return method === (isGetPath(full) ? 'GET' : 'POST') ? ROUTES.find((one) => one === full) : undefined
 }
 
 /** The protocol feature that another node needs for this route. */
@@ -97,7 +98,7 @@ export function requiredFeatureForPath(path: CallPath): 'models' | 'model_routes
   return isIn(LATER_PATHS, path) ? 'model_routes' : 'model_forms'
 }
 
-export const isForMedia = (path: CallPath): boolean => isIn(MEDIA_PATHS, path)
+export const isMediaPath = (path: CallPath): boolean => isIn(MEDIA_PATHS, path)
 
 export const mayOmitModel = (path: CallPath): boolean =>
   isIn(LLAMA_PATHS, path) || isIn(OWN_MEDIA_PATHS, path)
@@ -111,7 +112,7 @@ export const isEmbeddingPath = (path: CallPath): boolean => /\/(embed|embeddings
 export const runsModel = (path: CallPath): boolean => path !== '/api/show' && path !== STOP_SERVER_PATH
 
 /** Normalizes a model name. As in ollama, case is ignored, and `:latest` and the default registry are implied. */
-export const modelKey = (name: string): string =>
+export const normalizeModelName = (name: string): string =>
   name
     .toLowerCase()
     .replace(/^((https?:\/\/)?registry\.ollama\.ai\/(?=.*\/))?(library\/)?/, '')
@@ -120,9 +121,10 @@ export const modelKey = (name: string): string =>
 /** A form whose model name was replaced stays a list of buffers, because copying a long recording would block the event loop. */
 export type Body = Buffer | readonly Buffer[]
 
-export const piecesOf = (body: Body): readonly Buffer[] => (Buffer.isBuffer(body) ? [body] : body)
+export const listBodyPieces = (body: Body): readonly Buffer[] => (Buffer.isBuffer(body) ? [body] : body)
 
-export const lengthOf = (body: Body): number => piecesOf(body).reduce((sum, { length }) => sum + length, 0)
+export const countBodyBytes = (body: Body): number =>
+  listBodyPieces(body).reduce((sum, { length }) => sum + length, 0)
 
 export const joinBodyPieces = (body: Body): Buffer => (Buffer.isBuffer(body) ? body : Buffer.concat(body))
 
@@ -139,7 +141,7 @@ export interface AnswerSink {
   data(chunk: Buffer): Promise<void> | undefined
 }
 
-export const DISCARD: AnswerSink = { head: () => undefined, data: () => undefined }
+export const DISCARDING_SINK: AnswerSink = { head: () => undefined, data: () => undefined }
 
 /** Cancels a request. Unlike an `AbortSignal`, it has a single listener: the request's current step. */
 export class Cancel {
@@ -169,7 +171,7 @@ export class Cancel {
 const draining = new WeakMap<Writable, Promise<void>>()
 
 /** Resolves when the stream takes data again. All callers share one listener. */
-export function drained(stream: Writable): Promise<void> {
+export function waitForDrain(stream: Writable): Promise<void> {
   const promise =
     draining.get(stream) ??
     new Promise<void>((resolve) =>

@@ -6,7 +6,7 @@ import { hash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import { CodedError, isForwarded, isLocalHost } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
-import { VIA } from './model-server.ts'
+import { POPULI_VIA_HEADER } from './model-server.ts'
 
 export interface CallerRules {
   /** `*` stands for any host or port. */
@@ -25,7 +25,7 @@ export function checkCaller(
   isOnLoopback: boolean,
 ): void {
   const { origin, host = '', via, authorization, 'sec-fetch-site': site = 'none' } = headers
-  if (via === VIA) throw new CodedError('models.loop')
+  if (via === POPULI_VIA_HEADER) throw new CodedError('models.loop')
   if (origin === undefined ? site !== 'none' : !origins.some((one) => isOrigin(one, origin.toLowerCase())))
     throw new CodedError('models.website', { origin: formatValueForError(origin ?? 'another site') })
   // Reverse proxies and Tailscale in userspace deliver the requests of other machines to loopback.

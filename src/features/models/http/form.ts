@@ -3,11 +3,11 @@
 import { setImmediate } from 'node:timers/promises'
 import { CodedError, KiB, LIMITS, MiB } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
-import type { Span } from './body-fields.ts'
+import type { ByteRange } from './body-fields.ts'
 import type { Body } from './call.ts'
 
 /** Printable ASCII without quotes and backslashes, so that it is safe in a header. RFC 2046 allows 70 characters. */
-export const BOUNDARY: RegExp = /^[ !#-[\]-~]{1,200}$/
+export const FORM_BOUNDARY_PATTERN: RegExp = /^[ !#-[\]-~]{1,200}$/
 
 /** Searching one slice blocks the event loop for a few milliseconds. */
 const SLICE_BYTES = 4 * MiB
@@ -16,11 +16,11 @@ const HEADERS_BYTES_MAX = 8 * KiB
 const NAMES_MODEL = /\r\ncontent-disposition: *form-data *; *name=("model"|model) *(;|\r\n)/i
 
 /** Returns `undefined` if the body is not a multipart form. @throws CodedError `input.invalid` */
-export function boundaryOf(contentType = ''): string | undefined {
+export function parseFormBoundary(contentType = ''): string | undefined {
   if (!/^multipart\/form-data\b/i.test(contentType)) return undefined
   const [, quoted, plain] = /; *boundary=(?:"([^"]*)"|([^; ]*))/i.exec(contentType) ?? []
   const boundary = quoted ?? plain ?? ''
-  if (BOUNDARY.test(boundary)) return boundary
+  if (FORM_BOUNDARY_PATTERN.test(boundary)) return boundary
   throw new CodedError('input.invalid', {
     field: 'content-type',
     got: formatValueForError(contentType),
@@ -29,15 +29,15 @@ export function boundaryOf(contentType = ''): string | undefined {
 }
 
 /** Quotes the boundary only when necessary, because some servers treat the quotes as part of it. */
-export const formType = (boundary: string): string =>
+export const buildFormContentType = (boundary: string): string =>
   `multipart/form-data; boundary=${/^[\w'+.-]+$/.test(boundary) ? boundary : `"${boundary}"`}`
 
 /** Finds the byte range of the form's `model` value. @throws CodedError `input.invalid`, `limit.exceeded` */
-export async function modelSpanIn(body: Buffer, boundary: string): Promise<Span | undefined> {
+export async function findFormModelRange(body: Buffer, boundary: string): Promise<ByteRange | undefined> {
   const delimiter = Buffer.from(`\r\n--${boundary}`)
   // The first delimiter needs no line break before it.
   let start = await endOf(delimiter.subarray(2), body, 0)
-  let span: Span | undefined
+  let span: ByteRange | undefined
   for (let parts = 0; body.toString('latin1', start, start + 2) !== '--'; parts++) {
     if (parts === LIMITS.modelFormPartsMax)
       throw new CodedError('limit.exceeded', {
@@ -69,7 +69,12 @@ async function endOf(mark: Buffer, body: Buffer, from: number): Promise<number> 
   })
 }
 
-export function formWithModel(body: Buffer, boundary: string, span: Span | undefined, name: string): Body {
+export function replaceModelInForm(
+  body: Buffer,
+  boundary: string,
+  span: ByteRange | undefined,
+  name: string,
+): Body {
   const first = body.indexOf(`--${boundary}`)
   const [start, end] = span ?? [first, first]
   const text = span

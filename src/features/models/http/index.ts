@@ -3,7 +3,7 @@
  * loads this folder only when models are switched on.
  */
 export { ModelProxy, type ModelService } from './address.ts'
-export { parsedBody, valueAt } from './body-fields.ts'
+export { parseBoundedBody, parseSmallJson } from './body-fields.ts'
 export {
   type AnswerSink,
   type Body,
@@ -11,25 +11,30 @@ export {
   CALL_PATHS,
   type CallPath,
   Cancel,
-  DISCARD,
-  drained,
+  countBodyBytes,
+  DISCARDING_SINK,
   isEmbeddingPath,
   isOllamaPath,
   joinBodyPieces,
-  lengthOf,
+  listBodyPieces,
   type ModelCall,
-  modelKey,
-  piecesOf,
+  normalizeModelName,
   RequestBudget,
   requiredFeatureForPath,
   runsModel,
   STOP_SERVER_PATH,
+  waitForDrain,
 } from './call.ts'
-export { BOUNDARY } from './form.ts'
-export { type ListedModel, unknownModel } from './lists.ts'
-export { freePort, ModelServer } from './model-server.ts'
+export { FORM_BOUNDARY_PATTERN } from './form.ts'
+export { type ListedModel, unknownModelError } from './lists.ts'
+export { freePort, ModelServerClient } from './model-server.ts'
 export { type ParsedModelRequest, parseModelRequest, replaceModelInBody } from './question.ts'
 export type { Reply } from './reply.ts'
-export { fetchServerInventory, type Inventory, type NoInventory, type ServerModel } from './server-kinds.ts'
+export {
+  fetchServerInventory,
+  type Inventory,
+  type NoInventoryReason,
+  type ServerModel,
+} from './server-kinds.ts'
 export { TranslatedAnswer } from './translated-answer.ts'
 export { fingerprintOllamaModel, fingerprintWeightsFile } from './weights.ts'

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto'
 import { CodedError } from '../../../base/index.ts'
 import { parseModelFacts, UNKNOWN_DETAILS } from '../core/ollama/index.ts'
-import { modelKey } from './call.ts'
+import { normalizeModelName } from './call.ts'
 import type { ServerModel } from './server-kinds.ts'
 
 export interface ListedModel
@@ -21,7 +21,7 @@ const ONE_MODEL = '/v1/models/'
 const TRANSLATED_VERSION = '0.24.0'
 
 const LISTS: Readonly<Record<string, List>> = {
-  '/v1/models': (models) => ({ object: 'list', data: distinct(models).map(openAiEntry) }),
+  '/v1/models': (models) => ({ object: 'list', data: distinct(models).map(toOpenAiModelEntry) }),
   '/api/tags': (models) => ({ models: distinct(ollamaFirst(models)).map(tagsEntry) }),
   '/api/ps': (models) => ({ models: distinct(ollamaFirst(models).filter(isRunning)).map(runningEntry) }),
   // Reports the oldest server's version, because clients choose which features to use from it.
@@ -48,7 +48,7 @@ export const parseModelNameFromPath = (path: string): string | undefined =>
 /** More names would hide the rest of the error. */
 const NAMES_SHOWN = 20
 
-export function unknownModel(model: string, models: readonly ListedModel[]): CodedError {
+export function unknownModelError(model: string, models: readonly ListedModel[]): CodedError {
   const names = distinct(models).map(({ name }) => name)
   const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : ''
   return new CodedError('models.unknown', {
@@ -64,8 +64,8 @@ const isRunning = (model: ListedModel): boolean =>
 
 /** Prefers ollama's entry for a model, because it has more details. */
 function ollamaFirst(models: readonly ListedModel[]): readonly ListedModel[] {
-  const ofOllama = new Set(models.filter(isFromOllama).map(({ name }) => modelKey(name)))
-  return models.filter((model) => isFromOllama(model) || !ofOllama.has(modelKey(model.name)))
+  const ofOllama = new Set(models.filter(isFromOllama).map(({ name }) => normalizeModelName(name)))
+  return models.filter((model) => isFromOllama(model) || !ofOllama.has(normalizeModelName(model.name)))
 }
 
 function tagsEntry(model: ListedModel): object {
@@ -79,7 +79,7 @@ function tagsEntry(model: ListedModel): object {
     size: Math.round(sizeBytes),
     details: UNKNOWN_DETAILS,
     // `ollama list` crashes without a digest, and shows this date as "Never".
-    digest: hash('sha256', modelKey(name)),
+    digest: hash('sha256', normalizeModelName(name)),
     modified_at: '0001-01-01T00:00:00.000Z',
   }
 }
@@ -97,9 +97,9 @@ function runningEntry(model: ListedModel): object {
 }
 
 const distinct = (models: readonly ListedModel[]): readonly ListedModel[] =>
-  [...Map.groupBy(models, ({ name }) => modelKey(name)).values()].flatMap(([first]) => first ?? [])
+  [...Map.groupBy(models, ({ name }) => normalizeModelName(name)).values()].flatMap(([first]) => first ?? [])
 
-export const openAiEntry = (model: ListedModel): object => ({
+export const toOpenAiModelEntry = (model: ListedModel): object => ({
   created: 0,
   ...(isFromOllama(model) ? {} : model.entry),
   id: model.name,

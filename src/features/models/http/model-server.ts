@@ -5,23 +5,23 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { splitHostPort } from '../../../base/values/index.ts'
-import { JsonOutline, valueAt } from './body-fields.ts'
+import { JsonOutline, parseSmallJson } from './body-fields.ts'
 import {
   type AnswerSink,
   type Body,
   Cancel,
-  isGet,
+  countBodyBytes,
+  isGetPath,
   joinBodyPieces,
-  lengthOf,
+  listBodyPieces,
   type ModelCall,
-  piecesOf,
 } from './call.ts'
-import { formType } from './form.ts'
+import { buildFormContentType } from './form.ts'
 
 const http = process.getBuiltinModule('node:http')
 
 /** Marks the requests of a node, so that a model proxy at ollama's port is not taken for ollama. */
-export const VIA = '1.1 populi'
+export const POPULI_VIA_HEADER = '1.1 populi'
 /** The idle timeout of a connection. It is below the five seconds after which servers close idle connections. */
 const UNUSED_MS = 4000
 const CHECK_EVERY_MS = 2000
@@ -39,7 +39,7 @@ interface HttpRequest {
   readonly boundary?: string | undefined
 }
 
-export class ModelServer {
+export class ModelServerClient {
   /** Such as `127.0.0.1:11434`. */
   readonly address: string
   /** Sent as a bearer token. */
@@ -71,7 +71,7 @@ export class ModelServer {
    * @throws CodedError `models.server_failed`, or the reason of `cancel`.
    */
   async ask(call: ModelCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
-    if (isGet(call.path))
+    if (isGetPath(call.path))
       return this.exchange({ path: `${call.path}?model=${modelIn(joinBodyPieces(call.body))}` }, sink, cancel)
     if (!this.checksHealth) return this.exchange(call, sink, cancel)
     const attempt = new Cancel()
@@ -150,7 +150,7 @@ export class ModelServer {
 
   private exchange(asked: HttpRequest, sink: AnswerSink, cancel: Cancel): Promise<void> {
     const { path, body, boundary } = asked
-    const type = boundary === undefined ? 'application/json' : formType(boundary)
+    const type = boundary === undefined ? 'application/json' : buildFormContentType(boundary)
     return new Promise((resolve, reject) => {
       let request: ClientRequest | undefined
       // Servers stop their work when the connection closes.
@@ -159,11 +159,11 @@ export class ModelServer {
         request?.destroy()
       })
       if (this.isClosed) throw this.failure('the node has stopped using it')
-      const headers = ['host', this.address, 'via', VIA]
+      const headers = ['host', this.address, 'via', POPULI_VIA_HEADER]
       if (this.key !== undefined) headers.push('authorization', `Bearer ${this.key}`)
       // Another node on this machine would mistake an idle connection for a running request (`found-server.ts`).
       if (body === undefined) headers.push('connection', 'close')
-      else headers.push('content-type', type, 'content-length', String(lengthOf(body)))
+      else headers.push('content-type', type, 'content-length', String(countBodyBytes(body)))
       let isAnswered = false
       request = http.request(
         { ...this.target, method: body === undefined ? 'GET' : 'POST', path, headers },
@@ -186,7 +186,7 @@ export class ModelServer {
         else if (code === 'ECONNREFUSED') reject(this.failure('nothing listens there', true))
         else reject(this.failure(`the connection broke (${code})`))
       })
-      const pieces = piecesOf(body ?? [])
+      const pieces = listBodyPieces(body ?? [])
       for (const piece of pieces.slice(0, -1)) request.write(piece)
       request.end(pieces.at(-1))
     })
@@ -195,7 +195,7 @@ export class ModelServer {
 
 /** Returns the body's model name, URL-encoded. The body may come from another node, so it is untrusted. */
 function modelIn(body: Buffer): string {
-  const { model } = Object(valueAt(body))
+  const { model } = Object(parseSmallJson(body))
   return encodeURIComponent(typeof model === 'string' ? model.toWellFormed() : '')
 }
 

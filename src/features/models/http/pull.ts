@@ -15,10 +15,10 @@ interface PullRequest {
   readonly find: (model: string) => Promise<ListedModel>
 }
 
-export type Pull = (request: PullRequest) => Promise<void>
+export type PullHandler = (request: PullRequest) => Promise<void>
 
 /** `ollama run` tries to pull a model that it did not find, and shows only the pull's error. */
-export const refusePull: Pull = async ({ question: { model = '' }, find }) => {
+export const refusePull: PullHandler = async ({ question: { model = '' }, find }) => {
   await find(model)
   throw new CodedError('models.pull_where', { model })
 }

@@ -2,16 +2,16 @@
 import { crc32 } from 'node:zlib'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
-import { type Field, findBodyFields, type Span, valueAt } from './body-fields.ts'
-import { type Body, type CallPath, isForMedia, isOllamaPath, type ModelCall, mayOmitModel } from './call.ts'
-import { formWithModel, modelSpanIn } from './form.ts'
+import { type BodyField, type ByteRange, findBodyFields, parseSmallJson } from './body-fields.ts'
+import { type Body, type CallPath, isMediaPath, isOllamaPath, type ModelCall, mayOmitModel } from './call.ts'
+import { findFormModelRange, replaceModelInForm } from './form.ts'
 
 export interface ParsedModelRequest extends ModelCall {
   readonly body: Buffer
   /** The model name as the client wrote it. `undefined` if the client omitted it, which some routes allow. */
   readonly model: string | undefined
   /** The byte range of the `model` value in the body. */
-  readonly modelSpan: Span | undefined
+  readonly modelSpan: ByteRange | undefined
   /** Whether the client expects server-sent events. */
   readonly wantsEvents: boolean
   /** A hash that is the same for all requests of one conversation. */
@@ -47,7 +47,7 @@ export async function parseModelRequest(
   const fields = await findBodyFields(body, FIELDS)
   const read = (name: string): unknown => {
     const field = fields.get(name)
-    return field && (valueAt(body, field.span) ?? null)
+    return field && (parseSmallJson(body, field.span) ?? null)
   }
   const isEmpty = (name: string): boolean => {
     const [start, end] = fields.get(name)?.span ?? [0, 0]
@@ -66,7 +66,7 @@ export async function parseModelRequest(
     model,
     modelSpan: fields.get('model')?.span,
     // A speech server streams audio, which keep-alive comments would corrupt.
-    wantsEvents: read('stream') === true && !isOllamaPath(path) && !isForMedia(path),
+    wantsEvents: read('stream') === true && !isOllamaPath(path) && !isMediaPath(path),
     conversation: conversationOf(body, fields.get(path === '/v1/responses' ? 'input' : 'messages')),
     continues: typeof continues === 'string' ? continues : undefined,
     unloads:
@@ -78,7 +78,7 @@ export async function parseModelRequest(
 }
 
 async function readForm(path: CallPath, body: Buffer, boundary: string): Promise<ParsedModelRequest> {
-  const modelSpan = await modelSpanIn(body, boundary)
+  const modelSpan = await findFormModelRange(body, boundary)
   const [start, end] = modelSpan ?? [0, 0]
   // A character has at most four bytes, so a name that is cut here is still too long.
   const named = body.toString('utf8', start, Math.min(end, start + 4 * LIMITS.modelNameCharsMax + 1))
@@ -106,11 +106,14 @@ function checkedName(model: unknown, isOptional: boolean): string | undefined {
 }
 
 /** `input` of `/v1/responses` can be a text in the first turn, and a list that begins with this text in the next. */
-function conversationOf(body: Buffer, turns: Field | undefined): number | undefined {
+function conversationOf(body: Buffer, turns: BodyField | undefined): number | undefined {
   if (turns === undefined) return undefined
-  if (turns.items.length === 0) return hashOf(valueAt(body, turns.span))
+  if (turns.items.length === 0) return hashOf(parseSmallJson(body, turns.span))
   for (const [start, end] of turns.items) {
-    const turn = valueAt(body, [start, end]) as { role?: unknown; content?: unknown } | null | undefined
+    const turn = parseSmallJson(body, [start, end]) as
+      | { role?: unknown; content?: unknown }
+      | null
+      | undefined
     // A message with a photo is too large to parse, but its raw bytes identify the conversation just as well.
     if (turn === undefined) return crc32(body.subarray(start, Math.min(end, start + 64 * OPENING_CHARS)))
     if (turn?.role !== 'user') continue
@@ -128,7 +131,7 @@ export function replaceModelInBody(
   name: string,
 ): Body {
   if (model === name) return body
-  if (boundary !== undefined) return formWithModel(body, boundary, modelSpan, name)
+  if (boundary !== undefined) return replaceModelInForm(body, boundary, modelSpan, name)
   const inside = body.indexOf('{') + 1
   const [start, end] = modelSpan ?? [inside, inside]
   const hasFields = body.includes('"', inside)

@@ -4,8 +4,8 @@
  */
 import type { ServerResponse } from 'node:http'
 import { type CodedError, LIMITS } from '../../../base/index.ts'
-import { valueAt } from './body-fields.ts'
-import { type AnswerSink, drained, isOllamaPath } from './call.ts'
+import { parseSmallJson } from './body-fields.ts'
+import { type AnswerSink, isOllamaPath, waitForDrain } from './call.ts'
 
 const EVENTS = 'text/event-stream'
 const LINES = 'application/x-ndjson'
@@ -100,7 +100,7 @@ export class Reply {
     answer.heldBytes = chunk.length - complete
     this.begin(answer.status, answer.contentType, answer.node)
     this.hasBegun = true
-    return this.response.write(part) ? undefined : drained(this.response)
+    return this.response.write(part) ? undefined : waitForDrain(this.response)
   }
 
   private begin(status: number, contentType: string, node?: string): void {
@@ -115,7 +115,7 @@ export class Reply {
     const rest = Buffer.concat(held)
     if (status >= 300 && this.sentType !== undefined) {
       // A keep-alive comment has already sent status 200, so the error's code and message go into an event.
-      const own = Object(valueAt(rest))
+      const own = Object(parseSmallJson(rest))
       if (own.error) return this.endStream(rest.toString().replace(/[\r\n]/g, ''))
       return this.endWithError(
         status,

@@ -1,7 +1,7 @@
 /** Finds out which program a model server is, which models it has, and which of them are loaded. */
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import type { ModelServer } from './model-server.ts'
+import type { ModelServerClient } from './model-server.ts'
 
 type Entry = Readonly<Record<string, unknown>>
 
@@ -64,7 +64,7 @@ const studioList = z.object({
 type Listed = NonNullable<z.output<typeof openAiList>['data']>[number]
 
 /** `loading` and `unavailable` both mean status 503. `loading` is llama-server's response until its model is in memory. */
-export type NoInventory = 'stranger' | 'loading' | 'unavailable' | 'needs_key' | 'busy'
+export type NoInventoryReason = 'stranger' | 'loading' | 'unavailable' | 'needs_key' | 'busy'
 
 /**
  * @param known the kind at the last poll, which saves requests.
@@ -73,10 +73,10 @@ export type NoInventory = 'stranger' | 'loading' | 'unavailable' | 'needs_key' |
  * @throws CodedError `models.server_failed`
  */
 export async function fetchServerInventory(
-  server: ModelServer,
+  server: ModelServerClient,
   known?: Inventory['kind'],
   isBusy = false,
-): Promise<Inventory | NoInventory> {
+): Promise<Inventory | NoInventoryReason> {
   if (isBusy && known === 'other') return 'busy'
   const mustTell = isBusy && known === undefined
   const same =
@@ -97,7 +97,7 @@ export async function fetchServerInventory(
   return (await ollamaInventory(server)) ?? (await studioInventory(server)) ?? { kind: 'other', models }
 }
 
-const isLlamaOrVllm = async (server: ModelServer): Promise<boolean> =>
+const isLlamaOrVllm = async (server: ModelServerClient): Promise<boolean> =>
   [200, 401, 503].includes((await server.json('/props')).status) ||
   (await server.json('/version')).status === 200
 
@@ -109,7 +109,7 @@ const modelOf = ({ id, status, meta, created, max_model_len }: Listed): ServerMo
   entry: short({ created, meta, max_model_len }),
 })
 
-async function llamaInventory(server: ModelServer, listed: readonly Listed[]): Promise<Inventory> {
+async function llamaInventory(server: ModelServerClient, listed: readonly Listed[]): Promise<Inventory> {
   // llama-server lists its models without a key, so `/props` is used to check the key.
   const props = await server.json('/props')
   const ownPath = z.object({ model_path: z.string() }).safeParse(props.json).data?.model_path
@@ -130,7 +130,7 @@ async function llamaInventory(server: ModelServer, listed: readonly Listed[]): P
   }
 }
 
-async function ollamaInventory(server: ModelServer): Promise<Inventory | undefined> {
+async function ollamaInventory(server: ModelServerClient): Promise<Inventory | undefined> {
   const loaded = await read(server, '/api/ps', ollamaList)
   if (loaded === undefined) return undefined
   const [tags, about] = await Promise.all([
@@ -156,7 +156,7 @@ async function ollamaInventory(server: ModelServer): Promise<Inventory | undefin
   return { kind: 'ollama', models, unloads }
 }
 
-async function studioInventory(server: ModelServer): Promise<Inventory | undefined> {
+async function studioInventory(server: ModelServerClient): Promise<Inventory | undefined> {
   const list = await read(server, '/api/v1/models', studioList)
   if (list === undefined) return undefined
   const models = list.models.flatMap(
@@ -181,7 +181,7 @@ async function studioInventory(server: ModelServer): Promise<Inventory | undefin
 }
 
 const read = async <Value>(
-  server: ModelServer,
+  server: ModelServerClient,
   path: string,
   schema: z.ZodType<Value>,
 ): Promise<Value | undefined> => schema.safeParse((await server.json(path)).json).data

@@ -4,10 +4,10 @@ import {
   type AnswerTiming,
   type AnswerTranslator,
   BadAnswer,
-  errorTextOf,
+  findServerErrorText,
   type Translation,
 } from '../core/ollama/index.ts'
-import { JsonOutline, valueAt } from './body-fields.ts'
+import { JsonOutline, parseSmallJson } from './body-fields.ts'
 import type { AnswerSink } from './call.ts'
 
 /** Passes the JSON of each part to the translator, and returns the text for the client. */
@@ -95,7 +95,8 @@ export class TranslatedAnswer implements AnswerSink {
 
   private errorOf(body: Buffer): string {
     const { server, translation } = this.init
-    const text = errorTextOf(valueAt(body)) ?? body.toString('utf8', 0, LIMITS.errorTextBytesMax)
+    const text =
+      findServerErrorText(parseSmallJson(body)) ?? body.toString('utf8', 0, LIMITS.errorTextBytesMax)
     const error = `${server} answered ${this.status} to ${translation.call?.path}: ${text}`
     return `${JSON.stringify({ error })}\n`
   }

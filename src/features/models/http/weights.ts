@@ -6,7 +6,7 @@ import { createHash, hash } from 'node:crypto'
 import { constants, open } from 'node:fs/promises'
 import { z } from 'zod'
 import { KiB } from '../../../base/index.ts'
-import type { ModelServer } from './model-server.ts'
+import type { ModelServerClient } from './model-server.ts'
 
 const SAMPLES = 16
 const SAMPLE_BYTES = 16 * KiB
@@ -16,7 +16,7 @@ const shown = z.object({ modelfile: z.string(), system: z.string().optional() })
 
 /** Hashes the blob ids of the weights and adapters, and the system prompt. Returns `undefined` if ollama reports no blobs. */
 export async function fingerprintOllamaModel(
-  server: ModelServer,
+  server: ModelServerClient,
   model: string,
 ): Promise<string | undefined> {
   const about = shown.safeParse((await server.json('/api/show', { model }).catch(() => undefined))?.json).data

@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream'
 import { CodedError, KiB, MiB } from '../../../base/index.ts'
 import { frameHeader, frameSplitter } from '../../../node/index.ts'
 import { ignoreStreamErrors } from '../../../node/peers/index.ts'
-import { type Body, drained, piecesOf } from '../http/index.ts'
+import { type Body, listBodyPieces, waitForDrain } from '../http/index.ts'
 
 const KINDS = ['call', 'head', 'data', 'end', 'error', 'alive'] as const
 type FrameKind = (typeof KINDS)[number]
@@ -48,7 +48,7 @@ export class CallStream {
 
   /** Sends a body as fast as the other node reads it, so that a long recording is not copied as a whole. */
   async upload(body: Body): Promise<void> {
-    for (const piece of piecesOf(body))
+    for (const piece of listBodyPieces(body))
       for (let at = 0; at < piece.length && !this.stream.destroyed; at += UPLOAD_SLICE_BYTES)
         await this.send('data', piece.subarray(at, at + UPLOAD_SLICE_BYTES))
   }
@@ -61,6 +61,6 @@ export class CallStream {
       const part = content.subarray(at, at + CONTENT_BYTES_MAX)
       this.unsent.push(frameHeader(KINDS.indexOf(kind), part.length), part)
     }
-    return this.stream.writableNeedDrain ? drained(this.stream) : undefined
+    return this.stream.writableNeedDrain ? waitForDrain(this.stream) : undefined
   }
 }

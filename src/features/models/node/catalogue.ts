@@ -1,7 +1,7 @@
 /** Finds the servers in the mesh that offer a model, and has the placement module rank them. */
 
 import { LIMITS, REASONS, type Reason } from '../../../base/index.ts'
-import { knownReason, policyOf } from '../../../node/index.ts'
+import { buildPlacementPolicy, parseKnownReason } from '../../../node/index.ts'
 import {
   type Candidate,
   canAnswerSoon,
@@ -17,7 +17,7 @@ import {
   isEmbeddingPath,
   isOllamaPath,
   type ListedModel,
-  modelKey,
+  normalizeModelName,
   type ParsedModelRequest,
   requiredFeatureForPath,
   runsModel,
@@ -34,7 +34,7 @@ export interface ModelLocation extends ModelCandidate {
   readonly node: Candidate
   readonly offer: ModelOffer
 }
-export type Verdict = ModelVerdict<ModelLocation>
+export type ServerVerdict = ModelVerdict<ModelLocation>
 
 /** For this long after a failure, a server is asked last. */
 const FAILED_MS = 30_000
@@ -59,7 +59,9 @@ export class Catalogue {
 
   follow({ aliases }: ModelsConfig): void {
     this.aliasNames = Object.keys(aliases)
-    this.aliases = new Map(Object.entries(aliases).map(([name, models]) => [modelKey(name), models]))
+    this.aliases = new Map(
+      Object.entries(aliases).map(([name, models]) => [normalizeModelName(name), models]),
+    )
   }
 
   /** Polls every reachable server for its models. */
@@ -68,14 +70,15 @@ export class Catalogue {
   }
 
   /** The servers for a request, the best one first. Without a model: all models of all servers. */
-  rank(asked: Partial<ParsedModelRequest>, nodes = this.context.nodes()): readonly Verdict[] {
+  rank(asked: Partial<ParsedModelRequest>, nodes = this.context.nodes()): readonly ServerVerdict[] {
     const { key, on } =
       asked.model === undefined ? { key: undefined, on: undefined } : splitModelName(asked.model, nodes)
     const wishes = this.aliases.get(key ?? '')?.map((name) => splitModelName(name, nodes)) ?? [{ key, on }]
     const isForVectors = asked.path !== undefined && isEmbeddingPath(asked.path)
     const wished = wishes.flatMap((wish, preference) => {
       const named = on ?? wish.on
-      const isWanted = (name: string): boolean => wish.key === undefined || modelKey(name) === wish.key
+      const isWanted = (name: string): boolean =>
+        wish.key === undefined || normalizeModelName(name) === wish.key
       const all = nodes
         .filter(({ nodeId }) => named === undefined || nodeId === named)
         .flatMap((node) => {
@@ -89,7 +92,7 @@ export class Catalogue {
     const alike = isForVectors && wishes.length > 1 ? excludeUnlikeFirst(wished) : wished
     const places = isForVectors && isOllamaPath(asked.path ?? '') ? ollamasIfAny(alike) : alike
     const author = places.filter(({ key }) => key === this.responses.get(asked.continues))
-    return rankModels(author.length > 0 ? author : places, policyOf(this.context.config))
+    return rankModels(author.length > 0 ? author : places, buildPlacementPolicy(this.context.config))
   }
 
   /** The candidates for a request that names no model: the distinct models of all servers except ollama and LM Studio. */
@@ -99,7 +102,7 @@ export class Catalogue {
       .map(({ candidate }) => candidate.offer)
       .filter(({ ollamaVersion, kind }) => ollamaVersion === undefined && kind !== 'LM Studio')
     // Aliases of one model have the same weights.
-    const byWeights = Map.groupBy(all, ({ weights, name }) => weights ?? modelKey(name))
+    const byWeights = Map.groupBy(all, ({ weights, name }) => weights ?? normalizeModelName(name))
     return [...new Set([...byWeights.values()].flatMap(([first]) => first?.name ?? []))]
   }
 
@@ -113,14 +116,17 @@ export class Catalogue {
   }
 
   /** One warning for each name that refers to different models on different servers. */
-  variantWarnings(verdicts: readonly Verdict[]): readonly string[] {
+  variantWarnings(verdicts: readonly ServerVerdict[]): readonly string[] {
     const places = verdicts.map(({ candidate }) => candidate)
-    return [...Map.groupBy(places, ({ offer }) => modelKey(offer.name))].flatMap(([name, holders]) => {
-      const others = holders.filter(({ isOtherVariant }) => isOtherVariant).map(({ node }) => node.nodeId)
-      const usual = pickReferenceServer(holders.filter(({ isOtherVariant }) => !isOtherVariant))?.node.nodeId
-      if (others.length === 0) return []
-      return `${name} is another model on ${others.join(' and ')} than on ${usual}. That of ${usual} answers; the other one only while it cannot, and never for embeddings. To choose, ask for ${name}@${others[0]}`
-    })
+    return [...Map.groupBy(places, ({ offer }) => normalizeModelName(offer.name))].flatMap(
+      ([name, holders]) => {
+        const others = holders.filter(({ isOtherVariant }) => isOtherVariant).map(({ node }) => node.nodeId)
+        const usual = pickReferenceServer(holders.filter(({ isOtherVariant }) => !isOtherVariant))?.node
+          .nodeId
+        if (others.length === 0) return []
+        return `${name} is another model on ${others.join(' and ')} than on ${usual}. That of ${usual} answers; the other one only while it cannot, and never for embeddings. To choose, ask for ${name}@${others[0]}`
+      },
+    )
   }
 
   /** Remembers which server produced a response, so that a later request can continue it there. */
@@ -134,7 +140,7 @@ export class Catalogue {
     const rented = all.flatMap(({ candidate: { node, offer } }) =>
       node.surface === 'cloud' ? [`${offer.name}@${node.nodeId}`] : [],
     )
-    const listed = (verdicts: readonly Verdict[], name?: string): readonly ListedModel[] =>
+    const listed = (verdicts: readonly ServerVerdict[], name?: string): readonly ListedModel[] =>
       verdicts.filter(canAnswerSoon).map(({ candidate: { node, offer } }) => ({
         ...offer,
         name: name ?? offer.name,
@@ -143,7 +149,9 @@ export class Catalogue {
       }))
     if (model !== undefined) {
       const found = this.rank({ model })
-      const isPlain = found.every(({ candidate }) => modelKey(candidate.offer.name) === modelKey(model))
+      const isPlain = found.every(
+        ({ candidate }) => normalizeModelName(candidate.offer.name) === normalizeModelName(model),
+      )
       return listed(found, isPlain ? undefined : model)
     }
     const named = [...this.aliasNames, ...rented].flatMap((model) => listed(this.rank({ model }), model))
@@ -191,7 +199,7 @@ export class Catalogue {
       isOtherVariant: false,
       objection: isTooOld
         ? 'worker_outdated'
-        : objection && (knownReason(objection.reason) ?? 'worker_refuses_remote'),
+        : objection && (parseKnownReason(objection.reason) ?? 'worker_refuses_remote'),
       openRequests: othersRequests + (this.open.get(key) ?? 0),
       hasFailed: this.context.scheduler.now() < (this.failedUntil.get(key) ?? 0),
       knowsConversation: this.conversations.get(conversation) === key,
@@ -214,17 +222,19 @@ function compared(
   judge: (place: ModelLocation, sameness: ReturnType<typeof compareModelVariants>) => ModelLocation,
 ): readonly ModelLocation[] {
   if (places.length < 2) return places
-  return [...Map.groupBy(places, ({ offer }) => modelKey(offer.name)).values()].flatMap((holders) => {
-    // A rented machine is used only when named, so it cannot otherwise be the reference.
-    const reference = pickReferenceServer(
-      holders.filter(({ node, isNamed }) => isNamed || node.surface !== 'cloud'),
-    )
-    return holders.map((place) =>
-      reference === undefined || place === reference
-        ? place
-        : judge(place, compareModelVariants(factsOf(reference), factsOf(place))),
-    )
-  })
+  return [...Map.groupBy(places, ({ offer }) => normalizeModelName(offer.name)).values()].flatMap(
+    (holders) => {
+      // A rented machine is used only when named, so it cannot otherwise be the reference.
+      const reference = pickReferenceServer(
+        holders.filter(({ node, isNamed }) => isNamed || node.surface !== 'cloud'),
+      )
+      return holders.map((place) =>
+        reference === undefined || place === reference
+          ? place
+          : judge(place, compareModelVariants(factsOf(reference), factsOf(place))),
+      )
+    },
+  )
 }
 
 const withVariants = (places: readonly ModelLocation[]): readonly ModelLocation[] =>
@@ -259,10 +269,10 @@ function splitModelName(
   name: string,
   nodes: readonly Candidate[],
 ): { readonly key: string; readonly on: string | undefined } {
-  const key = modelKey(name)
+  const key = normalizeModelName(name)
   const at = key.lastIndexOf('@')
   const on = at < 0 ? undefined : nodes.find(({ nodeId }) => nodeId === key.slice(at + 1))?.nodeId
-  return { key: on === undefined ? key : modelKey(key.slice(0, at)), on }
+  return { key: on === undefined ? key : normalizeModelName(key.slice(0, at)), on }
 }
 
 function remember<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
@@ -285,11 +295,11 @@ const REQUEST_SENTENCES: Partial<Record<Reason, string>> = {
 export function formatServerObjections({
   candidate: { offer, node },
   objections,
-}: Verdict): string | undefined {
+}: ServerVerdict): string | undefined {
   if (objections.join() === 'worker_not_woken') return node.sleep?.notice
   const sentenceOf = (reason: Reason): string | undefined =>
     offer.objection !== undefined &&
-    reason === (knownReason(offer.objection.reason) ?? 'worker_refuses_remote')
+    reason === (parseKnownReason(offer.objection.reason) ?? 'worker_refuses_remote')
       ? offer.objection.text
       : (REQUEST_SENTENCES[reason] ?? REASONS[reason].sentence)
   return objections.map(sentenceOf).join(', and ') || undefined

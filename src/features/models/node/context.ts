@@ -1,7 +1,7 @@
 import type { Logger, NodeId, PeerId, ProtocolFeature } from '../../../base/index.ts'
 import type { ProcessOwner } from '../../../exec/index.ts'
 import type { NodeConfig } from '../../../node/config/index.ts'
-import type { Gpus, PeerContext } from '../../../node/index.ts'
+import type { GpuManager, PeerContext } from '../../../node/index.ts'
 import type { Rights } from '../../../node/roles/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
@@ -13,7 +13,7 @@ export interface ModelsContext extends Omit<PeerContext, 'remote'> {
   readonly config: NodeConfig
   readonly logger: Logger
   readonly rights: Rights
-  readonly gpus: Gpus
+  readonly gpus: GpuManager
   readonly pollGpus: () => Promise<void>
   readonly ownerOf: (pid: number) => ProcessOwner
   /** All nodes of the mesh, this one included. */

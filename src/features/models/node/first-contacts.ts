@@ -1,11 +1,11 @@
 /** Waits for other machines after startup: the node does not know their models yet, and clients do not retry after a 404. */
 
-import { SETTLING_MS, sleep } from '../../../node/index.ts'
+import { PEER_SETTLING_MS, sleep } from '../../../node/index.ts'
 import type { ModelsContext } from './context.ts'
 
 const CHECK_EVERY_MS = 50
 
-/** Resolves when every expected machine has connected, or `SETTLING_MS` has passed. */
+/** Resolves when every expected machine has connected, or `PEER_SETTLING_MS` has passed. */
 export async function waitForFirstContacts(
   { scheduler, nodes }: Pick<ModelsContext, 'scheduler' | 'nodes'>,
   startedAt: number,
@@ -14,5 +14,5 @@ export async function waitForFirstContacts(
     nodes().some(
       ({ self, status, connected }) => !self && (status === 'unseen' || (status === 'alive' && !connected)),
     )
-  while (scheduler.now() < startedAt + SETTLING_MS && isAwaited()) await sleep(scheduler, CHECK_EVERY_MS)
+  while (scheduler.now() < startedAt + PEER_SETTLING_MS && isAwaited()) await sleep(scheduler, CHECK_EVERY_MS)
 }

@@ -18,19 +18,19 @@ import {
   fingerprintOllamaModel,
   fingerprintWeightsFile,
   type Inventory,
-  ModelServer,
-  type NoInventory,
+  ModelServerClient,
+  type NoInventoryReason,
   type ServerModel,
 } from '../http/index.ts'
 import { type Objection, OwnServer } from './own-server.ts'
 
 /** Why the port offers no models, or only those of an earlier poll. */
 interface ServerProblem {
-  readonly is: NoInventory | 'absent' | 'failing'
+  readonly is: NoInventoryReason | 'absent' | 'failing'
   readonly why: string
 }
 
-const PROBLEMS: Readonly<Record<Exclude<NoInventory, 'needs_key'>, string>> = {
+const PROBLEMS: Readonly<Record<Exclude<NoInventoryReason, 'needs_key'>, string>> = {
   stranger: 'the program there is no model server',
   loading: 'it is not ready yet',
   unavailable: 'it answers 503',
@@ -46,7 +46,7 @@ export class FoundServer extends OwnServer {
   isNamed = false
   /** True until the first poll has finished. Until then, the server may have any model. */
   isUnknown = true
-  private readonly client = new ModelServer(this.id)
+  private readonly client = new ModelServerClient(this.id)
   private readonly port = Number(splitHostPort(this.id).port)
   private readonly processes = new ServerProcesses(this.port)
   /** Kept while the server is stopped or loads, so that an error for one of its models can name the server. */
@@ -131,7 +131,7 @@ export class FoundServer extends OwnServer {
     this.client.close()
   }
 
-  protected reach(): ModelServer | Promise<ModelServer> {
+  protected reach(): ModelServerClient | Promise<ModelServerClient> {
     // Wait for a running poll, which could make a server of unknown kind abort its answer.
     return this.kind === 'other' && this.polling !== undefined
       ? this.polling.then(() => this.client)
@@ -181,7 +181,7 @@ export class FoundServer extends OwnServer {
     this.client.checksHealth = this.kind === 'ollama'
   }
 
-  private take(found: Inventory | NoInventory): void {
+  private take(found: Inventory | NoInventoryReason): void {
     if (typeof found === 'object') {
       this.inventory = found
       this.problem = found.needsKey === true ? { is: 'needs_key', why: this.keyProblem() } : undefined

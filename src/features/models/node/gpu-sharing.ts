@@ -6,18 +6,18 @@
 import { REASONS, type Reason, type Resources } from '../../../base/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import {
+  type ClassifiedGpuProcess,
   classifyGpuProcesses,
   exceedsDesktopMemory,
   FOREIGN_USE_COOLDOWN_MS,
   formatGpuProcess,
   type Gpu,
-  type GpuUser,
-  type ModelUse,
-  processesOn,
+  listProcessesOnGpu,
   type StopTimer,
   sleep,
+  type UnloadableModelServers,
 } from '../../../node/index.ts'
-import { deviceObjections } from '../../../placement/index.ts'
+import { findGpuObjections } from '../../../placement/index.ts'
 import type { ServerModel } from '../http/index.ts'
 import type { ModelsContext } from './context.ts'
 import type { Objection, OwnServer } from './own-server.ts'
@@ -28,7 +28,7 @@ const WANTED_MS = 3000
 const FREED_CHECK_MS = 100
 const FREED_CHECKS_MAX = 50
 
-export class GpuSharing implements ModelUse {
+export class GpuSharing implements UnloadableModelServers {
   private readonly context: ModelsContext
   private readonly servers: readonly OwnServer[]
   private readonly onChange: () => void
@@ -161,7 +161,7 @@ export class GpuSharing implements ModelUse {
 
   /** Other models do not block the start, because they are unloaded for this server's task. */
   private objectionToStart(needs: Resources): Objection | undefined {
-    const reasons = deviceObjections(needs, this.context.gpus.facts.gpus)
+    const reasons = findGpuObjections(needs, this.context.gpus.facts.gpus)
     const [reason] = reasons.includes('gpu_serving') ? [] : reasons
     return reason && { reason, text: REASONS[reason].sentence }
   }
@@ -240,7 +240,7 @@ export class GpuSharing implements ModelUse {
   /** Finds the server's process on a GPU. A server without a model is ignored while it uses no more than `gpu.desktopMib`. */
   private processOf(server: OwnServer, gpu: Gpu): DeviceProcess | undefined {
     const { gpuDesktopMib } = this.context.config
-    return processesOn(gpu).find(
+    return listProcessesOnGpu(gpu).find(
       (process) =>
         server.owns(process) &&
         !this.owner.isTask(gpu, process) &&
@@ -270,7 +270,7 @@ class OwnerUse {
   private readonly isServer: (process: DeviceProcess) => boolean
   private readonly sightings = new Map<string, Sighting>()
   /** Cached for each poll of the driver, because finding a process's owner reads files, which is too slow for every request. */
-  private readonly users = new WeakMap<Gpu, readonly GpuUser[]>()
+  private readonly users = new WeakMap<Gpu, readonly ClassifiedGpuProcess[]>()
 
   constructor(context: ModelsContext, isServer: (process: DeviceProcess) => boolean) {
     this.context = context
@@ -300,7 +300,7 @@ class OwnerUse {
     return this.usersOn(gpu).some(({ process, kind }) => process.pid === pid && kind === 'task')
   }
 
-  private usersOn(gpu: Gpu): readonly GpuUser[] {
+  private usersOn(gpu: Gpu): readonly ClassifiedGpuProcess[] {
     const { ownerOf, config } = this.context
     const users =
       this.users.get(gpu) ??

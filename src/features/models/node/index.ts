@@ -2,8 +2,8 @@
 
 import { CodedError, type PeerId } from '../../../base/index.ts'
 import { knowsFeature, type NodeRecord } from '../../../membership/index.ts'
-import { settingsOf } from '../../../node/config/index.ts'
-import { type FeatureParts, type Host, peerContextOf } from '../../../node/index.ts'
+import { readFeatureSettings } from '../../../node/config/index.ts'
+import { buildPeerContext, type FeatureParts, type Host } from '../../../node/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
 import { MODELS_SETTINGS, type ModelsConfig, modelsConfig } from '../settings.ts'
 import type { MODELS_CALLS } from '../spec.ts'
@@ -12,14 +12,14 @@ import { createCopies } from './copy/index.ts'
 import { waitForFirstContacts } from './first-contacts.ts'
 import { CLEAR_GPUS } from './messages.ts'
 import { Models } from './models.ts'
-import { startContextOf } from './started/context.ts'
+import { createStartContext } from './started/context.ts'
 
 const DRIVER_TIMEOUT_MS = 1000
 const CLEAR_TIMEOUT_MS = 1000
 
 /** @throws CodedError `models.start_impossible` */
 function possibleConfig(config: Host['config']): ModelsConfig {
-  const models = modelsConfig(settingsOf(config, MODELS_SETTINGS))
+  const models = modelsConfig(readFeatureSettings(config, MODELS_SETTINGS))
   const [first] = models.start
   if (config.runsNoCommands && first !== undefined)
     throw new CodedError('models.start_impossible', { name: first.name })
@@ -33,7 +33,7 @@ export function create(host: Host): FeatureParts<typeof MODELS_CALLS, Models> {
     (host.hooks.one('sleepers')?.of(peer) ?? membership.member(peer))?.record
   let readyAt = host.scheduler.now()
   const context: ModelsContext = {
-    ...peerContextOf(host),
+    ...buildPeerContext(host),
     config,
     rights,
     gpus,
@@ -51,7 +51,7 @@ export function create(host: Host): FeatureParts<typeof MODELS_CALLS, Models> {
     isWakeable: (peer) => Array.isArray(recordOf(peer)?.wake_cards),
     wake: (peer) => host.hooks.one('sleepers')?.want(peer),
     meta: host.stores.meta,
-    starts: startContextOf(host),
+    starts: createStartContext(host),
     refreshRecord: () => membership.refreshRecord(),
     awakeDuring: (request) => host.awake.during(host.use(wakeFeature)?.during(request) ?? request),
   }

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { NO_FIELDS, peerRequest, type StreamKind } from '../../../node/peers/index.ts'
 import { SUBMITTING_ROLES } from '../../../node/roles/index.ts'
-import { BOUNDARY, CALL_PATHS } from '../http/index.ts'
+import { CALL_PATHS, FORM_BOUNDARY_PATTERN } from '../http/index.ts'
 
 const name = z.string().max(LIMITS.modelNameCharsMax)
 const text = z.string().max(LIMITS.errorTextBytesMax)
@@ -69,7 +69,7 @@ export const callFrame = z.object({
   name,
   path: z.enum(CALL_PATHS),
   /** Sent only for routes of the feature `model_forms`. */
-  boundary: z.string().regex(BOUNDARY).optional(),
+  boundary: z.string().regex(FORM_BOUNDARY_PATTERN).optional(),
   /** Replacing the model name can make a body longer than the original. */
   bytes: z
     .int()

@@ -7,7 +7,7 @@ import {
 } from '../../../node/config/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { refusalByAdminOrder, type StopTimer } from '../../../node/index.ts'
-import type { Pull } from '../http/pull.ts'
+import type { PullHandler } from '../http/pull.ts'
 import { MODELS_SETTINGS, type ModelsConfig } from '../settings.ts'
 import type { ModelsRequest, ModelsView } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
@@ -24,7 +24,7 @@ interface ModelsInit {
   /** Reloads the settings in the same way as at startup. */
   readonly readConfig: () => ModelsConfig
   readonly sharesAtStart: boolean
-  readonly pull?: Pull
+  readonly pull?: PullHandler
 }
 
 export class Models {

@@ -15,7 +15,7 @@ import {
   type AnswerSink,
   type Cancel,
   type ModelCall,
-  type ModelServer,
+  type ModelServerClient,
   runsModel,
   type ServerModel,
 } from '../http/index.ts'
@@ -160,7 +160,7 @@ export abstract class OwnServer {
   }
 
   /** The client for a request. */
-  protected abstract reach(cancel: Cancel): ModelServer | Promise<ModelServer>
+  protected abstract reach(cancel: Cancel): ModelServerClient | Promise<ModelServerClient>
 
   /** Brings `models` up to date. Never rejects. */
   abstract renew(): Promise<void>

@@ -2,7 +2,7 @@
 
 import { CodedError, decode, encode, LIMITS, type PeerId } from '../../../base/index.ts'
 import { KEEP_CONNECTED_MS, sleep } from '../../../node/index.ts'
-import { type AnswerSink, type Cancel, lengthOf } from '../http/index.ts'
+import { type AnswerSink, type Cancel, countBodyBytes } from '../http/index.ts'
 import { ALIVE_EVERY_MS, CallStream, unexpectedFrameError } from './call-stream.ts'
 import type { ModelsContext } from './context.ts'
 import { errorFrame, headFrame, MODELS_STREAM } from './messages.ts'
@@ -95,7 +95,7 @@ export class PeerCalls {
       else if (kind === 'error') reject(CodedError.fromShape(decode(errorFrame, content, 'error of a model')))
       else if (kind !== 'alive') throw unexpectedFrameError(kind)
     }
-    void calls.send('call', encode({ ...call, bytes: lengthOf(body) }))
+    void calls.send('call', encode({ ...call, bytes: countBodyBytes(body) }))
     void calls.upload(body)
     // Counts ticks instead of elapsed time, so that a suspend of this machine does not look like silence from the peer.
     const stopWatch = scheduler.every(ALIVE_EVERY_MS, () => {

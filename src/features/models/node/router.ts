@@ -6,27 +6,32 @@ import { type Candidate, canAnswerSoon } from '../../../placement/index.ts'
 import {
   type AnswerSink,
   type Cancel,
-  DISCARD,
+  DISCARDING_SINK,
   isOllamaPath,
   joinBodyPieces,
   type ListedModel,
   type ModelCall,
   type ModelService,
-  modelKey,
+  normalizeModelName,
   type ParsedModelRequest,
   parseModelRequest,
   type Reply,
   replaceModelInBody,
-  unknownModel,
+  unknownModelError,
 } from '../http/index.ts'
-import { type Catalogue, formatServerObjections, type ModelLocation, type Verdict } from './catalogue.ts'
+import {
+  type Catalogue,
+  formatServerObjections,
+  type ModelLocation,
+  type ServerVerdict,
+} from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
 import type { OwnModels } from './own-models.ts'
 import { PeerCalls } from './peer-calls.ts'
 import {
   askTranslated,
+  isLoadedOrStarting,
   isStartedByNode,
-  isUp,
   type ModelServerLink,
   type RequestWithModel,
 } from './translated-calls.ts'
@@ -121,7 +126,7 @@ export class Router implements ModelService {
   }
 
   /** Wakes one machine with the model, unless another one is loading it. @returns whether the request waits for a sleeping machine. */
-  private wakeFor(left: readonly Verdict[]): boolean {
+  private wakeFor(left: readonly ServerVerdict[]): boolean {
     const only = (reason: Reason): readonly Candidate[] =>
       left.filter(({ objections }) => objections.join() === reason).map(({ candidate }) => candidate.node)
     const asleep = only('worker_asleep')
@@ -200,7 +205,9 @@ export class Router implements ModelService {
         throw thrown
       }
     }
-    const toClient = isForClient ? this.recordingResponseId(place, request, reply.from(node.nodeId)) : DISCARD
+    const toClient = isForClient
+      ? this.recordingResponseId(place, request, reply.from(node.nodeId))
+      : DISCARDING_SINK
     catalogue.began(place, request)
     try {
       if (ollamaVersion === undefined && isOllamaPath(request.path)) {
@@ -242,12 +249,12 @@ export class Router implements ModelService {
     return { head: sink.head, data }
   }
 
-  private noServer(request: RequestWithModel, all: readonly Verdict[]): CodedError {
+  private noServer(request: RequestWithModel, all: readonly ServerVerdict[]): CodedError {
     const { model } = request
     const loading = this.init.catalogue.loading(this.context.nodes())
     if (all.length === 0 && loading.length > 0)
       return new CodedError('models.unavailable', { model, why: loading.join('; ') })
-    if (all.length === 0) return unknownModel(model, this.init.catalogue.listed())
+    if (all.length === 0) return unknownModelError(model, this.init.catalogue.listed())
     const why = all
       .map((verdict) => `${verdict.candidate.node.nodeId}: ${formatServerObjections(verdict)}`)
       .join('; ')
@@ -286,16 +293,17 @@ class Tries {
   }
 }
 
-const isAwakeAndMayAnswer = (verdict: Verdict): boolean =>
+const isAwakeAndMayAnswer = (verdict: ServerVerdict): boolean =>
   verdict.candidate.node.sleep === undefined && canAnswerSoon(verdict)
 
 const canUnload = (place: ModelLocation): boolean =>
-  place.offer.running !== undefined || (isStartedByNode(place) && isUp(place))
+  place.offer.running !== undefined || (isStartedByNode(place) && isLoadedOrStarting(place))
 
 function callFor(request: RequestWithModel, { offer: { name, ollamaVersion } }: ModelLocation): ModelCall {
   const { path, boundary } = request
   // ollama normalizes names as the mesh does, so a large body need not be rewritten.
-  const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(request.model)
+  const isSameName =
+    ollamaVersion !== undefined && normalizeModelName(name) === normalizeModelName(request.model)
   const body = isSameName ? request.body : replaceModelInBody(request, name)
   return boundary === undefined ? { path, body } : { path, body, boundary }
 }

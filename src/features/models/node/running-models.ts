@@ -1,10 +1,10 @@
 import type { StopTimer } from '../../../node/index.ts'
 import { canAnswerSoon } from '../../../placement/index.ts'
-import { ModelProxy, unknownModel } from '../http/index.ts'
-import type { Pull } from '../http/pull.ts'
+import { ModelProxy, unknownModelError } from '../http/index.ts'
+import type { PullHandler } from '../http/pull.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsView, ModelView } from '../spec.ts'
-import { Catalogue, formatServerObjections, type Verdict } from './catalogue.ts'
+import { Catalogue, formatServerObjections, type ServerVerdict } from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
 import { OwnModels } from './own-models.ts'
 import { Router } from './router.ts'
@@ -23,7 +23,7 @@ export class RunningModels {
   private readonly router: Router
   private readonly stopPolling: StopTimer
 
-  constructor(context: ModelsContext, config: ModelsConfig, pull: Pull | undefined) {
+  constructor(context: ModelsContext, config: ModelsConfig, pull: PullHandler | undefined) {
     this.config = config
     this.own = new OwnModels(context)
     this.served = new ServedCalls(context, this.own)
@@ -80,7 +80,7 @@ export class RunningModels {
       .filter(({ candidate }) => model !== undefined || candidate.offer.isUnlisted !== true)
     const models = verdicts.map(viewOf)
     if (model === undefined) models.sort((one, other) => one.name.localeCompare(other.name, 'en'))
-    else if (models.length === 0) throw unknownModel(model, catalogue.listed())
+    else if (models.length === 0) throw unknownModelError(model, catalogue.listed())
     const warnings = [
       ...this.failures,
       ...this.own.warnings(),
@@ -98,7 +98,7 @@ export class RunningModels {
   }
 }
 
-function viewOf(verdict: Verdict): ModelView {
+function viewOf(verdict: ServerVerdict): ModelView {
   const { node, offer, fitsGpu, openRequests, hasFailed } = verdict.candidate
   const { name, kind, state, detail, sizeBytes } = offer
   return {

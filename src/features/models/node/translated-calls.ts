@@ -3,23 +3,23 @@
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
   type AnswerTiming,
+  buildLoadOrUnloadAnswer,
   buildShowAnswer,
-  emptyAnswer,
   parseModelFacts,
   type Translation,
-  translate,
+  translateOllamaRequest,
 } from '../core/ollama/index.ts'
 import {
   type AnswerSink,
   type CallPath,
   type Cancel,
-  DISCARD,
+  DISCARDING_SINK,
   type ModelCall,
   type ParsedModelRequest,
-  parsedBody,
+  parseBoundedBody,
+  parseSmallJson,
   STOP_SERVER_PATH,
   TranslatedAnswer,
-  valueAt,
 } from '../http/index.ts'
 import type { ModelLocation } from './catalogue.ts'
 
@@ -34,7 +34,7 @@ export interface ModelServerLink {
 export const isStartedByNode = ({ offer }: ModelLocation): boolean => offer.server === offer.name
 
 /** Whether the server has loaded its model or is starting up. */
-export const isUp = ({ offer }: ModelLocation): boolean =>
+export const isLoadedOrStarting = ({ offer }: ModelLocation): boolean =>
   ['loaded', 'starting', 'waiting', 'fetching'].includes(offer.state)
 
 export type RequestWithModel = ParsedModelRequest & { readonly model: string }
@@ -69,7 +69,9 @@ async function translationFor(
   const isLoaded = offer.state === 'loaded'
   if (unloads) {
     await stop(model, link)
-    return answered((now) => emptyAnswer(model, path === '/api/chat' ? 'message' : 'response', 'unload', now))
+    return answered((now) =>
+      buildLoadOrUnloadAnswer(model, path === '/api/chat' ? 'message' : 'response', 'unload', now),
+    )
   }
   if (path === '/api/show') {
     // Editors call `/api/show` for every listed model, so the call must not start a server.
@@ -77,7 +79,7 @@ async function translationFor(
       isLoaded && offer.objection === undefined ? await propsOf(link).catch(() => undefined) : undefined
     return answered(() => `${JSON.stringify(buildShowAnswer(model, parseModelFacts(offer.entry, props)))}\n`)
   }
-  const translation = translate(path, await parsedBody(body), {
+  const translation = translateOllamaRequest(path, await parseBoundedBody(body), {
     model,
     name: offer.name,
     kind: offer.kind,
@@ -100,9 +102,9 @@ const answered = (end: (now: AnswerTiming) => string): Translation => ({
 
 async function stop(model: string, link: ModelServerLink): Promise<void> {
   const { node } = link.place
-  if (!isUp(link.place)) return
+  if (!isLoadedOrStarting(link.place)) return
   if (isStartedByNode(link.place) && link.knows(STOP_SERVER_PATH))
-    return link.ask({ path: STOP_SERVER_PATH, body: Buffer.from('{}') }, DISCARD)
+    return link.ask({ path: STOP_SERVER_PATH, body: Buffer.from('{}') }, DISCARDING_SINK)
   const why = isStartedByNode(link.place)
     ? NEEDS_UPGRADE
     : 'its server is no ollama, and the node has not started it'
@@ -121,6 +123,9 @@ async function propsOf(link: ModelServerLink): Promise<unknown> {
     if (bytes <= LIMITS.modelHeldBytesMax) chunks.push(chunk)
     return undefined
   }
-  await link.ask({ path: '/props', body: Buffer.from(JSON.stringify({ model: name })) }, { ...DISCARD, data })
-  return valueAt(Buffer.concat(chunks), [0, bytes])
+  await link.ask(
+    { path: '/props', body: Buffer.from(JSON.stringify({ model: name })) },
+    { ...DISCARDING_SINK, data },
+  )
+  return parseSmallJson(Buffer.concat(chunks), [0, bytes])
 }

@@ -1,11 +1,11 @@
 /** Connects a node with its OpenTelemetry collector. Without a collector, the exporter is not loaded. */
 
-import { settingsOf } from '../../../node/config/index.ts'
+import { readFeatureSettings } from '../../../node/config/index.ts'
 import {
   type FeatureParts,
   type Host,
   type MetricFamily,
-  type Outcomes,
+  type OutcomeCounts,
   samplesByOutcome,
   VERSION,
 } from '../../../node/index.ts'
@@ -17,7 +17,7 @@ export async function create(
   host: Host,
 ): Promise<FeatureParts<Record<never, never>, Pick<OtelExport, 'warnings'>>> {
   const { env } = process
-  const settings = settingsOf(host.config, OTEL_SETTINGS)
+  const settings = readFeatureSettings(host.config, OTEL_SETTINGS)
   const { otelEndpoint: endpoint, otelHeadersFile: headersFile, otelAudit: audit } = settings
   const logger = host.logger.child({ room: 'otel' })
   const hasVariable = ['', 'TRACES_', 'LOGS_'].some((signal) => env[`OTEL_EXPORTER_OTLP_${signal}ENDPOINT`])
@@ -46,7 +46,7 @@ export async function create(
   }
 }
 
-export const buildOtlpMetricFamily = (counts: Outcomes): MetricFamily => ({
+export const buildOtlpMetricFamily = (counts: OutcomeCounts): MetricFamily => ({
   name: 'populi_otlp_items_total',
   type: 'counter',
   help: 'Spans and log records for the OpenTelemetry collector. `outcome` is `sent` or `dropped`.',

@@ -3,11 +3,22 @@
 import { hostname } from 'node:os'
 import type { Logger } from '../../../base/index.ts'
 import type { EventLog, Scheduler, TaskTracer } from '../../../node/index.ts'
-import { type OfferRecord, type TaskRecord, type TraceContext, traceContextOf } from '../../../task/index.ts'
+import {
+  type OfferRecord,
+  parseTraceparent,
+  type TaskRecord,
+  type TraceContext,
+} from '../../../task/index.ts'
 import type { OtelConfig } from '../spec.ts'
 import { ExportQueue } from './export-queue.ts'
 import { otelOptions, type Sampler } from './otel-options.ts'
-import { type Attributes, controlRecordJson, requestJson, type Signal, spanJson } from './otlp-json.ts'
+import {
+  type Attributes,
+  buildAuditRecordJson,
+  buildOtlpRequestJson,
+  type OtlpSignal,
+  spanJson,
+} from './otlp-json.ts'
 import { type Destination, postOtlpRequest } from './otlp-post.ts'
 import { executionSpans, taskSpans } from './task-spans.ts'
 
@@ -23,7 +34,10 @@ interface OtelExportInit {
 }
 
 export class OtelExport implements TaskTracer {
-  private readonly exporters = new Map<Signal, { readonly to: Destination; readonly queue: ExportQueue }>()
+  private readonly exporters = new Map<
+    OtlpSignal,
+    { readonly to: Destination; readonly queue: ExportQueue }
+  >()
   private readonly sampler: Sampler
   private readonly configWarnings: readonly string[]
 
@@ -45,19 +59,19 @@ export class OtelExport implements TaskTracer {
       if (to === undefined) continue
       const queue = new ExportQueue({
         scheduler,
-        post: (items, stop) => postOtlpRequest(to, requestJson(signal, resource, items), stop),
+        post: (items, stop) => postOtlpRequest(to, buildOtlpRequestJson(signal, resource, items), stop),
         onProblem: (why) => logger.warn({}, problemText(signal, to, why)),
       })
       this.exporters.set(signal, { to, queue })
       logger.info({ signal, to: to.url.origin }, 'the node sends to an OpenTelemetry collector')
     }
     events.listen((event) => {
-      if (event.kind === 'control') this.exporters.get('logs')?.queue.add([controlRecordJson(event)])
+      if (event.kind === 'control') this.exporters.get('logs')?.queue.add([buildAuditRecordJson(event)])
     })
   }
 
   taskEnded(record: TaskRecord): void {
-    const trace = traceContextOf(record.traceparent)
+    const trace = parseTraceparent(record.traceparent)
     if (trace === undefined) return
     const isCallersChoice = this.sampler.followsCaller && record.continuesTrace === true
     if (isCallersChoice ? trace.isSampled : this.isSampledByRatio(trace))
@@ -66,7 +80,7 @@ export class OtelExport implements TaskTracer {
 
   /** A worker does not know whether a task continues a caller's trace, so it exports only if the submitter would export either way. */
   executionEnded(record: OfferRecord): void {
-    const trace = traceContextOf(record.traceparent)
+    const trace = parseTraceparent(record.traceparent)
     if (
       trace !== undefined &&
       this.isSampledByRatio(trace) &&
@@ -75,7 +89,7 @@ export class OtelExport implements TaskTracer {
       this.exporters.get('traces')?.queue.add(executionSpans(record, trace).map(spanJson))
   }
 
-  get counts(): ReadonlyMap<Signal, ExportQueue['counts']> {
+  get counts(): ReadonlyMap<OtlpSignal, ExportQueue['counts']> {
     return new Map([...this.exporters].map(([signal, { queue }]) => [signal, queue.counts]))
   }
 
@@ -98,5 +112,5 @@ export class OtelExport implements TaskTracer {
 }
 
 /** Only the origin is shown, because the rest of the URL can contain an API key. */
-const problemText = (signal: Signal, { url }: Destination, why: string): string =>
+const problemText = (signal: OtlpSignal, { url }: Destination, why: string): string =>
   `the collector at ${url.origin} does not take the ${signal} of this node, because ${why}; check the collector, its address and the headers`

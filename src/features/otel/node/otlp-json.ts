@@ -6,7 +6,7 @@ import type { NodeEvent } from '../../../node/control/index.ts'
 /** Numbers must be integers. */
 export type Attributes = Readonly<Record<string, string | number | boolean | undefined>>
 
-export type Signal = keyof typeof FIELDS
+export type OtlpSignal = keyof typeof FIELDS
 
 export interface Span {
   readonly traceId: string
@@ -50,7 +50,7 @@ export function spanJson(span: Span): string {
 }
 
 /** @param event of the kind `control`. */
-export function controlRecordJson({ atUnixMs, sequence, reason, detail }: NodeEvent): string {
+export function buildAuditRecordJson({ atUnixMs, sequence, reason, detail }: NodeEvent): string {
   return JSON.stringify({
     timeUnixNano: nanos(atUnixMs),
     observedTimeUnixNano: nanos(atUnixMs),
@@ -68,8 +68,12 @@ export function controlRecordJson({ atUnixMs, sequence, reason, detail }: NodeEv
   })
 }
 
-/** The body of a request. @param items from `spanJson` or `controlRecordJson`. */
-export function requestJson(signal: Signal, resource: Attributes, items: readonly string[]): string {
+/** The body of a request. @param items from `spanJson` or `buildAuditRecordJson`. */
+export function buildOtlpRequestJson(
+  signal: OtlpSignal,
+  resource: Attributes,
+  items: readonly string[],
+): string {
   const [resources, scopes, list] = FIELDS[signal]
   const scope = `{"scope":{"name":"populi"},"${list}":[${items.join()}]}`
   return `{"${resources}":[{"resource":${JSON.stringify({ attributes: listOf(resource) })},"${scopes}":[${scope}]}]}`

@@ -5,10 +5,10 @@
 import { basename } from 'node:path'
 import { type LeaseId, workTypeOf } from '../../../base/index.ts'
 import {
+  deriveSpanId,
   type OfferRecord,
   type Outcome,
   runSpanId,
-  spanIdOf,
   type TaskChange,
   type TaskRecord,
   type TraceContext,
@@ -55,7 +55,7 @@ export function taskSpans(record: TaskRecord, trace: TraceContext): readonly Spa
     if (name === undefined || index === 0) continue
     spans.push({
       traceId: root.traceId,
-      spanId: spanIdOf(record.taskId, `${name} ${index}`),
+      spanId: deriveSpanId(record.taskId, `${name} ${index}`),
       parentSpanId: run === undefined ? root.spanId : runSpanId(record.taskId, leaseId),
       name,
       kind: 'internal',
@@ -76,7 +76,7 @@ export function executionSpans(record: OfferRecord, { traceId }: TraceContext): 
   if (start === undefined || end === undefined || work === undefined) return []
   const span: Span = {
     traceId,
-    spanId: spanIdOf(taskId, `execute ${leaseId}`),
+    spanId: deriveSpanId(taskId, `execute ${leaseId}`),
     parentSpanId: runSpanId(taskId, leaseId),
     name: `execute ${programOf(work)}`,
     kind: 'server',
@@ -114,7 +114,7 @@ function rootSpan(record: TaskRecord, trace: TraceContext, placedFor: string | u
   const { taskId, name, work, demand, attempt, state, reason, outcome, continuesTrace } = record
   return {
     traceId: trace.traceId,
-    spanId: continuesTrace ? spanIdOf(taskId, 'task') : trace.spanId,
+    spanId: continuesTrace ? deriveSpanId(taskId, 'task') : trace.spanId,
     parentSpanId: continuesTrace ? trace.spanId : undefined,
     name: `task ${name ?? programOf(work)}`,
     kind: 'internal',
@@ -162,7 +162,7 @@ function runSpan(record: TaskRecord, root: Span, { first, last }: Run, isFinal: 
 function cancelSpans({ taskId, attempt, runs }: TaskRecord, root: Span): readonly Span[] {
   const asked = runs.find(({ state }) => state === 'cancel_requested')
   if (asked === undefined) return []
-  const ids = { spanId: spanIdOf(taskId, 'cancel'), parentSpanId: root.spanId }
+  const ids = { spanId: deriveSpanId(taskId, 'cancel'), parentSpanId: root.spanId }
   const attributes = { 'populi.task.id': taskId, 'populi.lease.id': attempt?.leaseId }
   return [{ ...root, ...ids, name: 'cancel', startUnixMs: asked.atUnixMs, attributes, failure: undefined }]
 }

@@ -1,6 +1,6 @@
 /** The panes of `populi top` for the details of a machine or task, and for the output of a task. */
 
-import { commandLine } from '../../../base/index.ts'
+import { quoteForShell } from '../../../base/index.ts'
 import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import {
   ago,
@@ -10,16 +10,16 @@ import {
   linkText,
   reasonText,
 } from '../../../cli/render/index.ts'
-import { gib, isMachineOnline, timeSince } from '../render/overview.ts'
+import { formatMibAsGib, isMachineOnline, timeSince } from '../render/overview.ts'
 import type { MeshMachineView, MeshTaskView } from '../spec.ts'
 import { type Display, type Line, renderSparkline, wrapAtWords } from './spans.ts'
-import { selectionOf, type TopScreenData, type TopState, timeOf } from './state.ts'
+import { currentViewTime, findSelectedItem, type TopScreenData, type TopState } from './state.ts'
 import { waitingLines } from './task-rows.ts'
 
 const LABEL = 12
 
 export function detailLines(what: TopScreenData, state: TopState, display: Display): readonly Line[] {
-  const { machine, task } = selectionOf(state, what.view)
+  const { machine, task } = findSelectedItem(state, what.view)
   if (state.pane === 'output') return outputLines(what, task)
   if (machine !== undefined) return machineLines(machine, what, display)
   if (task !== undefined) return taskLines(task, what, display)
@@ -90,7 +90,7 @@ function gpuLines(
     [['bold', name], `  ${state}${heldBy === undefined ? '' : `, ${heldBy}`}`, ['dim', `  ${uuid}`]],
     ...fields(display, [['because', reason === undefined ? undefined : reasonText(reason)]]),
     ...bars('load', hour?.gpuPercent, 100, `${now?.gpuPercent ?? '?'} %`),
-    ...bars('memory', hour?.usedMib, memoryMib, `${gib(now?.usedMib ?? 0)} GiB`),
+    ...bars('memory', hour?.usedMib, memoryMib, `${formatMibAsGib(now?.usedMib ?? 0)} GiB`),
     ...bars('heat', hour?.temperatureC, 100, `${now?.temperatureC ?? '?'} °C`),
     ...fields(display, evidence),
   ]
@@ -98,7 +98,7 @@ function gpuLines(
 
 function taskLines(task: MeshTaskView, what: TopScreenData, display: Display): readonly Line[] {
   const { view } = what
-  const time = timeOf(what)
+  const time = currentViewTime(what)
   const detail = what.task?.taskId === task.taskId ? what.task.detail : undefined
   const waits = task.waits === undefined ? [] : waitingLines(task, view, time, display.columns).slice(1)
   return [
@@ -110,7 +110,7 @@ function taskLines(task: MeshTaskView, what: TopScreenData, display: Display): r
         `${timeSince(task.sinceUnixMs, time)}, submitted ${ago(time - task.createdUnixMs)} on ${task.submitter}`,
       ],
       ['lease', task.leaseId === undefined ? undefined : String(task.leaseId)],
-      ['command', detail && commandLine(detail.argv)],
+      ['command', detail && quoteForShell(detail.argv)],
       ['error', detail?.error],
       ['typed on', detail?.typedOn],
     ]),

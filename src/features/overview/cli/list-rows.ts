@@ -6,7 +6,7 @@ import type { ModelsSummary } from '../render/models.ts'
 import { NO_SCHEDULES, type ScheduleSummary } from '../render/schedules.ts'
 import { type Line, wrapAtWords } from './spans.ts'
 
-export function listedLine(task: ListedTask, self: string, nowUnixMs: number): Line {
+export function renderListedTask(task: ListedTask, self: string, nowUnixMs: number): Line {
   const { taskId, name, state, now, createdUnixMs, submitter, typedOn = submitter } = task
   return [
     [stateColour(state), `"${name}"`],

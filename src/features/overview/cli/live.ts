@@ -13,13 +13,13 @@ import { readModels, readSchedules, readTasks } from './read-lists.ts'
 import { hasUnicode } from './spans.ts'
 import {
   applyKeyPress,
+  findTaskByKey,
   INITIAL_TOP_STATE,
-  type Lists,
-  type TaskText,
+  type OpenTaskContent,
   type TopAction,
+  type TopLists,
   type TopScreenData,
   type TopState,
-  taskOf,
 } from './state.ts'
 
 const POLL_MS = 2000
@@ -39,12 +39,12 @@ export class LiveTop {
   private isOver = false
   private state: TopState = INITIAL_TOP_STATE
   private view: OverviewView
-  private lists: Lists = {}
+  private lists: TopLists = {}
   /** The last request for a list. */
   private listing = { key: '', at: 0, isOpen: false }
   private heardAt: number
   private problem: string | undefined
-  private task: TaskText | undefined
+  private task: OpenTaskContent | undefined
   private output: AbortController | undefined
   /** The lines on the screen, so that only changed ones are written. */
   private drawn: readonly string[] = []
@@ -160,7 +160,7 @@ export class LiveTop {
     const listing = { key, at: cli.io.now(), isOpen: true }
     this.listing = listing
     if (read === undefined) return
-    const keep = (lists: Lists): undefined => {
+    const keep = (lists: TopLists): undefined => {
       if (this.listing === listing) this.lists = lists
     }
     this.report(
@@ -221,7 +221,7 @@ export class LiveTop {
   /** Replaces the error "no such task" with a better explanation if the task is on the screen. */
   private opening(taskId: TaskId, work: Promise<undefined>): Promise<string | undefined> {
     return work.catch((thrown: unknown) => {
-      const task = taskOf(this.view, `task ${taskId}`)
+      const task = findTaskByKey(this.view, `task ${taskId}`)
       return (task && formatRemoteTaskHint(task, toCodedError(thrown).code)) ?? messageOf(thrown)
     })
   }

@@ -1,18 +1,18 @@
 /** The machine rows of `populi top`: one for each GPU or for a machine without any, and one for CPU, memory and disk. */
 import { type Colour, hasLinkProblem, linkText, shortenGpuName } from '../../../cli/render/index.ts'
 import {
+  describeGpuWork,
+  describeMachineWork,
+  formatGpuMemory,
   formatNoGpuLabel,
   formatOfflineStatus,
   type Gpu,
-  gpuWork,
   isMachineOnline,
   machineNotices,
-  machineWork,
-  memoryText,
 } from '../render/overview.ts'
-import { metersOf } from '../render/usage.ts'
+import { buildUsageMeters } from '../render/usage.ts'
 import type { MeshMachineView, OverviewView } from '../spec.ts'
-import { type Line, renderSparkline, widthOf } from './spans.ts'
+import { type Line, measureLineWidth, renderSparkline } from './spans.ts'
 
 interface Row {
   readonly machine: MeshMachineView
@@ -50,7 +50,7 @@ function columnsOf(view: OverviewView, chartWidth: number): readonly Column[] {
     },
     { rank: 1, isRight: true, cell: ({ gpu }) => cell(unit(gpu?.now?.gpuPercent, ' %')) },
     { rank: 5, isRight: true, cell: ({ gpu }) => cell(unit(gpu?.now?.temperatureC, ' °C')) },
-    { rank: 6, isRight: true, cell: ({ gpu }) => cell(gpu && memoryText(gpu)) },
+    { rank: 6, isRight: true, cell: ({ gpu }) => cell(gpu && formatGpuMemory(gpu)) },
     { rank: 2, cell: (row) => workOf(row, view) },
   ]
 }
@@ -65,7 +65,7 @@ function placeOf(machine: MeshMachineView): string | undefined {
 
 /** Says why the machine or the GPU gets no work, or else what it works on. */
 function workOf({ machine, gpu, isFirst }: Row, view: OverviewView): Line {
-  const work = gpu === undefined ? machineWork(machine, view) : gpuWork(gpu, view)
+  const work = gpu === undefined ? describeMachineWork(machine, view) : describeGpuWork(gpu, view)
   const spans = [...(isFirst ? machineNotices(machine) : []), ...work]
   return spans.flatMap((span, at) => (at === 0 ? [span] : [', ', span]))
 }
@@ -89,7 +89,7 @@ export function machineRows(
   const all = columnsOf(view, width >= WIDE ? 20 : 6)
   let columns = all.map(({ cell: draw, ...column }) => {
     const cells = rows.map(draw)
-    return { ...column, cells, width: Math.max(0, ...cells.map(widthOf)) }
+    return { ...column, cells, width: Math.max(0, ...cells.map(measureLineWidth)) }
   })
   columns = columns.filter((column) => column.width > 0)
   // The last column can be truncated, so it needs at most `LAST_WIDTH_MIN`.
@@ -105,11 +105,13 @@ export function machineRows(
     const line = columns.flatMap(({ cells, width: columnWidth, isRight }, place) => {
       const drawnCell = cells[at] ?? []
       if (place === columns.length - 1) return drawnCell
-      const missing = ' '.repeat(columnWidth - widthOf(drawnCell))
+      const missing = ' '.repeat(columnWidth - measureLineWidth(drawnCell))
       return isRight === true ? [missing, ...drawnCell, GAP_TEXT] : [...drawnCell, missing, GAP_TEXT]
     })
     const usage = rows[at + 1]?.machine === machine ? [] : usageLine(machine)
-    const indent = ' '.repeat(Math.min((columns[0]?.width ?? 0) + GAP, Math.max(GAP, width - widthOf(usage))))
+    const indent = ' '.repeat(
+      Math.min((columns[0]?.width ?? 0) + GAP, Math.max(GAP, width - measureLineWidth(usage))),
+    )
     return [{ machine, line }, ...(usage.length === 0 ? [] : [{ machine, line: [indent, ...usage] }])]
   })
   const away = machines
@@ -119,7 +121,7 @@ export function machineRows(
 }
 
 const usageLine = (machine: MeshMachineView): Line =>
-  metersOf(machine).map(({ name, text, isLow }, at) => [
+  buildUsageMeters(machine).map(({ name, text, isLow }, at) => [
     isLow === true ? 'yellow' : 'dim',
     `${at === 0 ? '' : GAP_TEXT}${name} ${text}`,
   ])

@@ -2,12 +2,14 @@
 import { formatDuration as duration } from '../../../base/values/index.ts'
 import { type Colour, shortenGpuName } from '../../../cli/render/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
-import { counted, filterOverview, summaryOf } from '../render/overview.ts'
+import { counted, filterOverview, summarizeOverview } from '../render/overview.ts'
 import { detailLines } from './details.ts'
-import { listedLine, modelLines, noticeLines, scheduleLines } from './list-rows.ts'
+import { modelLines, noticeLines, renderListedTask, scheduleLines } from './list-rows.ts'
 import { machineRows } from './machine-rows.ts'
 import { type Display, type Line, renderSpanLine, wrapAtWords } from './spans.ts'
 import {
+  currentViewTime,
+  findTaskByKey,
   INITIAL_TOP_STATE,
   isViewStale,
   machineKey,
@@ -15,8 +17,6 @@ import {
   type TopState,
   type TopView,
   taskKey,
-  taskOf,
-  timeOf,
 } from './state.ts'
 import { endedLine, runningLine, waitingLines } from './task-rows.ts'
 
@@ -69,7 +69,7 @@ function title(what: TopScreenData): Line {
   const state: Line = isViewStale(what)
     ? [['red', `not live: ${duration(Math.max(0, now - heardAt))} old`]]
     : [['green', 'live']]
-  return [['bold', `Populi on ${view.node}`], '  ', ...state, `  ${summaryOf(view).join(' · ')}`]
+  return [['bold', `Populi on ${view.node}`], '  ', ...state, `  ${summarizeOverview(view).join(' · ')}`]
 }
 
 type ShownBanner = Pick<BannerView, 'fault'> & Partial<BannerView>
@@ -98,7 +98,7 @@ function meshRows(what: TopScreenData, filter: string, { columns }: Display): re
   const { view } = what
   const { machines, running, waiting, ended } = filterOverview(view, filter)
   const width = columns - MARK.length
-  const time = timeOf(what)
+  const time = currentViewTime(what)
   const more = machines.reduce((sum, { moreTasks }) => sum + moreTasks, 0)
   const marked = (key: string, line: Line): Row => ({ key, line: [MARK, ...line] })
   return [
@@ -124,7 +124,7 @@ function listRows(what: TopScreenData, { partOf }: TopState, { columns }: Displa
     ...found.notices.flatMap((notice) => noticeLines(notice, columns)).map((line) => ({ line })),
     ...found.tasks.map((task) => ({
       key: taskKey(task),
-      line: [MARK, ...listedLine(task, node, timeOf(what))],
+      line: [MARK, ...renderListedTask(task, node, currentViewTime(what))],
     })),
   ]
 }
@@ -176,7 +176,7 @@ function paneBody(what: TopScreenData, state: TopState, display: Display, height
 function footer(view: TopView, state: TopState): Line {
   const { asksToStop, isTyping, filter, notice, pane } = state
   if (asksToStop !== undefined) {
-    const { name, node } = taskOf(view, `task ${asksToStop}`) ?? { name: asksToStop }
+    const { name, node } = findTaskByKey(view, `task ${asksToStop}`) ?? { name: asksToStop }
     const where = node === undefined ? '' : ` on ${node}`
     return [['bold', `Stop "${name}"${where}? y stops it, any other key does not`]]
   }

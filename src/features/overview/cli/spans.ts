@@ -49,7 +49,7 @@ export function renderSpanLine(line: Line, { columns, paint, isUnicode }: Displa
   return text.trimEnd()
 }
 
-export const widthOf = (line: Line): number =>
+export const measureLineWidth = (line: Line): number =>
   line.reduce((sum, span) => sum + textWidth(printable(textOf(span))), 0)
 
 /** Wraps between words, but not inside a command in backticks. Anything longer than a line is truncated when rendered. */

@@ -10,20 +10,20 @@ import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 import type { Key } from './keys.ts'
 
 /** The details and output of the open task. */
-export interface TaskText {
+export interface OpenTaskContent {
   readonly taskId: string
   readonly detail?: TaskDetailView | undefined
   readonly lines: readonly string[]
 }
 
 /** Each list is fetched only while it is on the screen. */
-export interface Lists {
+export interface TopLists {
   readonly found?: { readonly tasks: readonly ListedTask[]; readonly notices: readonly string[] }
   readonly schedules?: readonly ScheduleSummary[]
   readonly models?: ModelsSummary
 }
 
-export type TopView = OverviewView & Lists
+export type TopView = OverviewView & TopLists
 
 export interface TopScreenData {
   readonly view: TopView
@@ -32,14 +32,14 @@ export interface TopScreenData {
   readonly now: number
   /** The error of the last poll. */
   readonly problem?: string | undefined
-  readonly task?: TaskText | undefined
+  readonly task?: OpenTaskContent | undefined
 }
 
 export const isViewStale = ({ now, heardAt, problem }: TopScreenData): boolean =>
   problem !== undefined || now - heardAt >= METRICS_STALE_MS
 
 /** Uses the node's clock, like all times of the view. Time stops while the view is stale. */
-export const timeOf = (what: TopScreenData): number =>
+export const currentViewTime = (what: TopScreenData): number =>
   what.view.atUnixMs + (isViewStale(what) ? 0 : what.now - what.heardAt)
 
 /** `mesh` is the main list, in which the arrow keys move the selection. */
@@ -101,14 +101,17 @@ function keysOf(view: TopView, { filter, listsAll }: TopState): readonly string[
   return [...machines.map(machineKey), ...[...running, ...waiting, ...ended].map(taskKey)]
 }
 
-export const taskOf = ({ tasks, ended, found }: TopView, key: string | undefined): MeshTaskView | undefined =>
+export const findTaskByKey = (
+  { tasks, ended, found }: TopView,
+  key: string | undefined,
+): MeshTaskView | undefined =>
   [...(found?.tasks ?? []), ...tasks, ...ended].find((one) => taskKey(one) === key)
 
 /** The selected machine or task, if it still exists. */
-export function selectionOf({ selected }: TopState, view: TopView) {
+export function findSelectedItem({ selected }: TopState, view: TopView) {
   return {
     machine: view.machines.find((one) => machineKey(one) === selected),
-    task: taskOf(view, selected),
+    task: findTaskByKey(view, selected),
   }
 }
 
@@ -181,7 +184,7 @@ function type(state: TopState, key: Key): TopState {
 
 function answer(asked: TopState, key: Key, view: TopView): Pressed {
   const state = { ...asked, asksToStop: undefined }
-  const task = taskOf(view, `task ${asked.asksToStop}`)
+  const task = findTaskByKey(view, `task ${asked.asksToStop}`)
   if (key !== 'y' && key !== 'Y') return { state: { ...state, notice: 'nothing was stopped' } }
   if (task === undefined || hasEnded(task))
     return { state: { ...state, notice: 'the task has ended already' } }
@@ -189,7 +192,7 @@ function answer(asked: TopState, key: Key, view: TopView): Pressed {
 }
 
 function command(state: TopState, key: Key, view: TopView): Pressed {
-  const { machine, task } = selectionOf(state, view)
+  const { machine, task } = findSelectedItem(state, view)
   const say = (notice: string): Pressed => ({ state: { ...state, notice } })
   switch (key) {
     case '/':

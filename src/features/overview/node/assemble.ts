@@ -5,7 +5,7 @@ import type { NodeGpusView, NodeView, StatusView } from '../../../node/control/i
 import type { MeshMachineView, MeshTaskView, OverviewPart, OverviewView } from '../spec.ts'
 
 /** The latest report of one machine. */
-export interface Report {
+export interface MachineReport {
   /** `undefined` until the machine has reported. */
   readonly part: OverviewPart | undefined
   readonly ageMs: number
@@ -19,7 +19,7 @@ interface Known {
   readonly nodes: readonly NodeView[]
   /** The GPUs from the machines' gossiped records. */
   readonly gpus: readonly NodeGpusView[]
-  readonly reports: ReadonlyMap<string, Report>
+  readonly reports: ReadonlyMap<string, MachineReport>
 }
 
 export function assembleOverview(known: Known): OverviewView {

@@ -16,9 +16,9 @@ import {
 import type { MemberView } from '../../../membership/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
 import {
+  buildMeshGpuViews,
   type FeatureGate,
-  type Gpus,
-  gpusOfMesh,
+  type GpuManager,
   type OrdersDriver,
   type PlacementQueue,
   type Scheduler,
@@ -28,7 +28,7 @@ import {
 import { EMPTY_BODY, jsonBodyCodec, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, type Rights, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 import { type CancelRequest, type OverviewPart, type OverviewView, overviewPartSchema } from '../spec.ts'
-import { assembleOverview, type Report } from './assemble.ts'
+import { assembleOverview, type MachineReport } from './assemble.ts'
 import { buildLocalOverviewPart } from './own-part.ts'
 import { UsageMeter } from './usage-meter.ts'
 
@@ -44,7 +44,7 @@ interface OverviewInit {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId }
-  readonly gpus: Pick<Gpus, 'facts' | 'hours'>
+  readonly gpus: Pick<GpuManager, 'facts' | 'hours'>
   readonly node: {
     readonly rpc: Rpc
     readonly rights: Rights
@@ -105,7 +105,7 @@ export class MeshOverview {
       status,
       nodes,
       reports,
-      gpus: gpusOfMesh(members, gpus.facts),
+      gpus: buildMeshGpuViews(members, gpus.facts),
     })
   }
 
@@ -126,7 +126,7 @@ export class MeshOverview {
     const { node, gpus, clock, self } = this.init
     const members = node.membership.members().filter((member) => member.self)
     return buildLocalOverviewPart({
-      gpus: gpusOfMesh(members, gpus.facts)[0],
+      gpus: buildMeshGpuViews(members, gpus.facts)[0],
       usage: this.usage.read(clock.now()),
       hourOf: (uuid) => gpus.hours.of(uuid, clock.now()),
       tasks: node.submitter.records(),
@@ -180,7 +180,7 @@ export class MeshOverview {
     }
   }
 
-  private reportOf(member: MemberView): Report {
+  private reportOf(member: MemberView): MachineReport {
     if (member.self) return { part: this.own(), ageMs: 0, silence: undefined }
     const silence = this.silenceOf(member)
     const asked = this.asked.get(member.peer)
@@ -199,7 +199,7 @@ export class MeshOverview {
   }
 
   /** The reason why a machine is not asked. */
-  private silenceOf({ peer, status }: MemberView): Report['silence'] {
+  private silenceOf({ peer, status }: MemberView): MachineReport['silence'] {
     const { node } = this.init
     if ((status !== 'alive' && status !== 'suspect') || !node.canReach(peer)) return 'away'
     if (node.rights.refusalHere(READ_PART.roles) !== undefined) return 'not_allowed'

@@ -5,7 +5,7 @@
 
 import { LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
 import type { GpuHour, NodeGpusView } from '../../../node/control/index.ts'
-import { nameOfWork, stateText, toJson } from '../../../node/index.ts'
+import { describeTaskState, nameOfWork, toJson } from '../../../node/index.ts'
 import { isTransientReason, type PlacementPlan } from '../../../placement/index.ts'
 import { isFinal, type OfferRecord, type TaskRecord } from '../../../task/index.ts'
 import type { OverviewPart, UsageView } from '../spec.ts'
@@ -82,7 +82,11 @@ function reportTask(record: TaskRecord, { waiting, now }: OwnFacts): ReportedTas
     ...(record.typedOn && { typedOn: record.typedOn }),
     name: name ?? nameOfWork(work),
     // Errors are omitted, because they may quote the command.
-    now: stateText({ ...record, error: undefined, outcome: outcome && { ...outcome, error: undefined } }),
+    now: describeTaskState({
+      ...record,
+      error: undefined,
+      outcome: outcome && { ...outcome, error: undefined },
+    }),
     waits: plan && { ahead: turn, places: placesOf(plan) },
     createdAgoMs: age(createdUnixMs, now),
     inStateMs: age(since?.atUnixMs ?? createdUnixMs, now),

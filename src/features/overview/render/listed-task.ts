@@ -16,7 +16,7 @@ export const hasEnded = ({ state }: { readonly state: TaskState }): boolean =>
   state === 'completed' || state === 'failed' || state === 'cancelled'
 
 /** @param asked the machine that has answered. */
-export function listedTask(task: TaskView, asked: NodeId): ListedTask {
+export function toListedTask(task: TaskView, asked: NodeId): ListedTask {
   const { taskId, argv, node, leaseId, reason, createdUnixMs, array, partOf, typedOn, source } = task
   // An array with unfinished members is shown as running, although its own state stays `queued`.
   const state = task.state === 'queued' && (array?.unfinished ?? 0) > 0 ? 'running' : task.state

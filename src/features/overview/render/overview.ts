@@ -34,7 +34,7 @@ export function filterOverview({ machines, tasks, ended }: OverviewView, filter:
 }
 
 /** Such as `3 of 4 machines`, `2 running`. */
-export function summaryOf({ machines, tasks }: OverviewView): readonly string[] {
+export function summarizeOverview({ machines, tasks }: OverviewView): readonly string[] {
   const gpus = machines.filter(isMachineOnline).flatMap((machine) => machine.gpus)
   const atWork = gpus.filter(({ state }) => state === 'leased' || state === 'shared').length
   const waiting = tasks.filter(({ state }) => state === 'queued').length
@@ -46,13 +46,13 @@ export function summaryOf({ machines, tasks }: OverviewView): readonly string[] 
   ]
 }
 
-export const gib = (mib: number): string => (mib / 1024).toFixed(1)
+export const formatMibAsGib = (mib: number): string => (mib / 1024).toFixed(1)
 
 export const formatNoGpuLabel = (machine: MeshMachineView): string | undefined =>
   machine.others.length > 0 ? 'no usable GPU' : machine.status === 'legacy' ? 'joined over HTTP' : 'no GPU'
 
-export function memoryText({ now, memoryMib, freeMib }: Gpu): string {
-  return `${gib(now?.usedMib ?? memoryMib - freeMib)} of ${Math.round(memoryMib / 1024)} GiB`
+export function formatGpuMemory({ now, memoryMib, freeMib }: Gpu): string {
+  return `${formatMibAsGib(now?.usedMib ?? memoryMib - freeMib)} of ${Math.round(memoryMib / 1024)} GiB`
 }
 
 export function formatOfflineStatus({ status, lastSeenAgoMs, isAsleep }: MeshMachineView): string {
@@ -77,7 +77,7 @@ function staleness(machine: MeshMachineView): readonly Span[] {
   return silence === 'older_version' ? [['dim', 'needs an update to tell its load']] : []
 }
 
-export function gpuWork(
+export function describeGpuWork(
   { uuid, state, heldBy = '' }: Gpu,
   { tasks, machines }: OverviewView,
 ): readonly Span[] {
@@ -95,7 +95,7 @@ export function gpuWork(
   })
 }
 
-export function machineWork(
+export function describeMachineWork(
   { nodeId, runningTasks }: MeshMachineView,
   { tasks }: OverviewView,
 ): readonly Span[] {

@@ -2,7 +2,7 @@
 
 import { formatSize, MiB } from '../../../base/index.ts'
 import type { MeshMachineView } from '../spec.ts'
-import { counted, gib } from './overview.ts'
+import { counted, formatMibAsGib } from './overview.ts'
 
 export interface Meter {
   readonly name: 'CPU' | 'RAM' | 'Disk'
@@ -16,15 +16,16 @@ export interface Meter {
 const LOW_FROM_USED = 0.95
 
 /** A machine of an older version reports no usage, but its record has its cores and free memory. */
-export function metersOf({ usage, cores, freeMemoryBytes }: MeshMachineView): readonly Meter[] {
+export function buildUsageMeters({ usage, cores, freeMemoryBytes }: MeshMachineView): readonly Meter[] {
   const meters: Meter[] = []
   if (!usage) {
     if (cores) meters.push({ name: 'CPU', text: counted(cores, 'core') })
-    if (freeMemoryBytes) meters.push({ name: 'RAM', text: `${gib(freeMemoryBytes / MiB)} GiB free` })
+    if (freeMemoryBytes)
+      meters.push({ name: 'RAM', text: `${formatMibAsGib(freeMemoryBytes / MiB)} GiB free` })
     return meters
   }
   const { cpuPercent, memory, disk } = usage
-  const memoryText = `${gib((memory.bytes - memory.freeBytes) / MiB)} of ${Math.round(memory.bytes / MiB / 1024)} GiB`
+  const memoryText = `${formatMibAsGib((memory.bytes - memory.freeBytes) / MiB)} of ${Math.round(memory.bytes / MiB / 1024)} GiB`
   meters.push(
     { name: 'CPU', text: `${cpuPercent} % of ${counted(usage.cores, 'core')}`, used: cpuPercent / 100 },
     { name: 'RAM', text: memoryText, ...fillOf(memory) },

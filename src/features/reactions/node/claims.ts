@@ -48,7 +48,7 @@ interface ClaimsInit {
   readonly onChanged: () => void
 }
 
-export class Claims {
+export class EventClaims {
   readonly grants: Map<string, z.infer<typeof grantSchema>>
   private readonly init: ClaimsInit
   private retryUntil = Number.NEGATIVE_INFINITY

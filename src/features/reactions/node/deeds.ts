@@ -5,13 +5,13 @@ import { formatDuration } from '../../../base/values/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
 import { type Audit, CAUSED_BY_VARIABLE } from '../../../node/index.ts'
 import type { Claim } from './claims.ts'
-import { buildEventEnv, type Message } from './deliver.ts'
+import { buildEventEnv, type NotificationMessage } from './deliver.ts'
 import { RULE_OUTCOMES, type Verdict } from './judge.ts'
 import { OutcomeTally } from './memory.ts'
 import type { Notification } from './outbox.ts'
 import { redactRuleEvent } from './relay.ts'
-import { type Argv, type Channel, digestOf, type RuleAction, type RuleSet } from './rule.ts'
-import { causesOf, identityOf, isFault, orderReasonOf } from './rule-event.ts'
+import { type Argv, type Channel, hashValues, type RuleAction, type RuleSet } from './rule.ts'
+import { formatRuleOrderReason, identifyRuleEvent, isFault, listCausingRules } from './rule-event.ts'
 import { describeRuleEvent } from './wording.ts'
 
 interface RuleActionRunnerInit {
@@ -21,7 +21,7 @@ interface RuleActionRunnerInit {
   /** Returns a client for the node's control calls, which the audit log attributes to `who`. */
   readonly controlFor: (who: string) => Pick<CoreClient, 'submit' | 'order' | 'orders'>
   readonly post: (message: Notification) => Promise<void>
-  readonly deliver: (channel: Channel, message: Message) => Promise<void>
+  readonly deliver: (channel: Channel, message: NotificationMessage) => Promise<void>
   readonly wins: (claim: Claim) => Promise<boolean>
 }
 
@@ -55,12 +55,12 @@ export class RuleActionRunner {
 
   private fire(verdict: Verdict, { channels }: RuleSet): void {
     const { rule, news: event } = verdict
-    const { key, isUnique } = identityOf(event)
-    const id = digestOf(rule.id, key, isUnique ? 0 : event.atUnixMs)
+    const { key, isUnique } = identifyRuleEvent(event)
+    const id = hashValues(rule.id, key, isUnique ? 0 : event.atUnixMs)
     const message = { id, text: describeRuleEvent(event), rule: rule.name, event: redactRuleEvent(event) }
     // `lasts` is part of the key, so that a second rule can send a later reminder about the same fault.
     const claim = {
-      key: digestOf(key, rule.lastsMs),
+      key: hashValues(key, rule.lastsMs),
       isUnique,
       silent: event.detail['silentSubmitter']?.toString(),
     }
@@ -72,7 +72,7 @@ export class RuleActionRunner {
     if (rule.speak !== undefined) this.speak(rule.speak, message, posted)
     for (const act of rule.acts)
       this.acting = this.acting
-        .then(() => this.init.wins({ ...claim, key: digestOf(claim.key, act) }))
+        .then(() => this.init.wins({ ...claim, key: hashValues(claim.key, act) }))
         .then((wins) => (wins ? this.act(act, verdict, message) : undefined))
         .catch((thrown: unknown) => void this.failure(rule.name, thrown))
   }
@@ -84,7 +84,7 @@ export class RuleActionRunner {
   ): Promise<void> {
     await Promise.all(
       channels.map(({ name: channel, ...to }) => {
-        const claim = { ...message.claim, key: digestOf(message.claim.key, { ...to, token: undefined }) }
+        const claim = { ...message.claim, key: hashValues(message.claim.key, { ...to, token: undefined }) }
         return this.init.post({ ...message, channel, claim: to.type === 'desktop' ? undefined : claim })
       }),
     )
@@ -98,12 +98,12 @@ export class RuleActionRunner {
     audit.record({ who: `rule ${rule.name}`, action: 'rules.mute', subject: span })
     const notifying = rule.notify.length > 0 ? [rule] : rules.filter(({ watch }) => !watch)
     const used = channels.filter(({ name }) => notifying.some(({ notify }) => notify.includes(name)))
-    const message = { id: digestOf(self, rule.id, atUnixMs), text, rule: rule.name, event: undefined }
+    const message = { id: hashValues(self, rule.id, atUnixMs), text, rule: rule.name, event: undefined }
     void this.post(used, { message, atUnixMs, claim: { key: `flood ${rule.id}`, isUnique: false } })
   }
 
   /** Speaks the message after its text has been posted. Speech is not retried. */
-  private speak(command: Argv, message: Message & { rule: string }, posted: Promise<void>): void {
+  private speak(command: Argv, message: NotificationMessage & { rule: string }, posted: Promise<void>): void {
     const { audit, deliver } = this.init
     const change = { who: `rule ${message.rule}`, action: 'message.speak', subject: message.text }
     const failed = (thrown: unknown): void => audit.record(change, this.failure(message.rule, thrown).code)
@@ -121,9 +121,13 @@ export class RuleActionRunner {
       })
   }
 
-  private async act(act: RuleAction, { rule, news: event }: Verdict, message: Message): Promise<void> {
+  private async act(
+    act: RuleAction,
+    { rule, news: event }: Verdict,
+    message: NotificationMessage,
+  ): Promise<void> {
     const control = this.init.controlFor(`rule ${rule.name}`)
-    const causes = [...causesOf(event), rule.name]
+    const causes = [...listCausingRules(event), rule.name]
     if (act.type === 'run') {
       const env = { ...buildEventEnv(message), [CAUSED_BY_VARIABLE]: causes.join(' ') }
       await control.submit({
@@ -149,7 +153,7 @@ export class RuleActionRunner {
       (order) => order.node === node && order.field === field && order.on && order.untilUnixMs === undefined,
     )
     if (isInForce) return
-    const reason = orderReasonOf(causes).slice(0, LIMITS.orderReasonCharsMax)
+    const reason = formatRuleOrderReason(causes).slice(0, LIMITS.orderReasonCharsMax)
     await control.order({ node, field, on: true, reason, until: undefined, drainMs: undefined })
   }
 

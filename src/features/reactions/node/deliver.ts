@@ -25,10 +25,14 @@ export const messageSchema = z.object({
   rule: absent(z.string()),
   event: absent(ruleEventSchema),
 })
-export type Message = z.infer<typeof messageSchema>
+export type NotificationMessage = z.infer<typeof messageSchema>
 
 /** @throws CodedError `notify.failed`; `notify.refused` when another attempt is useless. Neither contains a secret. */
-export async function deliver(channel: Channel, message: Message, stopping: AbortSignal): Promise<void> {
+export async function deliverMessage(
+  channel: Channel,
+  message: NotificationMessage,
+  stopping: AbortSignal,
+): Promise<void> {
   if (stopping.aborted) throw new CodedError('node.stopping')
   const late = new AbortController()
   const timer = setTimeout(() => late.abort(), LIMITS.noticeSendMsMax)
@@ -41,7 +45,7 @@ export async function deliver(channel: Channel, message: Message, stopping: Abor
   }
 }
 
-function send(channel: Channel, message: Message, signal: AbortSignal): Promise<void> {
+function send(channel: Channel, message: NotificationMessage, signal: AbortSignal): Promise<void> {
   const { text } = message
   switch (channel.type) {
     case 'webhook':
@@ -63,14 +67,18 @@ function send(channel: Channel, message: Message, signal: AbortSignal): Promise<
 }
 
 /** Outside the desktop's session, `osascript` can succeed without showing anything. */
-async function showOnDesktop(channel: Channel, message: Message, signal: AbortSignal): Promise<void> {
+async function showOnDesktop(
+  channel: Channel,
+  message: NotificationMessage,
+  signal: AbortSignal,
+): Promise<void> {
   const shown = execute(channel, desktopCommand(message.text), message, signal)
   if (!isOutsideMacDesktop()) return shown
   await shown.catch(() => undefined)
-  throw new CodedError('notify.refused', { channel: channel.name, why: NO_DESKTOP })
+  throw new CodedError('notify.refused', { channel: channel.name, why: NO_DESKTOP_WARNING })
 }
 
-export const NO_DESKTOP =
+export const NO_DESKTOP_WARNING =
   'the node runs outside the desktop session of this Mac, so macOS may show none of its notifications; use a channel of the type ntfy, webhook or command'
 
 /** The message is passed as an argument, so it is never interpreted as AppleScript. */
@@ -83,7 +91,7 @@ function desktopCommand(text: string): readonly [string, ...string[]] {
 }
 
 /** The environment variables that describe the event to a command. */
-export function buildEventEnv({ text, rule, event }: Message): Readonly<Record<string, string>> {
+export function buildEventEnv({ text, rule, event }: NotificationMessage): Readonly<Record<string, string>> {
   const values = {
     POPULI_MESSAGE: text,
     POPULI_RULE: rule,
@@ -175,7 +183,7 @@ function networkProblem(thrown: unknown): string {
 function execute(
   { name: channel }: Channel,
   [program, ...args]: Argv,
-  message: Message,
+  message: NotificationMessage,
   signal: AbortSignal,
 ): Promise<void> {
   const inherited = Object.entries(process.env).filter(([name]) => !isSecretVariable(name))

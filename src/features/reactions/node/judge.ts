@@ -8,19 +8,19 @@ import { LIMITS } from '../../../base/index.ts'
 import { setBoundedEntry, timestampEntriesSchema } from './memory.ts'
 import type { Rule } from './rule.ts'
 import {
-  causesOf,
   END_EVENTS_BY_FAULT,
   ENDS_OF_FAULTS,
-  identityOf,
+  eventSubjectKey,
+  identifyRuleEvent,
   isConnectivityFault,
   isFault,
-  RECOVERIES,
+  listCausingRules,
+  RECOVERY_EVENT_TYPES,
   RELAYED_EVENT_TYPES,
   type RuleEvent,
   ruleEventSchema,
-  SCHEDULE_ENDS,
-  subjectOf,
-  TASK_ENDS,
+  SCHEDULE_END_EVENTS,
+  TASK_END_EVENTS,
 } from './rule-event.ts'
 
 const MINUTE_MS = 60_000
@@ -199,7 +199,7 @@ export class RuleJudge {
     const faults = faultsEndedBy(rule, event)
     const wasTold = faults.filter((key) => this.told.delete(key)).length > 0
     if (!rule.on.some((type) => type === event.type)) return undefined
-    if (RECOVERIES.includes(event.type)) {
+    if (RECOVERY_EVENT_TYPES.includes(event.type)) {
       if (faults.length > 0) return wasTold ? this.fire(rule, event, now) : undefined
       // A node rediscovers its peers after its own start or sleep, which is not a recovery.
       if (event.detail['was'] === 'unseen' || now < this.settledUnixMs) return undefined
@@ -217,7 +217,7 @@ export class RuleJudge {
 
   private isRepeated(rule: Rule, event: RuleEvent, now: number): boolean {
     if (!RELAYED_EVENT_TYPES.includes(event.type)) return false
-    const key = `${rule.id} ${identityOf(event).key}`
+    const key = `${rule.id} ${identifyRuleEvent(event).key}`
     const isKnown = this.seen.has(key)
     setBoundedEntry(this.seen, key, now)
     return isKnown
@@ -225,7 +225,7 @@ export class RuleJudge {
 
   private isLaptopSleep({ type, node }: RuleEvent): boolean {
     const comesOrGoes =
-      /^(member|link):/.test(type) && (isConnectivityFault(type) || RECOVERIES.includes(type))
+      /^(member|link):/.test(type) && (isConnectivityFault(type) || RECOVERY_EVENT_TYPES.includes(type))
     return comesOrGoes && node !== undefined && this.around.isLaptop(node)
   }
 
@@ -236,7 +236,7 @@ export class RuleJudge {
   }
 
   private fire(rule: Rule, event: RuleEvent, now: number): Verdict['outcome'] {
-    const causes = causesOf(event)
+    const causes = listCausingRules(event)
     if (causes.includes(rule.name) || causes.length >= LIMITS.ruleChainMax) return 'recursion'
     const key = keyOf(rule, event.type, event)
     const last = this.cooldowns.get(key)
@@ -275,13 +275,14 @@ export class RuleJudge {
  * filter by machine, reason or member.
  */
 function isReportedByArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: RuleEvent): boolean {
-  if (detail['arrayIndex'] === undefined || !TASK_ENDS.includes(type) || type === 'task:fallback')
+  if (detail['arrayIndex'] === undefined || !TASK_END_EVENTS.includes(type) || type === 'task:fallback')
     return false
   const arrayName = String(detail['name']).replace(/\[\d+\]$/, '')
   return acts.length + nodes.length + reasons.length === 0 && matchesRuleFilter(tasks, arrayName)
 }
 
-const keyOf = ({ id }: Rule, type: string, event: RuleEvent): string => `${id} ${type} ${subjectOf(event)}`
+const keyOf = ({ id }: Rule, type: string, event: RuleEvent): string =>
+  `${id} ${type} ${eventSubjectKey(event)}`
 
 const faultsEndedBy = (rule: Rule, event: RuleEvent): readonly string[] =>
   ENDS_OF_FAULTS.has(event.type)
@@ -295,8 +296,8 @@ function matches(
   { type, node, reason, detail }: RuleEvent,
 ): boolean {
   if (!matchesRuleFilter(nodes, node) || !matchesRuleFilter(reasons, reason)) return false
-  if (SCHEDULE_ENDS.includes(type)) return matchesRuleFilter(tasks, detail['schedule']?.toString())
-  if (!TASK_ENDS.includes(type)) return true
+  if (SCHEDULE_END_EVENTS.includes(type)) return matchesRuleFilter(tasks, detail['schedule']?.toString())
+  if (!TASK_END_EVENTS.includes(type)) return true
   return (
     matchesRuleFilter(tasks, detail['name']?.toString()) && Number(detail['ranMs'] ?? 0) >= ranLongerThanMs
   )

@@ -6,7 +6,7 @@ import { formatDuration } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { type Claim, claimSchema } from './claims.ts'
-import { type Message, messageSchema } from './deliver.ts'
+import { messageSchema, type NotificationMessage } from './deliver.ts'
 import type { Channel } from './rule.ts'
 
 const PAUSE_MS_MIN = 1000
@@ -30,7 +30,7 @@ export type Notification = z.infer<typeof notificationSchema>
 interface OutboxInit {
   readonly clock: Pick<Clock, 'wall'>
   readonly scheduler: Scheduler
-  readonly deliver: (channel: Channel, message: Message) => Promise<void>
+  readonly deliver: (channel: Channel, message: NotificationMessage) => Promise<void>
   readonly wins: (claim: Claim) => Promise<boolean>
   readonly onOutcome: (message: Notification, outcome: MessageOutcome, error?: CodedError) => void
 }

@@ -22,16 +22,16 @@ import {
 } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
-import { Claims } from './claims.ts'
+import { EventClaims } from './claims.ts'
 import { RuleActionRunner } from './deeds.ts'
-import { deliver, type Message } from './deliver.ts'
+import { deliverMessage, type NotificationMessage } from './deliver.ts'
 import { RuleJudge, type Verdict } from './judge.ts'
 import { OutcomeTally } from './memory.ts'
 import { MESSAGE_OUTCOMES, type MessageOutcome, type Notification, Outbox } from './outbox.ts'
-import { Relay, subscriptionsOf } from './relay.ts'
+import { listEventSubscriptions, RuleEventRelay } from './relay.ts'
 import { type Channel, NO_RULES, type RuleSet } from './rule.ts'
 import { isFault, type RuleEvent } from './rule-event.ts'
-import { SavedState } from './saved-state.ts'
+import { RuleStateStore } from './saved-state.ts'
 
 /** Timers do not follow the wall clock, so a long wait is split into short timers. */
 const TIMER_MS_MAX = 60_000
@@ -65,12 +65,12 @@ export class Reactions {
   private readonly init: ReactionsInit
   private readonly scheduler: CancellableScheduler
   private readonly judge: RuleJudge
-  private readonly claims: Claims
-  private readonly state: SavedState
+  private readonly claims: EventClaims
+  private readonly state: RuleStateStore
   private readonly sinceUnixMs: UnixMs
   private readonly stopping = new AbortController()
   private isRunning = false
-  private subscriptions = subscriptionsOf([])
+  private subscriptions = listEventSubscriptions([])
   private stopTimer: StopTimer | undefined
 
   constructor(init: ReactionsInit) {
@@ -78,7 +78,7 @@ export class Reactions {
     this.sinceUnixMs = init.clock.wall()
     this.scheduler = new CancellableScheduler(init.scheduler)
     const parts = { ...init, scheduler: this.scheduler, self: init.identity.nodeId, deliver: this.deliver }
-    this.state = new SavedState({
+    this.state = new RuleStateStore({
       ...parts,
       current: () => ({
         judge: this.judge.state,
@@ -91,7 +91,7 @@ export class Reactions {
       { self: parts.self, isLaptop: this.isLaptop, isAlone: () => this.alive().length === 0 },
       saved?.judge,
     )
-    this.claims = new Claims(
+    this.claims = new EventClaims(
       {
         ...parts,
         self: init.identity.peerId,
@@ -111,7 +111,7 @@ export class Reactions {
     const { wins } = this.claims
     this.outbox = new Outbox({ ...parts, wins, onOutcome: this.recordMessage }, saved?.letters)
     this.actions = new RuleActionRunner({ ...parts, wins, post: (message) => this.outbox.post(message) })
-    const relay = new Relay({
+    const relay = new RuleEventRelay({
       ...parts,
       subscribers: this.subscribers,
       isRunning: () => this.isRunning,
@@ -148,7 +148,7 @@ export class Reactions {
 
   use(set: RuleSet): void {
     this.set = set
-    this.subscriptions = subscriptionsOf(set.rules)
+    this.subscriptions = listEventSubscriptions(set.rules)
     this.judge.use(set.rules)
     if (this.isRunning) this.outbox.use(set.channels)
   }
@@ -181,8 +181,8 @@ export class Reactions {
     await this.state.close()
   }
 
-  readonly deliver = (channel: Channel, message: Message): Promise<void> =>
-    deliver(channel, message, this.stopping.signal)
+  readonly deliver = (channel: Channel, message: NotificationMessage): Promise<void> =>
+    deliverMessage(channel, message, this.stopping.signal)
 
   /** A peer that the mesh may wake counts as a laptop, because it also goes offline routinely. */
   readonly isLaptop = (node: string): boolean =>

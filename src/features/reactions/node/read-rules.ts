@@ -16,8 +16,13 @@ import type { TomlFile } from '../../../node/config/index.ts'
 import { ENTRY_COMMAND_KIND, ENTRY_NAME_KIND, TomlTableReader } from './entry.ts'
 import { matchesRuleFilter } from './judge.ts'
 import { readChannels } from './read-channels.ts'
-import { type Channel, digestOf, type Rule, type RuleAction, type RuleSet } from './rule.ts'
-import { END_EVENTS_BY_FAULT, RELAYED_EVENT_TYPES, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
+import { type Channel, hashValues, type Rule, type RuleAction, type RuleSet } from './rule.ts'
+import {
+  END_EVENTS_BY_FAULT,
+  RELAYED_EVENT_TYPES,
+  SCHEDULE_END_EVENTS,
+  TASK_END_EVENTS,
+} from './rule-event.ts'
 
 const KEYS = [
   'name',
@@ -38,8 +43,8 @@ const PRIORITY_MAX = 1000
 
 /** For each key that is limited to certain events, the event types that support the key. */
 const NEEDS = {
-  task: [...TASK_ENDS, ...SCHEDULE_ENDS],
-  ranLongerThan: TASK_ENDS,
+  task: [...TASK_END_EVENTS, ...SCHEDULE_END_EVENTS],
+  ranLongerThan: TASK_END_EVENTS,
   lasts: Object.keys(END_EVENTS_BY_FAULT),
 }
 
@@ -69,7 +74,7 @@ export function readRules(file: TomlFile, role: Role): RuleSet {
     entry.allow(KEYS)
     const name = entry.optional('name', ENTRY_NAME_KIND) ?? `rule-${rules.length + 1}`
     const content = { ...conditionsOf(entry), ...actionsOf(entry.inner('do', SOME_ACTION), channels, role) }
-    const id = digestOf(content)
+    const id = hashValues(content)
     if (rules.some((rule) => rule.name === name))
       throw entry.invalid('name', `two rules have the name ${name}`)
     const twin = rules.find((rule) => rule.id === id)
@@ -125,8 +130,8 @@ const RUN_RESULTS = ['completed', 'failed', 'cancelled', 'missed']
 
 /** Warns about unknown reasons, since a mistyped one never matches. Not an error, because a newer node may know more reasons. */
 export function listUnknownReasonWarnings({ name, on: types, reasons }: Rule): readonly string[] {
-  const isAboutTasks = types.some((type) => TASK_ENDS.includes(type) || type === 'gpu:withheld')
-  const isAboutRuns = types.some((type) => SCHEDULE_ENDS.includes(type))
+  const isAboutTasks = types.some((type) => TASK_END_EVENTS.includes(type) || type === 'gpu:withheld')
+  const isAboutRuns = types.some((type) => SCHEDULE_END_EVENTS.includes(type))
   if (types.some((type) => !RELAYED_EVENT_TYPES.includes(type))) return []
   const known = [...(isAboutTasks ? Object.keys(REASONS) : []), ...(isAboutRuns ? RUN_RESULTS : [])]
   return reasons

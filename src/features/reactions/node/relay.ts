@@ -24,8 +24,8 @@ import {
   RELAYED_EVENT_TYPES,
   type RuleEvent,
   ruleEventSchema,
-  SCHEDULE_ENDS,
-  TASK_ENDS,
+  SCHEDULE_END_EVENTS,
+  TASK_END_EVENTS,
 } from './rule-event.ts'
 
 /**
@@ -96,11 +96,11 @@ interface RelayInit {
 }
 
 /** The relayed event types that `rules` need, each with the minimum run time of a task in ms. */
-export function subscriptionsOf(rules: readonly Rule[]): Subscriptions {
+export function listEventSubscriptions(rules: readonly Rule[]): Subscriptions {
   const subscriptions = RELAYED_EVENT_TYPES.flatMap((type) => {
     const times = rules
       .filter(({ on }) => on.some((one) => one === type || END_EVENTS_BY_FAULT[one]?.includes(type)))
-      .map(({ ranLongerThanMs }) => (TASK_ENDS.includes(type) ? ranLongerThanMs : 0))
+      .map(({ ranLongerThanMs }) => (TASK_END_EVENTS.includes(type) ? ranLongerThanMs : 0))
     return times.length === 0 ? [] : [[type, Math.min(...times)] as const]
   })
   return Object.fromEntries(subscriptions)
@@ -114,14 +114,14 @@ export function redactRuleEvent({ sequence, atUnixMs, type, node, reason, detail
   const cut = <Value>(value: Value): Value =>
     typeof value === 'string' ? (value.slice(0, LIMITS.eventTextCharsMax).toWellFormed() as Value) : value
   const kept = Object.entries(detail).flatMap(([name, value]) =>
-    (SCHEDULE_ENDS.includes(type) ? SCHEDULE_DETAILS : PUBLIC_DETAILS).includes(name)
+    (SCHEDULE_END_EVENTS.includes(type) ? SCHEDULE_DETAILS : PUBLIC_DETAILS).includes(name)
       ? [[name, cut(value)] as const]
       : [],
   )
   return { sequence, atUnixMs, type, node: cut(node), reason: cut(reason), detail: Object.fromEntries(kept) }
 }
 
-export class Relay {
+export class RuleEventRelay {
   private readonly init: RelayInit
   /** Events for each machine, in order, so that the end of a fault cannot overtake its beginning. */
   private readonly queues = new Map<PeerId, { readonly event: RuleEvent; readonly at: number }[]>()

@@ -21,12 +21,12 @@ import {
   type ReplayView,
   RULE_TABLES,
 } from '../spec.ts'
-import { NO_DESKTOP } from './deliver.ts'
+import { NO_DESKTOP_WARNING } from './deliver.ts'
 import { matchesRuleFilter, replayRuleEvents } from './judge.ts'
 import type { Reactions, ReactionsInit } from './reactions.ts'
 import { readChannels } from './read-channels.ts'
 import { listUnknownReasonWarnings, readRules } from './read-rules.ts'
-import { digestOf } from './rule.ts'
+import { hashValues } from './rule.ts'
 import { describeRule, describeRuleEvent } from './wording.ts'
 
 const ANSWER_MS_MAX = 3000
@@ -125,7 +125,9 @@ export class RuleControl {
         ? []
         : [`no rule is in force, because of ${this.loadError.message}; ${this.loadError.hint}`]),
       ...set.channels.flatMap(({ name, type }) =>
-        type === 'desktop' && isOutsideMacDesktop() ? `the channel ${name} is unreliable: ${NO_DESKTOP}` : [],
+        type === 'desktop' && isOutsideMacDesktop()
+          ? `the channel ${name} is unreliable: ${NO_DESKTOP_WARNING}`
+          : [],
       ),
       ...muted.map((which) => `the rules of ${which}; to end this, run \`populi reactions unmute\``),
       ...this.reactions.flooded.map(
@@ -221,7 +223,7 @@ export class RuleControl {
     const accepts = `the name of a [[notify]] table, and ${file.path} has ${names.join(', ') || 'none'}`
     const name = parseValueOrThrow({ ...choiceKind(names), accepts }, 'channel', typed)
     const text = given ?? `This is a test message from ${identity.nodeId}.`
-    const message = { id: digestOf(identity.nodeId, clock.wall()), text, rule: undefined, event: undefined }
+    const message = { id: hashValues(identity.nodeId, clock.wall()), text, rule: undefined, event: undefined }
     await this.reactions.deliver(present(channels[names.indexOf(name)], 'the chosen channel'), message)
   }
 

@@ -28,7 +28,7 @@ export const END_EVENTS_BY_FAULT: Readonly<Record<string, readonly string[]>> = 
 export const ENDS_OF_FAULTS: ReadonlySet<string> = new Set(Object.values(END_EVENTS_BY_FAULT).flat())
 
 /** Events that matter only after a fault. */
-export const RECOVERIES: readonly string[] = [
+export const RECOVERY_EVENT_TYPES: readonly string[] = [
   'member:alive',
   'link:up',
   'link:cleared',
@@ -38,22 +38,22 @@ export const RECOVERIES: readonly string[] = [
 ] satisfies EventType[]
 
 /** Events that carry the name of a task and its run time. */
-export const TASK_ENDS: readonly string[] = [
+export const TASK_END_EVENTS: readonly string[] = [
   'task:completed',
   'task:failed',
   'task:cancelled',
   'task:fallback',
 ] satisfies EventType[]
 
-export const SCHEDULE_ENDS: readonly string[] = [
+export const SCHEDULE_END_EVENTS: readonly string[] = [
   'task:schedule_ended',
   'task:schedule_missed',
 ] satisfies EventType[]
 
 /** Events that only one machine records, and that it passes to the machines with rules. */
 export const RELAYED_EVENT_TYPES: readonly string[] = [
-  ...TASK_ENDS,
-  ...SCHEDULE_ENDS,
+  ...TASK_END_EVENTS,
+  ...SCHEDULE_END_EVENTS,
   'gpu:withheld',
   'gpu:released',
 ]
@@ -64,17 +64,17 @@ export const isFault = (type: string): boolean => Object.hasOwn(END_EVENTS_BY_FA
 export const isConnectivityFault = (type: string): boolean => isFault(type) && type !== 'gpu:withheld'
 
 /** The event's subject: the machine, plus the GPU or task name. Cooldowns and faults are tracked per subject. */
-export function subjectOf({ type, node, reason, detail }: RuleEvent): string {
+export function eventSubjectKey({ type, node, reason, detail }: RuleEvent): string {
   // The result is part of the subject, so that the cooldown of a successful run cannot hide a failed run.
-  if (SCHEDULE_ENDS.includes(type)) return `${detail['schedule']} ${reason}`
+  if (SCHEDULE_END_EVENTS.includes(type)) return `${detail['schedule']} ${reason}`
   return type.startsWith('authority:') ? '' : `${node ?? ''}/${detail['uuid'] ?? detail['name'] ?? ''}`
 }
 
 /** A key for the event that is the same on every machine. Unless `isUnique`, a later event can have the same key. */
-export function identityOf(event: RuleEvent): { readonly key: string; readonly isUnique: boolean } {
+export function identifyRuleEvent(event: RuleEvent): { readonly key: string; readonly isUnique: boolean } {
   const { type, node, reason, detail, sequence } = event
   const { taskId, leaseId, incarnation, uuid, on } = detail
-  if (SCHEDULE_ENDS.includes(type))
+  if (SCHEDULE_END_EVENTS.includes(type))
     return { key: `${type} ${detail['schedule']} ${detail['run'] ?? detail['dueUnixMs']}`, isUnique: true }
   const id = leaseId ?? taskId ?? incarnation ?? (uuid === undefined ? undefined : sequence)
   if (id !== undefined) return { key: `${type} ${node} ${id}`, isUnique: true }
@@ -84,10 +84,10 @@ export function identityOf(event: RuleEvent): { readonly key: string; readonly i
 const ORDER_BY_RULE = 'by rule: '
 
 /** Encodes the chain of rules in an admin order's reason, so that every machine knows which rules caused the order. */
-export const orderReasonOf = (causes: readonly string[]): string => ORDER_BY_RULE + causes.join(' ')
+export const formatRuleOrderReason = (causes: readonly string[]): string => ORDER_BY_RULE + causes.join(' ')
 
 /** The chain of rules that caused the event, earliest first. */
-export function causesOf({ detail: { causedBy, why = '' } }: RuleEvent): readonly string[] {
+export function listCausingRules({ detail: { causedBy, why = '' } }: RuleEvent): readonly string[] {
   if (causedBy !== undefined) return String(causedBy).split(' ')
   return String(why).startsWith(ORDER_BY_RULE) ? String(why).slice(ORDER_BY_RULE.length).split(' ') : []
 }

@@ -53,5 +53,5 @@ export const NO_RULES: RuleSet = { rules: [], channels: [] }
 
 export const DIGEST_CHARS = 16
 
-export const digestOf = (...values: readonly unknown[]): string =>
+export const hashValues = (...values: readonly unknown[]): string =>
   createHash('sha256').update(JSON.stringify(values)).digest('base64url').slice(0, DIGEST_CHARS)

@@ -26,7 +26,7 @@ interface SavedStateInit {
   readonly current: () => State
 }
 
-export class SavedState {
+export class RuleStateStore {
   private readonly init: SavedStateInit
   private written: Promise<void> = Promise.resolve()
   private isQueued = false

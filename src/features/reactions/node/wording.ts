@@ -2,7 +2,7 @@
 import { EVENT_TYPES, type EventType, REASONS, type Reason } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import type { Rule } from './rule.ts'
-import { type RuleEvent, SCHEDULE_ENDS, TASK_ENDS } from './rule-event.ts'
+import { type RuleEvent, SCHEDULE_END_EVENTS, TASK_END_EVENTS } from './rule-event.ts'
 
 /** One line that also suits text-to-speech. Error messages are left out, because they may quote a command. */
 export const describeRuleEvent = (event: RuleEvent): string =>
@@ -10,8 +10,8 @@ export const describeRuleEvent = (event: RuleEvent): string =>
 
 function sentenceOf(event: RuleEvent): string {
   const { type, node = 'The mesh', reason, detail } = event
-  if (TASK_ENDS.includes(type)) return taskSentence(event)
-  if (SCHEDULE_ENDS.includes(type)) return scheduleSentence(event)
+  if (TASK_END_EVENTS.includes(type)) return taskSentence(event)
+  if (SCHEDULE_END_EVENTS.includes(type)) return scheduleSentence(event)
   if (type === 'node:switched_on' || type === 'node:switched_off')
     return `${node} has turned the switch ${detail['name']} ${type === 'node:switched_on' ? 'on' : 'off'}`
   if (type === 'task:ended')

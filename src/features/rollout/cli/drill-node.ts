@@ -24,7 +24,7 @@ const POLL_MS = 20
 const INHERITED = /^(PATH|HOME|TMPDIR|XDG_(CACHE_HOME|RUNTIME_DIR)|LD_LIBRARY_PATH|NODE_\w+|MALLOC_\w+)$/
 
 /** @param what a clause that follows "until". @throws CodedError `rollout.drill_stuck` */
-export async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
+export async function pollUntil(what: string, holds: () => Promise<boolean>): Promise<void> {
   const end = performance.now() + TIMEOUT_MS
   while (!(await holds())) {
     if (performance.now() > end) throw new CodedError('rollout.drill_stuck', { what })
@@ -93,7 +93,10 @@ export class DrillNode {
   }
 
   async ended({ taskId }: TaskView): Promise<TaskDetailView> {
-    await until('a task has ended', async () => (await this.client.task(taskId)).endedUnixMs !== undefined)
+    await pollUntil(
+      'a task has ended',
+      async () => (await this.client.task(taskId)).endedUnixMs !== undefined,
+    )
     return this.client.task(taskId)
   }
 
@@ -101,7 +104,7 @@ export class DrillNode {
   untilCanUse(other: DrillNode): Promise<void> {
     const isChosen = async (): Promise<boolean> =>
       (await this.client.plan(other.command('true'))).node === other.nodeId
-    return until(`the ${other.nodeId} takes tasks`, isChosen)
+    return pollUntil(`the ${other.nodeId} takes tasks`, isChosen)
   }
 
   async http(path: string, body?: object): Promise<{ readonly ok: boolean; readonly text: string }> {

@@ -9,7 +9,7 @@ import { type Cli, EXIT_FAILED, exitCodeOfSignal } from '../../../cli/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
 import { DRILL_FILE, type DrillView } from '../spec.ts'
-import { DrillNode, type DrillNodePair, until } from './drill-node.ts'
+import { DrillNode, type DrillNodePair, pollUntil } from './drill-node.ts'
 import { formatDrillResult } from './render.ts'
 import {
   runCancelTrial,
@@ -73,7 +73,7 @@ async function formMesh(
   const { invite } = await submitter.client.invite({ ttlMs: INVITE_MS })
   await deps.join({ dataDir: worker.dataDir, nodeId: worker.nodeId, invite })
   await worker.start([...FLAGS, '--lending=last'], signal)
-  await until('its two nodes have met', async () => {
+  await pollUntil('its two nodes have met', async () => {
     const { node, reason } = await submitter.client.plan(worker.command('true'))
     return node !== undefined || reason === 'worker_refuses_remote'
   })

@@ -12,7 +12,7 @@ import { LIMITS } from '../../../base/index.ts'
 import type { SwitchName } from '../../../node/control/index.ts'
 import { buildProcessGoneCheck } from '../../../os/index.ts'
 import type { TrialView } from '../spec.ts'
-import { type DrillNode, type DrillNodePair, until } from './drill-node.ts'
+import { type DrillNode, type DrillNodePair, pollUntil } from './drill-node.ts'
 
 /** Long enough to see traffic: nodes probe each other every second, and redial a lost neighbour even sooner. */
 const LISTEN_MS = 2500
@@ -63,7 +63,7 @@ function taskTraffic({ submitter, worker }: DrillNodePair): Promise<Counts> {
   return traffic([submitter, worker], 'task', async () => {
     const { state } = await submitter.finish(worker.command('true'))
     // The result is acknowledged after the task ends, and that message must be counted too.
-    await until('all messages of a task have arrived', async () => {
+    await pollUntil('all messages of a task have arrived', async () => {
       const sent = await submitter.bytes('sent', 'task')
       await sleep(SETTLE_MS)
       return (
@@ -168,7 +168,7 @@ export async function runCancelTrial({
   const cancelsMs: number[] = []
   for (let count = 0; count < CANCELS; count++) {
     const { taskId } = await client.submit({ ...worker.command('sleep', '60'), demand: {} })
-    await until('a task runs', async () => (await client.task(taskId)).state === 'running')
+    await pollUntil('a task runs', async () => (await client.task(taskId)).state === 'running')
     await client.cancel(taskId)
     const { cancelLatencyMs, mayBeRunning, finalResults } = await client.task(taskId)
     if (cancelLatencyMs !== undefined && !mayBeRunning && finalResults === 1) cancelsMs.push(cancelLatencyMs)
@@ -203,7 +203,7 @@ export async function runLostWorkerTrial({ submitter, worker }: DrillNodePair): 
   const mark = join(worker.dataDir, 'first-run')
   const command = worker.command('sh', '-c', ONE_OWNER, mark)
   const task = await submitter.client.submit({ ...command, fallback: 'local', demand: {} })
-  await until('a task runs', async () => existsSync(mark))
+  await pollUntil('a task runs', async () => existsSync(mark))
   await worker.kill()
   const { state, node, exitCode, finalResults } = await submitter.ended(task)
   const isHome = state === 'completed' && node === submitter.nodeId

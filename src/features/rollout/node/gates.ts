@@ -2,8 +2,8 @@
 
 import { type NodeId, workTypeOf } from '../../../base/index.ts'
 import type { NodeEvent } from '../../../node/control/index.ts'
-import { isWorkTypeAllowed, type Surface } from '../../../placement/index.ts'
-import { type TaskRecord, traceIdOf } from '../../../task/index.ts'
+import { type ConnectionKind, isWorkTypeAllowed } from '../../../placement/index.ts'
+import { parseTraceId, type TaskRecord } from '../../../task/index.ts'
 import {
   type DrillView,
   findWrongReactionIds,
@@ -13,7 +13,13 @@ import {
   type TrialView,
   type Verdict,
 } from '../spec.ts'
-import { cancelLatenciesMsOf, type FailureTally, offersToOthers, p95, type Statistics } from './statistics.ts'
+import {
+  cancelLatenciesMsOf,
+  type FailureTally,
+  listRemoteOffers,
+  p95,
+  type StageStatistics,
+} from './statistics.ts'
 
 export const WEEK_MS = 7 * 24 * 3_600_000
 /** A rate of 5 % needs at least 20 samples. */
@@ -45,13 +51,13 @@ export interface Evidence extends MachineEvidence {
   readonly self: NodeId
   readonly nowUnixMs: number
   /** The statistics of the current stage, or of the last week if there is no rollout. */
-  readonly statistics: Statistics
+  readonly statistics: StageStatistics
   /** Local tasks of all stages, because hardly any run locally in the last stages. */
   readonly home: FailureTally
   /** The ended tasks and the events of the last four weeks, as far as they are kept. */
   readonly ended: readonly TaskRecord[]
   readonly events: readonly NodeEvent[]
-  readonly runningElsewhere: readonly { readonly record: TaskRecord; readonly surface: Surface }[]
+  readonly runningElsewhere: readonly { readonly record: TaskRecord; readonly surface: ConnectionKind }[]
 }
 
 /** `undefined`: the feature is not in use. */
@@ -135,7 +141,7 @@ function traces({ traceProblems, ended, events, self }: Evidence): Finding {
   const keptSince = taskEvents[0]?.atUnixMs ?? Number.POSITIVE_INFINITY
   const tasks = ended
     .filter((record) =>
-      offersToOthers(record, self).some((offer, at) => at === 0 && offer.atUnixMs >= keptSince),
+      listRemoteOffers(record, self).some((offer, at) => at === 0 && offer.atUnixMs >= keptSince),
     )
     .slice(-SAMPLES_MIN)
   if (tasks.length === 0) return ['not_yet', 'the events of no remote task are kept']
@@ -147,8 +153,8 @@ function traces({ traceProblems, ended, events, self }: Evidence): Finding {
 function isTraceable(record: TaskRecord, events: readonly NodeEvent[], self: NodeId): boolean {
   const own = events.filter(({ detail }) => detail['taskId'] === record.taskId)
   return (
-    traceIdOf(record.traceparent) !== undefined &&
-    offersToOthers(record, self).every(({ leaseId }) =>
+    parseTraceId(record.traceparent) !== undefined &&
+    listRemoteOffers(record, self).every(({ leaseId }) =>
       own.some(({ detail }) => detail['leaseId'] === leaseId),
     ) &&
     own.some(({ type }) => type === `task:${record.state}`)

@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { commandLine } from '../../../base/index.ts'
+import { quoteForShell } from '../../../base/index.ts'
 import { isLoopback } from '../../../base/values/index.ts'
 import type { OwnInterface } from '../../../net/interfaces/index.ts'
 import { fromJson } from '../../../node/index.ts'
@@ -19,7 +19,7 @@ export const readDrill = (dataDir: string): Promise<DrillView | undefined> =>
 export const exposedFiles = (paths: readonly string[]): readonly string[] =>
   paths
     .filter((path) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o004) !== 0)
-    .map((path) => `a secret is readable for all: ${commandLine(['chmod', '600', path])}`)
+    .map((path) => `a secret is readable for all: ${quoteForShell(['chmod', '600', path])}`)
 
 /** @param urls the URLs at which the node accepts tokens. */
 export function exposedUrls(urls: readonly string[], interfaces: readonly OwnInterface[]): readonly string[] {

@@ -42,7 +42,7 @@ import {
   mergeStageStatistics,
   NO_STATISTICS,
   p95,
-  type Statistics,
+  type StageStatistics,
   statisticsOfEvent,
   statisticsOfTask,
 } from './statistics.ts'
@@ -140,7 +140,7 @@ export class Rollout {
       )
   }
 
-  private count(statistics: Statistics): void {
+  private count(statistics: StageStatistics): void {
     this.stages.add(statistics)
     const why = statistics.owner ?? statistics.secrets
     // The rollback is deferred, because the module that recorded the event is in the middle of a step.

@@ -6,7 +6,7 @@ import { list, number, optional, text } from '../../../node/control/index.ts'
 import { fromJson, type Scheduler, type StopTimer, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 import { type Canary, canarySchema } from '../spec.ts'
-import { mergeStageStatistics, NO_STATISTICS, type Statistics, statisticsSchema } from './statistics.ts'
+import { mergeStageStatistics, NO_STATISTICS, type StageStatistics, statisticsSchema } from './statistics.ts'
 
 const KEY = 'rollout'
 /** Statistics change with every task, so writes are batched for this long. */
@@ -72,7 +72,7 @@ export class Stages {
     return this.save()
   }
 
-  add(statistics: Statistics): void {
+  add(statistics: StageStatistics): void {
     const { past, present } = this.state
     if (present === undefined || this.isClosed) return
     this.state = { past, present: { ...present, figures: mergeStageStatistics(present.figures, statistics) } }

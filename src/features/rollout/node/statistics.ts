@@ -15,18 +15,18 @@ export const statisticsSchema = z.object({
   owner: optional(text),
   secrets: optional(text),
 })
-export type Statistics = z.infer<typeof statisticsSchema>
-export type FailureTally = Statistics['home']
+export type StageStatistics = z.infer<typeof statisticsSchema>
+export type FailureTally = StageStatistics['home']
 
 const NONE = { ended: 0, failed: 0 }
-export const NO_STATISTICS: Statistics = { remote: NONE, home: NONE, cancelsMs: [] }
+export const NO_STATISTICS: StageStatistics = { remote: NONE, home: NONE, cancelsMs: [] }
 
 export const addFailureTallies = (one: FailureTally, other: FailureTally): FailureTally => ({
   ended: one.ended + other.ended,
   failed: one.failed + other.failed,
 })
 
-export function mergeStageStatistics(older: Statistics, newer: Statistics): Statistics {
+export function mergeStageStatistics(older: StageStatistics, newer: StageStatistics): StageStatistics {
   return {
     remote: addFailureTallies(older.remote, newer.remote),
     home: addFailureTallies(older.home, newer.home),
@@ -39,7 +39,7 @@ export function mergeStageStatistics(older: Statistics, newer: Statistics): Stat
 export const p95 = (values: readonly number[]): number | undefined =>
   values.toSorted((one, other) => one - other)[Math.ceil(values.length * 0.95) - 1]
 
-export const offersToOthers = ({ history }: TaskRecord, self: NodeId): TaskRecord['history'] =>
+export const listRemoteOffers = ({ history }: TaskRecord, self: NodeId): TaskRecord['history'] =>
   history.filter(({ state, node }) => state === 'offered' && node !== self)
 
 /** Excludes tasks that never ran, whose instant cancel would skew the statistics, and tasks ended by Ctrl-C, where the command decides how long that takes. */
@@ -47,13 +47,13 @@ export const cancelLatenciesMsOf = ({ starts, runs, isInterrupted }: TaskRecord)
   starts === 0 || isInterrupted === true ? [] : [cancelLatencyMs(runs) ?? []].flat()
 
 /** @param record of a task that has ended. */
-export function statisticsOfTask(record: TaskRecord, self: NodeId): Statistics {
+export function statisticsOfTask(record: TaskRecord, self: NodeId): StageStatistics {
   const { state, history, attempts } = record
   const statistics = { ...NO_STATISTICS, owner: violationOf(record, self) }
   const tally = (hasFailed: boolean): FailureTally =>
     state === 'cancelled' || attempts === 0 ? NONE : { ended: 1, failed: Number(hasFailed) }
   const hasFailed = state === 'failed' && !isFaultOfCommand(record)
-  if (offersToOthers(record, self).length === 0) return { ...statistics, home: tally(hasFailed) }
+  if (listRemoteOffers(record, self).length === 0) return { ...statistics, home: tally(hasFailed) }
   const remote = tally(hasFailed || history.some((change) => change.state === 'fallback'))
   return { ...statistics, remote, cancelsMs: cancelLatenciesMsOf(record) }
 }
@@ -67,7 +67,7 @@ function violationOf(record: TaskRecord, self: NodeId): string | undefined {
   if (finalResults > 1) return `task ${taskId} has ${finalResults} final results`
   const isUnleased = ({ leaseId, reason }: TaskChange): boolean =>
     leaseId === undefined && reason !== 'bound_without_lease'
-  if (offersToOthers(record, self).some(isUnleased))
+  if (listRemoteOffers(record, self).some(isUnleased))
     return `task ${taskId} went to another machine without a lease`
   const isAgainstPolicy =
     fallback === 'none' && on.toLowerCase() !== self && attempt?.nodeId === self && attempt.started
@@ -78,7 +78,7 @@ function violationOf(record: TaskRecord, self: NodeId): string | undefined {
 export function statisticsOfEvent(
   { type, sequence, detail }: NodeEvent,
   secrets: readonly string[],
-): Statistics | undefined {
+): StageStatistics | undefined {
   if (secrets.some((secret) => Object.values(detail).some((value) => String(value).includes(secret))))
     return { ...NO_STATISTICS, secrets: `event ${sequence} (${type}) contains a token of this node` }
   if (type !== 'lease:forced') return undefined

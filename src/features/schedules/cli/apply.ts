@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
 import { addCommand, type Cli, type CommandText, DEV_PROFILE, type MeshOptions } from '../../../cli/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
-import { type ApplyOptions, apply, formatApplyResult } from './mesh-file/apply.ts'
+import { type ApplyOptions, applySchedules, formatApplyResult } from './mesh-file/apply.ts'
 
 const FILE = ['[file]', 'the file that describes the mesh (default: mesh.toml)'] as const
 
@@ -34,7 +34,7 @@ export function addApply(cli: Cli, program: Command): void {
       const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
       const { schedules, pruneRefusal } = readMeshFile(cli, file)
       if (options.prune === true && pruneRefusal !== undefined) throw pruneRefusal
-      await cli.answer(await apply(cli, schedules, options), formatApplyResult)
+      await cli.answer(await applySchedules(cli, schedules, options), formatApplyResult)
     },
   })
     .argument(...FILE)

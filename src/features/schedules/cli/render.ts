@@ -1,6 +1,6 @@
 /** Renders schedules and their runs. All times are in the zone of their schedule. */
 
-import { commandLine, LIMITS } from '../../../base/index.ts'
+import { LIMITS, quoteForShell } from '../../../base/index.ts'
 import { formatDuration as duration } from '../../../base/values/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import {
@@ -30,7 +30,7 @@ const whenText = ({ settings }: ScheduleVersionView): string | undefined =>
   settings && `${settings.cron} ${settings.zone}`
 
 const commandText = ({ settings }: ScheduleVersionView): string | undefined =>
-  settings && commandLine(settings.argv)
+  settings && quoteForShell(settings.argv)
 
 function nextText(schedule: ScheduleView): string {
   const { paused, nextUnixMs, dueSinceUnixMs } = schedule

@@ -5,7 +5,7 @@ import { CodedError, LIMITS } from '../../../base/index.ts'
 import { durationKind } from '../../../base/values/index.ts'
 import {
   addTaskFlags,
-  buildRequest,
+  buildRunRequest,
   type Cli,
   createOptionParser,
   envOption,
@@ -29,7 +29,7 @@ export function buildScheduleFromOptions(
   options: ScheduleOptions,
   words: readonly string[],
 ): ScheduleInput {
-  const { argv, env, cwd, on, demand, timeoutMs, retries } = buildRequest(cli, options, words)
+  const { argv, env, cwd, on, demand, timeoutMs, retries } = buildRunRequest(cli, options, words)
   const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT } = options
   const secrets = options.secret?.length
     ? Object.fromEntries(options.secret.map((name) => [name, 'store']))

@@ -13,7 +13,7 @@ import {
   confirmWithUser,
   EXIT_FAILED,
   envOption,
-  exitCodeOf,
+  exitCodeOfTask,
   needsShell,
   numberOption,
   printLog,
@@ -276,7 +276,7 @@ async function followRun(cli: Cli, { name, runs }: ScheduleView): Promise<void> 
   const ended = schedules[0]?.runs.find((one) => one.run === run)
   if (ended === undefined) throw new CodedError('schedule.lacks', { name, what: `run ${run} any more` })
   const { state, node = 'no machine' } = ended
-  cli.exitCode = state === 'missed' || state === 'waiting' ? EXIT_FAILED : exitCodeOf({ ...ended, state })
+  cli.exitCode = state === 'missed' || state === 'waiting' ? EXIT_FAILED : exitCodeOfTask({ ...ended, state })
   if (cli.json) await cli.answer(ended, () => '')
   else await cli.say(`populi: run ${run} of ${name} on ${node} ${formatScheduleRunResult(ended)}\n`)
 }

@@ -4,7 +4,7 @@
  * it has dropped the copy, or is expelled.
  */
 
-import { lastDueRunOf, type Schedule, type ScheduleStep } from '../../../authority/index.ts'
+import { findLastRunDueTime, type Schedule, type ScheduleStep } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, type TaskId, unixMs } from '../../../base/index.ts'
 import {
   type AnchorRunsReport,
@@ -12,13 +12,13 @@ import {
   KEEP_SCHEDULES,
   SYNC_SCHEDULE,
 } from './own-schedules.ts'
-import { namedMachineOf } from './run-placement.ts'
+import { findPinnedMachine } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { parseScheduleText } from './schedule-text.ts'
 
 const REQUEST_TIMEOUT_MS = 2000
 
-export class Anchors {
+export class ScheduleAnchorSync {
   private readonly context: ScheduleContext
   /** The state of each schedule that its anchor has confirmed to this leader. */
   private readonly confirmed = new Map<string, string>()
@@ -56,7 +56,7 @@ export class Anchors {
   async step(row: Schedule, isDue: boolean): Promise<ScheduleStep | 'wait' | undefined> {
     const { node, registry } = this.context
     const { name, anchor, isPaused, versions } = row
-    const wanted = namedMachineOf(this.context, row)
+    const wanted = findPinnedMachine(this.context, row)
     if (anchor === undefined) {
       if (wanted === undefined) return undefined
       node.authority.enableIfKnown('own_schedules')
@@ -99,7 +99,7 @@ export class Anchors {
   /** Returns the step that logs the anchor's oldest unrecorded run, or first the due times that were missed before that run. */
   private reportOf(row: Schedule, peer: PeerId, { runs }: AnchorRunsReport): ScheduleStep | undefined {
     const { name, versions, doneUntilUnixMs: done } = row
-    const from = Math.max(lastDueRunOf(row), versions.at(-1)?.atUnixMs ?? 0)
+    const from = Math.max(findLastRunDueTime(row), versions.at(-1)?.atUnixMs ?? 0)
     const until = this.context.clock.wall() + LIMITS.scheduleClocksApartMsMax
     const unlisted = runs.filter(({ dueUnixMs }) => from < dueUnixMs && dueUnixMs <= until)
     const [oldest] = unlisted

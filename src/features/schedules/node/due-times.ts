@@ -1,19 +1,19 @@
 /** Decides whether the due times of a schedule without an open run are run or missed. Only the newest due time can begin a run. */
 
 import { createHash } from 'node:crypto'
-import type { ClientCommand, RunPlace, Schedule, ScheduleStep } from '../../../authority/index.ts'
+import type { ClientCommand, RunAssignment, Schedule, ScheduleStep } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type TaskId, taskId, type UnixMs } from '../../../base/index.ts'
-import { PUNCTUAL_MS } from '../spec.ts'
+import { ON_TIME_TOLERANCE_MS } from '../spec.ts'
 import type { ParsedSchedule, ScheduleSettings } from './schedule-text.ts'
 
 /** A catch-up run waits for the previous one to end, but at most this long. */
 const STAGGER_MS = 60_000
 
 export const startDeadlineOf = (dueUnixMs: UnixMs, { lateMs }: ScheduleSettings): number =>
-  dueUnixMs + Math.max(lateMs, PUNCTUAL_MS)
+  dueUnixMs + Math.max(lateMs, ON_TIME_TOLERANCE_MS)
 
 /** The leader and the anchor derive the same task id from a due time, so the run executes once whichever of them begins it. */
-export function taskOfDueTime(schedule: string, dueUnixMs: number): TaskId {
+export function deriveRunTaskId(schedule: string, dueUnixMs: number): TaskId {
   const hash = createHash('sha256').update(`${schedule}\n${dueUnixMs}`).digest()
   return taskId(String(hash.readUIntBE(0, 6) + 1))
 }
@@ -26,7 +26,7 @@ export const delaysCatchUpRuns = (
   { dueUnixMs, beganUnixMs }: { dueUnixMs?: UnixMs | undefined; beganUnixMs: UnixMs },
   now: UnixMs,
 ): boolean =>
-  dueUnixMs !== undefined && beganUnixMs - dueUnixMs > PUNCTUAL_MS && now - beganUnixMs < STAGGER_MS
+  dueUnixMs !== undefined && beganUnixMs - dueUnixMs > ON_TIME_TOLERANCE_MS && now - beganUnixMs < STAGGER_MS
 
 /** Keeps pending due times across a new version of a schedule, or reports them as missed. */
 export function carryOverDueTimes(
@@ -50,7 +50,7 @@ interface Situation {
   readonly blocker: string | undefined
   /** Whether another schedule is catching up. */
   readonly isHeldUp: () => boolean
-  readonly findPlace: () => RunPlace | undefined
+  readonly findPlace: () => RunAssignment | undefined
 }
 
 export function decideDueStep(
@@ -73,9 +73,9 @@ export function decideDueStep(
   if (leftMs < 0) return miss(dueUnixMs, blocker)
   const older = timetable.newest(done, dueUnixMs - 1)
   if (older !== undefined) return miss(older, blocker)
-  if (now - dueUnixMs > PUNCTUAL_MS && leftMs > STAGGER_MS && situation.isHeldUp()) return undefined
+  if (now - dueUnixMs > ON_TIME_TOLERANCE_MS && leftMs > STAGGER_MS && situation.isHeldUp()) return undefined
   const place = situation.findPlace()
   if (place === undefined) return undefined
-  const task = place.peer === row.anchor ? taskOfDueTime(name, dueUnixMs) : place.taskId
+  const task = place.peer === row.anchor ? deriveRunTaskId(name, dueUnixMs) : place.taskId
   return { type: 'schedule.begin', name, version, dueUnixMs, place: { ...place, taskId: task } }
 }

@@ -1,9 +1,14 @@
 /** Wires up the parts that run scheduled commands (docs/guides/schedules.md). */
 
 import { createOrderSigner, type Identity } from '../../../node/identity/index.ts'
-import { type FeatureParts, type OrderKeys, type TaskIds, unpredictableTaskIds } from '../../../node/index.ts'
+import {
+  type FeatureParts,
+  type OrderKeys,
+  type TaskIdGenerator,
+  unpredictableTaskIds,
+} from '../../../node/index.ts'
 import type { SCHEDULE_CALLS, ScheduleView } from '../spec.ts'
-import { OwnSchedules } from './own-schedules.ts'
+import { PinnedScheduleRunner } from './own-schedules.ts'
 import { findScheduleProblems } from './problems.ts'
 import { RunHost } from './run-host.ts'
 import { RunOutput } from './run-output.ts'
@@ -15,7 +20,7 @@ interface SchedulesInit extends Omit<ScheduleContext, 'self' | 'keys' | 'meta' |
   readonly stores: Pick<ScheduleContext, 'meta'>
   readonly identity: Identity
   /** Simulations override `taskIds` and `orderKeys`. */
-  readonly taskIds?: TaskIds
+  readonly taskIds?: TaskIdGenerator
   readonly orderKeys?: OrderKeys
 }
 
@@ -41,7 +46,7 @@ export function create(
   }
   const leader = new ScheduleLeader(context)
   const host: RunHost = new RunHost(context, () => own)
-  const own = new OwnSchedules(context, host)
+  const own = new PinnedScheduleRunner(context, host)
   const requests = new ScheduleRequests(context, own)
   const output = new RunOutput(context, requests)
   const observe = (leads: boolean): void => {

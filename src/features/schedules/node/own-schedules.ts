@@ -7,7 +7,7 @@ import { z } from 'zod'
 import {
   runResultSchema,
   type Schedule,
-  scheduleTextSchema,
+  signedScheduleDefinitionSchema,
   withReportedRun,
 } from '../../../authority/index.ts'
 import { CodedError, encode, LIMITS, taskId, type UnixMs, unixMs } from '../../../base/index.ts'
@@ -15,7 +15,7 @@ import type { StopTimer } from '../../../node/index.ts'
 import { EMPTY_BODY, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { loadSavedItems } from '../../../store/index.ts'
-import { startDeadlineOf, taskOfDueTime } from './due-times.ts'
+import { deriveRunTaskId, startDeadlineOf } from './due-times.ts'
 import { buildHostRunResponse, type RunHost } from './run-host.ts'
 import { placeScheduleRun } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
@@ -31,7 +31,11 @@ const RAN_KEY = 'own-schedules-ran'
 
 const name = z.string().max(LIMITS.taskNameCharsMax)
 const time = z.int().min(0).transform(unixMs)
-const copySchema = z.object({ version: z.int().positive(), text: scheduleTextSchema, doneUntilUnixMs: time })
+const copySchema = z.object({
+  version: z.int().positive(),
+  text: signedScheduleDefinitionSchema,
+  doneUntilUnixMs: time,
+})
 type Copy = z.output<typeof copySchema>
 
 /** `index`: the leader's applied log index. If `copy` is absent, this machine stops running the schedule on its own. */
@@ -66,7 +70,7 @@ export const KEEP_SCHEDULES = peerRequest('schedules.keep', {
   output: EMPTY_BODY,
 })
 
-export class OwnSchedules {
+export class PinnedScheduleRunner {
   private readonly context: ScheduleContext
   private readonly host: Pick<RunHost, 'submit' | 'runsFor' | 'isBusy'>
   private readonly copies: Map<string, Copy>
@@ -77,7 +81,7 @@ export class OwnSchedules {
   private startedAt: number | undefined
   private stopTicks: StopTimer | undefined
 
-  constructor(context: ScheduleContext, host: OwnSchedules['host']) {
+  constructor(context: ScheduleContext, host: PinnedScheduleRunner['host']) {
     const { node, meta, logger } = context
     this.context = context
     this.host = host
@@ -211,7 +215,7 @@ export class OwnSchedules {
     const now = clock.wall()
     const dueUnixMs = timetable.newest(Math.max(doneUntilUnixMs, this.lastRunOf(schedule)), now - silentMs)
     if (dueUnixMs === undefined || now > startDeadlineOf(dueUnixMs, settings)) return
-    const id = taskOfDueTime(schedule, dueUnixMs)
+    const id = deriveRunTaskId(schedule, dueUnixMs)
     if (node.submitter.get(id) !== undefined) return this.ran(schedule, dueUnixMs)
     if (this.host.isBusy(schedule) || !this.host.runsFor(text.author) || settings.on === undefined) return
     if (placeScheduleRun(this.context, { name: schedule, settings, author: text.author })?.peer !== self)

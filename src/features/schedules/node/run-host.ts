@@ -5,13 +5,13 @@
  */
 
 import { z } from 'zod'
-import { runResultSchema, scheduleTextSchema } from '../../../authority/index.ts'
+import { runResultSchema, signedScheduleDefinitionSchema } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, taskId, type UnixMs, unixMs } from '../../../base/index.ts'
-import { batchFields, buildTaskWork, type Submission } from '../../../node/index.ts'
+import { buildBatchTaskFields, buildTaskWork, type Submission } from '../../../node/index.ts'
 import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { hasSecrets, type TaskRecord } from '../../../task/index.ts'
-import { startDeadlineOf, taskOfDueTime, truncateRunReason } from './due-times.ts'
+import { deriveRunTaskId, startDeadlineOf, truncateRunReason } from './due-times.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { listMissingLocalSecrets, MISSING_SECRETS } from './schedule-secrets.ts'
 import { hasValidScheduleSignature, parseScheduleSettings } from './schedule-text.ts'
@@ -23,7 +23,7 @@ const requestSchema = z.object({
   name: z.string().max(LIMITS.taskNameCharsMax),
   taskId: z.string(),
   dueUnixMs: z.int().min(0).max(DATE_MS_MAX),
-  text: scheduleTextSchema,
+  text: signedScheduleDefinitionSchema,
   cancels: z.boolean(),
   /** The version of the schedule. Leaders before 0.3 do not send it. */
   version: z.int().positive().optional(),
@@ -47,7 +47,7 @@ export const HOST_RUN = peerRequest('schedules.run', {
   output: runAnswerSchema,
 })
 
-/** The part of `OwnSchedules` that knows which schedules are pinned here, and which due times have run. */
+/** The part of `PinnedScheduleRunner` that knows which schedules are pinned here, and which due times have run. */
 interface PinnedSchedules {
   has(schedule: string): boolean
   hasRun(schedule: string, dueUnixMs: number): boolean
@@ -143,7 +143,7 @@ export class RunHost {
       traceparent: undefined,
       deadlineUnixMs: undefined,
       names: { taskId: taskId(id) },
-      ...batchFields(settings),
+      ...buildBatchTaskFields(settings),
       mayBind,
       schedule: {
         name,
@@ -160,7 +160,7 @@ export class RunHost {
 }
 
 const isOfDueTime = ({ name, dueUnixMs, taskId: id }: Omit<HostRunRequest, 'cancels'>): boolean =>
-  id === taskOfDueTime(name, dueUnixMs)
+  id === deriveRunTaskId(name, dueUnixMs)
 
 export function buildHostRunResponse({
   state,

@@ -1,7 +1,7 @@
 /** Reads the output of a run in chunks from the machine that has it. That machine keeps no state for a reader. */
 
 import { z } from 'zod'
-import type { EndedRun, OpenRun, RunPlace, Schedule } from '../../../authority/index.ts'
+import type { EndedRun, OpenRun, RunAssignment, Schedule } from '../../../authority/index.ts'
 import { bytesSchema, CodedError, type TaskId, taskId } from '../../../base/index.ts'
 import {
   type LogEvent,
@@ -15,7 +15,7 @@ import { ADMIN } from '../../../node/roles/index.ts'
 import type { ScheduleLogRequest } from '../spec.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import type { ScheduleRequests } from './schedule-requests.ts'
-import { runsOf } from './schedule-views.ts'
+import { listScheduleRuns } from './schedule-views.ts'
 
 const REQUEST_TIMEOUT_MS = 10_000
 const FOLLOW_EVERY_MS = 250
@@ -80,7 +80,7 @@ export class RunOutput {
   }
 
   private async readSoFar(
-    { peer, taskId: id }: RunPlace,
+    { peer, taskId: id }: RunAssignment,
     positions: Map<TaskId, Tail>,
     report: Report,
     signal: AbortSignal,
@@ -100,7 +100,7 @@ export class RunOutput {
     }
   }
 
-  private explained(error: CodedError, name: string, run: number, { peer }: RunPlace): CodedError {
+  private explained(error: CodedError, name: string, run: number, { peer }: RunAssignment): CodedError {
     const node = this.context.registry.nameOf(peer)
     if (error.code === 'task.unknown')
       return new CodedError('schedule.lacks', { name, what: `output of run ${run} on ${node} any more` })
@@ -136,7 +136,7 @@ const hasStarted = (run: OpenRun | EndedRun): boolean =>
 
 /** @param waits whether to include a run that has not started yet. */
 function runOf(row: Schedule, number: number | undefined, waits: boolean): OpenRun | EndedRun {
-  const runs = runsOf(row).filter(
+  const runs = listScheduleRuns(row).filter(
     (run) => hasStarted(run) || (waits && (run === row.open || run.number === number)),
   )
   const found = runs.find((run) => number === undefined || run.number === number)

@@ -1,15 +1,15 @@
 /** Places a run, and explains why one cannot start. The leader's decisions and every admin's explanations use this same code. */
 
-import type { RunPlace, Schedule, ScheduleVersion } from '../../../authority/index.ts'
+import type { RunAssignment, Schedule, ScheduleVersion } from '../../../authority/index.ts'
 import { CodedError, isLimitBlocker, LIMITS, type PeerId, REASONS } from '../../../base/index.ts'
-import { buildTaskWork, placementTaskOf } from '../../../node/index.ts'
+import { buildPlacementTask, buildTaskWork } from '../../../node/index.ts'
 import {
   type Candidate,
-  choose,
+  choosePlacement,
   findNearestBusyNode,
   isTransientReason,
   machinesToWake,
-  place,
+  planPlacement,
 } from '../../../placement/index.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { parseScheduleText, type ScheduleSettings } from './schedule-text.ts'
@@ -24,12 +24,12 @@ interface RunToPlace {
 function placementInputOf(
   { node, taskIds, config }: ScheduleContext,
   { name, settings, author, exclude }: RunToPlace,
-): Parameters<typeof place> {
+): Parameters<typeof planPlacement> {
   const { on, demand = {}, policy } = settings
   // A run without `--on` counts as movable, because the leader places it again when its machine is lost.
   const fallback = on === undefined ? 'local' : 'none'
   const about = { taskId: taskIds.newTaskId(), on, demand, fallback, work: buildTaskWork(settings) } as const
-  const task = node.queue.applyFilters(placementTaskOf(node.queue.withGpuKind(about)))
+  const task = node.queue.applyFilters(buildPlacementTask(node.queue.withGpuKind(about)))
   // Placement takes the author's point of view, from which this machine is remote like any other.
   const surface = config.provider === undefined ? 'lan' : 'cloud'
   const candidates = node.queue.members().map(
@@ -57,17 +57,17 @@ function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate)
  * Prefers machines that lend and do not have `--lending=last`. The leader comes last among them, because a run that is lost together with
  * the leader has to wait until its lease expires.
  */
-export function placeScheduleRun(context: ScheduleContext, wish: RunToPlace): RunPlace | undefined {
+export function placeScheduleRun(context: ScheduleContext, wish: RunToPlace): RunAssignment | undefined {
   const [task, candidates, policy] = placementInputOf(context, wish)
   const reluctant = candidates.flatMap(({ peer, remoteExecute, lending }) =>
     remoteExecute && lending !== 'last' ? [] : [peer],
   )
   for (const exclude of [new Set([...policy.exclude, ...reluctant]), policy.exclude]) {
-    const choice = choose(task, candidates, { ...policy, exclude })
+    const choice = choosePlacement(task, candidates, { ...policy, exclude })
     if (choice.surface !== 'none') return { peer: choice.peer, taskId: task.id }
   }
   // If a suitable machine is merely busy, the run queues on that machine.
-  const busy = findNearestBusyNode(choose(task, candidates, policy))
+  const busy = findNearestBusyNode(choosePlacement(task, candidates, policy))
   const peer = candidates.find(({ nodeId }) => nodeId === busy)?.peer
   return peer && { peer, taskId: task.id }
 }
@@ -87,7 +87,7 @@ interface Prospects {
 }
 
 export function explainRunPlacement(context: ScheduleContext, wish: RunToPlace): Prospects {
-  const { verdicts, surface, reason } = place(...placementInputOf(context, wish))
+  const { verdicts, surface, reason } = planPlacement(...placementInputOf(context, wish))
   const possible = verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(isTransientReason))
   const machines = possible.map(({ nodeId }) => nodeId)
   if (surface !== 'none') return { machines, blocker: undefined }
@@ -105,7 +105,7 @@ export function explainRunPlacement(context: ScheduleContext, wish: RunToPlace):
 }
 
 /** The machine that the current version names with `--on`. */
-export function namedMachineOf({ registry }: ScheduleContext, { versions }: Schedule): PeerId | undefined {
+export function findPinnedMachine({ registry }: ScheduleContext, { versions }: Schedule): PeerId | undefined {
   const reading = parseScheduleText(versions[0].text)
   const on = reading instanceof CodedError ? undefined : reading.settings.on
   const peer = on === undefined ? undefined : registry.peerOf(on)
@@ -113,7 +113,7 @@ export function namedMachineOf({ registry }: ScheduleContext, { versions }: Sche
 }
 
 /** The name of the schedule's anchor if it is unreachable: it may be running the schedule alone, and cannot receive changes. */
-export function absentAnchorOf(context: ScheduleContext, { anchor }: Schedule): string | undefined {
+export function findUnreachableAnchor(context: ScheduleContext, { anchor }: Schedule): string | undefined {
   const { self, node, registry } = context
   const isAway = anchor !== undefined && anchor !== self && !node.membership.isThere(anchor)
   return isAway && registry.isAdmitted(anchor) ? registry.nameOf(anchor) : undefined

@@ -4,10 +4,10 @@
  */
 
 import {
-  isInDoubt,
+  isRunFromBeforeTakeover,
   leaseKeyOfRun,
   type OpenRun,
-  type RunPlace,
+  type RunAssignment,
   type RunResult,
   type Schedule,
   type ScheduleStep,
@@ -56,7 +56,7 @@ export class RunWatch {
     if (heard?.type === 'ended') return ended(name, run, heard.result)
     if (heard?.type === 'unfinished' || this.mayHaveResult(run)) return undefined
     if (cancels) return ended(name, run, { state: 'cancelled' })
-    if (isInDoubt(row)) return failed(name, run, 'its result was lost in a takeover')
+    if (isRunFromBeforeTakeover(row)) return failed(name, run, 'its result was lost in a takeover')
     if (run.leases >= LIMITS.taskAttemptsMax)
       return failed(name, run, `it was interrupted ${run.leases} times: ${heard?.why}`)
     return this.move(name, run)
@@ -89,7 +89,7 @@ export class RunWatch {
   }
 
   /** Records a failure at `place`, and returns the machines to avoid. An unresponsive machine gets no second task, because it may have finished the first. */
-  private avoided(place: RunPlace | undefined): readonly PeerId[] {
+  private avoided(place: RunAssignment | undefined): readonly PeerId[] {
     if (place === undefined) return []
     const now = this.context.scheduler.now()
     const { peer, taskId } = place
@@ -105,7 +105,7 @@ export class RunWatch {
   private async ask(
     name: string,
     run: OpenRun,
-    { peer, taskId }: RunPlace,
+    { peer, taskId }: RunAssignment,
     cancels: boolean,
   ): Promise<Heard> {
     const { node, scheduler } = this.context

@@ -6,7 +6,7 @@ import type {
   MeshNode,
   OrderKeys,
   Scheduler,
-  TaskIds,
+  TaskIdGenerator,
 } from '../../../node/index.ts'
 import type { TaskOption } from '../../../node/task-options/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
@@ -20,7 +20,7 @@ export interface ScheduleContext {
   readonly meta: MetaStore
   readonly clock: Clock
   readonly scheduler: Scheduler
-  readonly taskIds: TaskIds
+  readonly taskIds: TaskIdGenerator
   readonly events: EventSink
   readonly logger: Logger
   readonly node: MeshNode

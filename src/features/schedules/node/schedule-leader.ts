@@ -6,13 +6,13 @@
 import {
   type AuthorityEvent,
   leaseKeyOfRun,
-  type RunPlace,
+  type RunAssignment,
   type Schedule,
   type ScheduleStep,
 } from '../../../authority/index.ts'
 import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../../base/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
-import { Anchors } from './anchors.ts'
+import { ScheduleAnchorSync } from './anchors.ts'
 import { decideDueStep, delaysCatchUpRuns } from './due-times.ts'
 import {
   explainRunPlacement,
@@ -43,11 +43,11 @@ interface Tracked {
 export class ScheduleLeader {
   private readonly context: ScheduleContext
   private readonly byName = new Map<string, Tracked>()
-  private readonly anchors: Anchors
+  private readonly anchors: ScheduleAnchorSync
   private leads = false
 
   constructor(context: ScheduleContext) {
-    this.anchors = new Anchors(context)
+    this.anchors = new ScheduleAnchorSync(context)
     this.context = context
   }
 
@@ -169,7 +169,7 @@ export class ScheduleLeader {
     { name, versions: [version] }: Schedule,
     { settings }: ParsedSchedule,
     tracked: Tracked,
-  ): RunPlace | undefined {
+  ): RunAssignment | undefined {
     const wish = { name, settings, author: version.text.author }
     const gone = findAuthorGoneError(this.context, name, version)
     const place = gone === undefined ? placeScheduleRun(this.context, wish) : undefined

@@ -1,9 +1,14 @@
 /** Carries out `populi schedule` and `populi schedules`: changes go to the leader, and answers come from this node's copy of the state. */
 
-import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../../../authority/index.ts'
+import type {
+  ClientCommand,
+  Schedule,
+  ScheduleVersion,
+  SignedScheduleDefinition,
+} from '../../../authority/index.ts'
 import { CodedError, isErrorWithCode, type UnixMs } from '../../../base/index.ts'
 import { findClosestWord, findMatchingName, parseValueOrThrow } from '../../../base/values/index.ts'
-import { policyOf } from '../../../node/index.ts'
+import { buildPlacementPolicy } from '../../../node/index.ts'
 import {
   allTaskOptions,
   findUsedOptions,
@@ -14,12 +19,12 @@ import {
 import { SCHEDULE_NAME, type ScheduleInput, type ScheduleRequest, type SchedulesView } from '../spec.ts'
 import { CRON, STRICT_CRON, STRICT_ZONE, ZONE } from '../timetable.ts'
 import { carryOverDueTimes } from './due-times.ts'
-import type { OwnSchedules } from './own-schedules.ts'
+import type { PinnedScheduleRunner } from './own-schedules.ts'
 import {
-  absentAnchorOf,
   explainRunPlacement,
   findAuthorGoneError,
   findLeaderClockError,
+  findUnreachableAnchor,
 } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { checkSecrets } from './schedule-secrets.ts'
@@ -29,7 +34,7 @@ import {
   type ScheduleSettings,
   signSettings,
 } from './schedule-text.ts'
-import { planScheduleChange, scheduleView, withComingTimes } from './schedule-views.ts'
+import { planScheduleChange, scheduleView, withNextDueTimes } from './schedule-views.ts'
 
 /** The timeouts are longer than an election, and short enough for an interactive command. */
 const READ_TIMEOUT_MS = 2000
@@ -46,7 +51,7 @@ export class ScheduleRequests {
   /** Whether the last `catchUp` reached no leader. */
   private isLeaderless = false
 
-  private readonly own: Pick<OwnSchedules, 'withOwnRuns'>
+  private readonly own: Pick<PinnedScheduleRunner, 'withOwnRuns'>
 
   constructor(context: ScheduleContext, own: ScheduleRequests['own']) {
     this.own = own
@@ -92,7 +97,7 @@ export class ScheduleRequests {
     const row = this.find(name)
     const view = this.view([row], isCurrent)
     return does === 'add'
-      ? { ...view, schedules: view.schedules.map((one) => withComingTimes(one, row)) }
+      ? { ...view, schedules: view.schedules.map((one) => withNextDueTimes(one, row)) }
       : view
   }
 
@@ -119,7 +124,8 @@ export class ScheduleRequests {
     const { self, registry, node } = this.context
     const { anchor } = row
     if (anchor === undefined || anchor === self || !registry.isAdmitted(anchor)) return undefined
-    const isThere = absentAnchorOf(this.context, row) === undefined && (await node.binder.answers(anchor))
+    const isThere =
+      findUnreachableAnchor(this.context, row) === undefined && (await node.binder.answers(anchor))
     return isThere ? undefined : registry.nameOf(anchor)
   }
 
@@ -279,7 +285,7 @@ export class ScheduleRequests {
     version: ScheduleVersion,
     env: ScheduleSettings['env'],
     isSeen = false,
-  ): Omit<ScheduleText, 'author'> {
+  ): Omit<SignedScheduleDefinition, 'author'> {
     const gone = isSeen ? undefined : findAuthorGoneError(this.context, name, version)
     if (gone !== undefined) throw gone
     const settings = parseScheduleSettings(version.text)
@@ -303,10 +309,13 @@ export class ScheduleRequests {
   }
 
   /** Refuses a schedule that no machine can ever run, so that the error shows immediately and not as a missed run. */
-  private sign(name: string, given: Omit<ScheduleSettings, 'policy'>): Omit<ScheduleText, 'author'> {
+  private sign(
+    name: string,
+    given: Omit<ScheduleSettings, 'policy'>,
+  ): Omit<SignedScheduleDefinition, 'author'> {
     const { config, self, keys } = this.context
     if (config.witness) throw new CodedError('node.witness')
-    const settings = { ...given, policy: policyOf(config) }
+    const settings = { ...given, policy: buildPlacementPolicy(config) }
     this.refuseUnknownOptions(given)
     const signed = signSettings(keys, name, settings)
     const { machines, blocker: why = '' } = explainRunPlacement(this.context, {

@@ -1,7 +1,7 @@
 /** The settings of a schedule as the signed text that the replicated state keeps. */
 
 import { z } from 'zod'
-import type { ScheduleText } from '../../../authority/index.ts'
+import type { SignedScheduleDefinition } from '../../../authority/index.ts'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { fromJson, type OrderKeys, toJson } from '../../../node/index.ts'
 import { scheduleInputSchema } from '../spec.ts'
@@ -25,7 +25,7 @@ export function signSettings(
   keys: OrderKeys,
   name: string,
   settings: ScheduleSettings,
-): Omit<ScheduleText, 'author'> {
+): Omit<SignedScheduleDefinition, 'author'> {
   const json = toJson(settings)
   const [got, max] = [Buffer.byteLength(json), LIMITS.scheduleBytesMax]
   if (got <= max) return { json, signature: keys.sign(statementOf(name, json)) }
@@ -36,11 +36,11 @@ export function signSettings(
 export const hasValidScheduleSignature = (
   keys: OrderKeys,
   name: string,
-  { author, json, signature }: ScheduleText,
+  { author, json, signature }: SignedScheduleDefinition,
 ): boolean => keys.verify(author, statementOf(name, json), signature)
 
 /** @throws CodedError `wire.malformed` */
-export const parseScheduleSettings = ({ json }: Pick<ScheduleText, 'json'>): ScheduleSettings =>
+export const parseScheduleSettings = ({ json }: Pick<SignedScheduleDefinition, 'json'>): ScheduleSettings =>
   fromJson(settingsSchema, json, 'schedule')
 
 export interface ParsedSchedule {
@@ -49,16 +49,16 @@ export interface ParsedSchedule {
 }
 
 /** Cache of parsed schedules. A text is immutable, and the leader reads it twice a second. */
-const readings = new WeakMap<ScheduleText, ParsedSchedule | CodedError>()
+const readings = new WeakMap<SignedScheduleDefinition, ParsedSchedule | CodedError>()
 
 /** The result is an error when, for example, the time zone is newer than this machine's table of zones. */
-export function parseScheduleText(text: ScheduleText): ParsedSchedule | CodedError {
+export function parseScheduleText(text: SignedScheduleDefinition): ParsedSchedule | CodedError {
   const reading = readings.get(text) ?? read(text)
   readings.set(text, reading)
   return reading
 }
 
-function read(text: ScheduleText): ParsedSchedule | CodedError {
+function read(text: SignedScheduleDefinition): ParsedSchedule | CodedError {
   try {
     const settings = parseScheduleSettings(text)
     return { settings, timetable: new Timetable(settings.cron, settings.zone) }

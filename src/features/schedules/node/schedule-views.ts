@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import {
   type EndedRun,
-  isAtAnchor,
+  isRunningOnAnchor,
   leaseKeyOfRun,
   type OpenRun,
   type Schedule,
@@ -11,7 +11,7 @@ import {
 } from '../../../authority/index.ts'
 import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
 import { Refused } from '../../../base/values/index.ts'
-import { policyOf, toJson } from '../../../node/index.ts'
+import { buildPlacementPolicy, toJson } from '../../../node/index.ts'
 import type {
   ScheduleInput,
   SchedulePlanView,
@@ -21,11 +21,11 @@ import type {
 } from '../spec.ts'
 import { applyCrontabDayRule, cronWarning, STRICT_ZONE } from '../timetable.ts'
 import {
-  absentAnchorOf,
   explainRunPlacement,
   findAuthorGoneError,
   findLeaderClockError,
-  namedMachineOf,
+  findPinnedMachine,
+  findUnreachableAnchor,
 } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import {
@@ -35,7 +35,7 @@ import {
   type ScheduleSettings,
 } from './schedule-text.ts'
 
-export const runsOf = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
+export const listScheduleRuns = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
   open === undefined ? ended : [open, ...ended]
 
 export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleView {
@@ -44,11 +44,11 @@ export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleV
     name: row.name,
     ...versionView(context, version),
     paused: row.isPaused,
-    ...(row.anchor && row.anchor === namedMachineOf(context, row) && { runsWithoutLeader: true }),
+    ...(row.anchor && row.anchor === findPinnedMachine(context, row) && { runsWithoutLeader: true }),
     ...(findAuthorGoneError(context, row.name, version) && { isOrphaned: true }),
     ...warningOf(parseScheduleText(version.text)),
     ...outlookOf(context, row),
-    runs: runsOf(row).map((run) => runView(context, run, runsAtAnchor(context, row))),
+    runs: listScheduleRuns(row).map((run) => runView(context, run, runsAtAnchor(context, row))),
     olderVersions: older.map((one) => versionView(context, one)),
   }
 }
@@ -56,7 +56,7 @@ export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleV
 const COMING_TIMES = 5
 
 /** Adds the next few due times, which reveal pattern mistakes that a single time would hide. */
-export function withComingTimes(view: ScheduleView, { versions }: Schedule): ScheduleView {
+export function withNextDueTimes(view: ScheduleView, { versions }: Schedule): ScheduleView {
   const reading = parseScheduleText(versions[0].text)
   if (reading instanceof CodedError) return view
   const comingUnixMs: UnixMs[] = []
@@ -115,7 +115,8 @@ function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
 const timeOf = (time: number): UnixMs | undefined => (Number.isFinite(time) ? unixMs(time) : undefined)
 
 function formerMachine(context: ScheduleContext, row: Schedule): string | undefined {
-  const former = row.anchor === namedMachineOf(context, row) ? undefined : absentAnchorOf(context, row)
+  const former =
+    row.anchor === findPinnedMachine(context, row) ? undefined : findUnreachableAnchor(context, row)
   return (
     former && `${former} may still run the former version; this one begins when ${former} is back or expelled`
   )
@@ -149,7 +150,7 @@ const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boo
 function runsAtAnchor({ node }: ScheduleContext, row: Schedule): boolean {
   const anchor = node.queue.members().find(({ peer }) => peer === row.anchor)
   const isBarred = anchor?.runningTasks === 0 && anchor.barredBy !== undefined
-  return isAtAnchor(row) && !isBarred
+  return isRunningOnAnchor(row) && !isBarred
 }
 
 function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boolean): ScheduleRunView {
@@ -186,7 +187,9 @@ export function planScheduleChange(
 ): SchedulePlanView {
   const row = context.node.authority.machine.schedule(name)
   // The desired settings go through the same parser as the stored ones, so that both get the same defaults.
-  const settings = parseScheduleSettings({ json: toJson({ ...given, policy: policyOf(context.config) }) })
+  const settings = parseScheduleSettings({
+    json: toJson({ ...given, policy: buildPlacementPolicy(context.config) }),
+  })
   const { machines } = explainRunPlacement(context, { name, settings, author: context.self })
   const wanted = { settings: settingsView(settings), machines, changedVariables: [] }
   if (row === undefined) return { ...wanted, effect: 'adds' }

@@ -20,15 +20,18 @@ const MAC_REPEATS = 16
 const PREFIX_MAX = 30
 
 /** Whether a magic packet can reach the card. Tunnels are recognised by their all-zero MAC address. */
-export const isUsable = ({ mac, cidr }: WakeCard): boolean =>
+export const isWakeableCard = ({ mac, cidr }: WakeCard): boolean =>
   MAC.test(mac) && mac !== '00:00:00:00:00:00' && subnetOf(cidr) !== undefined
 
 /**
  * Each packet goes to the broadcast address of one of the sender's own networks, so no record can direct it elsewhere.
  * 255.255.255.255 would leave through the default route only, which may be a VPN.
  */
-export function broadcastsFor(cards: readonly WakeCard[], ownCidrs: readonly string[]): readonly Broadcast[] {
-  return cards.filter(isUsable).flatMap(({ mac, cidr }) => {
+export function buildWakeBroadcasts(
+  cards: readonly WakeCard[],
+  ownCidrs: readonly string[],
+): readonly Broadcast[] {
+  return cards.filter(isWakeableCard).flatMap(({ mac, cidr }) => {
     const own = ownCidrs.find((one) => subnetContainsHost(one, hostOf(cidr)))
     const subnet = subnetOf(own ?? '')
     if (own === undefined || subnet === undefined) return []
@@ -42,7 +45,7 @@ export function subnetContainsHost(cidr: string, host: string): boolean {
 }
 
 /** `192.168.1.0/24` for `192.168.1.20/24`. */
-export const networkOf = (cidr: string): string =>
+export const toNetworkCidr = (cidr: string): string =>
   cidr.replace(hostOf(cidr), textOf(subnetOf(cidr)?.first ?? 0))
 
 function magicPacket(mac: string): Uint8Array {

@@ -1,7 +1,7 @@
 /** Connects waking with the operating system and `populi.toml`. */
 
 import { formatDuration } from '../../../base/values/index.ts'
-import { settingsOf, writeSettings } from '../../../node/config/index.ts'
+import { readFeatureSettings, writeSettings } from '../../../node/config/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { idleKind, type WAKE_CALLS, WAKE_SETTINGS, type WakeChange } from '../spec.ts'
 import { LINUX_WAKE_SYSTEM } from './system.ts'
@@ -16,7 +16,9 @@ export function create(host: Host): FeatureParts<typeof WAKE_CALLS, WakeService>
     logger,
     system: LINUX_WAKE_SYSTEM,
   }
-  return createWaking(context, settingsOf(host.config, WAKE_SETTINGS), (change) => save(host, change))
+  return createWaking(context, readFeatureSettings(host.config, WAKE_SETTINGS), (change) =>
+    save(host, change),
+  )
 }
 
 function save({ dataDir, readConfig }: Host, { wakeable, sleepWhenIdleMs: ms }: WakeChange): WakeSettings {
@@ -26,7 +28,7 @@ function save({ dataDir, readConfig }: Host, { wakeable, sleepWhenIdleMs: ms }: 
     ...(wakeable !== undefined && { [WAKE_SETTINGS.wakeable.key]: wakeable }),
     ...(ms !== undefined && { [WAKE_SETTINGS.sleepWhenIdleMs.key]: idleText(ms) }),
   })
-  return settingsOf(readConfig(), WAKE_SETTINGS)
+  return readFeatureSettings(readConfig(), WAKE_SETTINGS)
 }
 
 /** Falls back to milliseconds if `formatDuration`, which keeps only the two largest units, would lose precision. */

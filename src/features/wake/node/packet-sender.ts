@@ -1,8 +1,8 @@
 /** Sends a magic packet into a sleeping machine's network, from this node and through a peer in that network. */
 
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import { blockerOf, knowsFeature, type MemberView } from '../../../membership/index.ts'
-import { broadcastsFor, subnetContainsHost } from '../core/magic-packet.ts'
+import { findNewWorkBlocker, knowsFeature, type MemberView } from '../../../membership/index.ts'
+import { buildWakeBroadcasts, subnetContainsHost } from '../core/magic-packet.ts'
 import type { WakeContext } from './context.ts'
 import { SEND_PACKET } from './messages.ts'
 import type { OwnCards } from './own-cards.ts'
@@ -23,7 +23,7 @@ export class PacketSender {
     this.wakeable = wakeable
     this.cards = cards
     node.rpc.handle(SEND_PACKET, async ({ node: name }, from) => {
-      const how = blockerOf(node.orders.adminState(from))
+      const how = findNewWorkBlocker(node.orders.adminState(from))
       if (how !== undefined && how !== 'maintenance')
         throw new CodedError('wake.barred', { node: registry.nameOf(from), how })
       const peer = registry.peerOf(name)
@@ -87,7 +87,7 @@ export class PacketSender {
 
   private async sendHere(peer: PeerId): Promise<boolean> {
     const { clock, system, logger, registry } = this.context
-    const broadcasts = broadcastsFor(this.wakeable.cardsOf(peer), this.ownCidrs)
+    const broadcasts = buildWakeBroadcasts(this.wakeable.cardsOf(peer), this.ownCidrs)
     if (broadcasts.length === 0) return false
     if (clock.now() - (this.sentAt.get(peer) ?? Number.NEGATIVE_INFINITY) < LIMITS.wakePacketGapMsMin)
       return true

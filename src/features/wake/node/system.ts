@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { networkInterfaces, userInfo } from 'node:os'
 import { LIMITS } from '../../../base/index.ts'
 import { findPhysicalCards, kindOfInterface, type NetworkCard } from '../../../os/index.ts'
-import { type Broadcast, isUsable, type WakeCard } from '../core/magic-packet.ts'
+import { type Broadcast, isWakeableCard, type WakeCard } from '../core/magic-packet.ts'
 import type { WakeCheck } from '../spec.ts'
 
 export type OwnCard = NetworkCard & WakeCard
@@ -26,7 +26,7 @@ const DISCARD_PORT = 9
 const LOGIND = ['org.freedesktop.login1', '/org/freedesktop/login1', 'org.freedesktop.login1.Manager']
 
 export const LINUX_WAKE_SYSTEM: WakeSystem = {
-  cards: () => cardsOf(networkInterfaces()),
+  cards: () => listNetworkCards(networkInterfaces()),
 
   async broadcast({ from, to, packet }) {
     const socket = createSocket('udp4')
@@ -70,7 +70,10 @@ export const LINUX_WAKE_SYSTEM: WakeSystem = {
 }
 
 /** Wired cards come first. VPNs carry no broadcasts, and the bridges of containers do not lead to other machines. */
-export function cardsOf(table: ReturnType<typeof networkInterfaces>, system?: string): readonly OwnCard[] {
+export function listNetworkCards(
+  table: ReturnType<typeof networkInterfaces>,
+  system?: string,
+): readonly OwnCard[] {
   return Object.entries(table)
     .flatMap(([label, addresses = []]) => {
       // A further address may have a label such as `eth0:1`.
@@ -85,7 +88,7 @@ export function cardsOf(table: ReturnType<typeof networkInterfaces>, system?: st
         return kind !== 'containers' ? [{ name, mac, cidr, isWireless: false, mayWake: undefined }] : []
       })
     })
-    .filter(isUsable)
+    .filter(isWakeableCard)
     .sort((one, other) => Number(one.isWireless) - Number(other.isWireless))
 }
 

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { encode, type PeerId } from '../../../base/index.ts'
 import { type NodeRecord, nodeRecordSchema } from '../../../membership/index.ts'
 import { loadSavedItems } from '../../../store/index.ts'
-import { isUsable, type WakeCard } from '../core/magic-packet.ts'
+import { isWakeableCard, type WakeCard } from '../core/magic-packet.ts'
 import type { WakeContext } from './context.ts'
 
 const KEY = 'wakeable'
@@ -40,7 +40,7 @@ export class WakeableTable {
     if (record === undefined || peer === self) return
     // A machine that has just booted may have no address yet.
     if (record.wake_cards?.length === 0) return
-    const kept = record.wake_cards?.some(isUsable) ? withoutWork(record) : undefined
+    const kept = record.wake_cards?.some(isWakeableCard) ? withoutWork(record) : undefined
     if (JSON.stringify(kept) === JSON.stringify(this.known.get(peer))) return
     if (kept === undefined) this.known.delete(peer)
     else this.known.set(peer, kept)
@@ -59,7 +59,7 @@ function withoutWork(record: NodeRecord): NodeRecord {
     id,
     version,
     features,
-    wake_cards: wake_cards?.filter(isUsable),
+    wake_cards: wake_cards?.filter(isWakeableCard),
     functions,
     path_names,
     remote_execute,

@@ -5,7 +5,7 @@ import { formatDuration } from '../../../base/values/index.ts'
 import type { NodeRecord } from '../../../membership/index.ts'
 import { CancellableScheduler, sleep } from '../../../node/index.ts'
 import type { MachineSleepState } from '../../../placement/index.ts'
-import { networkOf } from '../core/magic-packet.ts'
+import { toNetworkCidr } from '../core/magic-packet.ts'
 import type { WakeNotice } from '../spec.ts'
 import type { WakeContext } from './context.ts'
 import { CONFIRM_AWAKE } from './messages.ts'
@@ -170,7 +170,7 @@ export class Waker {
     if (error?.code === 'wake.barred') throw error
     // A node that has not answered may send in the next round.
     if (error !== undefined && round < PACKETS_AT_MS.length - 1) return
-    const networks = [...new Set(cards.map(({ cidr }) => networkOf(cidr)))].join(', ')
+    const networks = [...new Set(cards.map(({ cidr }) => toNetworkCidr(cidr)))].join(', ')
     throw new CodedError('wake.no_sender', { node, networks })
   }
 

@@ -1,6 +1,6 @@
 /** Connects the parts of waking. It takes less than a whole `Host`, so that it also runs in virtual time. */
 
-import type { ValuesOf } from '../../../base/values/index.ts'
+import type { SettingValues } from '../../../base/values/index.ts'
 import type { FeatureParts } from '../../../node/index.ts'
 import {
   type WAKE_CALLS,
@@ -16,7 +16,7 @@ import { PacketSender } from './packet-sender.ts'
 import { WakeableTable } from './wakeable-table.ts'
 import { Waker } from './waker.ts'
 
-export type WakeSettings = ValuesOf<typeof WAKE_SETTINGS>
+export type WakeSettings = SettingValues<typeof WAKE_SETTINGS>
 
 export interface WakeService {
   /** Keeps this machine from counting as idle until `request` settles. Rejects if `request` rejects. */

@@ -2,13 +2,13 @@
 
 import { z } from 'zod'
 import {
-  demandSchema,
   LAUNCHER_FIELDS,
   LIMITS,
   type NodeId,
   type PeerId,
   TASK_STATES,
   type TaskId,
+  taskRequirementsSchema,
 } from '../../../base/index.ts'
 import { sizeOfRanges } from '../../../base/values/index.ts'
 import {
@@ -232,7 +232,7 @@ export const taskDetailSchema = taskSchema.extend({
   ),
   /** From the first request to cancel to the end of the task. */
   cancelLatencyMs: absent(number),
-  demand: demandSchema,
+  demand: taskRequirementsSchema,
   /** The kind of connection to the node of the task. */
   surface: optional(z.enum(['local', 'lan', 'overlay', 'cloud'])),
   fallback,
@@ -367,7 +367,7 @@ export const runRequestSchema = z.object({
   machines: optional(count.min(2).max(LIMITS.groupMachinesMax)),
   ...LAUNCHER_FIELDS,
   /** The task's hardware requirements and queueing options. */
-  demand: optional(demandSchema),
+  demand: optional(taskRequirementsSchema),
   /** GPU quota: the task is refused if unfinished tasks of sessions starting with `prefix` would then exceed `max` GPUs. Only for `submit`. */
   sessionGpus: optional(z.object({ prefix: text, max: count })),
   /** The command is ended after running for this long. */

@@ -3,16 +3,16 @@ import { LIMITS } from '../../../../src/base/index.ts'
 import {
   buildShowAnswer,
   parseModelFacts,
-  translate,
+  translateOllamaRequest,
 } from '../../../../src/features/models/core/ollama/index.ts'
-import { parsedBody } from '../../../../src/features/models/http/index.ts'
+import { parseBoundedBody } from '../../../../src/features/models/http/index.ts'
 
 const TARGET = { model: 'chat', name: 'qwen', kind: 'llama-server', isLoaded: true }
 const messages = [{ role: 'user', content: 'my secret' }]
 
 /** The path and the body as the server reads them. */
 function sent(path: string, request: object, target: object = {}): Record<string, unknown> | undefined {
-  const { call } = translate(path, request, { ...TARGET, ...target })
+  const { call } = translateOllamaRequest(path, request, { ...TARGET, ...target })
   return call && { path: call.path, ...JSON.parse(JSON.stringify(call.body)) }
 }
 
@@ -120,7 +120,7 @@ it.each<[object, string, string?]>([
 
 it('a body with too many values is not parsed', async () => {
   const body = Buffer.from(`{"messages":[[${'{},'.repeat(LIMITS.modelTranslatedValuesMax)}{}]]}`)
-  await expect(parsedBody(body)).rejects.toThrow('the number of values in the body')
+  await expect(parseBoundedBody(body)).rejects.toThrow('the number of values in the body')
 })
 
 it('/api/show claims tools and images unless the server denies them, and tells the context where clients look', () => {

@@ -10,7 +10,7 @@ import {
   freePort,
   ModelProxy,
   type ModelService,
-  modelKey,
+  normalizeModelName,
   parseModelRequest,
   replaceModelInBody,
 } from '../../../../src/features/models/http/index.ts'
@@ -25,7 +25,9 @@ const MODELS = [
 const service: ModelService = {
   answer: (...asked) => answer(...asked),
   list: async (model) =>
-    MODELS.filter(({ name }) => model === undefined || modelKey(name) === modelKey(model)),
+    MODELS.filter(
+      ({ name }) => model === undefined || normalizeModelName(name) === normalizeModelName(model),
+    ),
 }
 const address = new ModelProxy(service)
 beforeAll(() => address.follow(['127.0.0.1:0'], RULES))

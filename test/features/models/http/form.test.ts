@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { CodedError, LIMITS, MiB } from '../../../../src/base/index.ts'
-import { boundaryOf, formType } from '../../../../src/features/models/http/form.ts'
+import { buildFormContentType, parseFormBoundary } from '../../../../src/features/models/http/form.ts'
 import {
   joinBodyPieces,
   ModelProxy,
@@ -37,10 +37,10 @@ it('wherever a form has its model, or if it has none, the server gets its own na
         if (content) form.append('file', new Blob([content]), 'a; name="model"')
       }
       const sent = new Response(form)
-      const boundary = boundaryOf(sent.headers.get('content-type') ?? '') ?? ''
+      const boundary = parseFormBoundary(sent.headers.get('content-type') ?? '') ?? ''
       const question = await parseModelRequest('/inference', Buffer.from(await sent.arrayBuffer()), boundary)
       expect(question.model).toBe(modelAt > files.length ? undefined : 'écoute@desk')
-      const headers = { 'content-type': formType(boundary) }
+      const headers = { 'content-type': buildFormContentType(boundary) }
       const got = await new Response(
         new Uint8Array(joinBodyPieces(replaceModelInBody(question, 'whisper'))),
         {
@@ -91,7 +91,10 @@ it.each([
 })
 
 it('a form above the limit is refused at its first bytes, with a way to shrink it', async () => {
-  const headers = { 'content-type': formType('b'), 'content-length': LIMITS.modelFormBytesMax + MiB }
+  const headers = {
+    'content-type': buildFormContentType('b'),
+    'content-length': LIMITS.modelFormBytesMax + MiB,
+  }
   const asked = request(`${proxy.listeners.urls[0]}${TRANSCRIBE}`, { method: 'POST', headers })
   asked.write('--b')
   const [response] = (await once(asked, 'response')) as [IncomingMessage]

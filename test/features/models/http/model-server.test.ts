@@ -5,15 +5,15 @@ import {
   Cancel,
   fetchServerInventory,
   ModelProxy,
-  ModelServer,
+  ModelServerClient,
 } from '../../../../src/features/models/http/index.ts'
 import { PlayedServer } from './played-server.ts'
 
 let played: PlayedServer
-let server: ModelServer
+let server: ModelServerClient
 beforeEach(async () => {
   played = await PlayedServer.start('a')
-  server = new ModelServer(played.address)
+  server = new ModelServerClient(played.address)
 })
 afterEach(() => {
   vi.useRealTimers()
@@ -63,9 +63,9 @@ it('neither a web server nor a model proxy is taken for a model server', async (
   expect(await fetchServerInventory(server)).toBe('stranger')
   const address = new ModelProxy({ list: async () => [], answer: async () => undefined })
   await address.follow(['127.0.0.1:0'], { origins: [], token: undefined })
-  expect(await fetchServerInventory(new ModelServer(new URL(address.listeners.urls[0] ?? '').host))).toBe(
-    'stranger',
-  )
+  expect(
+    await fetchServerInventory(new ModelServerClient(new URL(address.listeners.urls[0] ?? '').host)),
+  ).toBe('stranger')
   address.listeners.close()
 })
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type CodedError, LIMITS, MiB } from '../../../../src/base/index.ts'
-import { translate } from '../../../../src/features/models/core/ollama/index.ts'
+import { translateOllamaRequest } from '../../../../src/features/models/core/ollama/index.ts'
 import { TranslatedAnswer } from '../../../../src/features/models/http/index.ts'
 
 const recorded = (name: string): string =>
@@ -20,7 +20,12 @@ const CHAT = { messages: [{ role: 'user', content: 'a' }] }
 function play(request: object, answer: string, { path = '/api/chat', status = 200, step = MiB } = {}) {
   const got = { status: 0, type: '', text: '', aborted: undefined as CodedError | undefined }
   const sink = new TranslatedAnswer({
-    translation: translate(path, request, { model: 'tiny', name: 'x', kind: 'other', isLoaded: true }),
+    translation: translateOllamaRequest(path, request, {
+      model: 'tiny',
+      name: 'x',
+      kind: 'other',
+      isLoaded: true,
+    }),
     server: 'the server',
     abort: (reason) => {
       got.aborted = reason

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { waitForFirstContacts } from '../../../../src/features/models/node/first-contacts.ts'
-import { SETTLING_MS } from '../../../../src/node/index.ts'
+import { PEER_SETTLING_MS } from '../../../../src/node/index.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'
 
 it.each([
@@ -23,6 +23,6 @@ it.each([
   Object.assign(other, afterwards)
   await time.run(100)
   expect(isOver).toBe(endsEarly)
-  await time.run(SETTLING_MS)
+  await time.run(PEER_SETTLING_MS)
   expect(isOver).toBe(true)
 })

@@ -8,7 +8,7 @@ import type { ModelsContext } from '../../../../src/features/models/node/context
 import { OwnModels } from '../../../../src/features/models/node/own-models.ts'
 import type { ModelsConfig } from '../../../../src/features/models/settings.ts'
 import type { DeviceProcess } from '../../../../src/gpu/index.ts'
-import { Gpus } from '../../../../src/node/devices/gpus.ts'
+import { GpuManager } from '../../../../src/node/devices/gpus.ts'
 import type { OfferRecord } from '../../../../src/task/index.ts'
 import { played, ready } from '../../../node/devices/fake-sample.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'
@@ -24,7 +24,7 @@ const TASK = { taskId: 7, leaseId: 7, resources: { gpus: 1 } } as OfferRecord
 
 let time: VirtualTime
 let server: PlayedServer
-let gpus: Gpus
+let gpus: GpuManager
 let own: OwnModels
 let events: string[]
 
@@ -40,7 +40,7 @@ beforeEach(async () => {
     ownerOf: () => 'foreign',
     events: { record: ({ type }: { type: string }) => type.startsWith('gpu:model') && events.push(type) },
   }
-  gpus = new Gpus({
+  gpus = new GpuManager({
     ...shared,
     meta: { get: () => undefined, put: async () => undefined },
     withheld: () => [],

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { afterAll, expect, it, vi } from 'vitest'
 import { MiB } from '../../../../src/base/index.ts'
 import {
-  fetchOnce,
-  missingWeights,
-  weightsMib,
+  fetchFileIfMissing,
+  findMissingWeightsFile,
+  measureWeightsMib,
 } from '../../../../src/features/models/node/started/model-files.ts'
 import { ServerRun } from '../../../../src/features/models/node/started/run.ts'
 
@@ -22,7 +22,7 @@ it.each([
   [['llama-server', '-hf', 'some/model', '-hff', 'c.gguf', '--mmproj', 'a.gguf'], Number.POSITIVE_INFINITY],
   [['python', 'server.py', 'some/model'], Number.POSITIVE_INFINITY],
 ])('the weights of %j have %d MiB', async (command, mib) => {
-  expect(await weightsMib(command, home)).toBe(mib)
+  expect(await measureWeightsMib(command, home)).toBe(mib)
 })
 
 it.each([
@@ -32,7 +32,7 @@ it.each([
   [['llama-server', '-m', 'tyop.gguf', '-mu', 'https://example.org/b.gguf'], false],
   [['docker', 'run', 'llama-server', '-m', 'tyop.gguf'], false],
 ])('%j lacks its file: %s', async (command, lacks) => {
-  expect(await missingWeights(command, home)).toBe(lacks ? join(home, 'tyop.gguf') : undefined)
+  expect(await findMissingWeightsFile(command, home)).toBe(lacks ? join(home, 'tyop.gguf') : undefined)
 })
 
 it('servers that name one folder share its fetch, and one that is stopped does not wait for it', async () => {
@@ -51,7 +51,7 @@ it('servers that name one folder share its fetch, and one that is stopped does n
   }
   const start = (name: string) => {
     const run = new ServerRun(context as never, name, () => undefined)
-    return { run, fetched: fetchOnce(run, { node: 'nas', path }) }
+    return { run, fetched: fetchFileIfMissing(run, { node: 'nas', path }) }
   }
   const first = start('first')
   await expect.poll(() => copy.mock.calls.length).toBe(1)

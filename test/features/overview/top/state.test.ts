@@ -7,7 +7,7 @@ import {
   type TopAction,
   type TopState,
 } from '../../../../src/features/overview/cli/state.ts'
-import { listedTask } from '../../../../src/features/overview/render/listed-task.ts'
+import { toListedTask } from '../../../../src/features/overview/render/listed-task.ts'
 import type { OverviewView } from '../../../../src/features/overview/spec.ts'
 import { DONE } from '../../../node/control/fake-control.ts'
 import { OVERVIEW as WITH_ENDED } from '../../../node/control/fake-overview.ts'
@@ -84,7 +84,7 @@ test('l and Enter open the tasks of this machine and of others', () => {
 })
 
 test('t lists all tasks, Enter opens an array to its members, and Escape goes back step by step', () => {
-  const tasks = [SWEEP, DONE].map((task) => listedTask(task, OVERVIEW.node))
+  const tasks = [SWEEP, DONE].map((task) => toListedTask(task, OVERVIEW.node))
   const view = { ...OVERVIEW, found: { tasks, notices: [] } }
   const at = (...keys: Key[]) => pressed(['t', ...keys], view)
   expect(at('down', 'enter').state).toMatchObject({ pane: 'mesh', partOf: SWEEP.taskId })

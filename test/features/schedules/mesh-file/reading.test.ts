@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
-import { processIo } from '../../../../src/cli/io.ts'
+import { createProcessIo } from '../../../../src/cli/io.ts'
 import { absolutePathIn } from '../../../../src/features/schedules/cli/absolute-paths.ts'
 import {
   expandNamedPathsForShell,
@@ -24,7 +24,7 @@ it.each([
   ['UTF-16', Buffer.from(FROM_WINDOWS, 'utf16le')],
 ])('the example of the manual is read in %s', (_, content) => {
   const { schedules, devPaths } = readMeshFile(
-    { io: processIo(), taskOptions: allTaskOptions([]) },
+    { io: createProcessIo(), taskOptions: allTaskOptions([]) },
     meshFile(content),
   )
   expect(schedules.map(({ settings }) => settings)).toMatchObject([
@@ -70,7 +70,7 @@ it.each([
 it('a schedule can allow absolute paths', () => {
   const path = meshFile(`${WHOLE}cwd = "/srv"\nabsolute-paths = true`)
   expect(
-    readMeshFile({ io: processIo(), taskOptions: allTaskOptions([]) }, path).schedules[0]?.settings.cwd,
+    readMeshFile({ io: createProcessIo(), taskOptions: allTaskOptions([]) }, path).schedules[0]?.settings.cwd,
   ).toBe('/srv')
 })
 

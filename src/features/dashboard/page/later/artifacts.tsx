@@ -5,9 +5,15 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { formatSize, KiB, MiB } from '../../../../base/index.ts'
 import type { ArtifactView } from '../../../artifacts/spec.ts'
 import { ServerProblem } from '../banners.tsx'
-import { type Answer, call } from '../calls.ts'
+import { callNode, type PageCallResult } from '../calls.ts'
 import { usePolledCall } from '../live.ts'
-import { base64ToBytes, MESH_QUERY_OPTIONS, Output, SLOW_TIMEOUT_MS, saveAsDownload } from './parts.tsx'
+import {
+  base64ToBytes,
+  MESH_QUERY_OPTIONS,
+  ScrollingOutput,
+  SLOW_TIMEOUT_MS,
+  saveAsDownload,
+} from './parts.tsx'
 
 /** The newest few artifacts are expanded by default, unless they are tables or too large for a phone. */
 const UNFOLDED_MAX = 4
@@ -38,12 +44,12 @@ type ArtifactProps = ArtifactView & { readonly taskId: string; readonly isNew: b
 function Artifact({ taskId, name, bytes, atUnixMs, isNew }: ArtifactProps): VNode {
   const [isOpen, setOpen] = useState(isNew && bytes <= UNFOLDED_BYTES_MAX && !/\.(csv|jsonl)$/.test(name))
   const [isLoading, setLoading] = useState(false)
-  const [got, setGot] = useState<Answer<'artifact'> & { atUnixMs: number }>()
+  const [got, setGot] = useState<PageCallResult<'artifact'> & { atUnixMs: number }>()
   useEffect(() => {
     if (!isOpen) return setGot(undefined)
     if (isLoading || got?.atUnixMs === atUnixMs) return
     setLoading(true)
-    void call('artifact', { taskId, name }, SLOW_TIMEOUT_MS).then((answer) => {
+    void callNode('artifact', { taskId, name }, SLOW_TIMEOUT_MS).then((answer) => {
       setGot({ ...answer, atUnixMs })
       setLoading(false)
     })
@@ -66,7 +72,7 @@ function Content({ name, base64 }: { name: string; base64: string }): VNode {
   return (
     <>
       {picture !== undefined && <img alt={name} src={`data:image/${picture};base64,${base64}`} />}
-      {isText && <Output text={new TextDecoder().decode(bytes)} />}
+      {isText && <ScrollingOutput text={new TextDecoder().decode(bytes)} />}
       <button type="button" aria-label={`Save ${name}`} onClick={() => saveAsDownload(name, [bytes])}>
         Save
       </button>

@@ -3,8 +3,8 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { PageCalls, TaskCurve } from '../../spec.ts'
-import { linkTo, usePolledCall } from '../live.ts'
-import { Sentence } from '../parts.tsx'
+import { buildDialogLink, usePolledCall } from '../live.ts'
+import { TextWithCode } from '../parts.tsx'
 import { NodeErrorBanner, SLOW_TIMEOUT_MS } from './parts.tsx'
 
 /** Curves are polled rarely, because each poll reads megabytes of output. */
@@ -54,7 +54,7 @@ export function Curves({
     <section aria-label="Curves">
       {value.metric === undefined ? (
         <p>
-          <Sentence text={HOW} />
+          <TextWithCode text={HOW} />
         </p>
       ) : (
         <>
@@ -85,7 +85,7 @@ export function Curves({
         {tasks.map(({ taskId, name, curve, notice }, at) => (
           <li key={taskId}>
             <i class={styleOf(at)} />
-            <a href={linkTo('task', taskId)}>{name}</a>{' '}
+            <a href={buildDialogLink('task', taskId)}>{name}</a>{' '}
             <span class={curve?.nanSince === undefined ? 'dim' : 'diverged'}>
               {[lastOf(curve), notice].filter(Boolean).join(', ')}
             </span>

@@ -3,22 +3,22 @@
 import type { VNode } from 'preact'
 import { eventSentence, formatReasonSentence } from '../../../../cli/render/index.ts'
 import {
+  buildUsageMeters,
+  describeGpuWork,
+  formatMibAsGib,
   type Gpu,
-  gib,
-  gpuWork,
   isMachineOnline,
   machineNotices,
-  metersOf,
 } from '../../../overview/render/index.ts'
-import { Drain, StopLending } from '../actions.tsx'
+import { DrainButton, StopLendingButton } from '../actions.tsx'
 import { Banners } from '../banners.tsx'
-import { Chart, degrees, percent } from '../chart.tsx'
+import { formatCelsius, formatPercent, HourChart } from '../chart.tsx'
 import { usePolledCall } from '../live.ts'
 import { describeMachineLink, Meters } from '../machines.tsx'
 import { Tags } from '../parts.tsx'
 import type { DashboardContext, MachineProps } from '../scene.ts'
 import { Tasks } from '../tasks.tsx'
-import { Facts, Heading, History } from './parts.tsx'
+import { FactList, Heading, History } from './parts.tsx'
 
 export function MachineDetails({ machine, scene }: MachineProps): VNode {
   const { nodeId, role = 'admin', authority, gpus, others } = machine
@@ -42,13 +42,13 @@ export function MachineDetails({ machine, scene }: MachineProps): VNode {
   return (
     <>
       <Heading title={nodeId}>
-        <StopLending machine={machine} scene={scene} />
-        <Drain machine={machine} scene={scene} />
+        <StopLendingButton machine={machine} scene={scene} />
+        <DrainButton machine={machine} scene={scene} />
       </Heading>
       <Tags spans={machineNotices(machine)} />
       <Banners banners={banners.filter(({ node }) => node === nodeId)} />
-      <Facts of={facts} />
-      {isMachineOnline(machine) && <Meters of={metersOf(machine)} />}
+      <FactList of={facts} />
+      {isMachineOnline(machine) && <Meters of={buildUsageMeters(machine)} />}
       {isMachineOnline(machine) && gpus.map((gpu) => <GpuDetails key={gpu.uuid} gpu={gpu} scene={scene} />)}
       <Tasks title="Running here" tasks={tasks.filter(({ node }) => node === nodeId)} scene={scene} />
       {history.length > 0 && (
@@ -67,7 +67,7 @@ function GpuDetails({ gpu, scene }: { gpu: Gpu; scene: DashboardContext }): VNod
     (one) => [one.atUnixMs, `${formatReasonSentence(one.reason)} (${one.detail})`] as const,
   )
   const facts = {
-    State: <Tags spans={gpuWork(gpu, scene.view)} />,
+    State: <Tags spans={describeGpuWork(gpu, scene.view)} />,
     Because: reason && formatReasonSentence(reason),
     Power: now?.powerW === undefined ? undefined : `${now.powerW} W`,
     UUID: uuid,
@@ -75,18 +75,18 @@ function GpuDetails({ gpu, scene }: { gpu: Gpu; scene: DashboardContext }): VNod
   return (
     <section>
       <h2>{name}</h2>
-      <Facts of={facts} />
+      <FactList of={facts} />
       {hour && (
         <div class="charts">
-          <Chart isLarge name="Load" values={hour.gpuPercent} max={100} text={percent} />
-          <Chart
+          <HourChart isLarge name="Load" values={hour.gpuPercent} max={100} text={formatPercent} />
+          <HourChart
             isLarge
             name="Memory"
             values={hour.usedMib}
             max={memoryMib}
-            text={(mib) => `${gib(mib)} GiB`}
+            text={(mib) => `${formatMibAsGib(mib)} GiB`}
           />
-          <Chart isLarge name="Heat" values={hour.temperatureC} max={100} text={degrees} />
+          <HourChart isLarge name="Heat" values={hour.temperatureC} max={100} text={formatCelsius} />
         </div>
       )}
       <History of={evidence} />

@@ -4,10 +4,17 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatErrorSentences } from '../../../../cli/render/index.ts'
 import { counted } from '../../../overview/render/index.ts'
-import { type Answer, call } from '../calls.ts'
+import { callNode, type PageCallResult } from '../calls.ts'
 import { usePolledCall } from '../live.ts'
 import type { DashboardContext } from '../scene.ts'
-import { base64ToBytes, NodeErrorBanner, Output, Search, SLOW_TIMEOUT_MS, saveAsDownload } from './parts.tsx'
+import {
+  base64ToBytes,
+  NodeErrorBanner,
+  ScrollingOutput,
+  Search,
+  SLOW_TIMEOUT_MS,
+  saveAsDownload,
+} from './parts.tsx'
 
 interface OutputProps {
   readonly taskId: string
@@ -27,7 +34,11 @@ export function TaskOutput({ taskId, name, lines, scene }: OutputProps): VNode {
           Download
         </button>
       </div>
-      {text === '' ? <Output text={lines.join('\n')} /> : <Matches key={text} taskId={taskId} text={text} />}
+      {text === '' ? (
+        <ScrollingOutput text={lines.join('\n')} />
+      ) : (
+        <Matches key={text} taskId={taskId} text={text} />
+      )}
     </>
   )
 }
@@ -46,7 +57,7 @@ function Matches(asks: { taskId: string; text: string }): VNode {
       <p class="dim">
         {counted(count, 'line')} found{count > lines.length && `; these are the first ${lines.length}`}
       </p>
-      {count > 0 && <Output text={lines.join('\n')} follows={false} />}
+      {count > 0 && <ScrollingOutput text={lines.join('\n')} follows={false} />}
     </>
   )
 }
@@ -54,7 +65,11 @@ function Matches(asks: { taskId: string; text: string }): VNode {
 async function download(taskId: string, file: string): Promise<string> {
   const pieces: Uint8Array<ArrayBuffer>[] = []
   for (let from: number | undefined = 0; from !== undefined; ) {
-    const { value, failure }: Answer<'output'> = await call('output', { taskId, from }, SLOW_TIMEOUT_MS)
+    const { value, failure }: PageCallResult<'output'> = await callNode(
+      'output',
+      { taskId, from },
+      SLOW_TIMEOUT_MS,
+    )
     if (value === undefined) return formatErrorSentences(failure)
     pieces.push(base64ToBytes(value.base64))
     from = value.next

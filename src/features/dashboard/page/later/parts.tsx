@@ -2,7 +2,7 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { ServerProblem } from '../banners.tsx'
-import type { Failure } from '../calls.ts'
+import type { PageCallFailure } from '../calls.ts'
 
 /** Long enough to download the largest artifact over a slow mobile link. */
 export const SLOW_TIMEOUT_MS = 120_000
@@ -12,7 +12,7 @@ export const MESH_QUERY_OPTIONS = { timeoutMs: 20_000 }
 const TYPING_MS = 300
 
 /** Shows errors returned by the node. Connection failures are skipped, because the page already shows them. */
-export const NodeErrorBanner = ({ failure }: { failure: Failure | undefined }): VNode => (
+export const NodeErrorBanner = ({ failure }: { failure: PageCallFailure | undefined }): VNode => (
   <ServerProblem failure={failure?.code === undefined ? undefined : failure} />
 )
 
@@ -35,7 +35,7 @@ export function saveAsDownload(name: string, pieces: Uint8Array<ArrayBuffer>[]):
 }
 
 /** A list of names and values. Entries without a value are omitted. */
-export function Facts({ of }: { of: Readonly<Record<string, ComponentChildren>> }): VNode {
+export function FactList({ of }: { of: Readonly<Record<string, ComponentChildren>> }): VNode {
   const known = Object.entries(of).filter(([, value]) => value !== undefined && value !== '')
   return (
     <dl>
@@ -84,7 +84,7 @@ export function Heading({ title, children }: { title: string; children?: Compone
 const AT_END_PIXELS = 24
 
 /** Auto-scrolls to new output. Updates pause while the user has scrolled up or selected text. */
-export function Output({ text, follows = true }: { text: string; follows?: boolean }): VNode {
+export function ScrollingOutput({ text, follows = true }: { text: string; follows?: boolean }): VNode {
   const element = useRef<HTMLPreElement>(null)
   useLayoutEffect(() => {
     const pre = element.current

@@ -2,8 +2,8 @@
 
 import type { VNode } from 'preact'
 import { NO_SCHEDULES, type RunSummary, type ScheduleSummary } from '../../../overview/render/index.ts'
-import { linkTo, usePolledCall } from '../live.ts'
-import { Sentence, Tags } from '../parts.tsx'
+import { buildDialogLink, usePolledCall } from '../live.ts'
+import { Tags, TextWithCode } from '../parts.tsx'
 import { Reasons } from '../tasks.tsx'
 import { NodeErrorBanner } from './parts.tsx'
 
@@ -22,7 +22,7 @@ export function Schedules(): VNode {
           ))}
           {value.schedules.length === 0 && (
             <li class="dim">
-              <Sentence text={NO_SCHEDULES} />
+              <TextWithCode text={NO_SCHEDULES} />
             </li>
           )}
         </ul>
@@ -59,7 +59,7 @@ function Schedule({ name, when, next, problem, runs: [last, ...earlier] }: Sched
 function Run({ run, taskId, text }: RunSummary): VNode {
   return (
     <p class="run">
-      {taskId === undefined ? `Run ${run}` : <a href={linkTo('task', taskId)}>Run {run}</a>} {text}
+      {taskId === undefined ? `Run ${run}` : <a href={buildDialogLink('task', taskId)}>Run {run}</a>} {text}
     </p>
   )
 }
@@ -85,7 +85,7 @@ export function Models(): VNode {
       )}
       {notices.map((notice) => (
         <p key={notice} class="dim">
-          <Sentence text={notice} />
+          <TextWithCode text={notice} />
         </p>
       ))}
     </section>

@@ -1,7 +1,7 @@
 /** The details dialog for a task on any machine. */
 
 import type { VNode } from 'preact'
-import { commandLine } from '../../../../base/index.ts'
+import { quoteForShell } from '../../../../base/index.ts'
 import { ago, formatReasonSentence } from '../../../../cli/render/index.ts'
 import {
   formatRemoteTaskHint,
@@ -10,15 +10,15 @@ import {
   waitingReasons,
 } from '../../../overview/render/index.ts'
 import type { TaskContent } from '../../spec.ts'
-import { ActionButton, callAndDescribeResult, Stop } from '../actions.tsx'
-import { linkTo, usePolledCall } from '../live.ts'
-import { Sentence } from '../parts.tsx'
+import { ActionButton, callAndDescribeResult, StopTaskButton } from '../actions.tsx'
+import { buildDialogLink, usePolledCall } from '../live.ts'
+import { TextWithCode } from '../parts.tsx'
 import type { DashboardContext } from '../scene.ts'
 import { Reasons } from '../tasks.tsx'
 import { Artifacts } from './artifacts.tsx'
 import { Curves } from './curves.tsx'
 import { TaskOutput } from './output.tsx'
-import { Facts, Heading, History, MESH_QUERY_OPTIONS, NodeErrorBanner } from './parts.tsx'
+import { FactList, Heading, History, MESH_QUERY_OPTIONS, NodeErrorBanner } from './parts.tsx'
 import { TaskPages } from './task-list.tsx'
 
 const NO_RIGHT =
@@ -40,23 +40,23 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
     Keeper: typedOn && task?.submitter,
     Lease: task?.leaseId,
     Task: taskId,
-    'Member of': partOf && <a href={linkTo('task', partOf)}>task {partOf}</a>,
-    Command: content && <code class="lines">{commandLine(content.detail.argv)}</code>,
-    Error: content?.detail.error && <Sentence text={content.detail.error} />,
-    Output: whyNoOutput && <Sentence text={whyNoOutput} />,
+    'Member of': partOf && <a href={buildDialogLink('task', partOf)}>task {partOf}</a>,
+    Command: content && <code class="lines">{quoteForShell(content.detail.argv)}</code>,
+    Error: content?.detail.error && <TextWithCode text={content.detail.error} />,
+    Output: whyNoOutput && <TextWithCode text={whyNoOutput} />,
   }
   const hasResults = may.artifacts && listed !== undefined && source !== 'history' && source !== 'note'
   return (
     <>
       <Heading title={task?.name ?? 'Task'}>
-        {task && <Stop task={task} scene={scene} />}
+        {task && <StopTaskButton task={task} scene={scene} />}
         {listed && <RunAgain task={listed} scene={scene} />}
       </Heading>
       {elsewhere === undefined && <NodeErrorBanner failure={failure} />}
       {source === 'worker' && (
         <p class="banner yellow">Its submitter is away. This is what its worker has.</p>
       )}
-      <Facts of={facts} />
+      <FactList of={facts} />
       {content === undefined && seen?.state === 'queued' && <Reasons of={waitingReasons(seen, view)} />}
       {hasResults && <Curves key={listed.state} taskIds={[taskId]} />}
       {hasMembers && (
@@ -77,7 +77,7 @@ function RunAgain({ task, scene }: { task: ListedTask; scene: DashboardContext }
   const button = (label: string, question: string, onlyFailed: boolean): VNode => {
     const run = (): Promise<string> =>
       callAndDescribeResult('retry', { taskId, onlyFailed }, (made) => {
-        location.assign(linkTo('task', made.taskId))
+        location.assign(buildDialogLink('task', made.taskId))
         return `"${name}" was submitted again as task ${made.taskId}.`
       })
     return <ActionButton scene={scene} label={label} of={name} question={question} run={run} isHarmless />
@@ -123,7 +123,7 @@ function ContentSections({
         <h2>Output</h2>
         {'missing' in output ? (
           <p class="dim">
-            <Sentence text={output.missing} />
+            <TextWithCode text={output.missing} />
           </p>
         ) : (
           <TaskOutput taskId={detail.taskId} name={name} lines={output.lines} scene={scene} />
@@ -134,7 +134,7 @@ function ContentSections({
           <h2>Files</h2>
           {files.map((line) => (
             <p key={line}>
-              <Sentence text={line} />
+              <TextWithCode text={line} />
             </p>
           ))}
         </section>

@@ -6,9 +6,9 @@ import { ago, stateColour } from '../../../../cli/render/index.ts'
 import type { TaskCursor, TaskState } from '../../../../node/control/index.ts'
 import { formatMissingTasksNotice, type ListedTask } from '../../../overview/render/index.ts'
 import type { PageCalls } from '../../spec.ts'
-import { Stop } from '../actions.tsx'
-import { linkTo, usePolledCall } from '../live.ts'
-import { Sentence } from '../parts.tsx'
+import { StopTaskButton } from '../actions.tsx'
+import { buildDialogLink, usePolledCall } from '../live.ts'
+import { TextWithCode } from '../parts.tsx'
 import type { DashboardContext } from '../scene.ts'
 import { MESH_QUERY_OPTIONS, NodeErrorBanner, Search } from './parts.tsx'
 
@@ -49,7 +49,7 @@ export function AllTasks({ scene }: { scene: DashboardContext }): VNode {
             <button
               type="button"
               class="primary"
-              onClick={() => location.assign(linkTo('compare', taskIds.join()))}
+              onClick={() => location.assign(buildDialogLink('compare', taskIds.join()))}
             >
               Compare {taskIds.length}
             </button>
@@ -88,7 +88,7 @@ export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNo
       <NodeErrorBanner failure={failure} />
       {(query.partOf === undefined || tasks.length === 0 ? unasked : []).map((one) => (
         <p key={one.node} class="banner yellow">
-          <Sentence text={formatMissingTasksNotice(one)} />
+          <TextWithCode text={formatMissingTasksNotice(one)} />
         </p>
       ))}
       <ul class="card">
@@ -132,7 +132,7 @@ function Row({ task, isMember, ...list }: RowProps): VNode {
         {choice && <Chooser task={task} {...choice} />}
         <div class="subject">
           <i class={`dot ${state === 'queued' ? 'hollow' : stateColour(state)}`} />
-          <a href={linkTo('task', taskId)}>{name}</a>{' '}
+          <a href={buildDialogLink('task', taskId)}>{name}</a>{' '}
           {!isMember && <span class="command dim">{command}</span>}
           <p class="dim">
             {now} · {ago(scene.time - createdUnixMs)}
@@ -150,7 +150,7 @@ function Row({ task, isMember, ...list }: RowProps): VNode {
             {isOpen ? 'Fold' : 'Members'}
           </button>
         )}
-        <Stop task={task} scene={scene} />
+        <StopTaskButton task={task} scene={scene} />
       </div>
       {isOpen && <TaskPages query={{ partOf: taskId }} {...list} />}
     </li>

@@ -19,7 +19,7 @@ import {
   escapeNonUtf8Name,
   foldersAbove,
   haveSameStamps,
-  isDisposable,
+  isDisposableCacheName,
   isMachineSpecificFolder,
   isMachineSpecificName,
   isRepositoryName,
@@ -159,7 +159,7 @@ class Scan {
   }
 
   private recordIfWritten(path: string, because: PathLeftOnWorker['because']): void {
-    if (isDisposable(nameOf(path)) || this.stays.at(-1)?.path === path) return
+    if (isDisposableCacheName(nameOf(path)) || this.stays.at(-1)?.path === path) return
     if (this.isWritten(path)) this.stays.push({ path, because })
   }
 
@@ -170,7 +170,7 @@ class Scan {
       const stats = tryOrUndefined(() => lstatSync(`${this.folder}/${path}`))
       if (stats !== undefined && stats.ctimeMs >= this.beganMs && !this.placed.has(path)) return true
       const probesLeft = (this.before.probesMax ?? LIMITS.keptFolderProbesMax) - paths.length
-      if (stats?.isDirectory() === true && probesLeft > 0 && !isDisposable(nameOf(path)))
+      if (stats?.isDirectory() === true && probesLeft > 0 && !isDisposableCacheName(nameOf(path)))
         paths.push(
           ...this.read(path)
             .slice(0, probesLeft)

@@ -15,7 +15,7 @@ import {
   isRepositoryName,
   nameOf,
   parentOf,
-  readColumns,
+  readManifestColumns,
   type Stamps,
   type WantedFile,
 } from '../../core/index.ts'
@@ -260,7 +260,7 @@ function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeOf 
  * @param kept extra paths that are allowed, as machine-specific ones are.
  */
 function isAsPlaced(folder: string, placed: PlacedTree, kept: ReadonlySet<string>): boolean {
-  const { kinds, texts } = readColumns(placed.manifest)
+  const { kinds, texts } = readManifestColumns(placed.manifest)
   let [index, text] = [0, 0]
 
   const isSame = (path: string, stats: Stats): boolean => {

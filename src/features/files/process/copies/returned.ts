@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { tryOrUndefined } from '../../../../base/index.ts'
 import type { FileEntry, PlacedFile } from '../../core/index.ts'
 import { stampsAt, stampsToNumbers } from '../../core/index.ts'
-import { codeOf, readNonEmptyText, statIfExists, staysInsideFolder } from '../disk.ts'
+import { readNonEmptyText, statIfExists, staysInsideFolder, systemErrorCode } from '../disk.ts'
 import type { Workspace } from './workspaces.ts'
 
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
@@ -49,7 +49,7 @@ export function returnResults(
       return true
     } catch (thrown) {
       // A file that cannot be moved is uploaded again when it is needed.
-      if (codeOf(thrown) === '') throw thrown
+      if (systemErrorCode(thrown) === '') throw thrown
       return false
     }
   })
@@ -57,7 +57,7 @@ export function returnResults(
     if (lines.length > 0) appendFileSync(stateFile('returned'), `\n${lines.join('\n')}`)
   } catch (thrown) {
     // If the disk is too full for this record, the next transfer compares the files by content.
-    if (codeOf(thrown) === '') throw thrown
+    if (systemErrorCode(thrown) === '') throw thrown
   }
   return moved
 }

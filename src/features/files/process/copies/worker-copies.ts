@@ -19,13 +19,13 @@ import {
   setupFileOf,
 } from '../../core/index.ts'
 import {
-  codeOf,
   namesIn,
-  readError,
   readNonEmptyText,
   removeTree,
   statIfExists,
   staysInsideFolder,
+  systemErrorCode,
+  toReadError,
 } from '../disk.ts'
 import { type KeptTree, KeptTrees } from '../kept-trees.ts'
 import type {
@@ -121,7 +121,7 @@ export class WorkerCopies {
     const workspace = this.workspaceOf(execution)
     const to = join(workspace.folder, below)
     if (!staysInsideFolder(workspace.folder, below))
-      throw readError('it is a link, or lies behind one', below)
+      throw toReadError('it is a link, or lies behind one', below)
     // Clears the download's staging folder, because an earlier command may have left links in it.
     if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, ''))) removeTree(join(dirname(to), OWN_FOLDER))
     const { told } = await copyTree({ from, to, makesParents: true }, running)
@@ -153,7 +153,7 @@ export class WorkerCopies {
         if (this.collect({ execution, keptMs: LIMITS.resultsKeptMs }).files === 0) this.held.forget(execution)
       } catch (thrown) {
         // Cleanup must continue on a full disk. The copy is left unchanged until the next cleanup.
-        if (codeOf(thrown) === '') throw thrown
+        if (systemErrorCode(thrown) === '') throw thrown
       }
     }
   }

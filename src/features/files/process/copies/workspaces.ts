@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:f
 import { basename, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
 import { OWN_FOLDER as STATE_FOLDER } from '../../core/index.ts'
-import { folderNameOf, namesIn, readNonEmptyText, requireName, writeViaRename } from '../disk.ts'
+import { folderNameOf, namesIn, readNonEmptyText, requireFolderName, writeViaRename } from '../disk.ts'
 
 export interface Workspace {
   /** The name of this workspace's directory under `workspaces`. */
@@ -67,7 +67,7 @@ export class Workspaces {
     const root = join(this.root, place)
     mkdirSync(join(root, STATE_FOLDER), { recursive: true })
     const before = this.readState(place, 'name')
-    const folder = join(root, requireName(name))
+    const folder = join(root, requireFolderName(name))
     if (before !== undefined && before !== name) renameSync(join(root, before), folder)
     mkdirSync(folder, { recursive: true })
     if (before !== name) writeFileSync(join(root, STATE_FOLDER, 'name'), name)

@@ -7,7 +7,7 @@ import type { Request, Result } from '../operations.ts'
 import { type Downloads, openStagingFolder } from '../placing/downloads.ts'
 import type { SentEntry } from '../placing/versions.ts'
 import { sha256 } from '../transfer/blocks.ts'
-import { pull } from '../transfer/pull.ts'
+import { downloadTree } from '../transfer/pull.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import { fileEntry } from '../walk.ts'
 
@@ -18,7 +18,7 @@ export async function downloadGatheredResults(
 ): Promise<Result<'bringGathered'>> {
   const { folder, from, label, node = '' } = request
   const staging = openStagingFolder(folder, `keeper-${node}`)
-  const came = staging.complete ?? staging.finish(await pull(from, staging, label, running))
+  const came = staging.complete ?? staging.finish(await downloadTree(from, staging, label, running))
   const seen = new Map<string, SentEntry>()
   for (const one of came.about?.seen ?? []) {
     if (one.kind !== 'file') {

@@ -33,7 +33,14 @@ import {
   stampsToNumbers,
 } from '../../core/index.ts'
 import { findCopyChanges } from '../copies/changes.ts'
-import { folderNameOf, namesIn, removeTreeAsync, requireName, statIfExists, writeViaRename } from '../disk.ts'
+import {
+  folderNameOf,
+  namesIn,
+  removeTreeAsync,
+  requireFolderName,
+  statIfExists,
+  writeViaRename,
+} from '../disk.ts'
 import type { Request } from '../operations.ts'
 import type { GitView } from '../scan/git-view.ts'
 import type { PlacedResults } from '../store/placed-results.ts'
@@ -94,7 +101,7 @@ export class KeeperCopies {
     { copy, name, from, spared, wanted }: Request<'updateKeeperCopy'>,
     running: FilesOperationContext,
   ): Promise<{ folder: string }> {
-    const folder = join(this.placeOf(copy), 'tree', requireName(name))
+    const folder = join(this.placeOf(copy), 'tree', requireFolderName(name))
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     const agreed = this.read(copy)?.agreed ?? new Map<string, Agreed>()
     const upload = new Upload(folder, agreed, spared, wanted)

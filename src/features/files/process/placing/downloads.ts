@@ -16,7 +16,7 @@ import {
   type Stamps,
   smallestWithin,
 } from '../../core/index.ts'
-import { codeOf, statIfExists } from '../disk.ts'
+import { statIfExists, systemErrorCode } from '../disk.ts'
 import type { KeptTree } from '../kept-trees.ts'
 import type { DownloadSummary, Request, Result, ResultDownloadRequest } from '../operations.ts'
 import type { Checkpoints } from '../store/checkpoints.ts'
@@ -25,7 +25,7 @@ import { decodeSeenVersions, type ResultFacts } from '../store/result-log.ts'
 import type { Store } from '../store/store.ts'
 import type { TaskFolders } from '../store/task-folder.ts'
 import { hashedName } from '../transfer/blocks.ts'
-import { pull, stagedEntries } from '../transfer/pull.ts'
+import { downloadTree, stagedEntries } from '../transfer/pull.ts'
 import { Staging } from '../transfer/staging.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
@@ -87,7 +87,7 @@ export class Downloads {
       return { poolCopy, delivered, about, ...withoutDelivered({ entries, deleted }, delivered) }
     }
     const staging = openStagingFolder(folder, task)
-    const came = newIn(await pull(from, staging, label, running, (told) => newIn(told).entries))
+    const came = newIn(await downloadTree(from, staging, label, running, (told) => newIn(told).entries))
     const facts = { ...this.describe(request, id, came, came.delivered), poolCopy: came.poolCopy }
     if (came.entries.length + came.deleted.length > 0)
       return this.accept(request, facts, staging, came, 'placed')
@@ -155,10 +155,10 @@ export class Downloads {
     running: FilesOperationContext,
   ): Promise<Arrived> {
     try {
-      return staging.complete ?? staging.finish(await pull(from, staging, label, running))
+      return staging.complete ?? staging.finish(await downloadTree(from, staging, label, running))
     } catch (thrown) {
       const mayHelp =
-        codeOf(thrown) === 'files.no_room_here' &&
+        systemErrorCode(thrown) === 'files.no_room_here' &&
         statIfExists(this.store.root)?.dev === lstatSync(staging.folder).dev
       if (!mayHelp || this.store.evict(Number.POSITIVE_INFINITY) === 0) throw thrown
       return this.download({ from, label }, staging, running)

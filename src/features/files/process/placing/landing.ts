@@ -14,7 +14,7 @@ import {
   nameOf,
   OWN_FOLDER,
 } from '../../core/index.ts'
-import { codeOf, statIfExists } from '../disk.ts'
+import { statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents, type SentEntry } from './versions.ts'
 
 interface LandingInit {
@@ -82,7 +82,7 @@ export class DestinationGuard {
       return statIfExists(`${this.root}/${path}`)
     } catch (thrown) {
       // Placing the entry hits the same error later, and then reports it or chooses another name.
-      if (codeOf(thrown) === '') throw thrown
+      if (systemErrorCode(thrown) === '') throw thrown
       return undefined
     }
   }

@@ -2,7 +2,7 @@
 
 import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import { bindRename, type NativeRename } from '../../../../os/native/index.ts'
-import { codeOf, statIfExists } from '../disk.ts'
+import { statIfExists, systemErrorCode } from '../disk.ts'
 
 /** The errors of a file system that does not support a call, at all or for this file. */
 const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
@@ -32,8 +32,8 @@ export class DiskMoves implements Moves {
       else linkSync(from, to)
       return 'linked'
     } catch (thrown) {
-      if (codeOf(thrown) === 'EEXIST') return 'taken'
-      if (!UNSUPPORTED.includes(codeOf(thrown))) throw thrown
+      if (systemErrorCode(thrown) === 'EEXIST') return 'taken'
+      if (!UNSUPPORTED.includes(systemErrorCode(thrown))) throw thrown
     }
     const error = this.renameWith(from, to, 'new')
     if (error === undefined) return 'moved'

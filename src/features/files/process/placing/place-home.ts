@@ -10,7 +10,7 @@ import {
   nameOf,
   parentOf,
 } from '../../core/index.ts'
-import { codeOf } from '../disk.ts'
+import { systemErrorCode } from '../disk.ts'
 import type { DownloadSummary } from '../operations.ts'
 import { walk } from '../walk.ts'
 import { DestinationGuard } from './landing.ts'
@@ -97,7 +97,7 @@ class Placement {
     try {
       work()
     } catch (cause) {
-      if (codeOf(cause) === '') throw cause
+      if (systemErrorCode(cause) === '') throw cause
       this.failure ??= { path, cause }
     }
   }
@@ -154,7 +154,7 @@ class Placement {
       return place(path)
     } catch (thrown) {
       const { dir, base } = posix.parse(path)
-      if (!REFUSED_NAME.includes(codeOf(thrown)) || escapedName(base) === base) throw thrown
+      if (!REFUSED_NAME.includes(systemErrorCode(thrown)) || escapedName(base) === base) throw thrown
       return place(posix.join(dir, escapedName(base)))
     }
   }
@@ -172,7 +172,7 @@ class Placement {
       this.moves.makeFolder(this.placer.at(path), mode)
     } catch (thrown) {
       // A file with this name was created concurrently.
-      if (codeOf(thrown) !== 'EEXIST') throw thrown
+      if (systemErrorCode(thrown) !== 'EEXIST') throw thrown
     }
   }
 

@@ -17,10 +17,10 @@ import { posix } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
 import { conflictName, decidePlacing } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
-import { modeFor } from '../transfer/file-placer.ts'
+import { chooseFileMode } from '../transfer/file-placer.ts'
 import { isPrivate } from '../walk.ts'
 import type { Moves } from './moves.ts'
-import { compareFileContents, isAsSent, isUntouched, type SentEntry } from './versions.ts'
+import { compareFileContents, isUnchangedSinceUpload, isUntouched, type SentEntry } from './versions.ts'
 
 interface Init {
   readonly folder: string
@@ -191,7 +191,7 @@ export class ResultPlacer {
 
   private isAsSent(path: string, moved?: string): boolean {
     const options = { roots: this.roots, isMoved: moved !== undefined }
-    return isAsSent(moved ?? this.at(path), path, this.init.sent.get(path), options)
+    return isUnchangedSinceUpload(moved ?? this.at(path), path, this.init.sent.get(path), options)
   }
 
   /** Copies a result to the destination's disk if that differs from the staging disk, as it can behind a symbolic link. */
@@ -232,7 +232,7 @@ export class ResultPlacer {
 }
 
 function keepPermissions(path: string, own: number, here: number): void {
-  const mode = modeFor(
+  const mode = chooseFileMode(
     { isExecutable: (own & 0o100) !== 0, ...(isPrivate(own) && { isPrivate: true }) },
     here,
   )

@@ -12,7 +12,7 @@ import { portableTarget } from '../walk.ts'
 export type SentEntry = Entry & { readonly sha256?: string | undefined }
 
 /** Whether `path` is unchanged since the upload. `location` is where the file is now; a move changes only its `ctimeMs`. */
-export function isAsSent(
+export function isUnchangedSinceUpload(
   location: string,
   path: string,
   sent: SentEntry | undefined,

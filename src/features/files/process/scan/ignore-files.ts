@@ -3,7 +3,7 @@
 import { type Dirent, lstatSync, readFileSync, type Stats } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
 import { IgnoreFile, type IgnoreFiles } from '../../core/index.ts'
-import { codeOf, readError } from '../disk.ts'
+import { systemErrorCode, toReadError } from '../disk.ts'
 
 const GLOBAL_FILE = 'the global ignore file of git'
 const NONE: IgnoreFiles = { git: [], populi: [] }
@@ -69,7 +69,7 @@ function textOf(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')
   } catch (cause) {
-    if (['ENOENT', 'EISDIR', 'ENOTDIR'].includes(codeOf(cause))) return undefined
-    throw readError(cause, path)
+    if (['ENOENT', 'EISDIR', 'ENOTDIR'].includes(systemErrorCode(cause))) return undefined
+    throw toReadError(cause, path)
   }
 }

@@ -8,7 +8,7 @@ import {
   FolderRules,
   foldersAbove,
   IgnoreFile,
-  isEnvironment,
+  isPythonEnvironment,
   isRepositoryName,
   type LeftOutReason,
   largestFolder,
@@ -18,7 +18,7 @@ import {
   OWN_FOLDER,
   parentOf,
 } from '../../core/index.ts'
-import { readError, statIfExists, withWorkingDirectory } from '../disk.ts'
+import { statIfExists, toReadError, withWorkingDirectory } from '../disk.ts'
 import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
 import { EarlierResults } from './earlier-results.ts'
 import type { GitView } from './git-view.ts'
@@ -58,7 +58,7 @@ export function scanFolder(
     withWorkingDirectory(folder, () => walk.list('', walk.namesIn(''), rules))
   } catch (cause) {
     if (!(cause instanceof Error && 'path' in cause)) throw cause
-    throw readError(cause, String(cause.path))
+    throw toReadError(cause, String(cause.path))
   }
   const { entries, optional } = results.chooseOptional(walk.entries)
   return { entries, leftOut: [...optional, ...walk.leftOut.list(folder)] }
@@ -181,8 +181,8 @@ class FolderScan {
     const names = this.namesIn(path)
     const inside = names.map((one) => one.name)
     const isAsked = rules.isSpelledOut(name, false) || rules.isSpelledOut(name, true)
-    if (isNodeFolder(inside) || isEnvironment(inside)) {
-      if (isAsked && isEnvironment(inside)) throw new CodedError('files.of_this_machine', { path })
+    if (isNodeFolder(inside) || isPythonEnvironment(inside)) {
+      if (isAsked && isPythonEnvironment(inside)) throw new CodedError('files.of_this_machine', { path })
       if (isAsked) throw notWith(path, 'it is the data directory of a node')
       return this.leave(path, MACHINE_SPECIFIC_REASON)
     }

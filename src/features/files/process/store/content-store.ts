@@ -9,7 +9,7 @@ import { copyFile } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { MiB } from '../../../../base/index.ts'
 import type { FileEntry } from '../../core/index.ts'
-import { codeOf, namesIn, statIfExists } from '../disk.ts'
+import { namesIn, statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents } from '../placing/versions.ts'
 import { hashedName } from '../transfer/blocks.ts'
 
@@ -81,7 +81,7 @@ export class ContentStore {
       this.add(stored, (place) => renameSync(part, place))
       return stored
     } catch (thrown) {
-      if (codeOf(thrown) === '') throw thrown
+      if (systemErrorCode(thrown) === '') throw thrown
       return undefined
     } finally {
       rmSync(part, { force: true })

@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import { CodedError, MiB, tryOrUndefined } from '../../../../base/index.ts'
-import { readDiskSpace, writeError } from '../disk.ts'
+import { readDiskSpace, toWriteError } from '../disk.ts'
 
 const SCHEMA = `PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
 CREATE TABLE IF NOT EXISTS results (revision INTEGER PRIMARY KEY AUTOINCREMENT, folder, id, task INTEGER, state, atUnixMs, body);
@@ -36,7 +36,7 @@ export class Database {
       const isFull = (tryOrUndefined(() => readDiskSpace(dirname(this.file)).freeBytes) ?? MiB) < MiB
       throw isFull
         ? new CodedError('files.disk_full', { path: this.file }, { cause })
-        : writeError(cause, this.file)
+        : toWriteError(cause, this.file)
     }
   }
 }

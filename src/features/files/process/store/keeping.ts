@@ -11,7 +11,7 @@ import {
   isFile,
   type WantedFile,
 } from '../../core/index.ts'
-import { namesIn, requireName, statIfExists } from '../disk.ts'
+import { namesIn, requireFolderName, statIfExists } from '../disk.ts'
 import type { Request } from '../operations.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
@@ -29,7 +29,7 @@ export async function receiveSnapshot(
   running: FilesOperationContext,
 ): Promise<{ folder: string }> {
   const { content, log } = store
-  const folder = join(store.keptFolder(copy), requireName(name))
+  const folder = join(store.keptFolder(copy), requireFolderName(name))
   using transfer = await Transfer.open(from, undefined, running)
   const { placed, about: { submitted, keep, git, newer = [] } = {} } = transfer.told
   if (submitted === undefined) throw malformed('a snapshot without its place among the others')

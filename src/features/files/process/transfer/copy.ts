@@ -26,7 +26,7 @@ import { readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
 import type { CopyRequest, CopySummary } from '../operations.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { hashedName } from './blocks.ts'
-import { modeFor } from './file-placer.ts'
+import { chooseFileMode } from './file-placer.ts'
 import { PlacedTree } from './placed.ts'
 import { applyChanges } from './pull.ts'
 import { Staging } from './staging.ts'
@@ -211,7 +211,7 @@ class Copy {
       if (entry.kind === 'folder')
         return void mkdirSync(location, { recursive: true, mode: entry.isPrivate ? 0o700 : 0o777 })
       if (entry.kind === 'file' && here?.isFile() === true)
-        chmodSync(isSame ? location : staged, modeFor(entry, here.mode))
+        chmodSync(isSame ? location : staged, chooseFileMode(entry, here.mode))
       if (entry.kind === 'file' && isSame)
         utimesSync(location, new Date(), Math.min(entry.mtimeMs, Date.now()) / 1000)
       else renameSync(staged, location)

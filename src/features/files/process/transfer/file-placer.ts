@@ -14,7 +14,7 @@ import {
 } from 'node:fs'
 import { KiB } from '../../../../base/index.ts'
 import type { FileEntry, WantedFile } from '../../core/index.ts'
-import { writeError } from '../disk.ts'
+import { toWriteError } from '../disk.ts'
 import type { IncomingContent } from './content.ts'
 import { KIND, malformed } from './wire.ts'
 
@@ -67,7 +67,7 @@ export class FilePlacer {
       futimesSync(file, nowMs / 1000, mtimeMs / 1000)
       return fstatSync(file)
     } catch (cause) {
-      throw writeError(cause, entry.path)
+      throw toWriteError(cause, entry.path)
     } finally {
       if (this.file !== undefined) closeSync(this.file)
       this.file = undefined
@@ -112,7 +112,7 @@ export class FilePlacer {
     }
     this.file = openSync(location, O_WRONLY | O_NOFOLLOW)
     const { mode } = fstatSync(this.file)
-    if (modeFor(entry, mode) !== (mode & 0o777)) fchmodSync(this.file, modeFor(entry, mode))
+    if (chooseFileMode(entry, mode) !== (mode & 0o777)) fchmodSync(this.file, chooseFileMode(entry, mode))
     return this.file
   }
 
@@ -123,7 +123,7 @@ export class FilePlacer {
 }
 
 /** A file keeps the permissions of the one that it replaces, unless it is private. A program can be executed by those who can read it. */
-export function modeFor(
+export function chooseFileMode(
   { isExecutable, isPrivate }: Pick<FileEntry, 'isExecutable' | 'isPrivate'>,
   before: number,
 ): number {

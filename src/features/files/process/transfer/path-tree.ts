@@ -2,7 +2,7 @@ import { realpathSync, statSync } from 'node:fs'
 import { basename, dirname, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../../core/index.ts'
-import { readError, staysInsideFolder, wrapReadErrors } from '../disk.ts'
+import { staysInsideFolder, toReadError, wrapReadErrors } from '../disk.ts'
 import { fileEntry, folderEntry, isPrivate, walk } from '../walk.ts'
 import { ServedTree } from './served-tree.ts'
 
@@ -20,7 +20,7 @@ export function pathTree(path: string, deleted: readonly string[] = []): ServedT
     const about = { skipped: skipped.slice(0, LIMITS.namedPathsMax), isPrivate: isPrivate(stats.mode) }
     return new ServedTree({ ...how, folder: path, entries, deleted, about })
   }
-  if (!stats.isFile()) throw readError('it is no file and no folder', path)
+  if (!stats.isFile()) throw toReadError('it is no file and no folder', path)
   const entries = [fileEntry(stats, basename(path), Date.now())]
   return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
 }

@@ -16,12 +16,12 @@ import {
   type Entry,
   type FolderChanges,
   findCollision,
-  isDisposable,
+  isDisposableCacheName,
   type NameSensitivity,
   type WantedFile,
   withDistinctNames,
 } from '../../core/index.ts'
-import { codeOf, makeWritable, removeTree, wrapWriteErrors } from '../disk.ts'
+import { makeWritable, removeTree, systemErrorCode, wrapWriteErrors } from '../disk.ts'
 import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
 import { PlacedTree } from './placed.ts'
@@ -39,7 +39,7 @@ import {
  * @param choose limits the download to some of the entries.
  * @throws CodedError. The next call resumes from what has arrived.
  */
-export async function pull(
+export async function downloadTree(
   source: TransferSource,
   { folder, record }: Staging,
   label: string,
@@ -128,8 +128,8 @@ function removeFolder(location: string): boolean {
   try {
     rmdirSync(location)
   } catch (cause) {
-    if (codeOf(cause) !== 'ENOTEMPTY') throw cause
-    if (!readdirSync(location).every(isDisposable)) return false
+    if (systemErrorCode(cause) !== 'ENOTEMPTY') throw cause
+    if (!readdirSync(location).every(isDisposableCacheName)) return false
     removeTree(location)
   }
   return true

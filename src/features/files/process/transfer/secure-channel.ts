@@ -35,7 +35,7 @@ export function shortenIdleTimeoutForHost(host: string): null {
 }
 
 /** @throws CodedError `net.files_unreachable` when no address answers, `net.files_not_served` when the other side does not know the tree or its key. */
-export async function dial(source: TransferSource, signal: AbortSignal): Promise<Channel> {
+export async function dialTransferSource(source: TransferSource, signal: AbortSignal): Promise<Channel> {
   try {
     const { hosts, port, tunnelPort } = source
     const ways = hosts.map((host) => ({ host, port }))

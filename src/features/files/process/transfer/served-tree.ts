@@ -2,7 +2,7 @@ import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
 import { CodedError } from '../../../../base/index.ts'
 import { isOpenFileInFolder } from '../../../../os/index.ts'
 import { type Entry, encodeManifest, type FileEntry, haveSameStamps } from '../../core/index.ts'
-import { codeOf, readError, wrapReadErrors } from '../disk.ts'
+import { systemErrorCode, toReadError, wrapReadErrors } from '../disk.ts'
 import { sha256 } from './blocks.ts'
 import type { Hello, TreeMetadata } from './wire.ts'
 
@@ -71,9 +71,9 @@ function open(location: string, { path }: FileEntry, isFollowed: boolean): numbe
       constants.O_RDONLY | constants.O_NONBLOCK | (isFollowed ? 0 : constants.O_NOFOLLOW),
     )
   } catch (cause) {
-    if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes(codeOf(cause)))
+    if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes(systemErrorCode(cause)))
       throw new CodedError('files.changed', { path })
-    throw readError(cause, path)
+    throw toReadError(cause, path)
   }
 }
 

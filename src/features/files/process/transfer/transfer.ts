@@ -8,7 +8,7 @@ import { comparableBlocks, createBlockTagger, sendTags, type Tagger } from './bl
 import { IncomingContent, readTransferError } from './content.ts'
 import { FilePlacer, type MtimeOf } from './file-placer.ts'
 import { PlacedTree } from './placed.ts'
-import { type Channel, dial } from './secure-channel.ts'
+import { type Channel, dialTransferSource } from './secure-channel.ts'
 import {
   encodeTransferMessage,
   type Hello,
@@ -87,7 +87,7 @@ export class Transfer {
     { report, signal }: FilesOperationContext,
     wishes: Pick<Hello, 'revision' | 'changes'> = {},
   ): Promise<Transfer> {
-    const channel = await dial(source, signal)
+    const channel = await dialTransferSource(source, signal)
     const { reader, socket } = channel
     try {
       const version = Math.min(source.version ?? 1, VERSION)

@@ -80,7 +80,7 @@ const number = z.number()
 const id = z.string().max(LIMITS.idBytesMax)
 
 /** These fields decide which results a task sees (`../../core/layers.ts`). */
-export const submittedSchema = z.object({
+export const submissionOrderSchema = z.object({
   order: number,
   after: z.array(z.array(number)).max(LIMITS.resultsNeededTasksMax),
   edited: z.array(z.tuple([path, number, number])),
@@ -130,7 +130,7 @@ export const treeMetadataSchema = z.object({
   /** The tree has only the differences requested with `changes` in the hello message. */
   isPartial: z.boolean().optional(),
   /** `submitted` is set for a snapshot sent to a keeper, and `result` for a result sent from one. */
-  submitted: submittedSchema.optional(),
+  submitted: submissionOrderSchema.optional(),
   result: resultSchema.optional(),
   /** For results from a keeper of version 0.3: the versions that they replace or delete. */
   seen: z

@@ -20,7 +20,7 @@ export const messageSchema = z.object({
   tool_name: text,
   tool_call_id: text,
 })
-export type Message = z.output<typeof messageSchema>
+export type OllamaMessage = z.output<typeof messageSchema>
 
 interface OpenCall {
   readonly id: string
@@ -28,7 +28,7 @@ interface OpenCall {
 }
 
 /** OpenAI's dialect links a result to its call by an id. Most clients of ollama send no id, so results are matched by tool name or by order. */
-export function openAiMessages(messages: readonly Message[]): readonly object[] {
+export function toOpenAiMessages(messages: readonly OllamaMessage[]): readonly object[] {
   let ids = 0
   // Mistral's chat templates require ids of nine letters or digits.
   const newId = (): string => `call${String(++ids).padStart(5, '0')}`
@@ -57,7 +57,7 @@ export function openAiMessages(messages: readonly Message[]): readonly object[] 
   })
 }
 
-function contentOf({ content, images }: Message): string | readonly object[] {
+function contentOf({ content, images }: OllamaMessage): string | readonly object[] {
   // ollama also puts images before the text.
   return images?.length ? [...images.map(mediaPart), { type: 'text', text: content ?? '' }] : (content ?? '')
 }

@@ -1,10 +1,10 @@
 /** Turns a request in ollama's dialect into one for another kind of server, or refuses it. */
 import { z } from 'zod'
 import { CodedError } from '../../../../base/index.ts'
-import { anyObject, type Message, messageSchema, openAiMessages } from './messages.ts'
-import { emptyAnswer, TextAnswer } from './text-answer.ts'
+import { anyObject, messageSchema, type OllamaMessage, toOpenAiMessages } from './messages.ts'
+import { buildLoadOrUnloadAnswer, TextAnswerTranslator } from './text-answer.ts'
 import type { AnswerTiming, AnswerTranslator } from './translator.ts'
-import { VectorsAnswer } from './vectors-answer.ts'
+import { EmbeddingsTranslator } from './vectors-answer.ts'
 
 interface Target {
   /** The model as the client has named it. */
@@ -87,7 +87,7 @@ const embedSchema = z.object({
 })
 
 /** @throws CodedError `input.invalid`, `models.needs_ollama` */
-export function translate(path: string, json: unknown, target: Target): Translation {
+export function translateOllamaRequest(path: string, json: unknown, target: Target): Translation {
   if (path === '/api/chat') return chat(read(chatSchema, json), target, 'message')
   if (path === '/api/generate') return generate(read(generateSchema, json), target)
   const isLegacy = path === '/api/embeddings'
@@ -99,7 +99,7 @@ export function translate(path: string, json: unknown, target: Target): Translat
   const body = { model: target.name, input: texts, ...(isLegacy && { embd_normalize: -1 }) }
   return {
     call: texts.length === 0 ? undefined : { path: '/v1/embeddings', body },
-    answer: new VectorsAnswer({ model: target.model, count: texts.length, isLegacy, dimensions }),
+    answer: new EmbeddingsTranslator({ model: target.model, count: texts.length, isLegacy, dimensions }),
   }
 }
 
@@ -133,7 +133,7 @@ function chat(
   const reasoning_effort = typeof think === 'string' ? think.replace('max', 'high') : undefined
   const body = {
     ...sampling(request, target),
-    messages: openAiMessages(messages),
+    messages: toOpenAiMessages(messages),
     tools: tools?.length ? tools.map(openAiTool) : undefined,
     response_format: format ? responseFormat(format, target) : undefined,
     reasoning_effort,
@@ -147,7 +147,7 @@ function chat(
   const isStream = request.stream !== false
   return {
     call: { path: '/v1/chat/completions', body },
-    answer: new TextAnswer({ model: target.model, field, isStream, prefill }),
+    answer: new TextAnswerTranslator({ model: target.model, field, isStream, prefill }),
     isStream,
     hasTools: body.tools !== undefined,
   }
@@ -181,7 +181,7 @@ function generate(request: z.output<typeof generateSchema>, target: Target): Tra
     'a request for an image': request.width || request.height || request.steps,
   })
   if (!raw && !suffix) {
-    const messages: Message[] = [{ role: 'user', content: prompt, images }]
+    const messages: OllamaMessage[] = [{ role: 'user', content: prompt, images }]
     if (system) messages.unshift({ role: 'system', content: system })
     return chat({ ...request, messages }, target, 'response')
   }
@@ -199,7 +199,7 @@ function generate(request: z.output<typeof generateSchema>, target: Target): Tra
     call: raw
       ? { path: '/v1/completions', body: { ...options, prompt, max_tokens: options.max_tokens ?? null } }
       : { path: '/infill', body: { ...options, input_prefix: prompt ?? '', input_suffix: suffix } },
-    answer: new TextAnswer({ model: target.model, field: 'response', isStream, prefill: '' }),
+    answer: new TextAnswerTranslator({ model: target.model, field: 'response', isStream, prefill: '' }),
     isStream,
   }
 }
@@ -209,7 +209,10 @@ function load({ model, name, isLoaded }: Target, field: 'message' | 'response'):
   const body = { model: name, prompt: 'Hi', max_tokens: 1 }
   return {
     call: isLoaded ? undefined : { path: '/v1/completions', body },
-    answer: { part: () => '', end: (now: AnswerTiming) => emptyAnswer(model, field, 'load', now) },
+    answer: {
+      part: () => '',
+      end: (now: AnswerTiming) => buildLoadOrUnloadAnswer(model, field, 'load', now),
+    },
   }
 }
 

@@ -7,7 +7,7 @@ import {
   type AnswerTiming,
   type AnswerTranslator,
   BadAnswer,
-  nanoseconds,
+  msToNanoseconds,
   parseAnswerPart,
 } from './translator.ts'
 
@@ -68,7 +68,7 @@ const nothing = (): Piece => ({ content: '', thinking: '', logprobs: [] })
 /** A placeholder, because some clients require a `context`. A request that sends the placeholder back is rejected, because the conversation would be lost silently. */
 const NO_CONTEXT = [0]
 
-export class TextAnswer implements AnswerTranslator {
+export class TextAnswerTranslator implements AnswerTranslator {
   private readonly init: TextInit
   private readonly calls = new ToolCalls()
   private unsent = nothing()
@@ -132,12 +132,12 @@ export class TextAnswer implements AnswerTranslator {
     const promptMs = this.timings?.prompt_ms ?? this.firstTokenMs ?? 0
     const evalMs = this.timings?.predicted_ms ?? elapsedMs - promptMs
     return {
-      total_duration: nanoseconds(elapsedMs),
-      load_duration: nanoseconds(elapsedMs - promptMs - evalMs),
+      total_duration: msToNanoseconds(elapsedMs),
+      load_duration: msToNanoseconds(elapsedMs - promptMs - evalMs),
       prompt_eval_count: this.usage?.prompt_tokens ?? 0,
-      prompt_eval_duration: nanoseconds(promptMs),
+      prompt_eval_duration: msToNanoseconds(promptMs),
       eval_count: this.usage?.completion_tokens ?? this.tokenEvents,
-      eval_duration: nanoseconds(evalMs),
+      eval_duration: msToNanoseconds(evalMs),
     }
   }
 
@@ -160,7 +160,7 @@ function line(model: string, field: Field, piece: Piece, { createdAt }: AnswerTi
 }
 
 /** The answer to a request that only loads or unloads a model. */
-export const emptyAnswer = (
+export const buildLoadOrUnloadAnswer = (
   model: string,
   field: Field,
   reason: 'load' | 'unload',

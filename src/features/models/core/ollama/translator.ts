@@ -22,17 +22,17 @@ export interface AnswerTranslator {
 export class BadAnswer extends Error {}
 
 /** Finds the error message in the response formats of llama-server and OpenAI, whisper.cpp, vLLM and FastAPI. */
-export function errorTextOf(json: unknown): string | undefined {
+export function findServerErrorText(json: unknown): string | undefined {
   const { error, message, detail } = Object(json)
   const text: unknown = [error?.message, error, message, detail].find((one) => typeof one === 'string')
   return typeof text === 'string' ? text.slice(0, LIMITS.errorTextBytesMax) : undefined
 }
 
 export function parseAnswerPart<Part>(schema: z.ZodType<Part>, json: unknown): Part {
-  if (Object(json).error) throw new BadAnswer(errorTextOf(json) ?? 'it has reported an error')
+  if (Object(json).error) throw new BadAnswer(findServerErrorText(json) ?? 'it has reported an error')
   const part = schema.safeParse(json).data
   if (part === undefined) throw new BadAnswer("its answer is not in OpenAI's dialect")
   return part
 }
 
-export const nanoseconds = (ms: number): number => Math.max(0, Math.round(ms * 1e6))
+export const msToNanoseconds = (ms: number): number => Math.max(0, Math.round(ms * 1e6))

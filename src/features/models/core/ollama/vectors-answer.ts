@@ -4,7 +4,7 @@ import {
   type AnswerTiming,
   type AnswerTranslator,
   BadAnswer,
-  nanoseconds,
+  msToNanoseconds,
   parseAnswerPart,
 } from './translator.ts'
 
@@ -27,7 +27,7 @@ interface VectorsInit {
 /** Enough digits for a float32. */
 const DIGITS = 9
 
-export class VectorsAnswer implements AnswerTranslator {
+export class EmbeddingsTranslator implements AnswerTranslator {
   private readonly init: VectorsInit
   private sent = 0
   private tokens: number | undefined
@@ -58,7 +58,7 @@ export class VectorsAnswer implements AnswerTranslator {
     if (this.sent !== count) throw new BadAnswer(`it has answered ${count} texts with ${this.sent} vectors`)
     const opening = count === 0 ? this.opening() : ''
     if (isLegacy) return `${opening}${count === 0 ? '[]' : ''}}\n`
-    const metrics = { total_duration: nanoseconds(elapsedMs), prompt_eval_count: this.tokens }
+    const metrics = { total_duration: msToNanoseconds(elapsedMs), prompt_eval_count: this.tokens }
     return `${opening}],${JSON.stringify(metrics).slice(1)}\n`
   }
 

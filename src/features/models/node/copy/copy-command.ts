@@ -3,8 +3,8 @@
 import { randomUUID } from 'node:crypto'
 import { CodedError, LIMITS, type NodeId, type PeerId, toCodedError } from '../../../../base/index.ts'
 import { findMatchingName } from '../../../../base/values/index.ts'
-import { KEEP_CONNECTED_MS, noSuchNode, refusalToUse, sleep } from '../../../../node/index.ts'
-import { modelKey, unknownModel } from '../../http/index.ts'
+import { findOutboundAccessError, KEEP_CONNECTED_MS, noSuchNode, sleep } from '../../../../node/index.ts'
+import { normalizeModelName, unknownModelError } from '../../http/index.ts'
 import type { CopyModelNotice, CopyModelRequest } from '../../spec.ts'
 import { LIST_MODELS } from '../messages.ts'
 import type { CopyContext } from './context.ts'
@@ -38,7 +38,7 @@ interface Holder {
 }
 
 /** Splits `MODEL@NODE`. Any other text after an `@` is a part of the name. */
-export function splitAtNode(
+export function splitModelAndNode(
   { names }: Pick<CopyContext, 'names'>,
   typed: string,
 ): { readonly model: string; readonly node: NodeId | undefined } {
@@ -63,7 +63,7 @@ export class CopyCommand {
     const { rpc, nameOf, contacted } = this.context
     await contacted()
     const target = this.reach(to)
-    const { model: wanted, node } = splitAtNode(this.context, typed)
+    const { model: wanted, node } = splitModelAndNode(this.context, typed)
     const source = node === undefined ? await this.chooseSource(wanted, target) : this.reach(node)
     const names = { from: nameOf(source) as NodeId, to: nameOf(target) as NodeId }
     if (source === target) {
@@ -99,7 +99,7 @@ export class CopyCommand {
   private refusal(peer: PeerId): CodedError | undefined {
     const { transport, nameOf, isTooOld } = this.context
     if (peer === transport.self) return undefined
-    const refusal = refusalToUse(this.context, 'files', peer, false)
+    const refusal = findOutboundAccessError(this.context, 'files', peer, false)
     if (refusal !== undefined) return refusal
     if (!transport.canReach(peer)) return new CodedError('net.peer_unreachable', { peer: nameOf(peer) })
     return isTooOld(peer) ? new CodedError('models.copy_too_old', { node: nameOf(peer) }) : undefined
@@ -109,7 +109,7 @@ export class CopyCommand {
   private async chooseSource(model: string, target: PeerId): Promise<PeerId> {
     const { nameOf, transport, readConfig, self } = this.context
     const all = await this.holders(model)
-    const named = all.filter(({ name }) => modelKey(name) === modelKey(model))
+    const named = all.filter(({ name }) => normalizeModelName(name) === normalizeModelName(model))
     const others = named.filter(({ peer }) => peer !== target)
     const usable = others.filter(({ peer, isOllama }) => isOllama && this.refusal(peer) === undefined)
     const [first = others[0], ...rest] = usable
@@ -117,7 +117,7 @@ export class CopyCommand {
       if (named.length > 0) return target
       const file = await explainUncopyableModel(readConfig(), model, { source: self, target: nameOf(target) })
       if (file !== undefined) return transport.self
-      throw unknownModel(
+      throw unknownModelError(
         model,
         all.map(({ name, peer }) => ({ name, node: nameOf(peer) })),
       )

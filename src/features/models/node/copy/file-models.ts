@@ -3,10 +3,10 @@
 import { realpath } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { CodedError, commandLine } from '../../../../base/index.ts'
-import { fetchServerInventory, ModelServer, modelKey } from '../../http/index.ts'
+import { CodedError, quoteForShell } from '../../../../base/index.ts'
+import { fetchServerInventory, ModelServerClient, normalizeModelName } from '../../http/index.ts'
 import type { ModelsConfig } from '../../settings.ts'
-import { addressesOf } from './ollama.ts'
+import { listServerAddresses } from './ollama.ts'
 import { resolveServerPath } from './ollama-store.ts'
 
 interface Ends {
@@ -27,7 +27,7 @@ export async function explainUncopyableModel(
     return new CodedError('models.not_copyable', { model, node: source, why })
   }
   const files = partsOf(found.path).map((one) => `${source}:${one}`)
-  const command = commandLine(['populi', 'cp', ...files, `${target}:`])
+  const command = quoteForShell(['populi', 'cp', ...files, `${target}:`])
   return new CodedError('models.is_file', { model, node: source, command })
 }
 
@@ -35,14 +35,15 @@ async function fileOf(
   config: ModelsConfig,
   model: string,
 ): Promise<{ path: string | undefined } | undefined> {
-  const isWanted = ({ name }: { readonly name: string }): boolean => modelKey(name) === modelKey(model)
+  const isWanted = ({ name }: { readonly name: string }): boolean =>
+    normalizeModelName(name) === normalizeModelName(model)
   const command = config.start.find(isWanted)?.command
   if (command !== undefined) {
     const path = command.find((_, at) => ['-m', '--model'].includes(command[at - 1] ?? ''))
     return { path: path?.endsWith('.gguf') === true ? resolve(homedir(), path) : undefined }
   }
-  for (const address of addressesOf(config)) {
-    const server = new ModelServer(address)
+  for (const address of listServerAddresses(config)) {
+    const server = new ModelServerClient(address)
     const inventory = await fetchServerInventory(server, undefined, true).catch(() => undefined)
     server.close()
     const found = typeof inventory === 'object' ? inventory.models.find(isWanted) : undefined

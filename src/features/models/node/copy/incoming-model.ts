@@ -4,12 +4,12 @@ import { randomUUID } from 'node:crypto'
 import { statfs } from 'node:fs/promises'
 import {
   CodedError,
-  commandLine,
   formatSize,
   LIMITS,
   MINUTE_MS,
   type PeerId,
   peerId,
+  quoteForShell,
   toCodedError,
 } from '../../../../base/index.ts'
 import { ACCESS_CHECK_MS, KEEP_CONNECTED_MS, sleep } from '../../../../node/index.ts'
@@ -18,10 +18,10 @@ import type { CopyContext } from './context.ts'
 import {
   HOLD_OFFER,
   type ModelBlob,
+  type ModelRecipe,
   READ_RECIPE,
   type ReceiveAnswer,
   type ReceiveRequest,
-  type Recipe,
   SERVE_BLOB,
 } from './messages.ts'
 import { findDifferingTraits, formatOllamaError, Ollama, type OllamaResponse } from './ollama.ts'
@@ -153,7 +153,7 @@ export class IncomingModel {
   }
 
   /** @throws CodedError `models.name_taken` */
-  private async hasSameModel(ollama: Ollama, { traits }: Recipe): Promise<boolean> {
+  private async hasSameModel(ollama: Ollama, { traits }: ModelRecipe): Promise<boolean> {
     const { model, replaces } = this.request
     // A model that ollama cannot read any more can still be replaced.
     const shown = await ollama
@@ -209,7 +209,7 @@ export class IncomingModel {
   }
 
   /** @returns the parts in which the new model differs from its source. */
-  private async create(ollama: Ollama, recipe: Recipe, bytes: number): Promise<Copied['differs']> {
+  private async create(ollama: Ollama, recipe: ModelRecipe, bytes: number): Promise<Copied['differs']> {
     const { model } = this.request
     this.progressAt = undefined
     // Check again, because the name may have been taken during a transfer that can last hours.
@@ -265,10 +265,10 @@ export class IncomingModel {
     return new CodedError('models.no_space', { ...this.names, needed: formatSize(bytes), free })
   }
 
-  private noOllama({ blobs: [weights] }: Recipe): CodedError {
+  private noOllama({ blobs: [weights] }: ModelRecipe): CodedError {
     const { model, node, source } = this.names
     const file = `${model.replace(/^.*\/|:latest$/g, '').replace(':', '-')}.gguf`
-    const command = commandLine(['populi', 'cp', `${source}:${weights?.path}`, `${node}:${file}`])
+    const command = quoteForShell(['populi', 'cp', `${source}:${weights?.path}`, `${node}:${file}`])
     return new CodedError('models.no_ollama', { model, node, command })
   }
 }

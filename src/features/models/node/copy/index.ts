@@ -3,7 +3,7 @@
 import { present } from '../../../../base/index.ts'
 import { CancellableScheduler, type Host } from '../../../../node/index.ts'
 import { filesFeature } from '../../../files/index.ts'
-import type { Pull } from '../../http/pull.ts'
+import type { PullHandler } from '../../http/pull.ts'
 import { MODELS_CALLS } from '../../spec.ts'
 import type { ModelsContext } from '../context.ts'
 import type { CopyContext } from './context.ts'
@@ -14,7 +14,7 @@ import { SentModels } from './sent-models.ts'
 
 interface ModelCopies {
   readonly copyModel: CopyCommand['run']
-  readonly pull: Pull
+  readonly pull: PullHandler
   readonly stop: () => void
 }
 

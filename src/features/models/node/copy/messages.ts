@@ -31,7 +31,7 @@ const traitsSchema = z.record(
   ]),
   id,
 )
-export type Traits = z.output<typeof traitsSchema>
+export type ModelPartHashes = z.output<typeof traitsSchema>
 
 export const recipeSchema = z.object({
   /** The weights come first. */
@@ -60,8 +60,8 @@ export const recipeSchema = z.object({
   }),
   traits: traitsSchema,
 })
-export type Recipe = z.output<typeof recipeSchema>
-export type ModelBlob = Recipe['blobs'][number]
+export type ModelRecipe = z.output<typeof recipeSchema>
+export type ModelBlob = ModelRecipe['blobs'][number]
 
 /** Lets the node `to` read a model. The answer has the name as ollama writes it. */
 export const OFFER_MODEL = peerRequest('models.offer', {

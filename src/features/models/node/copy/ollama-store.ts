@@ -4,11 +4,17 @@ import { access, constants, readdir, readFile, stat } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { z } from 'zod'
-import { CodedError, commandLine, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import {
+  CodedError,
+  describeFileError,
+  LIMITS,
+  quoteForShell,
+  tryOrUndefined,
+} from '../../../../base/index.ts'
 import { splitHostPort } from '../../../../base/values/index.ts'
 import { findSocketPid, listeningPorts, pathSeenBy } from '../../../../os/index.ts'
-import { modelKey } from '../../http/index.ts'
-import { type ModelBlob, ollamaName, type Recipe, recipeSchema } from './messages.ts'
+import { normalizeModelName } from '../../http/index.ts'
+import { type ModelBlob, type ModelRecipe, ollamaName, recipeSchema } from './messages.ts'
 import type { Ollama } from './ollama.ts'
 
 const layerSchema = z.object({
@@ -27,7 +33,7 @@ const TEXT_KINDS = ['template', 'prompt', 'system', 'license', 'params', 'messag
 const kindOf = ({ mediaType }: Layer): string => mediaType.replace('application/vnd.ollama.image.', '')
 
 /** @throws CodedError `models.not_copyable`, `models.store_forbidden`, `models.store_unreadable`, `models.damaged` */
-export async function readRecipe(ollama: Ollama, model: string, node: string): Promise<Recipe> {
+export async function readRecipe(ollama: Ollama, model: string, node: string): Promise<ModelRecipe> {
   const notCopyable = (why: string): CodedError => new CodedError('models.not_copyable', { model, node, why })
   const shown = await ollama.show(model)
   if (shown === undefined || !ollamaName.safeParse(model).success)
@@ -90,7 +96,9 @@ class Store {
     const [name = '', tag = 'latest'] = last.split(':')
     const folder = join(this.folder, 'manifests')
     const hosts = await readdir(folder).catch((cause: unknown) => this.fail(folder, cause))
-    const host = named ?? hosts.find((one) => modelKey(`${one}/${namespace}/${last}`) === modelKey(model))
+    const host =
+      named ??
+      hosts.find((one) => normalizeModelName(`${one}/${namespace}/${last}`) === normalizeModelName(model))
     return join(folder, host ?? '', namespace, name, tag)
   }
 
@@ -133,7 +141,7 @@ class Store {
     throw new CodedError('models.store_forbidden', {
       node: this.node,
       user,
-      command: commands.map(commandLine).join(' && '),
+      command: commands.map(quoteForShell).join(' && '),
       action: closed.length === 0 ? 'read' : 'enter',
       path: closed[0] ?? path,
     })

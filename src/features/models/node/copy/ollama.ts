@@ -3,11 +3,11 @@
 import { hash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { fingerprintOllamaModel, ModelServer, modelKey } from '../../http/index.ts'
-import { VIA } from '../../http/model-server.ts'
+import { fingerprintOllamaModel, ModelServerClient, normalizeModelName } from '../../http/index.ts'
+import { POPULI_VIA_HEADER } from '../../http/model-server.ts'
 import type { ModelsConfig } from '../../settings.ts'
 import { DEFAULT_SERVER_ADDRESSES } from '../own-models.ts'
-import type { ModelBlob, Recipe, Traits } from './messages.ts'
+import type { ModelBlob, ModelPartHashes, ModelRecipe } from './messages.ts'
 
 const http = process.getBuiltinModule('node:http')
 
@@ -36,10 +36,10 @@ export interface OllamaResponse {
 interface Shown {
   /** The file of the weights, as ollama names it. A cloud model has none. */
   readonly path: string | undefined
-  readonly traits: Traits
+  readonly traits: ModelPartHashes
 }
 
-export const addressesOf = ({ servers }: ModelsConfig): readonly string[] =>
+export const listServerAddresses = ({ servers }: ModelsConfig): readonly string[] =>
   servers ?? DEFAULT_SERVER_ADDRESSES
 
 export class Ollama {
@@ -63,12 +63,12 @@ export class Ollama {
       ollama.names = tags?.models.map(({ name }) => name) ?? []
       return tags === undefined ? [] : [ollama]
     }
-    return (await Promise.all(addressesOf(config).map(probe))).flat()
+    return (await Promise.all(listServerAddresses(config).map(probe))).flat()
   }
 
   /** The name as this ollama writes it. */
   nameOf(model: string): string | undefined {
-    return this.names.find((name) => modelKey(name) === modelKey(model))
+    return this.names.find((name) => normalizeModelName(name) === normalizeModelName(model))
   }
 
   /** @returns `undefined` when it has no such model. @throws CodedError `models.server_failed` */
@@ -97,7 +97,7 @@ export class Ollama {
 
   /** The fingerprint of the weights, in the same form as in other nodes' offers. */
   weightsOf(model: string): Promise<string | undefined> {
-    const server = new ModelServer(this.address)
+    const server = new ModelServerClient(this.address)
     return fingerprintOllamaModel(server, model).finally(() => server.close())
   }
 
@@ -122,7 +122,7 @@ export class Ollama {
    */
   create(
     model: string,
-    { blobs, fields }: Pick<Recipe, 'blobs' | 'fields'>,
+    { blobs, fields }: Pick<ModelRecipe, 'blobs' | 'fields'>,
     isPlain = false,
   ): Promise<OllamaResponse> {
     const named = (isAdapter: boolean): Record<string, string> | undefined => {
@@ -155,7 +155,7 @@ export class Ollama {
   ): Promise<OllamaResponse> {
     return new Promise((resolve) => {
       const failed = ({ code }: NodeJS.ErrnoException): void => resolve({ status: 0, text: String(code) })
-      const options = { method, agent: false, headers: { via: VIA }, signal: this.signal }
+      const options = { method, agent: false, headers: { via: POPULI_VIA_HEADER }, signal: this.signal }
       const request = http.request(`http://${this.address}${path}`, options, (response) => {
         let text = ''
         response.setEncoding('utf8').on('data', (more: string) => {
@@ -184,5 +184,8 @@ export function formatOllamaError(answer: OllamaResponse): string {
 }
 
 /** The parts in which two models differ. */
-export const findDifferingTraits = (one: Traits, other: Traits): (keyof Traits)[] =>
-  (Object.keys(one) as (keyof Traits)[]).filter((part) => one[part] !== other[part])
+export const findDifferingTraits = (
+  one: ModelPartHashes,
+  other: ModelPartHashes,
+): (keyof ModelPartHashes)[] =>
+  (Object.keys(one) as (keyof ModelPartHashes)[]).filter((part) => one[part] !== other[part])

@@ -6,15 +6,18 @@ import { CodedError, isForwarded, isLocalHost } from '../../../../base/index.ts'
 import { isLoopback } from '../../../../base/values/index.ts'
 import type { Client } from '../../../../node/control/index.ts'
 import { noSuchNode } from '../../../../node/index.ts'
-import { type Pull, refusePull } from '../../http/pull.ts'
+import { type PullHandler, refusePull } from '../../http/pull.ts'
 import { type CopyModelNotice, MODELS_CALLS } from '../../spec.ts'
 import type { CopyContext } from './context.ts'
-import { splitAtNode } from './copy-command.ts'
+import { splitModelAndNode } from './copy-command.ts'
 
-export function pullToNode(context: CopyContext, copy: Client<typeof MODELS_CALLS>['copyModel']): Pull {
+export function pullToNode(
+  context: CopyContext,
+  copy: Client<typeof MODELS_CALLS>['copyModel'],
+): PullHandler {
   return async (pull) => {
     const { question, reply, response, cancel } = pull
-    const { model, node } = splitAtNode(context, question.model ?? '')
+    const { model, node } = splitModelAndNode(context, question.model ?? '')
     const mistyped = /@([\w.-]+)$/.exec(model)?.[1]
     if (node === undefined && mistyped !== undefined) throw noSuchNode(mistyped, context.names())
     if (node === undefined) return refusePull(pull)

@@ -6,12 +6,12 @@
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
+  findInboundAccessError,
   refusalByAdminOrder,
-  refusalToServe,
   type StopTimer,
   sleep,
 } from '../../../../node/index.ts'
-import { modelKey } from '../../http/index.ts'
+import { normalizeModelName } from '../../http/index.ts'
 import { type CopyContext, requireBelowLimit } from './context.ts'
 import { IncomingModel } from './incoming-model.ts'
 import { END_RECEIVE, RECEIVE_MODEL, type ReceiveRequest } from './messages.ts'
@@ -86,7 +86,9 @@ export class ReceivedModels {
   /** @throws CodedError `models.copy_running` */
   private joined({ model, from, replaces }: ReceiveRequest): IncomingModel | undefined {
     const { self, nameOf } = this.context
-    const copy = this.running.find(({ request }) => modelKey(request.model) === modelKey(model))
+    const copy = this.running.find(
+      ({ request }) => normalizeModelName(request.model) === normalizeModelName(model),
+    )
     if (copy === undefined) return undefined
     if (copy.request.from === from && copy.request.replaces === replaces) return copy
     if (this.isFollowed(copy))
@@ -134,7 +136,7 @@ export class ReceivedModels {
     const { context } = this
     const user = context.transport.self
     return (
-      (peer === user ? undefined : refusalToServe(context, 'files', peer, isOpen)) ??
+      (peer === user ? undefined : findInboundAccessError(context, 'files', peer, isOpen)) ??
       refusalByAdminOrder(context, 'files', { user, owner: peerId(from) }, isOpen)
     )
   }

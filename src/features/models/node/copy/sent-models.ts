@@ -3,21 +3,21 @@
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
+  findOutboundAccessError,
   KEEP_CONNECTED_MS,
   refusalByAdminOrder,
-  refusalToUse,
   type StopTimer,
 } from '../../../../node/index.ts'
 import type { ServedTreeAccess } from '../../../files/process/index.ts'
 import { type CopyContext, requireBelowLimit } from './context.ts'
 import { explainUncopyableModel } from './file-models.ts'
-import { HOLD_OFFER, OFFER_MODEL, READ_RECIPE, type Recipe, SERVE_BLOB } from './messages.ts'
+import { HOLD_OFFER, type ModelRecipe, OFFER_MODEL, READ_RECIPE, SERVE_BLOB } from './messages.ts'
 import { Ollama } from './ollama.ts'
 import { readRecipe } from './ollama-store.ts'
 
 interface Offer {
   by: PeerId
-  recipe: Recipe
+  recipe: ModelRecipe
   expiresAt: number
   readonly to: PeerId
   /** The ids under which the files process serves its blobs. */
@@ -120,7 +120,7 @@ export class SentModels {
   private refusal({ by, to }: Pick<Offer, 'by' | 'to'>, isOpen: boolean): CodedError | undefined {
     const { context } = this
     const { self: owner } = context.transport
-    if (by === owner) return refusalToUse(context, 'files', to, isOpen)
+    if (by === owner) return findOutboundAccessError(context, 'files', to, isOpen)
     if (!context.isSharing()) return new CodedError('models.not_shared', { node: context.self })
     if (!context.remote.remoteExecute) return new CodedError('switch.remote_off', { node: context.self })
     return (

@@ -1,7 +1,7 @@
 /** The parts of the node that only the servers of `[models.start]` and their helpers use. */
 
 import type { PeerId } from '../../../../base/index.ts'
-import { commandDefaults } from '../../../../exec/index.ts'
+import { readCommandDefaults } from '../../../../exec/index.ts'
 import { type Client, CORE_CALLS, type CoreClient } from '../../../../node/control/index.ts'
 import type { Host } from '../../../../node/index.ts'
 import { FILES_CALLS } from '../../../files/spec.ts'
@@ -23,7 +23,15 @@ export interface StartContext {
   readonly taskOf: (submitter: PeerId, taskId: string) => { end(): Promise<void> } | undefined
 }
 
-export function startContextOf({ control, core, node, network, hooks, meter, config }: Host): StartContext {
+export function createStartContext({
+  control,
+  core,
+  node,
+  network,
+  hooks,
+  meter,
+  config,
+}: Host): StartContext {
   const disconnects = new Map<PeerId, number>()
   const disconnectsOf = (peer: PeerId): number => disconnects.get(peer) ?? 0
   network.onPeer(({ type, peer }) => {
@@ -35,7 +43,7 @@ export function startContextOf({ control, core, node, network, hooks, meter, con
     disconnectsOf,
     runTask: (...task) => core.run(...task),
     folder: () => {
-      const { cwd, home } = commandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd })
+      const { cwd, home } = readCommandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd })
       return cwd ?? home ?? '.'
     },
     memory: () => ({ totalMib: meter.total.memoryMib, freeMib: meter.availableMib() }),

@@ -17,11 +17,11 @@ export interface Helper {
 }
 
 /** The helpers' addresses, which replace `$RPC` in the server's command. */
-export const addressesOf = (helpers: readonly Helper[]): string | undefined =>
+export const joinHelperAddresses = (helpers: readonly Helper[]): string | undefined =>
   helpers.map(({ localPort }) => `127.0.0.1:${localPort}`).join() || undefined
 
 /** Without this variable, `--split-mode tensor` makes each helper listen on all interfaces for other helpers, which cannot find it anyway. */
-export const SERVER_ENV = { GGML_RPC_NO_COMM: '1' }
+export const SPLIT_SERVER_ENV = { GGML_RPC_NO_COMM: '1' }
 
 /** Finds a helper without a connection. llama-server skips a helper with a different protocol version, and then runs on the CPU. */
 export async function findUnusedHelper(helpers: readonly Helper[]): Promise<Helper | undefined> {

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { sleep } from '../../../../node/index.ts'
-import { serverToStop } from '../../../../placement/index.ts'
+import { chooseServerToStop } from '../../../../placement/index.ts'
 import type { StartContext } from './context.ts'
 import type { ServerRun } from './run.ts'
 
@@ -61,7 +61,9 @@ export class ServerMemoryQueue {
       isLeaving: run.isLeaving,
       isBusy: run.requests.size > 0,
     }))
-    return serverToStop(mib, running, { budgetMib: this.budgetMib ?? totalMib * SHARE_OF_MACHINE, freeMib })
-      ?.run
+    return chooseServerToStop(mib, running, {
+      budgetMib: this.budgetMib ?? totalMib * SHARE_OF_MACHINE,
+      freeMib,
+    })?.run
   }
 }

@@ -24,7 +24,7 @@ const isMissing = (path: string): Promise<boolean> =>
 const fetching = new Map<string, Promise<unknown>>()
 
 /** Copies a remote file or folder to the same path on this machine, unless it already exists. @throws CodedError `models.not_fetched` */
-export async function fetchOnce(run: ServerRun, file: RemoteFile): Promise<void> {
+export async function fetchFileIfMissing(run: ServerRun, file: RemoteFile): Promise<void> {
   const path = pathHere(file.path)
   if (!(await isMissing(path))) return
   run.enter('fetching', `${file.node}:${file.path}`)
@@ -76,7 +76,7 @@ const READS_LOCAL_FILE = /(^|\/)(llama|whisper)-server$/
 const DOWNLOADS = /^(-mu|-dr|-hfr?|--model-url|--docker-repo|--hf-repo)$/
 
 /** Returns the path of the model file if it is missing and the server would certainly fail without it. */
-export async function missingWeights(
+export async function findMissingWeightsFile(
   command: readonly string[],
   folder: string,
 ): Promise<string | undefined> {
@@ -91,7 +91,7 @@ export async function missingWeights(
 }
 
 /** The size of the files with weights that a command names. Infinite if it names none. */
-export async function weightsMib(command: readonly string[], folder: string): Promise<number> {
+export async function measureWeightsMib(command: readonly string[], folder: string): Promise<number> {
   const paths = command.filter((word) => WEIGHTS.test(word)).map((word) => word.replace(/^--?[\w-]+=/, ''))
   const sizes = await Promise.all(
     paths.map(

@@ -3,7 +3,7 @@
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../../base/index.ts'
 import type { RunEvent, RunRequest } from '../../../../node/control/index.ts'
 import { sleep } from '../../../../node/index.ts'
-import type { Cancel, ModelServer } from '../../http/index.ts'
+import type { Cancel, ModelServerClient } from '../../http/index.ts'
 import type { ModelsContext } from '../context.ts'
 import type { HelperPlace } from './helper-choice.ts'
 
@@ -27,7 +27,7 @@ export class ServerRun {
   cause: CodedError | undefined
   /** The open requests, which may still wait for `ready`. */
   readonly requests = new Set<Cancel>()
-  readonly ready = Promise.withResolvers<ModelServer>()
+  readonly ready = Promise.withResolvers<ModelServerClient>()
   readonly ended = Promise.withResolvers<void>()
   readonly context: ModelsContext
   readonly model: string

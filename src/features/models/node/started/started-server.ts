@@ -6,16 +6,22 @@
 import { homedir } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, MiB, type Resources, type TaskId, toCodedError } from '../../../../base/index.ts'
-import { blockerOf } from '../../../../membership/index.ts'
+import { findNewWorkBlocker } from '../../../../membership/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'
-import { type Cancel, freePort, ModelServer, type ServerModel } from '../../http/index.ts'
+import { type Cancel, freePort, ModelServerClient, type ServerModel } from '../../http/index.ts'
 import { expandHomeInCommand, fillCommandPlaceholders, type StartedModel } from '../../start-table.ts'
 import type { ModelsContext } from '../context.ts'
 import { OwnServer } from '../own-server.ts'
-import { addressesOf, findUnusedHelper, type Helper, SERVER_ENV, startHelper } from './helper.ts'
+import {
+  findUnusedHelper,
+  type Helper,
+  joinHelperAddresses,
+  SPLIT_SERVER_ENV,
+  startHelper,
+} from './helper.ts'
 import { placeHelpers } from './helper-choice.ts'
 import type { ServerMemoryQueue } from './memory-turns.ts'
-import { fetchOnce, missingWeights, weightsMib } from './model-files.ts'
+import { fetchFileIfMissing, findMissingWeightsFile, measureWeightsMib } from './model-files.ts'
 import { RunTask, ServerRun } from './run.ts'
 
 const ORDERS_CHECK_MS = 1000
@@ -171,7 +177,7 @@ export class StartedServer extends OwnServer {
     if (this.model.helpers !== undefined) await this.run?.ended.promise
   }
 
-  protected async reach(cancel: Cancel): Promise<ModelServer> {
+  protected async reach(cancel: Cancel): Promise<ModelServerClient> {
     while (this.run?.isLeaving) await cancel.race(this.run.ended.promise)
     if (this.isClosed) throw this.refusal('its server was stopped')
     if (this.run === undefined) {
@@ -196,23 +202,23 @@ export class StartedServer extends OwnServer {
     const { scheduler, adminState, transport } = this.context
     // Stop the server on a drain, which would otherwise keep waiting for its task.
     const stopChecks = scheduler.every(ORDERS_CHECK_MS, () => {
-      if (blockerOf(adminState(transport.self)) !== undefined) void run.leave()
+      if (findNewWorkBlocker(adminState(transport.self)) !== undefined) void run.leave()
     })
-    let client: ModelServer | undefined
+    let client: ModelServerClient | undefined
     try {
       const helpers = await this.prepare(run)
       const port = await freePort()
-      const server = new ModelServer(`127.0.0.1:${port}`)
+      const server = new ModelServerClient(`127.0.0.1:${port}`)
       client = server
       server.key = this.key
       run.signal.throwIfAborted()
       run.task = new RunTask(run, {
         name: `model ${this.id}`.slice(0, LIMITS.taskNameCharsMax),
-        argv: fillCommandPlaceholders(this.command, port, addressesOf(helpers)),
+        argv: fillCommandPlaceholders(this.command, port, joinHelperAddresses(helpers)),
         on: this.context.self,
         demand: { resources: this.task.needs },
         // Without an alias, llama-server names the model in its answers by file path, which clients cannot request.
-        env: { LLAMA_ARG_ALIAS: this.id, ...(helpers.length > 0 && SERVER_ENV) },
+        env: { LLAMA_ARG_ALIAS: this.id, ...(helpers.length > 0 && SPLIT_SERVER_ENV) },
         cwd: undefined,
         timeoutMs: undefined,
       })
@@ -248,15 +254,15 @@ export class StartedServer extends OwnServer {
   private async prepare(run: ServerRun): Promise<readonly Helper[]> {
     const { fetch = [], helpers, memoryMib } = this.model
     const [command, folder] = [this.command, this.context.starts.folder()]
-    for (const file of fetch) await fetchOnce(run, file)
+    for (const file of fetch) await fetchFileIfMissing(run, file)
     // Check the file and the helpers first, so that no other server is stopped for one that cannot start.
-    const path = await missingWeights(command, folder)
+    const path = await findMissingWeightsFile(command, folder)
     if (path !== undefined)
       throw new CodedError('models.no_file', { model: this.id, node: this.context.self, path })
     const places =
       helpers === undefined ? [] : await placeHelpers(this.context, this.id, helpers, this.failedHelpers)
     if (this.task.needs.gpus === 0)
-      await this.memoryQueue.take({ run, mib: memoryMib ?? (await weightsMib(command, folder)) })
+      await this.memoryQueue.take({ run, mib: memoryMib ?? (await measureWeightsMib(command, folder)) })
     run.enter('starting')
     return Promise.all(places.map((place) => startHelper(run, place)))
   }

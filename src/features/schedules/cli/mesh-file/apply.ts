@@ -1,6 +1,6 @@
 /** `populi apply`: shows how the mesh differs from a file, and changes it when asked to. */
 
-import { CodedError, commandLine, LIMITS, present } from '../../../../base/index.ts'
+import { CodedError, LIMITS, present, quoteForShell } from '../../../../base/index.ts'
 import { formatDuration as duration } from '../../../../base/values/index.ts'
 import { type Cli, checkNodeSupportsRequest, warnAboutUnreplacedPaths } from '../../../../cli/index.ts'
 import { type Colour, type Paint, printable } from '../../../../cli/render/index.ts'
@@ -23,7 +23,7 @@ interface Applied {
 }
 
 /** Prints a human-readable diff before anything changes. The caller prints the result. */
-export async function apply(
+export async function applySchedules(
   cli: Cli,
   wanted: readonly WantedSchedule[],
   { yes = false, prune = false }: ApplyOptions,
@@ -154,7 +154,7 @@ function textsOf(settings: SchedulePlanView['settings'] | undefined, changed: re
     [value].flat().join(', '),
   ])
   return {
-    command: commandLine(argv),
+    command: quoteForShell(argv),
     cron,
     zone,
     late: duration(lateMs),

@@ -14,7 +14,7 @@ import {
 import { REACTIONS_CALLS } from '../../../reactions/spec.ts'
 import { SECRET_CALLS } from '../../../secrets/spec.ts'
 import { SCHEDULE_CALLS, type ScheduleInput } from '../../spec.ts'
-import { apply } from './apply.ts'
+import { applySchedules } from './apply.ts'
 import type { MeshFile, WantedSchedule } from './read-mesh-file.ts'
 
 const PRIVATE = 0o700
@@ -31,7 +31,7 @@ export async function startDevMesh(cli: Cli, file: MeshFile): Promise<void> {
   await startOrReload(cli, { ...OFFLINE, paths, commandsCwd: file.folder })
   const schedules: WantedSchedule[] = []
   for (const one of file.schedules) schedules.push(await forThisMachine(cli, one))
-  const applied = await apply(cli, schedules, { yes: true, prune: true })
+  const applied = await applySchedules(cli, schedules, { yes: true, prune: true })
   const trial = schedules.slice(0, 1).map(({ name }) => `  populi --profile dev schedule run -f ${name}\n`)
   await cli.answer(
     { ...applied, dataDir },

@@ -3,7 +3,13 @@
 import { dirname } from 'node:path'
 import { Command } from 'commander'
 import { type CodedError, LIMITS } from '../../../../base/index.ts'
-import { pathNameKind, pathVariable, Refused, switchKind, textKind } from '../../../../base/values/index.ts'
+import {
+  pathNameKind,
+  pathVariableName,
+  Refused,
+  switchKind,
+  textKind,
+} from '../../../../base/values/index.ts'
 import { absolutePath, type Cli, startsInNamedPath } from '../../../../cli/index.ts'
 import { SCHEDULE_NAME, type ScheduleInput } from '../../spec.ts'
 import { CRON, ZONE } from '../../timetable.ts'
@@ -134,5 +140,5 @@ const SHELL_PART =
 /** Replaces `@NAME` with a shell variable, so that spaces and quotes in the path stay literal. Like `~`, a quoted name is not expanded. */
 export const expandNamedPathsForShell = (line: string, names: readonly string[]): string =>
   line.replace(SHELL_PART, (whole, name: string | undefined) =>
-    name !== undefined && names.includes(name) ? `"$${pathVariable(name)}"` : whole,
+    name !== undefined && names.includes(name) ? `"$${pathVariableName(name)}"` : whole,
   )

@@ -2,14 +2,14 @@
 
 import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import { findClosestWord, parseValueOrThrow, type ValueKind } from '../../../../base/values/index.ts'
-import { OptionValues } from '../../../../cli/index.ts'
+import { TomlOptionParser } from '../../../../cli/index.ts'
 import { lineOfKey, parseToml, readTextFile } from '../../../../node/text-files/index.ts'
 
 type Table = Readonly<Record<string, unknown>>
 
 export class MeshFileSection {
   readonly table: Table
-  readonly values: OptionValues = new OptionValues((key, got, accepts) =>
+  readonly values: TomlOptionParser = new TomlOptionParser((key, got, accepts) =>
     this.flaw(`invalid ${key} "${got}": expected ${accepts}`, ...key.split('.')),
   )
   private readonly file: { readonly path: string; readonly text: string }
