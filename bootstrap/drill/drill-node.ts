@@ -61,6 +61,13 @@ export class DrillNode {
     await this.node.end(signal)
   }
 
+  /** Kills only the node's process. Its detached tasks go on. */
+  async crash(): Promise<void> {
+    this.isUp = false
+    this.isStopped = false
+    await this.node.crash()
+  }
+
   /** Whether the node ended by itself, for example because its disk was full. */
   get hasEnded(): boolean {
     return this.isUp && !isAlive(this.node.pid)

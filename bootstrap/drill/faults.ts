@@ -42,7 +42,7 @@ const fault = (name: string, happens: Fault['happens'], needsIsolation = false):
 
 /** Sends SIGKILL, and restarts the node while the leases are still valid. */
 async function crash(node: DrillNode, { release }: FaultScene, awayMs = RESTART_MS): Promise<void> {
-  await node.end('SIGKILL')
+  await node.crash()
   release()
   await sleep(awayMs)
   await node.up()
