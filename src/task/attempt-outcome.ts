@@ -10,6 +10,7 @@ import { describeSleepCause } from './after-sleep.ts'
 import {
   explainNoRestart,
   isContainerProblem,
+  isExemptFromAttemptLimit,
   mayStartNewAttempt,
   recordMeshCausedStop,
 } from './beginning-again.ts'
@@ -146,6 +147,7 @@ export class AttemptOutcome {
     if (recorder.record.cancelRequested && outcome.quiet) return recorder.cancelled()
     if (attempt.needsReport) return this.endsUnproven(outcome)
     this.recordHowItEnded(outcome)
+    if (isExemptFromAttemptLimit(recorder.record, outcome)) attempt.exemptFromLimit()
     const isAfterSleep = this.describeSleep(outcome) !== undefined
     recorder.update(recordMeshCausedStop(recorder.record, outcome, isAfterSleep))
     // The task's files or image were still being transferred, so the command has not started.
@@ -193,7 +195,7 @@ export class AttemptOutcome {
     // A late lease renewal or a killed guardian is not the fault of the task or its client, so the task may run again.
     const isAccident = outcome.cause === 'lease-lost' || outcome.cause === 'guardian-lost'
     if (attached && isAccident && mayGoOn) return fallback.begin('local_execution_ended', detail)
-    if (!attached && mayGoOn) return place({ detail })
+    if ((!attached || outcome.isYielded === true) && mayGoOn) return place({ detail })
     const reason = outcome.cause === 'worker-restarted' ? 'submitter_restarted' : 'local_execution_ended'
     recorder.finish('failed', { reason, error: detail })
   }

@@ -51,12 +51,21 @@ export const wasEndedByWorkerRestart = ({ attempt }: TaskRecord): boolean =>
 
 /** Whether a task pinned to a machine restarts there after a loss. A command that has started is rerun only with retries or a checkpoint. */
 export function restartsOnRequestedNode(record: TaskRecord): boolean {
-  const { attempt, reason, retries, work } = record
-  if (!waitsForRequestedNode(record) || !LOSSES.has(reason) || attempt?.isRevoked === true) return false
-  return (
-    attempt?.isUnbegun === true || retries !== undefined || readUploadedFolder(work)?.checkpoint !== undefined
-  )
+  const { attempt, reason } = record
+  if (!waitsForRequestedNode(record) || attempt?.isRevoked === true) return false
+  if (attempt?.outcome?.isYielded === true) return true
+  return LOSSES.has(reason) && (attempt?.isUnbegun === true || isRepeatable(record))
 }
+
+const isRepeatable = ({ retries, work }: TaskRecord): boolean =>
+  retries !== undefined || readUploadedFolder(work)?.checkpoint !== undefined
+
+/**
+ * Whether an ended attempt is left out of the attempt limit. A shutdown still counts for a task without retries or a checkpoint, so that
+ * a command that reboots its machine does not do so for ever.
+ */
+export const isExemptFromAttemptLimit = (record: TaskRecord, { cause, quiet, isYielded }: Outcome): boolean =>
+  quiet && (isYielded === true || (cause === 'node-stopping' && isRepeatable(record)))
 
 /** Adds the end cause to `stops` if the mesh caused it. @param isAfterSleep the worker or the submitter slept. @returns the changed fields. */
 export function recordMeshCausedStop(

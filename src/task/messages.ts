@@ -202,6 +202,8 @@ export const outcomeSchema = z.object({
   errorCode: z.string().max(LIMITS.idBytesMax).optional(),
   /** Additive: an admin has cancelled the task at its worker, and the submitter does not know it yet. */
   isCancelledHere: z.literal(true).optional(),
+  /** Additive: the command was stopped because the owner of the worker uses its GPU. */
+  isYielded: z.literal(true).optional(),
   /** Additive: the kernel ended the command for lack of memory. */
   outOfMemory: z.literal(true).optional(),
   /** Additive: processes that were killed because the command left them running. */

@@ -159,6 +159,10 @@ export class NewestAttempt {
     this.sendEnvelope()
   }
 
+  exemptFromLimit(): void {
+    this.recorder.update({ declined: (this.recorder.record.declined ?? 0) + 1 })
+  }
+
   /** Records that the attempt can never execute again. */
   markTerminated(): void {
     if (this.mayExecute) this.change({ mayExecute: false })

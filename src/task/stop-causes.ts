@@ -34,7 +34,10 @@ export const STOP_CAUSE_OUTCOMES = {
   'gpu-yielded': {
     cause: 'drain-deadline',
     error: 'the owner of the worker started to use the GPU of the task',
+    isYielded: true,
   },
-} as const satisfies Readonly<Record<string, Pick<Outcome, 'cause' | 'error' | 'isCancelledHere'>>>
+} as const satisfies Readonly<
+  Record<string, Pick<Outcome, 'cause' | 'error' | 'isCancelledHere' | 'isYielded'>>
+>
 
 export type StopCause = keyof typeof STOP_CAUSE_OUTCOMES

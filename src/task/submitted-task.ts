@@ -371,7 +371,7 @@ export class SubmittedTask {
   /** Another task took the cores or memory first, so this refusal does not count against the attempt limit. */
   private waitInLine(reason: Shortage['reason']): void {
     const { peer, nodeId } = this.attempt.current
-    this.recorder.update({ declined: (this.record.declined ?? 0) + 1 })
+    this.attempt.exemptFromLimit()
     this.place({ detail: `${nodeId} refused: ${reason}`, short: { peer, reason } })
   }
 
@@ -394,8 +394,8 @@ export class SubmittedTask {
     const refusedBy = [...this.record.refusedBy, peer]
     this.recorder.update({ refusedBy })
     const why = `${nodeId} ${what}`
-    if (waits && this.attempt.current.isUnbegun === true)
-      this.recorder.update({ declined: (this.record.declined ?? 0) + 1 })
+    if ((waits || this.isPlacedAnew) && this.attempt.current.isUnbegun === true)
+      this.attempt.exemptFromLimit()
     if (waits || this.isPlacedAnew) return this.place({ detail: why })
     if (this.attempt.isAtHome) return this.recorder.finish('failed', { reason, error: `this node ${what}` })
     if (refusedBy.length < PLACEMENTS_MAX && this.record.on === undefined) return this.place({ detail: why })

@@ -268,7 +268,7 @@ const recordSchema = z.object({
   isAbandoned: z.boolean().optional(),
   /** How many times the task was offered, including to the submitter itself. */
   attempts: z.number().default(0),
-  /** Refused offers after which the task kept waiting. They do not count toward the attempt limit. */
+  /** Attempts that do not count toward the attempt limit: refused offers after which the task kept waiting, yielded GPUs and shutdowns. */
   declined: z.number().optional(),
   /** The causes for which the mesh itself ended attempts. */
   stops: z.array(endCauseSchema).default([]),

@@ -29,6 +29,10 @@ interface Ending {
 const RUN_ENDS = { completed: 'complete', failed: 'error', cancelled: 'cancelled' } as const
 type FinalState = keyof typeof RUN_ENDS
 
+/** A full list keeps its first entry and the newest ones. */
+const withSpaceForOne = <Entry>(entries: readonly Entry[]): readonly Entry[] =>
+  entries.length >= LIMITS.taskHistoryMax ? entries.toSpliced(1, 1) : entries
+
 export class TaskRecorder {
   private current: TaskRecord
   private effects: SubmitterEffect[] = []
@@ -93,7 +97,7 @@ export class TaskRecorder {
   /** @param agoMs for a change that the worker reports late. */
   addRunState(state: RunState, agoMs = 0): void {
     const { runs } = this.current
-    this.update({ runs: [...runs, { state, atUnixMs: this.timeAgo(agoMs) }] })
+    this.update({ runs: [...withSpaceForOne(runs), { state, atUnixMs: this.timeAgo(agoMs) }] })
   }
 
   private timeAgo(agoMs: number): UnixMs {
@@ -150,8 +154,7 @@ export class TaskRecorder {
       reason: reason ?? this.current.reason,
       detail,
     }
-    const kept = history.length >= LIMITS.taskHistoryMax ? history.toSpliced(1, 1) : history
-    this.update({ history: [...kept, change] })
+    this.update({ history: [...withSpaceForOne(history), change] })
     return change
   }
 }
