@@ -24,6 +24,7 @@ import { untilConnected } from './support/conditions.ts'
 const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8')
 const [HEAD, ...CELLS] = read('python/programs.py').split(/^# %% /m)
 const PROGRAMS = CELLS.map((cell) => [cell.slice(0, cell.indexOf('\n')), `${HEAD}# ${cell}`] as const)
+const DEFAULT_PROGRAMS = 45
 const recipe = (name: string) =>
   new RegExp(`### ${name}.*?\`\`\`python\n(.*?)\`\`\``, 's').exec(read('../../docs/guides/python.md'))?.[1] ??
   ''
@@ -99,7 +100,7 @@ describe.runIf(existsSync(PYTHON) && spawnSync('unshare', ['--mount', 'true']).s
       return { said, ended }
     }
 
-    it.each(PROGRAMS)('%s', async (title, source) => {
+    async function compareWithHome(title: string, source: string) {
       const [, warning] = /\[says (.*)]/.exec(title) ?? []
       const { out, err } = await start(source).ended()
       if (warning !== undefined) return expect(err).toContain(warning)
@@ -108,7 +109,10 @@ describe.runIf(existsSync(PYTHON) && spawnSync('unshare', ['--mount', 'true']).s
       expect(atHome.out).not.toBe('')
       expect(out).toBe(atHome.out)
       if (!source.includes('files=True')) expect(err).not.toContain('warning')
-    })
+    }
+
+    it.each(PROGRAMS.slice(0, DEFAULT_PROGRAMS))('%s', compareWithHome)
+    it.each(PROGRAMS.slice(DEFAULT_PROGRAMS))('%s', NIGHTLY, compareWithHome)
 
     it(
       'a global model of PyTorch, its gradients and its optimizer train as in a fork',
