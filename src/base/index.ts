@@ -58,6 +58,7 @@ export {
   QUEUE_MODES,
   type Resources,
   resourcesSchema,
+  restartsAlways,
   taskRequirementsSchema,
   WORK_TYPES,
   type WorkType,

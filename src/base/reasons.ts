@@ -426,6 +426,10 @@ export const REASONS = {
     'the command has failed, and is repeated after a pause',
     '`populi logs` shows its output, and `populi cancel` ends the retries',
   ),
+  restart_pause: reason(
+    'the command has ended, and `--restart always` starts it again after a pause',
+    '`populi logs` shows its output, and `populi cancel` ends the task',
+  ),
   dependency_unfinished: reason(
     'the task has to wait for the tasks that `--after` names',
     '`populi tasks` lists them',

@@ -55,6 +55,10 @@ const declaredResourcesSchema = z.object({
 })
 export type Resources = Readonly<z.output<typeof declaredResourcesSchema>>
 
+/** Whether a task has `--restart always`. */
+export const restartsAlways = (resources: Resources | undefined): boolean =>
+  resources?.extra?.['restart'] === 'always'
+
 /** A GPU requirement without `gpus` implies one GPU. */
 export const resourcesSchema = declaredResourcesSchema.transform((needed): Resources => {
   const { gpus, gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed

@@ -60,6 +60,8 @@ export interface ContainerSpec {
   readonly imageId?: string | undefined
   /** Runs the command in the existing container of the given execution. */
   readonly inside?: ExecutionId | undefined
+  /** Containers with the same key share the volumes that their image declares. Without it, the volumes are removed with the container. */
+  readonly volumeKey?: string | undefined
   /** NVIDIA GPUs by UUID. AMD GPUs are passed as `deviceFiles`. */
   readonly gpus?: readonly string[] | undefined
   readonly deviceFiles?: readonly DeviceFile[] | undefined

@@ -189,6 +189,7 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     survivors: execution.guardian,
     functions: execution.functions,
     images: execution.images,
+    volumes: execution.containers,
     loginPath: execution.loginPath,
     devices: execution.gpus,
     machine: execution.meter,

@@ -1,6 +1,6 @@
 /**
  * Decides what the end of an attempt means for its task. An outcome about the task itself (its exit code, a deadline
- * that its user set) is final, unless the task has a retry left.
+ * that its user set) is final, unless the task has a retry left or `--restart always`.
  * An outcome about a machine leads to another attempt, unless no attempt is left or the
  * program that reads the output is gone. An attempt that was given up before changes nothing.
  */
@@ -15,11 +15,12 @@ import {
   recordMeshCausedStop,
 } from './beginning-again.ts'
 import type { FallbackWait } from './fallback-wait.ts'
-import { nextRetry } from './holds.ts'
+import { beginRestartPause, nextRetry } from './holds.ts'
 import { type EndCause, isTaskEndingCause, type Outcome } from './messages.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
 import type { TaskResultMessage } from './offer-events.ts'
 import { LATE_REPORT_MS } from './run-states.ts'
+import { hasEndlessAttempts } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 import { isGroupRankWork, readUploadedFolder } from './work.ts'
 
@@ -120,17 +121,24 @@ export class AttemptOutcome {
   private beginsRetry(outcome: Outcome): boolean {
     const { recorder, attempt } = this.parts
     const retries = nextRetry(recorder.record, outcome, recorder.now.wall)
-    if (retries === undefined) return false
+    if (this.restartsAfter(outcome)) beginRestartPause(recorder, outcome)
+    else if (retries === undefined) return false
     const { nodeId } = attempt.current
     const { exitCode, signal, outOfMemory } = outcome
     recorder.update({ retries, error: undefined })
     const how = outOfMemory ? 'for lack of memory' : `with ${signal ?? `exit code ${exitCode}`}`
     const detail =
       outcome.cause === 'exited'
-        ? `it failed on ${nodeId} ${how}`
+        ? `it ${exitCode === 0 ? 'ended' : 'failed'} on ${nodeId} ${how}`
         : `it could not start on ${nodeId}: ${outcome.error}`
     this.placeAgain(outcome, detail)
     return true
+  }
+
+  private restartsAfter({ cause, quiet }: Outcome): boolean {
+    const { record } = this.parts.recorder
+    const isOwnEnd = cause === 'exited' || cause === 'spawn-failed'
+    return hasEndlessAttempts(record) && isOwnEnd && quiet && !record.cancelRequested
   }
 
   /** The worker considers the outcome final and does not release a lease that it never renewed, so this node takes the lease back. */
@@ -149,7 +157,7 @@ export class AttemptOutcome {
     this.recordHowItEnded(outcome)
     if (isExemptFromAttemptLimit(recorder.record, outcome)) attempt.exemptFromLimit()
     const isAfterSleep = this.describeSleep(outcome) !== undefined
-    recorder.update(recordMeshCausedStop(recorder.record, outcome, isAfterSleep))
+    recordMeshCausedStop(recorder, outcome, isAfterSleep)
     // The task's files or image were still being transferred, so the command has not started.
     const { work, demand } = recorder.record
     const isUnbegun =

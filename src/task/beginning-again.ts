@@ -3,9 +3,11 @@
  * its owner says little about the next attempt. But when the mesh has ended a task three times for the same reason, a
  * fourth attempt would most likely end in the same way.
  */
-import { type ErrorCode, LIMITS, type Reason } from '../base/index.ts'
+import { type ErrorCode, LIMITS, type Reason, restartsAlways } from '../base/index.ts'
+import { beginRestartPause } from './holds.ts'
 import type { EndCause, Outcome } from './messages.ts'
-import type { TaskRecord } from './task-record.ts'
+import { hasEndlessAttempts, type TaskRecord } from './task-record.ts'
+import type { TaskRecorder } from './task-recorder.ts'
 import { isGroupRankWork, isInteractiveOrNested, readUploadedFolder } from './work.ts'
 
 /** End causes that come from the mesh, not from a user or the task itself. */
@@ -34,6 +36,7 @@ export const isContainerProblem = (outcome: Outcome | undefined): outcome is Out
 export function mayStartNewAttempt(record: TaskRecord): boolean {
   const { work, attempts, declined = 0, stops, retries, inputRead = 0 } = record
   if (isInteractiveOrNested(work) || isGroupRankWork(work) || inputRead > 0) return false
+  if (hasEndlessAttempts(record)) return true
   const losses = attempts - declined - (retries?.failedOn.length ?? 0)
   return losses < LIMITS.taskAttemptsMax && stops.every((cause) => !isTooOften(stops, cause))
 }
@@ -52,13 +55,16 @@ export const wasEndedByWorkerRestart = ({ attempt }: TaskRecord): boolean =>
 /** Whether a task pinned to a machine restarts there after a loss. A command that has started is rerun only with retries or a checkpoint. */
 export function restartsOnRequestedNode(record: TaskRecord): boolean {
   const { attempt, reason } = record
+  if (hasEndlessAttempts(record)) return true
   if (!waitsForRequestedNode(record) || attempt?.isRevoked === true) return false
   if (attempt?.outcome?.isYielded === true) return true
   return LOSSES.has(reason) && (attempt?.isUnbegun === true || isRepeatable(record))
 }
 
-const isRepeatable = ({ retries, work }: TaskRecord): boolean =>
-  retries !== undefined || readUploadedFolder(work)?.checkpoint !== undefined
+const isRepeatable = ({ retries, work, demand }: TaskRecord): boolean =>
+  retries !== undefined ||
+  restartsAlways(demand.resources) ||
+  readUploadedFolder(work)?.checkpoint !== undefined
 
 /**
  * Whether an ended attempt is left out of the attempt limit. A shutdown still counts for a task without retries or a checkpoint, so that
@@ -67,14 +73,15 @@ const isRepeatable = ({ retries, work }: TaskRecord): boolean =>
 export const isExemptFromAttemptLimit = (record: TaskRecord, { cause, quiet, isYielded }: Outcome): boolean =>
   quiet && (isYielded === true || (cause === 'node-stopping' && isRepeatable(record)))
 
-/** Adds the end cause to `stops` if the mesh caused it. @param isAfterSleep the worker or the submitter slept. @returns the changed fields. */
-export function recordMeshCausedStop(
-  { stops }: TaskRecord,
-  { cause, quiet }: Outcome,
-  isAfterSleep: boolean,
-): Pick<TaskRecord, 'stops'> {
+/** Counts an end that the mesh caused. A task with endless attempts pauses instead. @param isAfterSleep the worker or the submitter slept. */
+export function recordMeshCausedStop(recorder: TaskRecorder, outcome: Outcome, isAfterSleep: boolean): void {
+  const { record } = recorder
   // Not counted: an end without proof of termination, which may be reported twice, and a sleep, which may happen every night.
-  return { stops: quiet && !isAfterSleep && BY_THE_MESH.has(cause) ? [...stops, cause] : stops }
+  const counts = outcome.quiet && !isAfterSleep && BY_THE_MESH.has(outcome.cause)
+  if (!hasEndlessAttempts(record)) {
+    if (counts) recorder.update({ stops: [...record.stops, outcome.cause] })
+  } else if (counts) beginRestartPause(recorder, outcome)
+  else recorder.update({ restartPause: undefined })
 }
 
 /** A suffix for the error text that says why the task is not restarted. Empty while it may still restart. */

@@ -7,12 +7,13 @@ import { formatArrayProgress, isArrayRunning } from './task-array.ts'
 import type { TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
-export const isTaskOnHold = ({ after = [], retries, array }: TaskRecord): boolean =>
-  after.length > 0 || retries?.atUnixMs !== undefined || array !== undefined
+export const isTaskOnHold = ({ after = [], retries, restartPause, array }: TaskRecord): boolean =>
+  after.length > 0 || (retries?.atUnixMs ?? restartPause?.untilUnixMs) !== undefined || array !== undefined
 
 export function describeTaskHold({
   after = [],
   retries,
+  restartPause,
   array,
 }: TaskRecord): { readonly reason: Reason; readonly detail: string } | undefined {
   const [first] = after
@@ -21,6 +22,11 @@ export function describeTaskHold({
     return { reason: 'dependency_unfinished', detail: `waits for task ${first.taskId}${more}` }
   }
   if (array !== undefined) return { reason: 'array_at_work', detail: formatArrayProgress(array) }
+  if (restartPause?.untilUnixMs !== undefined)
+    return {
+      reason: 'restart_pause',
+      detail: `waits ${formatDuration(restartPause.ms)} before it starts again`,
+    }
   if (retries?.atUnixMs === undefined) return undefined
   const retry = retries.failedOn.length
   return {
@@ -49,17 +55,31 @@ export function nextRetry(
   return atUnixMs < deadlineUnixMs ? { max: retries.max, failedOn, atUnixMs } : undefined
 }
 
+export function beginRestartPause(recorder: TaskRecorder, { ranMs = 0 }: Outcome): void {
+  const [min, max] = [LIMITS.restartPauseMsMin, LIMITS.restartPauseMsMax]
+  const last = recorder.record.restartPause
+  const ms = last === undefined || ranMs >= max ? min : Math.min(2 * last.ms, max)
+  recorder.update({ restartPause: { ms, untilUnixMs: unixMs(recorder.now.wall + ms) } })
+}
+
+function endPauseIfDue(recorder: TaskRecorder): boolean {
+  const { retries, restartPause } = recorder.record
+  const until = retries?.atUnixMs ?? restartPause?.untilUnixMs
+  if (until === undefined || recorder.now.wall < until) return false
+  if (retries !== undefined) recorder.update({ retries: { max: retries.max, failedOn: retries.failedOn } })
+  if (restartPause !== undefined) recorder.update({ restartPause: { ms: restartPause.ms } })
+  return true
+}
+
 /** @returns whether a hold has ended, so that the task is to be placed. */
 export function applyHoldEvent(
   recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: 'hold-checked' | 'dependency-ended' }>,
 ): boolean {
-  const { state, retries, after = [] } = recorder.record
+  const { state, after = [] } = recorder.record
   if (event.type === 'hold-checked') {
     if (state !== 'queued' || isArrayRunning(recorder.record) || recorder.endsAtDeadline()) return false
-    if (retries?.atUnixMs === undefined || recorder.now.wall < retries.atUnixMs) return false
-    recorder.update({ retries: { max: retries.max, failedOn: retries.failedOn } })
-    return true
+    return endPauseIfDue(recorder)
   }
   if (event.failure !== undefined) {
     recorder.finish('cancelled', { reason: 'dependency_failed', error: event.failure })

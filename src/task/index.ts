@@ -92,6 +92,7 @@ export {
   type EarlierAttempt,
   encodeTaskRecord,
   type Fallback,
+  hasEndlessAttempts,
   isFinal,
   isInInterruptGracePeriod,
   knownOutputEndOf,

@@ -4,6 +4,7 @@ import {
   type NodeId,
   type PeerId,
   type Reason,
+  restartsAlways,
   TASK_STATES,
   type TaskId,
   taskRequirementsSchema,
@@ -227,6 +228,8 @@ const recordSchema = z.object({
   retries: z
     .object({ max: z.number(), failedOn: z.array(branded<PeerId>()), atUnixMs: unixMs.optional() })
     .optional(),
+  /** For `--restart always`: the length of the last pause, and its end while it lasts. */
+  restartPause: z.object({ ms: z.number(), untilUnixMs: unixMs.optional() }).optional(),
   /** The dependencies that have not ended yet. */
   after: z
     .array(z.object({ taskId: branded<TaskId>(), anyEnd: z.boolean() }))
@@ -329,6 +332,10 @@ export function knownOutputEndOf(record: TaskRecord): number {
 export function asksForResources({ demand }: Pick<TaskRecord, 'demand'>): boolean {
   return Object.keys(demand.resources ?? {}).length > 0
 }
+
+/** `--restart always` takes effect with the first start, so that a mistyped command fails at once. */
+export const hasEndlessAttempts = ({ demand, starts }: TaskRecord): boolean =>
+  starts > 0 && restartsAlways(demand.resources)
 
 /** Whether the task was interrupted, and neither a plain cancel nor a revocation has followed. */
 export const isInInterruptGracePeriod = ({ isInterrupted, isEscalated, attempt }: TaskRecord): boolean =>

@@ -147,6 +147,33 @@ describe('3 real nodes, and two workers with engines', NIGHTLY, () => {
     },
   )
 
+  it.each(ENGINES)('`--restart always` keeps a volume of %s until the task is cancelled', async (engine) => {
+    const image = `${REGISTRY}/with-volume`
+    const changes = ['--change', 'ENV PATH=/bin', '--change', 'VOLUME /tmp']
+    await theLab().asAccount([engine, 'import', ...changes, join(theLab().folder, 'image.tar'), image])
+    const script =
+      'echo >>/tmp/starts; [ $(wc -l </tmp/starts) -ge 2 ] && echo ready $(wc -l </tmp/starts) && sleep 600'
+    const id = await begin([
+      '--on',
+      engine,
+      '--restart',
+      'always',
+      '--image',
+      image,
+      '--',
+      'sh',
+      '-c',
+      script,
+    ])
+    await node(engine).end('SIGKILL')
+    await node(engine).up()
+    await expect.poll(async () => (await populi(['logs', id])).out).toContain('ready 3')
+    const volumes = () => theLab().asAccount([engine, 'volume', 'ls', '--quiet'])
+    expect(await volumes()).toContain(id)
+    await populi(['cancel', id])
+    await expect.poll(volumes, { interval: 1000 }).toBe('')
+  })
+
   it('`--retries` repeats a pull that has failed', async () => {
     const id = (
       await populi(['submit', '--on', 'docker', '--retries', '1', '--image=127.0.0.1:5001/x', '--', 'true'])

@@ -1,5 +1,5 @@
 /** Promise P10 on whole nodes in virtual time. Tasks are submitted on `a`, and a lease lasts 3 s. */
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { LOG_FEATURES } from '../../src/authority/index.ts'
 import { nodeId, present, silentLogger, unixMs } from '../../src/base/index.ts'
 import { statisticsOfTask } from '../../src/features/rollout/node/statistics.ts'
@@ -9,6 +9,7 @@ import { describeTaskState } from '../../src/node/submitter/explaining.ts'
 import { resolveFallbackPolicy } from '../../src/node/submitter/placing.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
 import { taskView } from '../../src/node/submitter/task-views.ts'
+import { NO_FILES } from '../../src/node/worker/worker-context.ts'
 import { deriveMemberTaskId } from '../../src/task/index.ts'
 import { done, expel } from './support/expelling.ts'
 import { numbered, type Options, printed, TaskScene } from './support/task-scene.ts'
@@ -353,6 +354,48 @@ describe('3 voters: the worker restarts', () => {
     await run(3000)
     expect(recordOf(task).starts).toBe(2)
     expect(await scene.finish(task)).toMatchObject({ state: 'completed', retries: { failedOn: [] } })
+  })
+
+  it('a bound task does not wait for a lease that its worker has failed to release', async () => {
+    scene = await TaskScene.start({ leaseTtlMs: 120_000 })
+    await scene.leadByC()
+    const task = await running(['sleep', '60000'], { on: 'b', retries: 1 })
+    await run(2000)
+    scene.mesh.kill('b')
+    await scene.mesh.boot('b')
+    scene.mesh.get('b').node.client.stop()
+    await run(10_000)
+    expect(recordOf(task)).toMatchObject({ state: 'running', starts: 2, attempt: { serial: 2 } })
+    await scene.finish(task)
+    await run(120_000)
+  })
+
+  it('a task with --restart always outlasts 12 crashes, and its folder is freed after a cancel that the worker has missed', async () => {
+    await start()
+    scene.mesh.facts.set('b', { features: [...LOG_FEATURES.known, 'option:restart'] })
+    await run(2000)
+    const demand = { resources: { extra: { restart: 'always' } } }
+    const folder = { path: '/notes', also: [], deletes: false }
+    const task = scene.submit(['fail', '5000'], { on: 'b', attached: false, mayBind: true, demand, folder })
+    for (let count = 0; count < 12; count++) {
+      await run(4000)
+      scene.mesh.kill('b')
+      await scene.mesh.boot('b')
+    }
+    const [collect, releaseCopy] = [vi.fn(), vi.fn()]
+    const spy = () => scene.mesh.get('b').node.hooks.add({ taskFiles: { ...NO_FILES, collect, releaseCopy } })
+    spy()
+    await run(60_000)
+    await scene.untilState(task, 'queued')
+    expect(recordOf(task).starts).toBeGreaterThan(12)
+    expect([collect.mock.calls, releaseCopy.mock.calls]).toEqual([[], []])
+    scene.mesh.kill('b')
+    await cancel(task, false)
+    await scene.mesh.boot('b')
+    spy()
+    await run(30_000)
+    expect(releaseCopy).toHaveBeenCalledOnce()
+    expect(recordOf(task).folder?.home?.state).toBe('kept')
   })
 
   it('a task with --fallback wait waits for a worker that was shut down in order', async () => {

@@ -49,6 +49,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
     label: ['big', ['big']],
     path: ['data', ['data']],
     greet: ['all', 'all'],
+    restart: ['always', 'always'],
     'work-type': ['agent', 'agent', 'task.demand.workType'],
     priority: ['7', 7, 'worker.priority'],
     'no-wait': [true, true, 'task.demand.noWait'],

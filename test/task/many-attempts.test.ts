@@ -1,8 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { type LeaseId, LIMITS, nodeId } from '../../src/base/index.ts'
+import { checkRestartRequest } from '../../src/node/submitter/new-task.ts'
 import type { Outcome, TaskRecord } from '../../src/task/index.ts'
 import { STOP_CAUSE_OUTCOMES } from '../../src/task/stop-causes.ts'
-import { endedBy, granted, HOME, result, SubmitterScript, WORKER } from './support.ts'
+import { endedBy, exited, granted, HOME, restarted, result, SubmitterScript, WORKER } from './support.ts'
 
 function submit(options: Partial<TaskRecord>): SubmitterScript {
   const script = new SubmitterScript({ on: 'worker', attached: false, mayBind: true, ...options })
@@ -45,5 +46,51 @@ describe('the attempt limit', () => {
     const script = submit(options)
     for (let count = 0; count < 30; count++) attempt(script, endedBy(cause))
     expect(script.task.record.starts).toBe(starts)
+  })
+})
+
+describe('--restart always', () => {
+  const demand = { resources: { extra: { restart: 'always' } } }
+
+  function pauseAfter(script: SubmitterScript, outcome: Outcome): number {
+    attempt(script, outcome)
+    const ms = script.task.record.restartPause?.ms ?? 0
+    script.now += ms
+    script.do({ type: 'hold-checked' })
+    return ms
+  }
+
+  it('doubles the pause up to a limit, and resets it after a long run', () => {
+    const script = submit({ demand })
+    const seconds = Array.from({ length: 11 }, () => pauseAfter(script, exited(1)) / 1000)
+    expect(seconds).toEqual([1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300])
+    expect(pauseAfter(script, { ...exited(1), ranMs: LIMITS.restartPauseMsMax })).toBe(1000)
+    expect(pauseAfter(script, endedBy('guardian-lost'))).toBe(2000)
+    expect(pauseAfter(script, endedBy('worker-restarted'))).toBe(0)
+  })
+
+  it('keeps a small record over 3,000 attempts with all kinds of ends', () => {
+    const script = submit({ demand })
+    const causes = ['spawn-failed', 'guardian-lost', 'node-stopping', 'worker-restarted'] as const
+    for (let round = 0; round < 500; round++)
+      for (const outcome of [exited(0), exited(1), ...causes.map(endedBy)]) pauseAfter(script, outcome)
+    expect(restarted(script).task.record).toMatchObject({ attempts: 3000, finalResults: 0 })
+    expect(JSON.stringify(script.written).length).toBeLessThan(25_000)
+  })
+
+  it.each([
+    ['the first start fails', endedBy('spawn-failed')],
+    ['its deadline has passed', endedBy('timeout')],
+    ['a process may be left', { ...exited(1), quiet: false }],
+  ])('fails when %s', (_, outcome) => {
+    const script = submit({ demand })
+    attempt(script, outcome)
+    expect(script.state).toBe('failed')
+  })
+
+  it('is refused without --on, and with an option that contradicts it', () => {
+    const request = { argv: ['true'], env: {}, demand, cwd: undefined, on: undefined, timeoutMs: undefined }
+    expect(() => checkRestartRequest(request)).toThrow('--on')
+    expect(() => checkRestartRequest({ ...request, on: 'desk', retries: 1 })).toThrow('--retries')
   })
 })

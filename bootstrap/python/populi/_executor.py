@@ -81,6 +81,9 @@ class Executor(futures.Executor):
         for name in _ONLY_FOR_SUBMIT:
             if options.get(name) or (name == "machines" and request.get(name)):
                 raise ValueError(f"an Executor cannot use `{name}`; populi.submit can")
+        resources = request["demand"].get("resources") or {}
+        if "restart" in resources.get("extra", {}):
+            raise ValueError("an Executor cannot use `restart`; populi.submit can")
         for name in ("array", "after"):
             if request.pop(name, None):
                 say(f"warning: a pool ignores `{name}` of the project file")

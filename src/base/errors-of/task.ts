@@ -57,6 +57,18 @@ export const TASK_ERRORS = {
     4,
     'stop the node with `populi down`, and start it with `populi up --groups`; in populi.toml, that is `groups = true` under `[placement]`',
   ),
+  'task.restart_needs_node': entry(
+    '`--restart always` needs `--on`, because the folder and volumes of the task stay on one machine',
+    400,
+    2,
+    'add `--on` with a name from `populi nodes`',
+  ),
+  'task.not_for_restart': entry(
+    '`{option}` does not work together with `--restart always`',
+    400,
+    2,
+    'leave one of the two out',
+  ),
   'task.not_for_groups': entry(
     '`{option}` does not work together with `--machines`',
     400,

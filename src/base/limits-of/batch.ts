@@ -8,6 +8,12 @@ export const BATCH_LIMITS = {
   retryPauseMsMin: 30_000,
   /** The longest pause before a retry. */
   retryPauseMsMax: 3_600_000,
+  /** The pause before `--restart always` starts a command again. It doubles while the command keeps ending early. */
+  restartPauseMsMin: 1000,
+  /** The longest pause of `--restart always`. After a run of this length, the pause is the shortest again. */
+  restartPauseMsMax: 300_000,
+  /** Tasks with `--restart always` whose folders and volumes one worker keeps. Further ones wait. */
+  restartingTasksMax: 256,
   /** Tasks that one task can wait for: as many as a node can have unfinished. More are refused. */
   dependenciesMax: 256,
   /** Members of one array. More are refused. */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, reservationOf, type TaskId, toCodedError } from '../../base/index.ts'
+import { CodedError, reservationOf, restartsAlways, type TaskId, toCodedError } from '../../base/index.ts'
 import { findControlSocket, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import type { Dependencies } from '../../node/task-options/index.ts'
 import { applyArrayOptions } from '../array-options.ts'
@@ -23,13 +23,15 @@ function keeperText(task: TaskView, request: RunRequest): string | undefined {
   if (endedUnixMs !== undefined) return undefined
   if (submitter === undefined) {
     const need = needText(task, request)
-    const repeats = (request.retries ?? 0) > 0 || request.folder?.checkpoint !== undefined
-    return need && noKeeper && (needsThisNode || repeats)
+    return need && noKeeper && (needsThisNode || repeats(request))
       ? `${need}\npopuli: no other machine keeps it (${noKeeper})`
       : need
   }
   return keptText(task)
 }
+
+const repeats = ({ retries = 0, folder, demand }: RunRequest): boolean =>
+  retries > 0 || folder?.checkpoint !== undefined || restartsAlways(demand?.resources)
 
 function keptText({ taskId, submitter, needsThisNode }: TaskView): string | undefined {
   if (submitter === undefined) return undefined
@@ -38,7 +40,7 @@ function keptText({ taskId, submitter, needsThisNode }: TaskView): string | unde
 }
 
 /** Says which machines have to stay on for a task that this machine keeps. */
-function needText(task: TaskView, { on, retries = 0, folder }: RunRequest): string | undefined {
+function needText(task: TaskView, request: RunRequest): string | undefined {
   const { needsThisNode, state, node, reason, waits, members, bound, endsWithinMs = 0 } = task
   if (state === 'leasing' && members === undefined)
     return 'the task waits on this machine for a lease, which needs a majority of the voters; `populi status` shows which are missing'
@@ -47,13 +49,12 @@ function needText(task: TaskView, { on, retries = 0, folder }: RunRequest): stri
   if (needsThisNode === 'waits_here')
     return waits !== undefined || members !== undefined || reason === 'session_busy'
       ? 'this machine starts the work in its turn, so nothing starts while it is suspended or off'
-      : `the task waits on this machine for ${on ?? 'a free node'}, so it does not start while this machine is suspended or off`
+      : `the task waits on this machine for ${request.on ?? 'a free node'}, so it does not start while this machine is suspended or off`
   if (needsThisNode === 'only_voter')
     return `the task needs a lease, and the voters have no majority without this machine: when it sleeps, ${node} has to end the task within ${duration(endsWithinMs)}`
   if (state === 'offered') return `this machine has to stay on until ${node} has started the task`
   if (state !== 'running') return undefined
-  const repeats = retries > 0 || folder?.checkpoint !== undefined
-  const again = repeats ? '; another attempt would begin only when this machine is on' : ''
+  const again = repeats(request) ? '; another attempt would begin only when this machine is on' : ''
   return bound === undefined
     ? `the task runs on ${node} and needs a majority of the voters, which they have without this machine, so it may be switched off${again}`
     : `the task runs on ${node}, and all other machines may be switched off${again}`

@@ -232,8 +232,9 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
     remarks.push(
       `the command deleted ${formatTruncatedList(stayed)}; here ${stayed.length === 1 ? 'it is' : 'they are'} kept, and \`--delete\` would delete ${stayed.length === 1 ? 'it' : 'them'}`,
     )
-  const kept = formatFileCountAndSize(home)
-  if (state === 'kept' && files > 0)
+  // There is no count if the task only deleted files, or ended between two attempts of `--restart always`.
+  const kept = files === 0 ? 'the results' : formatFileCountAndSize(home)
+  if (state === 'kept')
     remarks.push(
       `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + LIMITS.cancelledResultsKeptMs)}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,
     )

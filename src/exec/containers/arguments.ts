@@ -18,7 +18,13 @@ export interface ContainerPlan {
   readonly pipe: string | undefined
 }
 
+export interface NamedVolume {
+  readonly name: string
+  readonly path: string
+}
+
 interface CreatePlan extends ContainerPlan {
+  readonly volumes?: readonly NamedVolume[]
   readonly owner: string
   readonly gate: string
   /** The account of the node, as the container sees it. */
@@ -41,6 +47,9 @@ export function buildCreateArguments(plan: CreatePlan): readonly string[] {
     `--shm-size=${plan.sharedMemoryMib}m`,
     mount(plan.gate, GATE_MOUNT_PATH, true),
     ...(spec.folders ?? []).map(({ path, isNamedPath }) => mount(path, path, isConfined && isNamedPath)),
+    ...(plan.volumes ?? []).map(
+      (one) => `--mount=type=volume,source=${one.name},${csv(`target=${one.path}`)}`,
+    ),
     ...gpuArguments(engine, container.gpus ?? []),
     ...deviceArguments(plan),
     ...(memoryMib === undefined ? [] : [`--memory=${memoryMib}m`, `--memory-swap=${memoryMib}m`]),

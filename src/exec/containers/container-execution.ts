@@ -2,6 +2,7 @@
  * Runs one command in a container. The node creates the container, and the guardian runs the engine's client as an ordinary command. The
  * guardian signals the container directly, so stopping it does not depend on the engine.
  */
+
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { join } from 'node:path'
@@ -33,6 +34,7 @@ import {
 import { buildContainerName, containerGatePath, containerStateFolder } from './places.ts'
 import type { ContainerCleanup } from './removal.ts'
 import { writeToNamedPipe } from './variable-pipe.ts'
+import { planNamedVolumes } from './volumes.ts'
 
 /** How much initial error output is kept. If the container cannot start, the engine prints the reason there. */
 const HEAD_CHARS_MAX = 4096
@@ -184,7 +186,8 @@ export class ContainerExecution implements Execution {
 
   private async create(plan: Parameters<typeof buildCreateArguments>[0]): Promise<void> {
     const { engine, call } = this.context
-    const argv = [engine.path, ...buildCreateArguments(plan)] as const
+    const volumes = await planNamedVolumes(this.context, plan, this.over.signal)
+    const argv = [engine.path, ...buildCreateArguments({ ...plan, volumes })] as const
     const { isOk, stderr } = await call(argv, LIMITS.enginePrepareMsMax, this.over.signal)
     rmSync(plan.envFile, { force: true })
     if (!isOk) throw parseContainerStartError({ engine: engine.name, image: this.container.image }, stderr)

@@ -16,6 +16,7 @@ import { extractEngineError } from './engine-output.ts'
 import { Images } from './images.ts'
 import { buildContainerName } from './places.ts'
 import { ContainerCleanup } from './removal.ts'
+import { removeNamedVolumes } from './volumes.ts'
 import { StartedContainers, writeWrappers } from './wrappers.ts'
 
 /** How long the engine lookup is cached, and so how soon a newly installed engine is found. */
@@ -127,6 +128,12 @@ export class Containers {
       account: (signal) => this.account(engine, signal),
     }
     return this.track(new ContainerExecution(context, spec, spec.container, reader))
+  }
+
+  async removeVolumes(key: string): Promise<void> {
+    const { engine, call } = this
+    if (engine === undefined) throw new CodedError('container.no_engine')
+    await removeNamedVolumes({ engine, call, owner: this.init.guardian.owner }, key)
   }
 
   private runWrapped(spec: ExecutionSpec, reader: OutputReader): Execution {

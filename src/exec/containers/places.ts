@@ -7,7 +7,6 @@
 import { createHash } from 'node:crypto'
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ExecutionId } from '../../base/index.ts'
 
 /** The path of the gate inside the container. */
 export const GATE_MOUNT_PATH = '/.populi'
@@ -18,7 +17,7 @@ export const NODE_LABEL = 'populi.node'
 export const EXECUTION_LABEL = 'populi.execution'
 
 /** Unique among all nodes that share an engine. It begins with the id of the task, for a person who types `docker ps`. */
-export function buildContainerName(owner: string, executionId: ExecutionId): string {
+export function buildContainerName(owner: string, executionId: string): string {
   const hash = createHash('sha256').update(`${owner} ${executionId}`).digest('hex').slice(0, 12)
   return `populi-${/^\d*/.exec(executionId)?.[0]}-${hash}`
 }

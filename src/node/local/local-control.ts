@@ -57,7 +57,7 @@ import { countArrayMembers } from '../submitter/array-members.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
 import { buildExplanationView, describeTaskState } from '../submitter/explaining.ts'
 import { buildGroupTaskFields, validateGroupRequest } from '../submitter/group-request.ts'
-import { buildBatchTaskFields } from '../submitter/new-task.ts'
+import { buildBatchTaskFields, checkRestartRequest } from '../submitter/new-task.ts'
 import { checkRequestedNode, resolveFallbackPolicy } from '../submitter/placing.ts'
 import { buildRetryRequest } from '../submitter/repeated-task.ts'
 import type { Submission } from '../submitter/submission.ts'
@@ -560,6 +560,7 @@ export class LocalControl implements CoreHandlers {
     if (config.witness) throw new CodedError('node.witness')
     const { on, demand = {} } = request
     const known = registry.names()
+    checkRestartRequest(request)
     if (asked.machines !== undefined) {
       if (!config.hasGroups) throw new CodedError('task.groups_off')
       if (pickLauncher(asked) && !this.init.node.hooks.one('rankCommand'))

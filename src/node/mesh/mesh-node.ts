@@ -19,6 +19,7 @@ import {
   type PeerId,
   present,
   type Random,
+  type TaskId,
   toCodedError,
   type UnixMs,
 } from '../../base/index.ts'
@@ -91,9 +92,11 @@ import type { ByteStreams, Scheduler, StopTimer, Transport } from '../transport/
 import { TaskLink } from '../transport/task-link.ts'
 import { GroupSeats } from '../worker/group-seats.ts'
 import { type MachineMeter, Reservations } from '../worker/reservations.ts'
+import { RestartingTasks } from '../worker/restarting-tasks.ts'
 import { Worker } from '../worker/worker.ts'
 import type { ContainerImages, WorkerContext } from '../worker/worker-context.ts'
 import {
+  type ContainerVolumes,
   type Executor,
   type FunctionExecutor,
   NO_DEVICES,
@@ -128,6 +131,7 @@ export interface MeshNodeInit {
   readonly limitBlockers?: readonly LimitBlocker[]
   /** Absent when no program embeds the node. */
   readonly functions?: FunctionExecutor
+  readonly volumes?: ContainerVolumes
   /** Absent for a machine without GPUs. */
   readonly devices?: TaskDevices
   /** Absent where nothing can be reserved, as in most simulations. */
@@ -200,6 +204,7 @@ export class MeshNode {
   private readonly answer: ReturnType<typeof serveAuthority>
   private readonly requiredConnections: RequiredConnections
   private readonly link: TaskLink
+  private readonly restarting: RestartingTasks
   private readonly clocks: WorkerClocks
   private readonly ownClock: BootClockMonitor
   private cancelAutopilot: StopTimer | undefined
@@ -257,6 +262,7 @@ export class MeshNode {
 
     const serves = (peer: PeerId): boolean => peer === transport.self || init.config.remote.lends
     this.reservations = new Reservations({ ...init, rpc: this.rpc, serves })
+    this.restarting = this.createRestartingTasks()
     this.worker = this.createWorker()
     this.queue = this.createQueue()
     this.binder = new TaskBinder({ ...init, clocks: this.clocks }, this)
@@ -286,6 +292,7 @@ export class MeshNode {
   async start(leftovers: readonly LeftoverExecution[] = []): Promise<void> {
     await this.worker.start(leftovers)
     await this.submitter.start()
+    this.restarting.start()
     this.link.open()
     for (const tell of this.hooks.all('onWorkStart')) tell()
     this.disks.start()
@@ -303,6 +310,7 @@ export class MeshNode {
     // This comes first, because the features that collect a command's results stop next.
     if (keepsTasks) this.worker.suspend()
     for (const tell of this.hooks.all('onWorkStop').toReversed()) tell()
+    this.restarting.stop()
     this.disks.stop()
     await this.submitter.stop(timeout)
     this.binder.stop()
@@ -437,6 +445,7 @@ export class MeshNode {
       isGuest: (peer) => this.hooks.one('guests')?.list().includes(peer) === true,
       confine: (record, spec) => this.hooks.one('guests')?.confine(record, spec) ?? spec,
       reservations: this.reservations,
+      restarting: this.restarting,
       groups: new GroupSeats({ ...this.init, rpc: this.rpc }),
       authority: this.client,
       journal: stores.workerJournal,
@@ -455,6 +464,18 @@ export class MeshNode {
       isAdmin: (peer) => this.init.registry.isAdmin(peer),
       scope: identity.scopeId,
       remote: config.remote,
+    })
+  }
+
+  private createRestartingTasks(): RestartingTasks {
+    return new RestartingTasks({
+      ...this.init,
+      rpc: this.rpc,
+      meta: this.init.stores.meta,
+      files: () => this.hooks.one('taskFiles') ?? NO_FILES,
+      runningFor: (submitter) => this.worker.runningFor(submitter),
+      isExpelled: (peer) => this.init.registry.isKnown(peer) && !this.init.registry.isAdmitted(peer),
+      isOver: (id) => this.submitter.get(String(id) as TaskId)?.isSettled !== false,
     })
   }
 

@@ -1,7 +1,7 @@
 /** The fields with which a caller describes a task that it submits. */
 
 import type { TaskId } from '../../base/index.ts'
-import { CodedError } from '../../base/index.ts'
+import { CodedError, restartsAlways } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import { newArray, runsInSessionOrder, type TaskSpec } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
@@ -23,6 +23,27 @@ export function buildBatchTaskFields(request: RunRequest): Batch {
     ...(after && { after }),
     ...(array && { array }),
   }
+}
+
+/** @throws CodedError `task.restart_needs_node`, `task.not_for_restart` */
+export function checkRestartRequest(request: RunRequest): void {
+  const { demand, on, array, machines, retries = 0, timeoutMs, folder, fallback } = request
+  if (!restartsAlways(demand?.resources)) return
+  const [option] =
+    Object.entries({
+      '--everywhere': array?.machines !== undefined,
+      '--each': array?.lines !== undefined,
+      '--array': array !== undefined,
+      '--machines': machines !== undefined,
+      '--retries': retries > 0,
+      '--timeout': timeoutMs !== undefined,
+      '--checkpoint': folder?.checkpoint !== undefined,
+      '--follow-edits': folder?.followsEdits === true,
+      '--shared-folder': folder?.isShared === true,
+      '--fallback none': fallback === 'none',
+    }).find(([, isGiven]) => isGiven) ?? []
+  if (option !== undefined) throw new CodedError('task.not_for_restart', { option })
+  if (on === undefined) throw new CodedError('task.restart_needs_node')
 }
 
 function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): TaskRecord['array'] {

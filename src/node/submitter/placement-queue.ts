@@ -45,6 +45,7 @@ import type { Shortage } from '../../task/index.ts'
 import {
   describeTaskHold,
   findSessionPredecessors,
+  hasEndlessAttempts,
   isPastPlacement,
   isTaskOnHold,
   runsInSessionOrder,
@@ -168,7 +169,12 @@ export class PlacementQueue {
     const isInLine = record.schedule !== undefined && findNearestBusyNode(choice) !== undefined
     const isHeldBack = hold !== undefined && hold.reason !== 'array_at_work'
     const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
-    if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
+    // A machine that has just booted may still lack its GPU driver or container engine, which must not end `--restart always`.
+    if (
+      choice.surface === 'none' &&
+      (choice.nearest === undefined || !mayWait) &&
+      !hasEndlessAttempts(record)
+    ) {
       const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)
       const plan = planPlacement(task, candidates, policy)
       // The standard texts of these reasons lack the sizes and names that the user needs.

@@ -3,11 +3,12 @@
  * worker is unreachable, it is retried periodically, and at once when a user waits for the task. Files of earlier attempts are downloaded
  * only on request.
  */
-import { CodedError, LIMITS, toCodedError } from '../../base/index.ts'
+import { CodedError, LIMITS, restartsAlways, toCodedError } from '../../base/index.ts'
 import {
   type DownloadState,
   type EarlierAttempt,
   type FilesProgress,
+  hasEndlessAttempts,
   isFinal,
   listAttemptsWithUnfetchedFiles,
   readUploadedFolder,
@@ -28,6 +29,13 @@ interface ResultDownloadInit {
 export const needsNewScan = ({ folder, attempts }: TaskRecord): boolean =>
   folder?.followsChanges === true && attempts > 0
 
+/** A task with `--restart always` that has ended between two attempts has files at its worker, although no outcome counts them. */
+const hasUncountedFiles = (record: TaskRecord): boolean =>
+  hasEndlessAttempts(record) &&
+  isFinal(record.state) &&
+  record.folder !== undefined &&
+  record.outcome?.files === undefined
+
 export class ResultDownload {
   private readonly init: ResultDownloadInit
   private trying: Promise<void> | undefined
@@ -43,7 +51,7 @@ export class ResultDownload {
   get isExpected(): boolean {
     const { outcome, folder } = this.init.record()
     const isMissing = folder !== undefined && (folder.home === undefined || folder.home.state === 'waiting')
-    return isMissing && outcome?.files !== undefined
+    return isMissing && (outcome?.files !== undefined || hasUncountedFiles(this.init.record()))
   }
 
   /** Earlier attempts that may have been the last to use a shared copy, and so may hold the results of other array members. */
@@ -111,9 +119,11 @@ export class ResultDownload {
    * @throws CodedError `task.files_absent`, `task.files_unreported`, `net.*`
    */
   async get(attempt?: number): Promise<DownloadState | undefined> {
-    const { state, attempt: newest, folder } = this.init.record()
-    if (state === 'running' && (attempt ?? newest?.number) === newest?.number && folder !== undefined)
-      return (await this.soFar()) ?? buildDownloadState({ state: 'home' })
+    const { state, attempt: newest, folder, demand } = this.init.record()
+    const isInUse = restartsAlways(demand.resources)
+      ? newest !== undefined && !isFinal(state)
+      : state === 'running' && (attempt ?? newest?.number) === newest?.number
+    if (isInUse && folder !== undefined) return (await this.soFar()) ?? buildDownloadState({ state: 'home' })
     const meant = this.selectAttempt(attempt)
     if (meant === undefined && (await this.getSilent(attempt))) return undefined
     if (meant === undefined) return await this.getUnreported(attempt)
@@ -135,7 +145,10 @@ export class ResultDownload {
 
   /** Selects whose files to use. Without `attempt`: the final result's, or else those of the newest earlier attempt that has any. */
   private selectAttempt(attempt: number | undefined): EarlierAttempt | 'result' | undefined {
-    const { outcome, attempt: newest, earlier = [] } = this.init.record()
+    const record = this.init.record()
+    const { outcome, attempt: newest, earlier = [], folder, state } = record
+    // All attempts have worked in the same copy.
+    if (hasEndlessAttempts(record)) return folder && isFinal(state) ? 'result' : undefined
     if ((attempt === undefined || attempt === newest?.number) && outcome?.files !== undefined) return 'result'
     return earlier.findLast(
       ({ number, outcome }) => outcome?.files !== undefined && (attempt ?? number) === number,
@@ -222,16 +235,10 @@ export class ResultDownload {
 
   private async bring(isAsked: boolean): Promise<void> {
     const { context, record, report, told } = this.init
-    const { outcome, isInterrupted } = record()
-    const files = outcome?.files
-    if (files === undefined) return
-    const { files: count, bytes } = files
-    if (count + files.deleted + (files.folders ?? 0) === 0) return told(buildDownloadState({ state: 'home' }))
-    // A cancel skips the download, so that the prompt returns at once. After Ctrl-C, small results are downloaded, because the command may have saved its work.
-    const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
-    const isKept = bytes > (outcome?.cause === 'cancelled' ? cancelledMax : LIMITS.resultDownloadBytesMax)
-    if (isKept && !isAsked && readUploadedFolder(record().work)?.shared === undefined)
-      return told(buildDownloadState({ state: 'kept', files: count, bytes }))
+    if (record().outcome?.files === undefined && !hasUncountedFiles(record())) return
+    const { files: count = 0, bytes = 0 } = record().outcome?.files ?? {}
+    const state = chooseStateWithoutDownload(record(), isAsked)
+    if (state !== undefined) return told(buildDownloadState({ state, files: count, bytes }))
     try {
       await this.placingCheckpoints?.catch(() => undefined)
       told(await this.enqueue(() => context.resultDownloads().bringHome(record(), report)))
@@ -244,6 +251,20 @@ export class ResultDownload {
       })
     }
   }
+}
+
+/** @returns `undefined` if the files are to be downloaded now. */
+function chooseStateWithoutDownload(
+  { outcome, isInterrupted, work }: TaskRecord,
+  isAsked: boolean,
+): 'home' | 'kept' | undefined {
+  if (outcome?.files === undefined) return isAsked ? undefined : 'kept'
+  const { files, bytes, deleted, folders = 0 } = outcome.files
+  if (files + deleted + folders === 0) return 'home'
+  // A cancel skips the download, so that the prompt returns at once. After Ctrl-C, small results are downloaded, because the command may have saved its work.
+  const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
+  const isKept = bytes > (outcome.cause === 'cancelled' ? cancelledMax : LIMITS.resultDownloadBytesMax)
+  return isKept && !isAsked && readUploadedFolder(work)?.shared === undefined ? 'kept' : undefined
 }
 
 function shapeOf(error: CodedError): NonNullable<DownloadState['error']> {

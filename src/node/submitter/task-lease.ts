@@ -23,6 +23,8 @@ const READING_AGE_PART = 1 / 12
 /** Exponential back-off for nodes that follow no log. Other nodes see in their log when the awaited lease ends. */
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 8000
+/** The first pauses give a release that is under way time to arrive, so that the next attempt usually has a lease. */
+const RELEASE_AWAITED_TRIES = 2
 const TAKE_BACK_DEADLINE_MS = 2000
 
 const barredRun = (reason: 'run_withdrawn' | 'run_too_late'): SubmitterEvent => ({
@@ -126,8 +128,10 @@ export class TaskLease {
       const binding = context.binder.judge(record, holder, true)
       return { type: 'lease-granted', leaseId: answer.id as LeaseId, ...terms, binding }
     } catch (thrown) {
-      const { code, message: detail } = toCodedError(thrown)
+      const { code, message: detail, details } = toCodedError(thrown)
       if (code === 'node.stopping') return undefined
+      if (code === 'lease.held' && details['holder'] === holder)
+        return await this.heldByWorker(holder, detail)
       if (code === 'lease.held' || code === 'lease.cooling') return { type: 'lease-held' }
       if (code === 'schedule.changed' || code === 'schedule.unknown') return barredRun('run_withdrawn')
       const reason = blockerOfRefusal(code)
@@ -136,9 +140,22 @@ export class TaskLease {
     }
   }
 
+  /**
+   * A worker that restarts may fail to release the lease of an ended attempt. A bound attempt on the same worker need not wait for its
+   * expiry, because a worker refuses a second attempt of a task.
+   */
+  private async heldByWorker(holder: PeerId, detail: string): Promise<SubmitterEvent> {
+    const record = this.init.record()
+    const isRepeated = record.state === 'leasing' && record.attempts > 0 && record.schedule === undefined
+    const isBound =
+      !record.attached && this.init.context.binder.judge(record, holder, true)?.cause !== undefined
+    if (!isRepeated || !isBound || this.tries < RELEASE_AWAITED_TRIES) return { type: 'lease-held' }
+    return await this.unavailable(holder, detail, true)
+  }
+
   /** Reads the worker's clock again, because even a bound attempt must start within the first lease's TTL. */
-  private async unavailable(holder: PeerId, detail: string): Promise<SubmitterEvent> {
-    const cause = this.init.context.binder.judge(this.init.record(), holder, false)?.cause
+  private async unavailable(holder: PeerId, detail: string, hasLeader = false): Promise<SubmitterEvent> {
+    const cause = this.init.context.binder.judge(this.init.record(), holder, hasLeader)?.cause
     if (cause === undefined) return { type: 'lease-unavailable', detail }
     const terms = await this.termsFor(holder)
     return 'type' in terms ? terms : { type: 'lease-unavailable', detail, unleased: { ...terms, cause } }

@@ -361,6 +361,14 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     since: '0.2',
   },
   {
+    flag: '--restart <policy>',
+    help: '`always` starts the command again whenever it ends or its machine restarts, with its folder and volumes, until the task is cancelled; needs --on',
+    field: 'demand.resources.extra.restart',
+    entries: ['submit'],
+    choices: ['always'],
+    since: '0.4',
+  },
+  {
     flag: '--after <id>',
     help: 'start when this task has completed, or with ID:any when it has ended; can be repeated',
     field: 'after',

@@ -2,7 +2,7 @@
  * The folder of an attempt. It is copied here before the command starts, while the lease is held and renewed. Once the command has
  * provably terminated, the files that it created or changed are stored for the submitter.
  */
-import { type CodedError, toCodedError } from '../../base/index.ts'
+import { type CodedError, restartsAlways, toCodedError } from '../../base/index.ts'
 import {
   type FilesProgress,
   type OfferRecord,
@@ -99,6 +99,10 @@ export class AttemptFiles {
 
   /** Adds the result files to the outcome. Skipped if processes may still be writing to the folder. */
   collect(outcome: Outcome, ended: (outcome: Outcome) => void): void {
+    if (this.isKeptAfter(outcome)) {
+      this.leave()
+      return ended(outcome)
+    }
     // A command that ended by itself just before a stop keeps its result.
     const isWanted =
       outcome.cause === 'exited' || this.stopped === undefined || FINAL_STOP_CAUSES.has(this.stopped)
@@ -108,6 +112,12 @@ export class AttemptFiles {
       this.settled.resolve()
       ended(told)
     })
+  }
+
+  /** With `--restart always`, the copy stays as it is unless it is certain that no attempt follows. */
+  private isKeptAfter({ cause }: Outcome): boolean {
+    const isLast = cause === 'cancelled' && (this.stopped === 'cancelled' || this.stopped === 'deadline')
+    return restartsAlways(this.init.record.resources) && !isLast
   }
 
   private async withFiles(outcome: Outcome): Promise<Outcome> {
@@ -131,6 +141,7 @@ export class AttemptFiles {
   /** Stores the files of an interrupted command for the user to download, and frees the folder's copy for the next command. */
   async recover(exitCode?: number): Promise<Outcome['files']> {
     const { context, record } = this.init
+    if (restartsAlways(record.resources)) return undefined
     try {
       const files = await context
         .files()

@@ -8,6 +8,7 @@ import {
   hasLimits,
   LIMITS,
   type Resources,
+  restartsAlways,
 } from '../../base/index.ts'
 import type { DeviceFile } from '../../exec/index.ts'
 import {
@@ -73,6 +74,14 @@ export function buildCommandSpec(
   }
 }
 
+/** The same for all attempts of a task. It includes the submitter, so that no other node can claim the task's volumes. */
+export const volumeKeyOf = ({
+  taskId,
+  submitter,
+  idempotencyKey,
+}: Pick<OfferRecord, 'taskId' | 'submitter' | 'idempotencyKey'>): string =>
+  `${taskId} ${submitter} ${idempotencyKey}`
+
 /** @param around the enclosing task, if the command runs inside one. @returns `undefined` for a task without an image. */
 export function buildContainerSpec(
   record: OfferRecord,
@@ -87,6 +96,7 @@ export function buildContainerSpec(
     image,
     imageId,
     inside: around && executionIdOf(around),
+    ...(restartsAlways(record.resources) && { volumeKey: volumeKeyOf(record) }),
     gpus: devices['CUDA_VISIBLE_DEVICES']?.split(',').filter(Boolean),
     deviceFiles,
     secretNames: [...listSecretValues(record.work), ...listSecretValues(around?.work)].map(([name]) => name),

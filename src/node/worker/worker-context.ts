@@ -47,6 +47,11 @@ export interface ContainerImages {
   fetch(image: string, report: (pull: ImagePullProgress) => void, signal: AbortSignal): Promise<string>
 }
 
+export interface ContainerVolumes {
+  /** @param key see `ContainerSpec.volumeKey`. @throws CodedError `container.*` */
+  removeVolumes(key: string): Promise<void>
+}
+
 /** Runs the functions that the embedding program has registered at this node. */
 export interface FunctionExecutor {
   readonly names: readonly string[]
@@ -117,6 +122,8 @@ export interface TaskFiles {
   ): Promise<Outcome['files']>
   /** Called instead of `collect` when the command's result files are not wanted. */
   leave(record: OfferRecord): Promise<void>
+  /** Collects the results of a task with `--restart always` that has ended, and frees its copy. */
+  releaseCopy?(task: Pick<OfferRecord, 'taskId' | 'idempotencyKey'>): Promise<void>
   copyOf?(record: OfferRecord): ReattachState['copy']
   /** Called instead of `bring` for a command that has outlived the last node. */
   resume?(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void

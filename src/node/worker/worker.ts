@@ -40,6 +40,7 @@ import { executionIdOf } from './execution-spec.ts'
 import { FinishedOffers } from './finished-offers.ts'
 import { OfferJournal } from './offer-journal.ts'
 import type { Reservations } from './reservations.ts'
+import type { RestartingTasks } from './restarting-tasks.ts'
 import { findSurvivingAttempts } from './surviving-attempts.ts'
 import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
 import type { TaskFiles } from './worker-context.ts'
@@ -62,6 +63,7 @@ interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget'
   readonly journal: JournalStore
   readonly scope: string
   readonly reservations: Reservations
+  readonly restarting?: Pick<RestartingTasks, 'admit'>
   readonly limitBlockers?: readonly Reason[]
   /** Whether this node accepts work from other nodes; read again for each offer (promise P7). */
   readonly remote: { readonly lends: boolean }
@@ -379,7 +381,9 @@ export class Worker {
     if (waits.some((one) => one !== undefined)) return void this.defer(envelope, record, Promise.all(waits))
     const lack =
       findLimitBlockers(record.resources, limitBlockers)[0] ??
-      (this.isFullFor(record) ? 'worker_full' : (reservations.take(record) ?? devices.take(record)))
+      (this.isFullFor(record) || this.init.restarting?.admit(record) === false
+        ? 'worker_full'
+        : (reservations.take(record) ?? devices.take(record)))
     if (lack === undefined) return void this.adopt(record).handle({ type: 'offered' })
     reservations.giveBack(executionIdOf(record))
     this.refuse(from, envelope, lack)

@@ -1,6 +1,6 @@
 /** Answers calls about an attempt on its worker while the submitter is unreachable. */
 
-import { CodedError, type NodeId, type TaskId } from '../../../base/index.ts'
+import { CodedError, type NodeId, restartsAlways, type TaskId } from '../../../base/index.ts'
 import type { LogEvent, LogRequest, Report, TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { executionIdOf, type Host, readTaskLog, sleep, type WorkerAttempt } from '../../../node/index.ts'
 import { commandOf, functionOf, isTaskEndingCause, type OfferRecord } from '../../../task/index.ts'
@@ -9,9 +9,10 @@ import { buildEmptyTaskDetail } from '../listing.ts'
 const POLL_MS = 200
 
 /** The task's final state, if this attempt's outcome determines it. Otherwise the submitter decides what happens next. */
-function finalStateOf({ outcome, shared }: OfferRecord): TaskView['state'] | undefined {
+function finalStateOf({ outcome, shared, resources }: OfferRecord): TaskView['state'] | undefined {
   if (outcome === undefined || !isTaskEndingCause(outcome.cause)) return undefined
   if (outcome.cause === 'cancelled') return 'cancelled'
+  if (restartsAlways(resources) && outcome.cause !== 'timeout') return undefined
   if (outcome.cause !== 'exited') return 'failed'
   if (outcome.exitCode === 0) return 'completed'
   return shared?.has_retry === true ? undefined : 'failed'

@@ -69,3 +69,8 @@ function excessBytes({ copies, results, disk }: Kept): number {
 
 const sizeOf = (kept: readonly { readonly bytes: number }[]): number =>
   kept.reduce((sum, { bytes }) => sum + bytes, 0)
+
+/** Replaces the attempt in the results id of a task with `--restart always`, whose attempts all hold the same copy. */
+export const ALL_ATTEMPTS_LABEL = 'all'
+
+export const isOfAllAttempts = (resultsId: string): boolean => resultsId.split('-')[1] === ALL_ATTEMPTS_LABEL

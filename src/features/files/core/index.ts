@@ -3,7 +3,14 @@
  * works on lists of entries; `../process` scans folders and moves the bytes.
  */
 export { classifyCheckpointFiles } from './checkpoint-files.ts'
-export { chooseDeletions, type KeptCopy, spaceAvailable, usableBytes } from './clean-up.ts'
+export {
+  ALL_ATTEMPTS_LABEL,
+  chooseDeletions,
+  isOfAllAttempts,
+  type KeptCopy,
+  spaceAvailable,
+  usableBytes,
+} from './clean-up.ts'
 export {
   compareFolder,
   type FileVersion,

@@ -1,17 +1,29 @@
 import { createHash } from 'node:crypto'
 import type { TaskId } from '../../../base/index.ts'
+import { type Demand, type Resources, restartsAlways } from '../../../base/index.ts'
 import { type AttemptName, attemptLabel } from '../../../task/index.ts'
+import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
+
+/** The record of a worker has `resources`, and that of a submitter `demand`. */
+interface Task {
+  readonly taskId: number | string
+  readonly idempotencyKey: string
+  readonly resources?: Resources | undefined
+  readonly demand?: Demand
+}
 
 /**
  * Names the results of an execution on its worker. The idempotency key is random, and only the submitter and the worker
  * know it. The name therefore works as a capability, and the worker needs no list of owners.
  */
-export function resultsIdOf(
-  { taskId, idempotencyKey }: { readonly taskId: number | string; readonly idempotencyKey: string },
-  attempt: AttemptName,
-): string {
+export function resultsIdOf(task: Task, attempt: AttemptName): string {
+  const isShared = restartsAlways(task.resources ?? task.demand?.resources)
+  return buildResultsId(task, isShared ? ALL_ATTEMPTS_LABEL : attemptLabel(attempt))
+}
+
+export function buildResultsId({ taskId, idempotencyKey }: Task, label: string): string {
   const proof = createHash('sha256').update(idempotencyKey).digest('base64url').slice(0, 22)
-  return `${taskId}-${attemptLabel(attempt)}-${proof}`
+  return `${taskId}-${label}-${proof}`
 }
 
 /** Extracts the task id from a results id. The rest of the results id is secret. */

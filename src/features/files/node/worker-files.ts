@@ -10,6 +10,7 @@ import {
   type Logger,
   type PeerId,
   present,
+  restartsAlways,
   toCodedError,
 } from '../../../base/index.ts'
 import { executionIdOf, type Scheduler, type StopTimer, sleep, type TaskFiles } from '../../../node/index.ts'
@@ -22,6 +23,7 @@ import {
   type ReattachState,
   readUploadedFolder,
 } from '../../../task/index.ts'
+import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
 import { type FilesClient, type FilledWorkspace, staysInsideFolder } from '../process/index.ts'
 import {
   askForFiles,
@@ -31,7 +33,7 @@ import {
   type ReportProgress,
   releaseFiles,
 } from './file-links.ts'
-import { resultsIdOf } from './results-id.ts'
+import { buildResultsId, resultsIdOf } from './results-id.ts'
 import { ensureSetupFile, wrapWithSetup } from './setup.ts'
 import { SharedCopies } from './shared-copies.ts'
 
@@ -180,8 +182,16 @@ export class WorkerFiles implements TaskFiles {
   }
 
   async leave(record: OfferRecord): Promise<void> {
-    await this.init.client.forget({ execution: resultsIdOf(record, record) })
+    if (!restartsAlways(record.resources))
+      await this.init.client.forget({ execution: resultsIdOf(record, record) })
     this.forget(record)
+  }
+
+  async releaseCopy(task: Pick<OfferRecord, 'taskId' | 'idempotencyKey'>): Promise<void> {
+    await this.init.client.collect(buildResultsId(task, ALL_ATTEMPTS_LABEL)).catch((thrown: unknown) => {
+      if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
+    })
+    this.init.onEnded()
   }
 
   private forget(record: OfferRecord): void {
@@ -249,6 +259,8 @@ export class WorkerFiles implements TaskFiles {
     const id = this.reserve(record)
     const results = resultsIdOf(record, record)
     const filled = await this.shared.enter(record, signal, async () => {
+      const kept = restartsAlways(record.resources) && (await client.call('reenter', { execution: results }))
+      if (kept) return { ...kept, files: 0, bytes: 0 }
       const ended = [...this.unreleased].flatMap(([execution, origin]) =>
         origin === originOf(record) ? execution : [],
       )

@@ -64,6 +64,7 @@ export class FilesOperationRunner {
     doubtHost: ({ host }) => shortenIdleTimeoutForHost(host),
     scan: (request) => this.scan(request),
     edits: (request) => new Snapshots(this.store).edits(request),
+    reenter: (request) => this.copies.reenter(request),
     join: (request) => this.copies.join(request),
     receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),
     bringPending: (request, running) => this.downloads.bringPending(request, running),

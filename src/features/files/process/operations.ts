@@ -214,6 +214,11 @@ export const OPERATIONS = {
       notices: paths.optional(),
     }),
   },
+  /** The copy that an earlier attempt of a task with `--restart always` has filled, if there is one. */
+  reenter: {
+    request: z.strictObject({ execution: z.string() }),
+    result: z.strictObject({ folder: z.string(), git: gitStateSchema.optional() }).nullable(),
+  },
   /** Lets `execution` share the folder copy of the execution `beside`. */
   join: { request: z.strictObject({ execution: z.string(), beside: z.string() }), result: z.null() },
   /** At a keeper. `wanted` has the folders whose large earlier results are needed. */

@@ -1,6 +1,6 @@
 /** Evaluates what happened to a machine's tasks during and after its absence. */
 
-import { LIMITS, type Reason } from '../../../base/index.ts'
+import { LIMITS, type Reason, restartsAlways } from '../../../base/index.ts'
 import { describeTaskState } from '../../../node/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
 import type { ReturnReport } from '../spec.ts'
@@ -46,7 +46,8 @@ export function summarizeTasksAfterAbsence(
 const isOnItsWay = ({ state }: TaskRecord): boolean =>
   !isFinal(state) && state !== 'running' && state !== 'queued'
 
-const isRepeated = ({ starts, retries }: TaskRecord): boolean => starts > 1 + (retries?.failedOn.length ?? 0)
+const isRepeated = ({ starts, retries, demand }: TaskRecord): boolean =>
+  !restartsAlways(demand.resources) && starts > 1 + (retries?.failedOn.length ?? 0)
 
 /** A command that fails by itself is no fault of the mesh. */
 function problemOf(task: TaskRecord): readonly string[] {

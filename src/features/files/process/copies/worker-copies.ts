@@ -6,7 +6,7 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { CodedError, LIMITS, MiB } from '../../../../base/index.ts'
+import { CodedError, LIMITS, MiB, tryOrUndefined } from '../../../../base/index.ts'
 import { filesOpenForWriting } from '../../../../os/index.ts'
 import {
   type Entry,
@@ -14,6 +14,7 @@ import {
   haveSameStamps,
   isAtOrBelow,
   isFile,
+  isOfAllAttempts,
   OWN_FOLDER,
   parentOf,
   setupFileOf,
@@ -92,7 +93,10 @@ export class WorkerCopies {
         },
         running,
       )
-      writeFileSync(workspace.stateFile('filled'), '')
+      writeFileSync(
+        workspace.stateFile('filled'),
+        isOfAllAttempts(execution) ? JSON.stringify({ git: filled.git }) : '',
+      )
       const isResumed = resumes && left && left.about?.basis === record.hash
       if (isResumed) await resume(workspace.folder, left, resumes.checkpoint)
       rmSync(workspace.stateFile('filling'))
@@ -107,6 +111,26 @@ export class WorkerCopies {
     } finally {
       this.local.end(workspace)
     }
+  }
+
+  reenter({ execution }: Request<'reenter'>): Pick<FilledWorkspace, 'folder' | 'git'> | null {
+    const workspace = this.workspaces.of(execution)
+    if (
+      workspace === undefined ||
+      !existsSync(workspace.folder) ||
+      existsSync(workspace.stateFile('filling'))
+    )
+      return null
+    this.discardLatestSetup(workspace)
+    const saved = tryOrUndefined(() => JSON.parse(readNonEmptyText(workspace.stateFile('filled')) ?? ''))
+    return { ...saved, folder: workspace.folder }
+  }
+
+  /** Undoes an interrupted setup, and spares the files that earlier attempts have made in the same copy. */
+  private discardLatestSetup(workspace: Workspace): void {
+    const beganMs = statIfExists(setupFileOf(workspace.folder))?.mtimeMs
+    if (beganMs !== undefined)
+      discardInterruptedSetup(workspace, { ...this.stateOf(workspace).before, beganMs })
   }
 
   join({ execution, beside }: Request<'join'>): null {
@@ -148,7 +172,9 @@ export class WorkerCopies {
 
   /** Collects the results and frees the copies of orphaned executions: their node was stopped, or their end could not be proven. */
   collectAllBut(executions: readonly string[]): void {
-    for (const execution of this.workspaces.holders().filter((one) => !executions.includes(one))) {
+    for (const execution of this.workspaces
+      .holders()
+      .filter((one) => !executions.includes(one) && !isOfAllAttempts(one))) {
       try {
         if (this.collect({ execution, keptMs: LIMITS.resultsKeptMs }).files === 0) this.held.forget(execution)
       } catch (thrown) {
@@ -256,6 +282,7 @@ export class WorkerCopies {
     // In a shared copy, only the last array member to leave collects the results of all.
     if (existsSync(workspace.stateFile('filling')) || this.workspaces.holders(workspace.place).length > 1)
       return this.held.keep(execution, { folder, entries: [], deleted: [] })
+    if (isOfAllAttempts(execution)) this.discardLatestSetup(workspace)
     const { before, about } = this.stateOf(workspace, this.recordOf(workspace).focus())
     if (discardInterruptedSetup(workspace, before))
       return this.held.keep(execution, { folder, entries: [], deleted: [] })

@@ -1,0 +1,52 @@
+/** Names the volumes that an image declares. Engines create a named volume on first use, and `rm --volumes` spares it. */
+import { createHash } from 'node:crypto'
+import { resolve } from 'node:path'
+import { CodedError, LIMITS } from '../../base/index.ts'
+import type { ContainerPlan, NamedVolume } from './arguments.ts'
+import type { ContainerEngine, EngineCall } from './engine.ts'
+import { extractEngineError } from './engine-output.ts'
+import { buildContainerName, GATE_MOUNT_PATH } from './places.ts'
+
+interface VolumeContext {
+  readonly engine: ContainerEngine
+  readonly call: EngineCall
+  readonly owner: string
+}
+
+/** @throws CodedError `container.engine_failed` */
+export async function planNamedVolumes(
+  context: VolumeContext,
+  { container, spec }: ContainerPlan,
+  signal: AbortSignal,
+): Promise<readonly NamedVolume[]> {
+  const { volumeKey, image, imageId = image } = container
+  if (volumeKey === undefined) return []
+  const config = await ask(context, ['image', 'inspect', '--format={{json .Config}}', imageId], signal)
+  const declared = new Set(Object.keys(JSON.parse(config)?.Volumes ?? {}).map((path) => resolve('/', path)))
+  const mounted = [GATE_MOUNT_PATH, ...(spec.folders ?? []).map(({ path }) => resolve(path))]
+  const prefix = buildContainerName(context.owner, volumeKey)
+  return [...declared]
+    .filter((path) => !mounted.includes(path))
+    .map((path) => ({
+      path,
+      name: `${prefix}-${createHash('sha256').update(path).digest('hex').slice(0, 12)}`,
+    }))
+}
+
+/** @throws CodedError `container.engine_failed`, also while a container still uses a volume. */
+export async function removeNamedVolumes(context: VolumeContext, volumeKey: string): Promise<void> {
+  const prefix = buildContainerName(context.owner, volumeKey)
+  const listed = await ask(context, ['volume', 'ls', '--quiet', `--filter=name=${prefix}`])
+  const names = listed.split('\n').filter((name) => name.startsWith(prefix))
+  if (names.length > 0) await ask(context, ['volume', 'rm', ...names])
+}
+
+async function ask(
+  { engine, call }: VolumeContext,
+  words: readonly string[],
+  signal?: AbortSignal,
+): Promise<string> {
+  const { isOk, stdout, stderr } = await call([engine.path, ...words], LIMITS.enginePrepareMsMax, signal)
+  if (isOk) return stdout
+  throw new CodedError('container.engine_failed', { engine: engine.name, said: extractEngineError(stderr) })
+}
