@@ -16,7 +16,8 @@ sh install.sh [options]
 
   --from PLACE   the folder or the URL that has the packages, if they do not lie beside this script
   --dry-run      prints the commands that would change something, and changes nothing
-  --uninstall    stops the node, removes the program and its service, and keeps the data of the node
+  --uninstall    stops the node and its tasks, removes the program and its service, and keeps the data of the node
+  --yes          does not ask before --uninstall ends tasks
   --help         prints this text
 EOT
 }
@@ -25,6 +26,7 @@ main() {
   task=install
   from=
   dry=
+  yes=
   while [ $# -gt 0 ]; do
     case $1 in
       --from)
@@ -34,6 +36,7 @@ main() {
         ;;
       --dry-run) dry=yes ;;
       --uninstall) task=uninstall ;;
+      --yes) yes=yes ;;
       --help) task=usage ;;
       *) fail "There is no option $1. To see all options, type: sh install.sh --help" ;;
     esac
@@ -213,16 +216,18 @@ find_bin() {
   echo "  PATH=\"$bin:\$PATH\""
 }
 
-# Removes the other versions, except one that still runs.
+# Removes the other versions, except those that a node or the guardian of a task still runs.
 remove_others() {
+  is_kept=
   for old in "$programs"/*; do
     if [ "$old" = "$new" ] || [ ! -d "$old" ]; then continue; fi
     if is_running "$old/bin/node" || { [ "$system" = Darwin ] && [ -n "$(mac_processes "$programs/node" "$old/")" ]; }; then
-      echo 'A node still runs with the program from before. To restart it when its tasks have ended, type: populi service restart'
+      is_kept=yes
     else
       change rm -rf "$old"
     fi
   done
+  [ -z "$is_kept" ] || echo 'A node still runs with the program from before. To restart it without interrupting its tasks, type: populi service restart'
 }
 
 # Whether a program runs whose path begins like this.
@@ -248,7 +253,8 @@ stop_nodes() {
   # shellcheck disable=SC2086
   change kill $nodes || true
   [ -z "$dry" ] || return 0
-  for _ in $(seq 120); do
+  # A task may take ten minutes to save its state.
+  for _ in $(seq 660); do
     if [ -z "$(nodes_of "$programs/")" ]; then
       echo 'The node was stopped.'
       return 0
@@ -258,7 +264,7 @@ stop_nodes() {
   fail "A node has not stopped, so nothing was removed. To end it, type: kill -9 $(nodes_of "$programs/" | xargs)"
 }
 
-# The pids of `populi up` with a program below this folder.
+# The pids of nodes and guardians with a program below this folder. A guardian may have tasks without a node.
 nodes_of() {
   if [ "$system" = Darwin ]; then
     mac_processes "$1" ' up '
@@ -266,16 +272,40 @@ nodes_of() {
   fi
   for process in /proc/[0-9]*; do
     case $(readlink "$process/exe" 2>/dev/null) in "$1"*) ;; *) continue ;; esac
-    if tr '\0' '\n' <"$process/cmdline" 2>/dev/null | grep -qx up; then echo "${process#/proc/}"; fi
+    if tr '\0' '\n' <"$process/cmdline" 2>/dev/null | grep -qx -e up -e '.*/guardian-main.js'; then echo "${process#/proc/}"; fi
   done
+}
+
+# One line for each task of a guardian with a program below this folder. It reads /proc, because the node may be down or of another account.
+tasks_of() {
+  [ "$system" = Linux ] || return 0
+  for parent in $(nodes_of "$1"); do
+    for status in $(grep -ls "^PPid:.$parent\$" /proc/[0-9]*/status); do
+      id=$(tr '\0' '\n' <"${status%/*}/environ" | sed -n 's/^POPULI_EXECUTION_ID=\([0-9][0-9]*\)-.*/\1/p')
+      [ -z "$id" ] || printf '  task %s: %.100s\n' "$id" "$(tr -c '[:print:]' ' ' <"${status%/*}/cmdline" | sed 's/ *$//')"
+    done
+  done 2>/dev/null | sort -u -k 2,2
+}
+
+confirm_ending_tasks() {
+  tasks=$(tasks_of "$1")
+  [ -n "$tasks" ] || return 0
+  printf 'Removing populi ends these tasks:\n%s\n' "$tasks"
+  [ -z "$yes$dry" ] && [ -t 1 ] || return 0
+  printf 'End them? [y/N] '
+  # The standard input may be this script, piped from curl.
+  read -r answer </dev/tty || answer=
+  case $answer in [yY]*) ;; *) fail 'Nothing was removed.' ;; esac
 }
 
 uninstall() {
   if [ "$(id -u)" = 0 ] && dpkg --status populi >/dev/null 2>&1; then
+    confirm_ending_tasks /usr/lib/populi/
     change dpkg --remove populi
     return
   fi
   [ -e "$programs" ] || fail "This script has installed nothing in $prefix."
+  confirm_ending_tasks "$programs/"
   for bin in "$prefix/bin" "$HOME/bin"; do
     case $(readlink "$bin/populi") in "$programs"/*) break ;; esac
   done

@@ -116,6 +116,25 @@ test('it starts nothing from /tmp, and stops a node without a service before it 
   expect(node.signalCode).toBe('SIGTERM')
 })
 
+test('a guardian without a node keeps its version; uninstalling names its task, and asks on a terminal', async () => {
+  await install(await release('1.0.0'))
+  const program = join(home, '.local/lib/populi/1.0.0/bin/node')
+  await cp('/bin/sh', program, { dereference: true })
+  const script = 'POPULI_EXECUTION_ID=42-7 sh -c "echo; read -r line"; :'
+  const guardian = spawn(program, ['-c', script, '/dist/guardian-main.js'], { argv0: 'sh' })
+  onTestFinished(() => void guardian.stdin.destroy())
+  await once(guardian.stdout, 'data')
+  const newer = await release('1.1.0')
+  await install(newer)
+  expect(await shell('echo n | script -qec "sh 1.1.0/install.sh --uninstall" /dev/null')).toEqual({
+    code: 1,
+    printed: expect.stringMatching(/task 42: .*End them\?.*Nothing was removed/s),
+  })
+  expect([existsSync(program), guardian.signalCode]).toEqual([true, null])
+  expect((await install(newer, '--uninstall')).printed).toContain('  task 42: sh -c echo; read -r line\n')
+  expect([existsSync(program), guardian.signalCode]).toEqual([false, 'SIGTERM'])
+})
+
 test.runIf(has('ps'))(
   'a Mac gets its own archive and a fixed path of Node.js, and its node is found without /proc (needs ps)',
   async () => {
