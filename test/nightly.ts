@@ -33,5 +33,5 @@ export const NIGHTLY_FILES = [
   'test/upgrade/{images-and-secrets,interrupt,mac,models,own-keys,python}.test.ts',
   // Further builds and systems.
   'test/e2e/package.test.ts',
-  'test/packages/{all-platforms,awake,image,limits,newcomer}.test.ts',
+  'test/packages/{all-platforms,awake,image,limits,newcomer,restarts}.test.ts',
 ]

@@ -12,6 +12,7 @@ import type { checkOwnInvite } from '../node/identity/index.ts'
 import type {
   ArchivedFolder,
   checkStore,
+  endSurvivingTasks,
   exchangeWordsForInvite,
   isStoreInUse,
   readStoppedNodeInfo,
@@ -28,6 +29,7 @@ export interface CliDeps {
   readonly rejoinStore: typeof rejoinStore
   readonly machineAtRest: typeof readStoppedNodeInfo
   readonly isInUse: typeof isStoreInUse
+  readonly endSurvivingTasks: typeof endSurvivingTasks
   readonly checkOwnInvite: typeof checkOwnInvite
   /** @throws CodedError `store.absent`, `node.left`, `node.ended`, `store.…` */
   readMembership(dataDir: string): Promise<MeshMachine>

@@ -49,6 +49,7 @@ const deps: CliDeps = {
   machineAtRest: async (dataDir) => (await loadNode()).readStoppedNodeInfo(dataDir),
   archiveDataDir: async (dataDir) => (await loadNode()).archiveDataDir(dataDir),
   isInUse: async (dataDir) => (await loadNode()).isStoreInUse(dataDir),
+  endSurvivingTasks: async (dataDir) => (await loadNode()).endSurvivingTasks(dataDir),
   readMembership: async (dataDir) => (await loadIdentity()).readMembership(dataDir),
   checkOwnInvite: async (dataDir, invite) => {
     const { proxy } = (await import('../node/config/index.ts')).loadOfflineConfig(dataDir, FEATURES)

@@ -52,6 +52,10 @@ export class CommandCgroup {
     return ['/bin/sh', '-c', script, 'populi', join(this.folder, 'cgroup.procs'), ...argv]
   }
 
+  get exists(): boolean {
+    return existsSync(this.folder)
+  }
+
   holds(pid: number): boolean {
     return `${CGROUPS_FOLDER}${controlGroupOf(pid) ?? ''}/`.startsWith(`${this.folder}/`)
   }
@@ -74,7 +78,7 @@ export class CommandCgroup {
     ifPossible(() => this.write('cpu.max', 'max'))
   }
 
-  /** Removes the cgroup if it is empty. Otherwise systemd removes it when the service stops. */
+  /** Removes the cgroup if it is empty. Otherwise systemd removes it with its unit. */
   remove(): void {
     ifPossible(() => removeTree(this.folder))
   }

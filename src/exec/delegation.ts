@@ -1,39 +1,33 @@
 /**
- * Finds out whether systemd has delegated a control group to this process, and prepares it for commands with limits (ADR 0068).
+ * Prepares the control groups that systemd has delegated for commands with limits (ADR 0068).
  *
- *   populi.service    delegated; it has no processes, because only such a group can pass controllers on
- *   ├── node          the node and the guardian
- *   └── command-ID    one for each command (`command-group.ts`)
+ *   populi-tasks-ID.scope  delegated; it has no processes, because only such a group can pass controllers on
+ *   ├── node               the guardian
+ *   └── command-ID         one for each command (`command-group.ts`)
+ *
+ * `populi.service` has the same layout. It holds the node, and also guardian and commands where they get no scope (`service-unit.ts`).
  */
 
-import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
-import { promisify } from 'node:util'
-import { LIMITS, type LimitBlocker, type Logger } from '../base/index.ts'
-import { CGROUPS_FOLDER, controlGroupOf } from '../os/index.ts'
+import { dirname, join } from 'node:path'
+import type { LimitBlocker, Logger } from '../base/index.ts'
+import { listFolderOrEmpty } from './containers/places.ts'
+import {
+  type CgroupHost,
+  findServiceUnit,
+  SCOPE_PREFIX,
+  type ServiceUnit,
+  THIS_MACHINE,
+} from './service-unit.ts'
 
 export interface CgroupDelegation {
   /** The folder of the delegated group; `undefined` when there is none. */
   readonly folder: string | undefined
   readonly blockers: readonly LimitBlocker[]
+  readonly unit?: ServiceUnit | undefined
 }
 
 export const NO_DELEGATION: CgroupDelegation = { folder: undefined, blockers: ['limits_need_service'] }
-
-/** The system access that `claimDelegatedCgroup` needs. Tests substitute a fake. */
-export interface CgroupHost {
-  readonly groupsFolder: string
-  ownGroup(): string | undefined
-  systemctl(args: readonly string[]): Promise<string>
-}
-
-const THIS_MACHINE: CgroupHost = {
-  groupsFolder: CGROUPS_FOLDER,
-  ownGroup: () => controlGroupOf(process.pid),
-  systemctl: async (args) =>
-    (await promisify(execFile)('systemctl', args, { timeout: LIMITS.delegationAnswerMsMax })).stdout,
-}
 
 const CONTROLLERS = ['memory', 'cpu'] as const
 
@@ -42,12 +36,17 @@ export async function claimDelegatedCgroup(
   logger: Logger,
   host: CgroupHost = THIS_MACHINE,
 ): Promise<CgroupDelegation> {
+  const unit = await findServiceUnit(logger, host)
+  return { ...claimGroupOf(unit, logger, host), unit }
+}
+
+function claimGroupOf(unit: ServiceUnit | undefined, logger: Logger, host: CgroupHost): CgroupDelegation {
   if (!existsSync(join(host.groupsFolder, 'cgroup.controllers')))
     return { folder: undefined, blockers: ['limits_need_cgroup_v2'] }
+  // Write access does not prove delegation: root can write to every cgroup, and a user to those of all their units.
+  if (unit?.properties.get('Delegate') !== 'yes') return NO_DELEGATION
   try {
-    const group = host.ownGroup()
-    if (group === undefined || !(await isDelegated(group, host))) return NO_DELEGATION
-    return prepare(join(host.groupsFolder, group))
+    return prepareDelegatedCgroup(join(host.groupsFolder, unit.group))
   } catch (thrown) {
     logger.warn(
       { reason: thrown instanceof Error ? thrown.message : String(thrown) },
@@ -57,21 +56,14 @@ export async function claimDelegatedCgroup(
   }
 }
 
-/**
- * Asks systemd, because write access does not prove delegation: root can write to every cgroup, and a user to those of all their units.
- * The node must also be the unit's main process; otherwise the cgroup belongs to the program that started it.
- */
-async function isDelegated(group: string, host: CgroupHost): Promise<boolean> {
-  if (!group.endsWith('.service')) return false
-  const manager = /\/user@\d+\.service\//.test(group) ? '--user' : '--system'
-  const question = [manager, 'show', '--property=Delegate,MainPID,ControlGroup', '--', basename(group)]
-  const lines = (await host.systemctl(question)).split('\n')
-  return ['Delegate=yes', `MainPID=${process.pid}`, `ControlGroup=${group}`].every((line) =>
-    lines.includes(line),
-  )
+/** The groups in which a lost guardian may have left commands. */
+export function listDelegatedCgroups(delegated: string): readonly string[] {
+  const slice = dirname(delegated)
+  const scopes = listFolderOrEmpty(slice).filter((name) => name.startsWith(SCOPE_PREFIX))
+  return [delegated, ...scopes.map((name) => join(slice, name))]
 }
 
-function prepare(folder: string): CgroupDelegation {
+export function prepareDelegatedCgroup(folder: string): CgroupDelegation {
   const wordsOf = (file: string): readonly string[] =>
     readFileSync(join(folder, file), 'latin1').match(/\S+/g) ?? []
   const given = CONTROLLERS.filter((name) => wordsOf('cgroup.controllers').includes(name))

@@ -25,6 +25,7 @@ import {
   type GuardianEvent,
   type OutputProgress,
 } from './protocol.ts'
+import type { ServiceUnit } from './service-unit.ts'
 import type { Survivor, Survivors } from './survival.ts'
 import { TrackedExecution, type TrackedExecutionInit } from './tracked-execution.ts'
 
@@ -51,6 +52,7 @@ interface GuardianClientInit {
   readonly nice?: number
   /** See `Delegation.folder`. */
   readonly delegated?: string | undefined
+  readonly unit?: ServiceUnit | undefined
 }
 
 /**
@@ -148,6 +150,15 @@ export class GuardianClient implements Survivors {
     await Promise.all(all.map((one) => (needed.has(one) ? one?.detach() : one?.stop())))
   }
 
+  /** See `GuardianProcess.hasScope`. */
+  get hasScope(): boolean {
+    return this.guardian?.hasScope === true
+  }
+
+  outlivesNode(executionId: ExecutionId): boolean {
+    return this.surviving.has(executionId) && this.executions.get(executionId)?.isWaiting !== true
+  }
+
   get inheritedExecutions(): readonly ExecutionId[] {
     return [...this.inherited.keys()]
   }
@@ -168,7 +179,7 @@ export class GuardianClient implements Survivors {
   }
 
   detach(executionId: ExecutionId): boolean {
-    if (!this.surviving.has(executionId) || this.executions.get(executionId)?.isWaiting === true) return false
+    if (!this.outlivesNode(executionId)) return false
     this.executions.delete(executionId)
     return true
   }
@@ -283,6 +294,7 @@ export class GuardianClient implements Survivors {
       directory: this.directory,
       owner,
       delegated,
+      unit: this.init.unit,
       logger,
       onEvent: (event, from) => this.onEvent(event, from),
       isBusy: () => this.executions.size > 0 || this.nodeGuard.isHeld,

@@ -3,7 +3,7 @@
  * so that it still works when the node does not: it holds the process groups, their deadlines and a clock. When the pipe closes, it
  * ends the attached commands, and waits on a socket for the next node as long as it has others (ADR 0102).
  *
- * Usage: node guardian-main.ts DIRECTORY NODE_PID [DELEGATED_GROUP], with `POPULI_EXECUTION_OWNER` in the environment.
+ * Usage: node guardian-main.ts DIRECTORY NODE_PID [DELEGATED_GROUP [--user|--system SERVICE]], with `POPULI_EXECUTION_OWNER` in the environment.
  */
 
 import { existsSync, rmSync } from 'node:fs'
@@ -20,6 +20,7 @@ import { ExecutionJournal } from './journal.ts'
 import { commandSchema, GUARDIAN_PROTOCOL, type GuardianEvent } from './protocol.ts'
 
 const SOCKET_POLL_MS = 1000
+const SERVICE_POLL_MS = 2000
 
 /** Set while a node is connected. */
 let events: FrameWriter | undefined
@@ -31,7 +32,8 @@ const send = (event: GuardianEvent): void => events?.write(event)
 const eventPipe = new Socket({ fd: 1, readable: false, writable: true }).on('error', () => undefined)
 events = new FrameWriter(eventPipe)
 
-const delegated = process.argv[4]
+const delegated = process.argv[4] || undefined
+const service = process.argv.slice(5)
 const nodePid = Number(process.argv[3])
 const directory = present(process.argv[2], 'the directory')
 const socketPath = guardianSocketPath(directory, present(readProcess(process.pid), 'this process'))
@@ -92,6 +94,13 @@ async function serve(commands: Socket, to: Socket): Promise<void> {
   if (!guardian.hasSurvivors) exit()
 }
 
+/** When a service is stopped between a crash and its restart, systemd has no node to signal, and runs no stop command. */
+async function watchService(): Promise<void> {
+  const isStopped = events === undefined && (await guardian.isServiceStopped(service))
+  if (isStopped && events === undefined) shutDown()
+  else setTimeout(watchService, SERVICE_POLL_MS)
+}
+
 function listen(): void {
   if (server !== undefined) return
   const warn = (error: unknown): void => {
@@ -120,6 +129,7 @@ process.on('SIGTERM', () => events ?? shutDown())
 process.stderr.on('error', () => undefined)
 
 let serving = serve(new Socket({ fd: 0, readable: true, writable: false }), eventPipe).then(() => {
+  if (service.length > 0) void watchService()
   // Without its socket, as after the data directory was deleted, no node can ever find this guardian.
   setInterval(() => {
     if (guardian.isIdle) exit()

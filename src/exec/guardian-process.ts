@@ -2,14 +2,17 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { connect } from 'node:net'
+import { dirname, join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { CodedError, type ExecutionId, LIMITS, type Logger } from '../base/index.ts'
 import { isAlive, type ProcessIdentity, sendSignal } from '../os/index.ts'
+import { prepareDelegatedCgroup } from './delegation.ts'
 import { FrameWriter, readFrames } from './frames.ts'
 import { guardianSocketPath, listGuardians, withShortPath } from './guardian-socket.ts'
 import { guardianEnvironment } from './markers.ts'
 import { eventSchema, type GuardianCommand, type GuardianEvent, type SurvivorEvent } from './protocol.ts'
+import { planScope, type ServiceUnit } from './service-unit.ts'
 
 /** `.ts` in the repository, `.js` in the package. */
 const PROGRAM = fileURLToPath(new URL(`./guardian-main${import.meta.url.slice(-3)}`, import.meta.url))
@@ -31,13 +34,14 @@ interface GuardianProcessInit {
   readonly owner: string
   /** See `Delegation.folder`. */
   readonly delegated: string | undefined
+  readonly unit?: ServiceUnit | undefined
   readonly logger: Logger
   readonly onEvent: (event: GuardianEvent, from: GuardianProcess) => void
   /** Whether the node needs an answer from the guardian at the moment. An idle guardian is not pinged. */
   readonly isBusy: () => boolean
 }
 
-type AttachInit = Omit<GuardianProcessInit, 'owner' | 'delegated'>
+type AttachInit = Omit<GuardianProcessInit, 'owner' | 'delegated' | 'unit'>
 
 type GuardianChild = ChildProcessByStdio<Writable, Readable, Readable>
 
@@ -59,6 +63,8 @@ export class GuardianProcess {
   readonly survivors: SurvivorEvent[] = []
   /** See `Delegation.folder`. */
   delegated: string | undefined
+  /** Whether it has a systemd scope of its own, and so outlives the node's service. */
+  hasScope = false
   private readonly link: GuardianLink
   private readonly ready = Promise.withResolvers<GuardianProcess>()
   private readonly commands: FrameWriter
@@ -70,7 +76,37 @@ export class GuardianProcess {
 
   /** @throws CodedError `exec.guardian_lost` when it cannot be started, or ends before it is ready. */
   static async start(init: GuardianProcessInit): Promise<GuardianProcess> {
-    return new GuardianProcess(linkToChild(await spawnGuardian(init), init.logger), init).ready.promise
+    try {
+      if (init.unit !== undefined) return await GuardianProcess.startInScope(init, init.unit)
+    } catch (thrown) {
+      init.logger.warn(
+        { reason: String(thrown) },
+        'the guardian gets no systemd scope, so tasks end with the node',
+      )
+    }
+    return GuardianProcess.launch({ ...init, unit: undefined }, [])
+  }
+
+  private static async startInScope(init: GuardianProcessInit, unit: ServiceUnit): Promise<GuardianProcess> {
+    const { name, prefix } = planScope(unit)
+    const delegated = init.delegated && join(dirname(init.delegated), name)
+    const guardian = await GuardianProcess.launch({ ...init, delegated }, prefix)
+    try {
+      if (delegated !== undefined) prepareDelegatedCgroup(delegated)
+    } catch (thrown) {
+      await guardian.stop()
+      throw thrown
+    }
+    guardian.hasScope = true
+    return guardian
+  }
+
+  private static async launch(
+    init: GuardianProcessInit,
+    prefix: readonly string[],
+  ): Promise<GuardianProcess> {
+    return new GuardianProcess(linkToChild(await spawnGuardian(init, prefix), init.logger), init).ready
+      .promise
   }
 
   /** Connects to the guardians that earlier nodes have left. Those that hang or speak an unknown protocol are killed. */
@@ -229,9 +265,13 @@ export async function endSurvivors(directory: string, logger: Logger): Promise<r
 }
 
 /** @throws CodedError `exec.guardian_lost` if the process cannot be spawned. */
-async function spawnGuardian({ directory, owner, delegated }: GuardianProcessInit): Promise<GuardianChild> {
-  const args = [directory, String(process.pid), ...(delegated === undefined ? [] : [delegated])]
-  const child: GuardianChild = spawn(process.execPath, [...FLAGS, PROGRAM, ...args], {
+async function spawnGuardian(
+  { directory, owner, delegated = '', unit }: GuardianProcessInit,
+  prefix: readonly string[],
+): Promise<GuardianChild> {
+  const args = [directory, String(process.pid), delegated, ...(unit ? [unit.manager, unit.name] : [])]
+  const [program = '', ...rest] = [...prefix, process.execPath, ...FLAGS, PROGRAM, ...args]
+  const child: GuardianChild = spawn(program, rest, {
     env: guardianEnvironment(process.env, owner),
     // In a session of its own the guardian does not get the Ctrl-C that is meant for the node.
     detached: true,

@@ -3,17 +3,20 @@ import {
   type BootMs,
   type Clock,
   type ExecutionId,
+  LIMITS,
   toCodedError,
   unreachable,
 } from '../base/index.ts'
 import { isAlive, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
 import type { CommandStarter } from './command-starter.ts'
+import type { EngineCall } from './containers/engine.ts'
 import { CommandContainers, createGuardianEngineCall, isConmonProcess } from './containers/guardian-side.ts'
 import { StartedContainers, wrappersFolder } from './containers/wrappers.ts'
 import { GuardedExecution, POLL_MS } from './guarded-execution.ts'
 import type { ExecutionJournal } from './journal.ts'
 import { buildMarkerVariables, readGuardianOwnerId } from './markers.ts'
 import type { GuardianCommand, GuardianEvent, RunCommand } from './protocol.ts'
+import { SHOW_STOP_STATE, showsStoppedService } from './service-unit.ts'
 import { type SpawnedCommand, spawnCommand } from './spawn-command.ts'
 import { SurvivingCommand } from './surviving-command.ts'
 import type { OrphanOwner } from './termination.ts'
@@ -50,6 +53,7 @@ export class Guardian {
   private readonly lingering = new Set<GuardedExecution>()
   /** Stays after the end of a command, until the node has released it. */
   private readonly survivors = new Map<ExecutionId, SurvivingCommand>()
+  private readonly call: EngineCall
   private readonly started: StartedContainers
   private pollTimer: NodeJS.Timeout | undefined
   private leaving = false
@@ -61,11 +65,8 @@ export class Guardian {
   constructor(init: GuardianInit) {
     this.init = init
     const env = { ...process.env, ...buildMarkerVariables(readGuardianOwnerId(), 'engine' as ExecutionId) }
-    this.started = new StartedContainers(
-      init.directory,
-      readGuardianOwnerId(),
-      createGuardianEngineCall(init.start, env),
-    )
+    this.call = createGuardianEngineCall(init.start, env)
+    this.started = new StartedContainers(init.directory, readGuardianOwnerId(), this.call)
   }
 
   /** A command about an execution that has already ended has no effect. */
@@ -115,6 +116,15 @@ export class Guardian {
 
   get hasSurvivors(): boolean {
     return this.survivors.size > 0
+  }
+
+  /** @param service the manager's flag and the name of the node's unit. */
+  async isServiceStopped(service: readonly string[]): Promise<boolean> {
+    const { stdout } = await this.call(
+      ['systemctl', ...SHOW_STOP_STATE, ...service],
+      LIMITS.delegationAnswerMsMax,
+    )
+    return showsStoppedService(stdout)
   }
 
   reportSurvivors(): void {

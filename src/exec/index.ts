@@ -38,12 +38,14 @@ export {
 } from './functions/index.ts'
 export { GuardianClient } from './guardian-client.ts'
 export { endSurvivors } from './guardian-process.ts'
+export { listGuardians } from './guardian-socket.ts'
 export type { LeftoverExecution } from './leftovers.ts'
 export { LoginPath } from './login-path.ts'
 export { executionOfProcess } from './markers.ts'
 export type { ProcessOwner } from './process-owner.ts'
 export type { OutputProgress, OutputSpan } from './protocol.ts'
 export type { TerminalStart, WindowSize } from './pseudo-terminal.ts'
+export { isServiceRestarting } from './service-unit.ts'
 export {
   FIRST_OUTPUT_SPAN,
   findSpanAt,

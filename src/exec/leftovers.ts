@@ -8,6 +8,7 @@ import {
   listFolderOrEmpty,
   removeContainerGate,
 } from './containers/places.ts'
+import { listDelegatedCgroups } from './delegation.ts'
 import type { ExecutionJournal, StartedExecution } from './journal.ts'
 import { executionMarker, ownerMarker } from './markers.ts'
 import type { ProcessTable } from './process-table.ts'
@@ -74,8 +75,9 @@ export async function endLeftovers(
       groupOutlivesLeader: false,
     }),
   )
+  const parents = delegated === undefined ? [] : listDelegatedCgroups(delegated)
   const groupOf = (executionId: ExecutionId): CommandCgroup | undefined =>
-    delegated === undefined ? undefined : new CommandCgroup(delegated, executionId)
+    parents.map((parent) => new CommandCgroup(parent, executionId)).find((group) => group.exists)
   const searches = [...byId.values()].map(
     ({ executionId, leader, remaining: known = [] }) =>
       new ProcessSearch({

@@ -47,6 +47,7 @@ interface Given {
 }
 
 export type ComposedNode = Host & {
+  readonly core: LocalControl
   readonly awake: KeepAwake
   readonly facade: Facade
   readonly control: Control

@@ -1,6 +1,5 @@
 /** Builds the components that execute commands on a real machine: the guardian, wrapped by the check that a finished task has released its GPUs. */
 
-import { join } from 'node:path'
 import { GPU_KINDS, toCodedError } from '../base/index.ts'
 import {
   type CgroupDelegation,
@@ -12,6 +11,7 @@ import {
 } from '../exec/index.ts'
 import { AmdClient, NvidiaClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
+import { execPath } from './data-dir/surviving-tasks.ts'
 import { combineDeviceWatches, DeviceWatch, type DeviceWatches } from './devices/device-watch.ts'
 import { GpuManager } from './devices/gpus.ts'
 import { MachineRecordBuilder } from './devices/machine-record.ts'
@@ -52,9 +52,11 @@ export function createExecutionParts(init: OpenedNode, delegation: CgroupDelegat
       ? new LoginPath({ env: { ...process.env, ...defaults.env }, logger: execLogger })
       : undefined
   const guardian = new GuardianClient({
-    directory: join(init.dataDir, 'exec'),
+    directory: execPath(init.dataDir),
     logger: execLogger,
     delegated: delegation.folder,
+    // A witness runs no commands, and its unit hides systemd from it.
+    unit: config.witness ? undefined : delegation.unit,
     stopGraceMs: config.stopGraceMs,
     commandDefaults: defaults,
     searchPath: loginPath,

@@ -22,6 +22,7 @@ export {
 } from './data-dir/folder.ts'
 export { checkDataDirAccess } from './data-dir/folder-access.ts'
 export { checkStore, isStoreInUse, rejoinStore } from './data-dir/store-care.ts'
+export { endSurvivingTasks } from './data-dir/surviving-tasks.ts'
 export { FOREIGN_USE_COOLDOWN_MS } from './devices/foreign-use.ts'
 export {
   type ClassifiedGpuProcess,

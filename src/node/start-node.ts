@@ -5,12 +5,13 @@
  */
 
 import { resolve } from 'node:path'
-import { type Logger, toCodedError } from '../base/index.ts'
+import { isErrorWithCode, type Logger, toCodedError } from '../base/index.ts'
 import {
   claimDelegatedCgroup,
   endSurvivors,
   type FunctionHandler,
   type FunctionRegistry,
+  isServiceRestarting,
   type LeftoverExecution,
   NO_DELEGATION,
 } from '../exec/index.ts'
@@ -19,7 +20,9 @@ import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from 
 import type { Control } from './control/control.ts'
 import { ControlServer } from './control/control-server.ts'
 import type { StatusView } from './control/index.ts'
+import { RESTART_ORDER_REASON } from './control/index.ts'
 import { checkDataDirAccess } from './data-dir/folder-access.ts'
+import { endSurvivingTasks } from './data-dir/surviving-tasks.ts'
 import type { NodeFeature } from './host.ts'
 import { Lifecycle } from './lifecycle.ts'
 import type { MemberRegistry } from './members/member-registry.ts'
@@ -75,9 +78,17 @@ export async function startNode(options: {
     for (const [name, handler] of Object.entries(program?.functions ?? {}))
       composed.functions.register(name, handler)
     const up = await bringUp(composed, lifecycle)
-    return { ...up, stopped: lifecycle.stopped, stop: () => lifecycle.stop() }
+    const { unit } = delegation
+    const stop = async (): Promise<void> =>
+      lifecycle.stop(
+        undefined,
+        unit !== undefined && composed.guardian.hasScope && (await isServiceRestarting(unit)),
+      )
+    return { ...up, stopped: lifecycle.stopped, stop }
   } catch (thrown) {
     await lifecycle.unwind()
+    // No node will ever take these tasks over.
+    if (isErrorWithCode(thrown, 'node.left', 'node.ended')) await endSurvivingTasks(dataDir)
     throw thrown
   }
 }
@@ -134,6 +145,7 @@ async function bringUp(
   lifecycle.onStop(() => server.stop())
   lifecycle.onStop(() => recordStopEvent(composed, 'node:stopping'))
   lifecycle.onStop(() => stores.stopWaiting())
+  endRestartMaintenance(composed)
   // Read the status without waiting for the leader, because no peer is connected yet.
   return { control, node, functions, config, registry, ready: await core.status(0) }
 }
@@ -147,6 +159,16 @@ async function startGuardian(
   if (config.remote.lends) void loginPath?.refresh()
   lifecycle.onStop(() => guardian.stop(lifecycle.keepsTasks).then(() => containers.stop()))
   return containers.start(await guardian.start())
+}
+
+/** The `populi service restart` that began the maintenance may be gone, after a reboot or because it ran inside a task. */
+function endRestartMaintenance({ core, identity: { nodeId: node }, logger }: ComposedNode): void {
+  const field = 'maintenance'
+  const order = core.orders().find((one) => one.node === node && one.field === field)
+  if (order?.on !== true || order.reason !== RESTART_ORDER_REASON) return
+  core
+    .order({ node, field, on: false, reason: undefined, until: undefined, drainMs: undefined })
+    .catch((err: unknown) => logger.warn({ err }, 'the node stays in maintenance after its restart'))
 }
 
 function recordStart({ events, identity, life }: OpenedNode): void {

@@ -67,15 +67,51 @@ test('restart gives the node no new tasks until it is back', async () => {
 
 test('restart waits for the tasks of a node that is in maintenance already, and leaves it there', async () => {
   const control = idle()
-  let runningTasks = 1
+  control.currentStatus = { ...STATUS, runningHere: 1 }
   control.nodes = async () =>
-    NODES.map((node) => ({ ...node, runningTasks, orders: { ...node.orders, maintenance: true } }))
+    NODES.map((node) => ({ ...node, orders: { ...node.orders, maintenance: true } }))
   control.pause = async () => {
-    runningTasks = 0
+    control.currentStatus = STATUS
   }
   const service = new FakeService({})
   await cli(['service', 'restart', ...HERE], { control, deps: { service } })
-  expect([runningTasks, service.calls.at(-1), control.ordered]).toEqual([0, 'restart', []])
+  expect([control.currentStatus, service.calls.at(-1), control.ordered]).toEqual([STATUS, 'restart', []])
+})
+
+test.for([
+  ['does not wait for tasks that go on', { runningHere: 2, endedByRestart: [] }, /^$/],
+  ['waits for an attached task', { runningHere: 3, endedByRestart: [7, 8] }, /^Waiting for task 8,/],
+  ['does not wait for itself', { runningHere: 2, endedByRestart: [7] }, /^The restart ends the task/],
+  ['drains a node that cannot keep tasks', { runningHere: 3 }, /^Waiting for 2 tasks, because/],
+  ['does not wait for itself on such a node', { runningHere: 1 }, /^The restart ends the task/],
+] as const)('restart inside task 7 %s', async ([, status, said]) => {
+  const control = idle()
+  control.currentStatus = { ...STATUS, ...status }
+  control.pause = async () => {
+    control.currentStatus = STATUS
+  }
+  const service = new FakeService({})
+  const { err } = await cli(['service', 'restart'], {
+    control,
+    deps: { service },
+    env: { POPULI_TASK_ID: '7' },
+  })
+  expect([err, service.calls]).toEqual([expect.stringMatching(said), ['restart']])
+})
+
+test('down and remove end the tasks of a node that has crashed', async () => {
+  const control = new FakeControl()
+  control.stop = () => {
+    throw new CodedError('node.not_running', { path: STATUS.dataDir })
+  }
+  const folders: string[] = []
+  const deps = {
+    service: new FakeService({ state: 'failed' }),
+    endSurvivingTasks: async (dataDir: string) => folders.push(dataDir),
+  }
+  expect((await cli(['down', '--data-dir', '/d'], { control, deps })).out).toContain('has ended 1 task.')
+  await cli(['service', 'remove'], { control, deps })
+  expect(folders).toEqual(['/d', STATUS.dataDir])
 })
 
 test('Ctrl-C while tasks finish: the node goes on as before', async () => {

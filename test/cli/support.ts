@@ -138,6 +138,7 @@ function fakeDeps(control: FakeControl): CliDeps {
     checkStore: async () => SOUND,
     machineAtRest: async () => undefined,
     archiveDataDir: async (dataDir) => ({ path: `${dataDir}.old`, putBack: () => true }),
+    endSurvivingTasks: async () => 0,
     isInUse: async () => false,
     readMembership: (path) => Promise.reject(new CodedError('store.absent', { path })),
     checkOwnInvite: async () => undefined,

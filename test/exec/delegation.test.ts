@@ -1,11 +1,19 @@
 /** Plain folders stand for control groups here. `npm run test:limits` shows what a real kernel does with them. */
+
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { type ExecutionId, silentLogger } from '../../src/base/index.ts'
+import { type ExecutionId, present, silentLogger } from '../../src/base/index.ts'
 import { CommandCgroup } from '../../src/exec/command-group.ts'
-import { type CgroupHost, claimDelegatedCgroup, NO_DELEGATION } from '../../src/exec/delegation.ts'
+import { claimDelegatedCgroup, NO_DELEGATION } from '../../src/exec/delegation.ts'
 import { GuardianClient } from '../../src/exec/index.ts'
+import {
+  type CgroupHost,
+  findServiceUnit,
+  isServiceRestarting,
+  planScope,
+  showsStoppedService,
+} from '../../src/exec/service-unit.ts'
 import { ProcessSearch } from '../../src/exec/termination.ts'
 import { run, temporaryDirectory } from './world.ts'
 
@@ -34,7 +42,7 @@ test.each([
   ['cpu pids', '+cpu', ['memory_not_delegated']],
 ])('with the controllers %s, the node moves aside and passes on %s', async (given, passed, blockers) => {
   const { folder, ...host } = machine({}, given)
-  expect(await claimDelegatedCgroup(silentLogger, host)).toEqual({ folder, blockers })
+  expect(await claimDelegatedCgroup(silentLogger, host)).toMatchObject({ folder, blockers })
   expect(readFileSync(join(folder, 'node/cgroup.procs'), 'utf8')).toBe(String(process.pid))
   expect(readFileSync(join(folder, 'cgroup.subtree_control'), 'utf8')).toBe(passed)
 })
@@ -49,7 +57,7 @@ test.each([
   ],
 ])('a writable group that %s stays untouched', async (_, make) => {
   const host = make()
-  expect(await claimDelegatedCgroup(silentLogger, host)).toEqual(NO_DELEGATION)
+  expect(await claimDelegatedCgroup(silentLogger, host)).toMatchObject(NO_DELEGATION)
   expect(readdirSync(host.folder).sort()).toEqual(['cgroup.controllers', 'cgroup.procs'])
 })
 
@@ -92,4 +100,51 @@ test('a group with a hidden process is killed, and is not quiet until the kernel
   expect(statSync(file('cgroup.kill')).size).toBe(1)
   writeFileSync(file('cgroup.events'), 'populated 0\nfrozen 0\n')
   await expect.poll(() => search.scan()).toEqual({ found: [], isTerminated: true })
+})
+
+const unitWith = async (answer: object) =>
+  present(await findServiceUnit(silentLogger, machine(answer)), 'the unit')
+
+test('the scope of a guardian is in the slice of the service, and stops after it', async () => {
+  const { prefix } = planScope(await unitWith({ Slice: 'lent.slice', MemoryMax: 'infinity' }))
+  expect(prefix).toEqual(
+    expect.arrayContaining(['--user', '--slice=lent.slice', '--property=Before=populi.service']),
+  )
+})
+
+test('commands stay in a service whose owner has limited it', async () => {
+  const unit = await unitWith({ MemoryMax: 2 ** 30 })
+  expect(() => planScope(unit)).toThrow('MemoryMax')
+  const client = new GuardianClient({
+    directory: temporaryDirectory(),
+    unit,
+    logger: silentLogger,
+    stopGraceMs: 0,
+  })
+  onTestFinished(() => client.stop())
+  await client.start()
+  expect(client.hasScope).toBe(false)
+  expect(await run(client, ['true']).ended).toMatchObject({ exitCode: 0 })
+})
+
+test.each([
+  ['41 populi.service restart running\n', true],
+  ['41 populi.service stop running\n', false],
+  ['', false],
+])('with the jobs %j, SIGTERM means a restart: %s', async (jobs, isRestart) => {
+  expect(await isServiceRestarting(await unitWith({}), { ...machine(), systemctl: async () => jobs })).toBe(
+    isRestart,
+  )
+})
+
+test.each([
+  ['SubState=dead Job=', true],
+  ['SubState=dead Job=41', false],
+  ['SubState=auto-restart Result=signal Restart=always', false],
+  ['SubState=failed Result=timeout Restart=always', true],
+  ['SubState=failed Result=signal Restart=no', false],
+  ['SubState=failed Result=exit-code Restart=always', false],
+  ['', false],
+])('a guardian without a node takes %j for a stopped service: %s', (shown, isStopped) => {
+  expect(showsStoppedService(shown.replaceAll(' ', '\n'))).toBe(isStopped)
 })

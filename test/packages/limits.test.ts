@@ -51,6 +51,16 @@ describe.runIf(process.env['OWN_KERNEL'] === '1')('2 real nodes on a kernel of t
     expect(await root(GROUPS)).toBe('')
   })
 
+  test('a task keeps its memory limit through a restart of the node', async () => {
+    const command = "sh -c 'cat /proc/self/cgroup; until [ -e /tmp/grow ]; do sleep 1; done; tail /dev/zero'"
+    const { taskId } = JSON.parse(
+      await root(`populi submit --json --on attic --max-memory 32MiB -- ${command} 2>/dev/null`),
+    )
+    await expect.poll(() => root(`populi logs ${taskId}`), SLOWLY).toMatch(/populi-tasks-.*\/command-/)
+    await lab.login('ada', 'populi service restart && touch /tmp/grow')
+    expect(await root(`populi wait ${taskId} || true`)).toContain('its limit of 32 MiB')
+  })
+
   test('a busy command gets a fifth of a core', async () => {
     const busy = `TIMEFORMAT=%P; time timeout 10 sh -c "while :; do :; done"`
     expect(Number.parseFloat(await run(`--on attic --max-cores 0.2 -- bash -c '${busy}'`))).toBeLessThan(30)

@@ -57,6 +57,8 @@ export const EXEC_LIMITS = {
   loginShellOutputBytesMax: 4 * MiB,
   /** Time for systemd to say whether it has delegated a control group, which can be long while a machine boots. After it, the node starts and takes no commands with limits. */
   delegationAnswerMsMax: 30_000,
+  /** Time that systemd gives a stopping node: the longest `--grace`, and a minute to report the results. After it, the node is killed. */
+  serviceStopMsMax: 660_000,
   /** Functions that one node offers. With names of maximum length they take 1.6 KiB of the node record, which may have 6 KiB. Above the limit, new ones are refused with `limit.exceeded`. */
   functionsMax: 32,
   /** Name of a function: two or three words. A longer one is refused with `input.invalid`. */

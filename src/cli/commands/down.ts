@@ -14,7 +14,7 @@ export function addDown(cli: Cli, program: Command): void {
     summary: 'stop the node of this machine in good order',
     guessedAs: { stop: (args) => (args.length === 0 ? [] : undefined) },
     description:
-      'The command returns when the node has ended, and says what stops with it. The node ends the tasks that run on this machine; to let them finish first, use `populi drain NODE --wait`. A service starts again with the machine.',
+      'The command returns when the node has ended, and says what stops with it. It ends the tasks that run on this machine, also after a crash of the node; to let them finish first, use `populi drain NODE --wait`. A service starts again with the machine.',
     examples: ['populi down'],
     run: async () => {
       const service = await cli.deps.service.status()
@@ -23,14 +23,14 @@ export function addDown(cli: Cli, program: Command): void {
       const { stops, runningHere } = await whatStops(cli)
       // Stop the service first, or it would restart the node.
       if (isServed) await cli.deps.service.stop()
-      await stopNode(cli, isServed)
+      const orphans = await stopNode(cli, isServed)
+      const count = runningHere || orphans
       const startsAtBoot = isService && service.startsAtBoot
       const next = startsAtBoot
         ? ' It starts again with this machine. `populi service restart` starts it now, and `populi service remove` removes the service.'
         : ''
       const answer = { dataDir: cli.dataDir, startsAtBoot, ...(stops.length > 0 && { stops }) }
-      const ended =
-        runningHere === 0 ? '' : `, and has ended ${runningHere === 1 ? '1 task' : `${runningHere} tasks`}`
+      const ended = count === 0 ? '' : `, and has ended ${count === 1 ? '1 task' : `${count} tasks`}`
       await cli.answer(answer, () => `The node has stopped${ended}.${stopsText(stops)}${next}\n`)
     },
   })
@@ -55,13 +55,20 @@ function stopsText(stops: readonly { message: string }[]): string {
   return ` This needed it: ${named.join('; ')}${more}.`
 }
 
-/** @throws CodedError `node.not_running`, unless the service has just stopped the node */
-export async function stopNode(cli: Cli, isStopped: boolean): Promise<void> {
+/**
+ * @returns how many tasks were ended that ran without a node.
+ * @throws CodedError `node.not_running`, unless there were such tasks, or the service has just stopped the node
+ */
+export async function stopNode(cli: Cli, isStopped: boolean): Promise<number> {
   try {
     await cli.client.stop()
   } catch (thrown) {
-    if (isStopped && isErrorWithCode(thrown, 'node.not_running')) return
+    if (!isErrorWithCode(thrown, 'node.not_running')) throw thrown
+    const ended = await cli.deps.endSurvivingTasks(cli.dataDir)
+    if (isStopped || ended > 0) return ended
     throw thrown
   }
   while (await cli.deps.isInUse(cli.dataDir)) await cli.io.pause(POLL_MS)
+  // The node may have crashed while it stopped.
+  return cli.deps.endSurvivingTasks(cli.dataDir)
 }

@@ -56,7 +56,7 @@ export function addDrain(cli: Cli, program: Command): void {
 }
 
 /** @throws CodedError `drain.unfinished`, `drain.ended_tasks` */
-export async function untilDrained(
+async function untilDrained(
   cli: Cli,
   order: Pick<OrderView, 'node' | 'drainDeadlineUnixMs' | 'confirmed'>,
 ): Promise<void> {

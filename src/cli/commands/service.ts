@@ -2,14 +2,18 @@
 
 import type { Command } from 'commander'
 import { CodedError, isErrorWithCode } from '../../base/index.ts'
-import { CORE_CALLS, type NodeEvent, type OrderRequest } from '../../node/control/index.ts'
+import {
+  CORE_CALLS,
+  type NodeEvent,
+  type OrderRequest,
+  RESTART_ORDER_REASON,
+} from '../../node/control/index.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { exitCodeOfSignal } from '../exit-code.ts'
 import { renderFields } from '../render/table.ts'
 import { formatErrorSentences } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
 import type { ServiceView } from '../service/service-manager.ts'
-import { untilDrained } from './drain.ts'
 
 export function addService(cli: Cli, program: Command): void {
   const service = addParentCommand(
@@ -39,9 +43,7 @@ function addInstall(cli: Cli, service: Command): void {
       await cli.answer(installed, () => renderService(cli, installed, undefined))
       if (cli.json) return
       if (installed.needsRestart)
-        await cli.say(
-          'The service has changed. `populi service restart` starts the node again when its tasks have ended.\n',
-        )
+        await cli.say('The service has changed. `populi service restart` applies the change.\n')
       await cli.say(formatLingerAdvice(cli, installed))
     },
   })
@@ -63,9 +65,9 @@ function addStatus(cli: Cli, service: Command): void {
 
 function addRestart(cli: Cli, service: Command): void {
   addCommand<{ now?: boolean }>(cli, service, 'restart', {
-    summary: 'start the node again when its tasks have ended',
+    summary: 'start the node again without interrupting its tasks',
     description:
-      'The node gets no new tasks meanwhile. Tasks of `populi submit` that were started here and run on other machines go on during the restart. Ctrl-C ends the waiting, and the node goes on as before.',
+      'Tasks of `populi submit` and shells go on during the restart. The command first waits for those that a restart would end, such as a plain `populi run`, and the node gets no new tasks meanwhile. Ctrl-C ends the waiting, and the node goes on as before.',
     examples: ['populi service restart', 'populi service restart --now'],
     run: async ({ now = false }) => {
       const { dataDir, state } = await ownService(cli)
@@ -75,7 +77,7 @@ function addRestart(cli: Cli, service: Command): void {
       const view = now || state !== 'running' ? await restart() : await afterDrain(cli, dataDir, restart)
       if (view !== undefined) await cli.answer(view, () => renderService(cli, view, undefined))
     },
-  }).option('--now', 'do not wait for tasks: the node ends those that run on this machine')
+  }).option('--now', 'do not wait: end the tasks that cannot go on during a restart')
 }
 
 function addRemove(cli: Cli, service: Command): void {
@@ -85,6 +87,7 @@ function addRemove(cli: Cli, service: Command): void {
     run: async () => {
       const { dataDir } = await ownService(cli)
       await cli.deps.service.remove()
+      await cli.deps.endSurvivingTasks(dataDir)
       await cli.answer(
         { dataDir },
         () => `The service is removed. The data of the node are still in ${dataDir}.\n`,
@@ -178,18 +181,15 @@ async function afterDrain<Result>(
     node: self.nodeId,
     field: 'maintenance',
     on: true,
-    reason: 'the node restarts when its tasks have ended',
+    reason: RESTART_ORDER_REASON,
     until: undefined,
     drainMs: undefined,
   }
-  const given = wasInMaintenance
-    ? { node: self.nodeId, drainDeadlineUnixMs: undefined }
-    : await client.order(order)
+  if (!wasInMaintenance) await client.order(order)
   const interrupted = Promise.withResolvers<number>()
   const release = cli.io.onInterrupt((signal) => interrupted.resolve(exitCodeOfSignal(signal)))
   try {
-    const finished = untilDrained(cli, given).then(() => untilAttachedTasksEnd(cli, dataDir))
-    const exitCode = await Promise.race([finished, interrupted.promise])
+    const exitCode = await Promise.race([untilRestartIsSafe(cli, dataDir), interrupted.promise])
     if (exitCode === undefined) return await work()
     cli.exitCode = exitCode
     return undefined
@@ -201,19 +201,40 @@ async function afterDrain<Result>(
 }
 
 const sayHeld = (cli: Cli, node: string): Promise<void> =>
-  cli.say(
-    `${node} stays in maintenance. When it runs again, \`populi admin maintenance ${node} --off\` gives it tasks.\n`,
-  )
+  cli.say(`${node} stays in maintenance until its node starts again.\n`)
 
-/** Waits for the `populi run` tasks submitted on this node, because stopping the node ends them, even on other machines. */
-async function untilAttachedTasksEnd(cli: Cli, dataDir: string): Promise<undefined> {
-  for (let said = 0; ; ) {
-    const tasks = await cli.deps.connect(dataDir, CORE_CALLS).tasks()
-    const count = tasks.filter(({ attached, endedUnixMs }) => attached && endedUnixMs === undefined).length
-    if (count === 0) return undefined
-    if (count !== said)
-      await cli.say(`Waiting for ${count} commands of \`populi run\` that were typed here.\n`)
-    said = count
-    await cli.io.pause(POLL_EVERY_MS)
+async function untilRestartIsSafe(cli: Cli, dataDir: string): Promise<undefined> {
+  for (let said = ''; ; await cli.io.pause(POLL_EVERY_MS)) {
+    const { waitsFor, endsOwnTask } = await findRestartBlocker(cli, dataDir)
+    if (waitsFor === undefined) {
+      if (endsOwnTask) await cli.say('The restart ends the task in which this command runs.\n')
+      return undefined
+    }
+    if (waitsFor !== said)
+      await cli.say(`Waiting for ${waitsFor}. \`populi service restart --now\` does not wait.\n`)
+    said = waitsFor
+  }
+}
+
+/** The task in which this command runs is not waited for, because it could never end. */
+async function findRestartBlocker(
+  cli: Cli,
+  dataDir: string,
+): Promise<{ waitsFor?: string; endsOwnTask?: boolean }> {
+  const client = cli.deps.connect(dataDir, CORE_CALLS)
+  const own = cli.io.env['POPULI_TASK_ID'] || undefined
+  const { endedByRestart, runningHere } = await client.status()
+  const count = runningHere - (own === undefined ? 0 : 1)
+  if (endedByRestart === undefined && count > 0)
+    return {
+      waitsFor: `${count === 1 ? '1 task' : `${count} tasks`}, because the node is too old to keep tasks during a restart, or has no systemd scope for them`,
+    }
+  // Stopping the node also ends the attached tasks that it has submitted to other machines.
+  const attached = (await client.tasks()).filter((task) => task.attached && task.endedUnixMs === undefined)
+  const ids = new Set([...(endedByRestart ?? []), ...attached.map(({ taskId }) => taskId)].map(String))
+  const endsOwnTask = own !== undefined && (ids.delete(own) || endedByRestart === undefined)
+  if (ids.size === 0) return { endsOwnTask }
+  return {
+    waitsFor: `${ids.size === 1 ? 'task' : 'tasks'} ${[...ids].join(', ')}, which a restart would end`,
   }
 }

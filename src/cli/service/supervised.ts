@@ -1,5 +1,5 @@
 /** Notifies the service manager of the node's state (ready, stopping, failed) and sends watchdog pings. Does nothing without `NOTIFY_SOCKET`. */
-import { toCodedError } from '../../base/index.ts'
+import { LIMITS, toCodedError } from '../../base/index.ts'
 import type { CliNode } from '../deps.ts'
 
 /** Pings per watchdog timeout. There are several, so that one late ping does not get the node killed. */
@@ -35,7 +35,8 @@ export async function startSupervisedNode(
     manager.tell({ READY: 1 })
     node.stopped.catch(fail)
     const stop = (): Promise<void> => {
-      manager.tell({ STOPPING: 1 })
+      // The unit's own stop timeout is too short for a task's `--grace`, and stays so for a node that hangs.
+      manager.tell({ STOPPING: 1, EXTEND_TIMEOUT_USEC: LIMITS.serviceStopMsMax * 1000 })
       return node.stop()
     }
     return { ready: node.ready, stopped: node.stopped, stop }

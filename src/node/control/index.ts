@@ -62,7 +62,7 @@ export {
   nodeSchema,
   type StatusView,
 } from './views/node-view.ts'
-export type { OrderRequest, OrderView } from './views/order-view.ts'
+export { type OrderRequest, type OrderView, RESTART_ORDER_REASON } from './views/order-view.ts'
 export {
   SWITCH_NAMES,
   type SwitchChange,

@@ -13,6 +13,7 @@ import {
   taskId,
 } from '../../base/index.ts'
 import { findMatchingName } from '../../base/values/index.ts'
+import type { GuardianClient } from '../../exec/index.ts'
 import {
   disableSettingAfterError,
   type NodeConfig,
@@ -70,6 +71,7 @@ import { NO_SECRETS, withSecretsKept } from '../submitter/task-secrets.ts'
 import { taskDetailView, taskView } from '../submitter/task-views.ts'
 import { buildTaskWork } from '../submitter/task-work.ts'
 import type { Scheduler } from '../transport/ports.ts'
+import { executionIdOf } from '../worker/execution-spec.ts'
 import { errorToBanner, listProblemBanners } from './banners.ts'
 import {
   authorityView,
@@ -151,6 +153,7 @@ interface LocalControlInit {
   /** Reloads the configuration. Only its `remote` section takes effect while the node runs. */
   readonly readConfig: () => WholeConfig
   readonly scheduler: Scheduler
+  readonly guardian?: Pick<GuardianClient, 'hasScope' | 'outlivesNode'>
   readonly stop: () => void
 }
 
@@ -166,7 +169,7 @@ export class LocalControl implements CoreHandlers {
   }
 
   async status(deadlineMs = VIEW_DEADLINE_MS): Promise<StatusView> {
-    const { node, config, clock, self, version, dataDir } = this.init
+    const { node, config, clock, self, version, dataDir, guardian } = this.init
     const { nodeId, peerId, scopeId } = self
     const authority = await this.authority(deadlineMs)
     const warnings = [
@@ -192,6 +195,11 @@ export class LocalControl implements CoreHandlers {
         node.submitter.unfinishedCount +
         this.handedTasks().filter(({ endedUnixMs }) => endedUnixMs === undefined).length,
       runningHere: node.worker.running,
+      ...(guardian?.hasScope && {
+        endedByRestart: [...node.worker.attemptTable.live].flatMap(({ task: { record } }) =>
+          guardian.outlivesNode(executionIdOf(record)) ? [] : record.taskId,
+        ),
+      }),
       remoteExecute: remoteExecuteView(config),
       gpusWithheld: this.init.devices.withheld().map(buildWithheldGpuView),
       ...listClockSkews(node),

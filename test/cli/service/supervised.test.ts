@@ -20,7 +20,7 @@ test('a node under a service manager reports that it is ready, and that it stops
   expect(opened).toEqual(['@run/notify'])
   expect(told).toEqual([{ READY: 1 }])
   await node.stop()
-  expect(told.at(-1)).toEqual({ STOPPING: 1 })
+  expect(told.at(-1)).toEqual({ STOPPING: 1, EXTEND_TIMEOUT_USEC: 660_000_000 })
   // Functions and child processes must not report in the name of the node.
   expect(env).toEqual({ PATH: '/bin' })
 })

@@ -19,9 +19,12 @@ if [ "${2-}" = inside ]; then
   mkdir "$folder/dev/pts" "$folder/dev/shm"
   mount -t devpts -o newinstance,ptmxmode=0666 devpts "$folder/dev/pts"
   ln -s pts/ptmx "$folder/dev/ptmx"
+  # Rootless containers need user namespaces, which a plain chroot does not have.
+  cd "$folder"
+  mount --move . /
   # With this variable, systemd leaves out what only real hardware needs.
   exec env -i container=lxc PATH=/usr/sbin:/usr/bin:/sbin:/bin \
-    chroot "$folder" /lib/systemd/systemd systemd.unified_cgroup_hierarchy=1 --unit=multi-user.target
+    chroot . /lib/systemd/systemd systemd.unified_cgroup_hierarchy=1 --unit=multi-user.target
 fi
 
 groups=$folder/mnt

@@ -31,7 +31,8 @@ export function blocker(): string | undefined {
 }
 
 export class Lab {
-  private readonly folder: string
+  /** The root folder of the system. */
+  readonly folder: string
   private machine: ChildProcess | undefined
   private systemd = ''
 

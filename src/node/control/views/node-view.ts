@@ -79,6 +79,8 @@ export const statusSchema = z.object({
   unfinishedTasks: count,
   /** The number of executions running under this node's guardian process. */
   runningHere: count,
+  /** The tasks running here that a restart of the service would end. Absent if it would end all. */
+  endedByRestart: list(count).optional(),
   remoteExecute: z.object({ enabled: z.boolean(), reason: text }),
   gpusWithheld,
   /** Nodes whose wall clock differs from this one's by seconds or more. Negative: their clock is behind. */
