@@ -361,6 +361,10 @@ export const REASONS = {
     'the account of the node may not open the device files of an AMD GPU',
     'type `sudo usermod -aG render $USER` on that machine, and restart the machine',
   ),
+  gpu_cuda_failed: reason(
+    'CUDA does not start since the machine was suspended',
+    'end the programs that use CUDA and type `sudo rmmod nvidia_uvm && sudo modprobe nvidia_uvm` on that machine, or restart it',
+  ),
   gpu_lost: reason('a GPU of the node has disappeared from its driver', RESTART_DRIVER),
   gpu_unreadable: reason('a GPU of the node does not report which programs use it', RESTART_DRIVER),
   gpu_memory_errors: reason('a GPU of the node has memory errors that it could not correct', CHECK_EVIDENCE),

@@ -17,6 +17,8 @@ export interface ExecutionSpec {
   readonly startsAtHome?: boolean
   readonly env: Readonly<Record<string, string>>
   readonly deadline: ExecutionDeadline
+  /** The time between TERM and KILL after `end`. Defaults to the node's. */
+  readonly graceMs?: number | undefined
   /** The standard input. Without one, the command reads from `/dev/null`. */
   readonly input?: InputSource | undefined
   readonly terminal?: TerminalStart | undefined
@@ -152,6 +154,8 @@ export interface ExecutionEnd {
   readonly usage?: CommandUsage
   /** The guardian has seen the container's processes, so it would also detect any that survive. */
   readonly sawContainer?: boolean
+  /** When TERM was sent, if all processes then ended without KILL. A file that is newer was written by a process that handled TERM. */
+  readonly termUnixMs?: number
   /** Return value of a function, as JSON text. */
   readonly valueJson?: string
 }
@@ -181,7 +185,7 @@ export interface Execution {
   readonly started: Promise<{ readonly pid: number }>
   /** Never rejects. Resolves when all output is consumed and all processes have exited, or after a timeout. */
   readonly ended: Promise<ExecutionEnd>
-  /** Replaces the deadline. Has no effect once the command was told to end. */
+  /** Replaces the deadline. After `end`, KILL comes at the deadline or after the grace period, whichever is first. */
   extend(deadline: ExecutionDeadline): void
   /**
    * Sends TERM to the process group, and KILL to everything that is left after the grace time. `reason` goes to the

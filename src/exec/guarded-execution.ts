@@ -81,6 +81,9 @@ export class GuardedExecution {
   /** `undefined` while the command runs and was not told to end. */
   private cause: EndCause | undefined
   private interruption: Interruption | undefined
+  private graceEndsAt: BootMs | undefined
+  private termUnixMs: number | undefined
+  private hasEndedUnforced = false
   private killing = false
   private left: readonly LeftoverProcess[] = []
 
@@ -140,6 +143,9 @@ export class GuardedExecution {
 
   extend(deadline: ExecutionDeadline): void {
     if (this.cause === undefined) this.deadline = deadline
+    // A grace period may be longer than the lease, which is renewed meanwhile.
+    else if (this.graceEndsAt !== undefined)
+      this.deadline = { ...this.deadline, killAt: bootMs(Math.min(this.graceEndsAt, deadline.killAt)) }
   }
 
   feed(deadline: ExecutionDeadline, bytes: Uint8Array): void {
@@ -169,7 +175,8 @@ export class GuardedExecution {
     if (this.cause === 'exited') this.kill('exited')
     if (this.cause !== undefined) return this.hurry()
     const now = this.clock.now()
-    const killAt = Math.min(now + graceMs, this.deadline.killAt)
+    this.graceEndsAt = bootMs(now + graceMs)
+    const killAt = Math.min(this.graceEndsAt, this.deadline.killAt)
     this.deadline = { termAt: now, killAt: bootMs(killAt) }
     void this.stop('killed-on-order')
   }
@@ -177,7 +184,7 @@ export class GuardedExecution {
   interrupt(graceMs: number): void {
     if (this.cause !== undefined) return this.end(graceMs)
     if (this.interruption !== undefined) return
-    const until = bootMs(this.clock.now() + LIMITS.execInterruptMsMax)
+    const until = bootMs(this.clock.now() + Math.max(LIMITS.execInterruptMsMax, graceMs))
     this.interruption = { until, graceMs, handlers: [] }
     void this.sendInterrupt(this.interruption)
   }
@@ -242,6 +249,7 @@ export class GuardedExecution {
       ...(remaining.length > 0 && { remaining }),
       ...(shortage !== undefined && { shortage }),
       ...(this.containers.wasSeen && { sawContainer: true }),
+      ...(this.hasEndedUnforced && this.termUnixMs !== undefined && { termUnixMs: this.termUnixMs }),
       ...this.exit,
     }
   }
@@ -265,6 +273,8 @@ export class GuardedExecution {
       // A stopped process handles a signal only after it continues.
       sendSignal(-group, 'SIGCONT')
     }
+    // Rounded up, because file times have fractions of a millisecond.
+    this.termUnixMs = Date.now() + 1
   }
 
   private async sendInterrupt(interruption: Interruption): Promise<void> {
@@ -307,7 +317,11 @@ export class GuardedExecution {
   /** Called when the main process has exited after SIGTERM. Waits for the rest of its process group, at most until `killAt`. */
   private async outlast(cause: EndCause): Promise<void> {
     const poll = await this.pollUntil((found) => !found.some((info) => info.group === this.leader.pid))
-    if (poll !== undefined) this.kill(cause, poll)
+    if (poll === undefined) return
+    // In a container or sandbox, the kernel may have killed the other processes together with the first one.
+    const isConfined = this.containers.exist || this.command.isIsolated === true
+    this.hasEndedUnforced = poll.found.length === 0 && !isConfined && this.exit.signal !== 'SIGKILL'
+    this.kill(cause, poll)
   }
 
   /** @returns the scan at which `isOver` was true; `undefined` when KILL was sent before. */

@@ -271,7 +271,8 @@ export class GuardianClient implements Survivors {
         max: LIMITS.executionsMax,
       })
     }
-    const { logger, stopGraceMs } = this.init
+    const { logger } = this.init
+    const stopGraceMs = spec.graceMs ?? this.init.stopGraceMs
     const send: TrackedExecutionInit['send'] = (command) => this.guardianOf(executionId)?.send(command)
     const execution = new TrackedExecution({ spec, reader, logger, stopGraceMs, fed, send })
     this.executions.set(executionId, execution)

@@ -148,6 +148,7 @@ const endedSchema = executionMessage('ended', {
   error: errorShapeSchema.optional(),
   shortage: z.enum(['limit', 'machine']).optional(),
   sawContainer: z.literal(true).optional(),
+  termUnixMs: count.optional(),
   usage: z.strictObject({ cpuMs: z.int(), peakMemoryMib: z.int().optional() }).optional(),
 })
 

@@ -173,6 +173,7 @@ export class TrackedExecution implements ExecutionWithInput {
     shortage,
     usage,
     sawContainer,
+    termUnixMs,
   }: EndedEvent): void {
     this.finish({
       exitCode,
@@ -186,6 +187,7 @@ export class TrackedExecution implements ExecutionWithInput {
       ...(shortage && { shortage }),
       ...(usage && { usage }),
       ...(sawContainer && { sawContainer }),
+      ...(termUnixMs && { termUnixMs }),
     })
   }
 

@@ -7,6 +7,7 @@
  *   AmdClient    ── ProbeProcess ══ IPC ══ probe-main ── AmdDriver ── /sys and /proc
  */
 export { captureGpus, type GpuCapture } from './capture.ts'
+export { CudaCheck } from './cuda-check.ts'
 export type { DevicePower } from './device-power.ts'
 export { AmdClient, NvidiaClient } from './driver-client.ts'
 export type { Device, DeviceProcess, DriverSample } from './driver-sample.ts'

@@ -13,6 +13,7 @@ import type { DriverSample } from './driver-sample.ts'
 const sourceSchema = z.union([
   z.strictObject({ library: z.string(), kernelFolder: z.string() }),
   z.strictObject({ amdRoot: z.string() }),
+  z.strictObject({ cudaLibrary: z.string() }),
 ])
 const argument: unknown = JSON.parse(present(process.argv[2], 'the source'))
 const source = validateDecoded(sourceSchema, argument, 'the source')
@@ -22,6 +23,10 @@ async function openDriver(): Promise<{ sample(isForProof: boolean): DriverSample
   try {
     const { endWithParent } = await import('./parent-death.ts')
     endWithParent()
+    if ('cudaLibrary' in source) {
+      const { initialiseCuda } = await import('./cuda-driver.ts')
+      return { sample: () => initialiseCuda(source.cudaLibrary) }
+    }
     const driver =
       'amdRoot' in source
         ? new (await import('./amd-driver.ts')).AmdDriver(source.amdRoot)

@@ -9,7 +9,7 @@ const PROGRAM = fileURLToPath(new URL(`./probe-main${import.meta.url.slice(-3)}`
 /** A small heap is enough, because the probe accumulates no data. */
 const SMALL_HEAP = ['--max-semi-space-size=1', '--max-old-space-size=64']
 
-export type ProbeSource = NvmlSource | { readonly amdRoot: string }
+export type ProbeSource = NvmlSource | { readonly amdRoot: string } | { readonly cudaLibrary: string }
 
 /** One probe process, which serves one request at a time. */
 export class ProbeProcess {

@@ -9,7 +9,7 @@ import {
   LoginPath,
   readCommandDefaults,
 } from '../exec/index.ts'
-import { AmdClient, NvidiaClient } from '../gpu/index.ts'
+import { AmdClient, CudaCheck, NvidiaClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
 import { execPath } from './data-dir/surviving-tasks.ts'
 import { combineDeviceWatches, DeviceWatch, type DeviceWatches } from './devices/device-watch.ts'
@@ -109,6 +109,7 @@ function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionP
     withheld: () => devices.withheld(),
     desktopMib: config.gpuDesktopMib,
     ignoredPrograms: config.gpuIgnorePrograms,
+    cuda: new CudaCheck({ nvmlLibrary: config.nvmlLibrary, logger, onChange: () => gpus.refresh() }),
     hasDriver: () => drivers.nvidia.isThere,
     offersIntegrated: config.gpuIntegrated,
     renew: () => devices.renew(DRIVER_TIMEOUT_MS),

@@ -143,6 +143,8 @@ function describeGpuToFree(device: Device, vram: number): string {
   const holder = heldBy === undefined ? '' : ` by ${holderText(device, heldBy)}`
   if (device.reason === 'gpu_serving')
     return `the model on ${name} must finish its requests and be unloaded${holder}`
+  if (device.reason === 'gpu_cuda_failed')
+    return `CUDA must work again on ${name} (${REASONS.gpu_cuda_failed.hint})`
   if (state === 'quarantined') return `the quarantine of ${name} must end`
   if (state === 'withheld') return `${name} must be released${holder === '' ? ' by its driver' : holder}`
   if (state === 'leased' || state === 'shared') return `${name} must be given back${holder}`

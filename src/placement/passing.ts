@@ -13,6 +13,7 @@ export const GPU_HELD_REASONS: ReadonlySet<Reason> = new Set<Reason>([
   'gpu_quarantined',
   'gpu_not_quiet',
   'gpu_driver_silent',
+  'gpu_cuda_failed',
   'gpu_lost',
   'gpu_unreadable',
 ])

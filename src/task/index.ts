@@ -16,6 +16,7 @@ export {
 export { BIND_CAUSES, type Binding, decideBindCause } from './binding.ts'
 export { listAttemptsWithUnfetchedFiles, mayBeRunning } from './earlier-attempts.ts'
 export { deadlineLeftMs, offerFromCancel, offerFromEnvelope } from './envelope.ts'
+export { readGraceMs } from './grace.ts'
 export {
   type GroupRendezvous,
   type RankStatusAnswer,

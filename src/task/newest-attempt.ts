@@ -16,6 +16,7 @@ import { type BootMs, bootMs, LIMITS, type NodeId, type PeerId, present, type Re
 import { attemptFields } from './attempt-name.ts'
 import type { Binding } from './binding.ts'
 import { archiveAttempt } from './earlier-attempts.ts'
+import { readGraceMs } from './grace.ts'
 import type { GrantedLease } from './lease-start.ts'
 import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { buildAttemptStartNotice } from './new-beginning.ts'
@@ -73,7 +74,7 @@ export class NewestAttempt {
   private knowsBinding = false
   /** The attempt has started, but that is not journalled yet. */
   private isStartUnsaved = false
-  /** After an interrupt, renewals are answered until this time. Not kept across a restart of this node. */
+  /** After a cancel, renewals are answered until this time. Not kept across a restart of this node. */
   private savingEndsAt: BootMs | undefined
 
   constructor(recorder: TaskRecorder, home: SubmitterNodeInfo) {
@@ -220,13 +221,16 @@ export class NewestAttempt {
   }
 
   beginSaving(): void {
-    this.savingEndsAt = bootMs(this.recorder.now.boot + LIMITS.execInterruptMsMax)
+    const { record, now } = this.recorder
+    const graceMs = readGraceMs(record.work, record.demand.resources) ?? 0
+    const interruptMs = isInInterruptGracePeriod(record) ? Math.max(LIMITS.execInterruptMsMax, graceMs) : 0
+    this.savingEndsAt = bootMs(now.boot + interruptMs + graceMs)
   }
 
-  /** Keeps renewing during the grace period after an interrupt. Otherwise a short lease would kill the command while it saves its work. */
+  /** Keeps renewing during the grace period of a cancelled task. Otherwise a short lease would kill the command while it saves its work. */
   renewWhileSaving(message: TaskMessageOf<'remote_task_renew'>): void {
     const isInTime = this.savingEndsAt !== undefined && this.recorder.now.boot < this.savingEndsAt
-    if (!isInTime || !isInInterruptGracePeriod(this.recorder.record) || !this.mayExecute) return
+    if (!isInTime || !this.mayExecute || this.current.isRevoked === true) return
     this.renew(message)
     this.awaitSpan()
   }

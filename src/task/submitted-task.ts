@@ -460,13 +460,13 @@ export class SubmittedTask {
   private onInterrupt(): void {
     if (this.record.cancelRequested) return
     this.recorder.update({ isInterrupted: true })
-    this.attempt.beginSaving()
     this.onCancel(undefined)
   }
 
   private escalate(): void {
     if (this.record.isInterrupted !== true || this.record.isEscalated === true) return
     this.recorder.update({ isEscalated: true })
+    this.attempt.beginSaving()
     this.recorder.mustWrite()
     this.recorder.addHistory({ detail: 'cancelled again, so the command gets SIGTERM now' })
     if (this.attempt.mayExecute) this.attempt.sendCancel()
@@ -476,6 +476,7 @@ export class SubmittedTask {
     if (this.record.cancelRequested) return this.escalate()
     this.recorder.update({ cancelRequested: true, ...(replacedBy && { replacedBy }) })
     this.recorder.addRunState('cancel_requested')
+    this.attempt.beginSaving()
     this.recorder.do({ type: 'cancelling' })
     this.recorder.mustWrite()
     if (hasMembers(this.record)) return this.recorder.addHistory({ detail: 'waiting for its members to end' })

@@ -330,7 +330,9 @@ export function knownOutputEndOf(record: TaskRecord): number {
 
 /** Whether the task asks for resources. If so, its submitter is an ordinary placement candidate, not an automatic fallback. */
 export function asksForResources({ demand }: Pick<TaskRecord, 'demand'>): boolean {
-  return Object.keys(demand.resources ?? {}).length > 0
+  const { extra, ...declared } = demand.resources ?? {}
+  // Any machine can give a grace period, so it must not change where a lost task goes.
+  return Object.keys({ ...declared, ...extra }).some((name) => name !== 'grace')
 }
 
 /** `--restart always` takes effect with the first start, so that a mistyped command fails at once. */

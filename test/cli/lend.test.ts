@@ -6,7 +6,7 @@ import { cli } from './support.ts'
 test('lend on, and off: the node follows, and the answer says how to change it back', async () => {
   const control = new FakeControl()
   const on = await cli(['lend', 'on'], { control })
-  expect(on).toMatchObject({ code: 0, err: '' })
+  expect(on).toMatchObject({ code: 0, err: expect.stringContaining('`gpu.yieldAfterMs = ') })
   expect(on.out).toBe(
     'This machine runs tasks of your other machines, with all that the account of its node may do. Tasks of submitters run in a sandbox, unless `populi guests` shows them as trusted.\nTo change this, use `populi lend off`.\n',
   )

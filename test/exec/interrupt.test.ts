@@ -119,3 +119,23 @@ test('the deadline can be extended while it saves', async () => {
   finish()
   expect(await scene.ended).toMatchObject({ exitCode: 0, quiet: true })
 })
+
+test.each([
+  ['the grace period', 9000, GRACE_MS],
+  ['the renewed lease', 1500, 1500],
+])('after TERM, KILL comes at the end of %s', async (_, renewedUntil, killedAt) => {
+  const flag = join(temporaryDirectory(), 'flag')
+  const scene = begin(
+    `trap "" TERM; echo ready; until [ -e ${flag} ]; do sleep 0.01; done; sleep 0.2; echo alive; sleep 1000`,
+    { termAt: bootMs(500), killAt: bootMs(1000) },
+  )
+  await until(() => scene.text() === 'ready\n')
+  scene.execution.end(GRACE_MS)
+  scene.execution.extend({ termAt: bootMs(1000), killAt: bootMs(renewedUntil) })
+  scene.pass(killedAt - 1)
+  writeFileSync(flag, '')
+  await until(() => scene.text().endsWith('alive\n'))
+  scene.pass(1)
+  expect(await scene.ended).toMatchObject({ signal: 'SIGKILL' })
+  expect(await scene.ended).not.toHaveProperty('termUnixMs')
+})

@@ -48,6 +48,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
     'max-cores': ['1', 1],
     label: ['big', ['big']],
     path: ['data', ['data']],
+    grace: ['1s', 1000],
     greet: ['all', 'all'],
     restart: ['always', 'always'],
     'work-type': ['agent', 'agent', 'task.demand.workType'],

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs PyTorch for the test of tasks on several machines, into node_modules/.cache/torch. Needs micromamba.
+# Installs PyTorch for the tests with real trainings, into node_modules/.cache/torch. Needs micromamba.
 # The build is that of conda-forge, because the Linux wheel on PyPI brings several gigabytes of CUDA libraries.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."

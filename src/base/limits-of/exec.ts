@@ -28,8 +28,12 @@ export const EXEC_LIMITS = {
    * user. After it, they are ended.
    */
   execLeftMsMax: 500,
-  /** Time that a command has to end by itself after Ctrl-C in `populi run` has sent it SIGINT: enough to save a checkpoint of a few GiB. After it, the command gets TERM, the grace period and KILL. */
+  /** Time that a command has to end by itself after Ctrl-C in `populi run` has sent it SIGINT, unless its `--grace` is longer: enough to save a checkpoint of a few GiB. After it, the command gets TERM, the grace period and KILL. */
   execInterruptMsMax: 30_000,
+  /** The longest `--grace`. A shutdown, and an owner who wants the GPU back, may have to wait this long. */
+  taskGraceMsMax: 600_000,
+  /** The default of `--grace` for a task with `--checkpoint`: as long as after Ctrl-C. */
+  checkpointGraceMs: 30_000,
   /** Leftover processes of a command that are reported, not counting their children. Above the limit, only the first ones found are listed. */
   leftProcessesMax: 16,
   /** The command line of a leftover process. The rest is cut off. */

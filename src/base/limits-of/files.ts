@@ -105,6 +105,8 @@ export const FILES_LIMITS = {
   sentFolderUnknownMsMax: 24 * 3_600_000,
   /** A checkpoint is complete when nothing has changed it for this long: programs write one in seconds, without a pause. */
   checkpointSettledMs: 10_000,
+  /** How long a stopping worker waits for a submitter to fetch the last checkpoint: about 3 GiB on a gigabit network. After it, another machine begins with the checkpoint before. */
+  lastCheckpointMsMax: 30_000,
   /** Files and folders directly in the folder of the checkpoints. Those above the limit are not transferred until others are deleted. */
   checkpointsMax: 256,
   /** Results up to this size are downloaded automatically. Larger ones wait on the worker until a user asks for them, because a laptop may lack the space. */

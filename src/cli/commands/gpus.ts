@@ -24,7 +24,7 @@ export function addGpus(cli: Cli, program: Command): void {
     run: async ({ watch, capture }) => {
       if (capture !== undefined) await writeCapture(cli, capture)
       else if (watch === true) await watchOwn(cli)
-      else await cli.answer(await cli.client.gpus(), (nodes) => renderGpus(cli, MESH_COLUMNS, nodes))
+      else await listGpus(cli)
     },
   })
     .option('-w, --watch', 'show the GPUs of this node and update the list every second')
@@ -45,6 +45,27 @@ export function addGpus(cli: Cli, program: Command): void {
     run: async (_, [uuid = '']) =>
       cli.answer(await cli.client.releaseGpu({ uuid }), (gpu) => `${printable(gpu.uuid)} is ${gpu.state}.\n`),
   }).argument('<uuid>', 'uuid of the GPU, from `populi gpus`')
+}
+
+async function listGpus(cli: Cli): Promise<void> {
+  const nodes = await cli.client.gpus()
+  const isUsedByOwner = rowsOf(nodes).some(({ gpu }) => gpu.reason === 'gpu_foreign_use')
+  const waiting = isUsedByOwner && !cli.json ? await describeWaitingTasks(cli) : ''
+  await cli.answer(nodes, () => renderGpus(cli, MESH_COLUMNS, nodes) + waiting)
+}
+
+async function describeWaitingTasks(cli: Cli): Promise<string> {
+  // Not every role may list tasks.
+  const tasks = await cli.client.tasks().catch(() => [])
+  // For half a minute after a task has yielded its GPU, its first reason is that it has just left that worker.
+  const reasons = ['gpu_foreign_use', 'worker_tried_before']
+  const [first, ...more] = tasks.filter(
+    ({ state, reason = '', demand }) =>
+      state === 'queued' && reasons.includes(reason) && demand?.resources?.gpus,
+  )
+  if (first === undefined) return ''
+  const who = `Task ${first.taskId} ${more.length === 0 ? 'waits' : `and ${more.length} more wait`}`
+  return `${who} until the owner's program leaves a foreign GPU; \`populi explain ${first.taskId}\` says which.\n`
 }
 
 async function writeCapture(cli: Cli, file: string): Promise<void> {
@@ -174,6 +195,8 @@ function limitsOf(
   { kind, reason, architecture, isSystemMemory }: GpuView,
   isOwn: boolean,
 ): readonly string[] {
+  if (reason === 'gpu_cuda_failed')
+    return [`is withheld, because ${formatReasonSentence(reason)}: ${REASONS[reason].hint}`]
   if (kind !== 'amd') return []
   if (reason === 'gpu_no_access')
     return [`may not be opened by the account of the node: ${REASONS[reason].hint}`]

@@ -132,9 +132,10 @@ export class RunSession {
     }
     // A command with a terminal gets Ctrl-C as a key, and an interactive shell would ignore SIGINT.
     const interrupt = signal === 'SIGINT' && this.options.terminal === undefined
+    const graceMs = Number(this.request?.demand?.resources?.extra?.['grace'] ?? 0)
     const how =
       interrupt && this.isRunning
-        ? `: its command gets SIGINT and ${LIMITS.execInterruptMsMax / 1000} s to end`
+        ? `: its command gets SIGINT and ${Math.max(LIMITS.execInterruptMsMax, graceMs) / 1000} s to end`
         : ''
     this.remark(`cancelling task ${task}${how}; press Ctrl-C again to return without waiting`, 'yellow')
     this.cli.client

@@ -159,6 +159,7 @@ export class ContainerExecution implements Execution {
         terminal,
         client: { name, isOwn },
         survival: spec.survival,
+        graceMs: spec.graceMs,
       },
       (stream, chunk) => {
         const isSaid = (stream === 'stderr' || terminal !== undefined) && this.head.length < HEAD_CHARS_MAX

@@ -191,7 +191,7 @@ export const SETTINGS = {
     kind: durationMsKind(0, LIMITS.leaseTtlMsMax * STOP_GRACE_TTL_RATIO_MAX),
     default: undefined,
     defaultText: '2000, or a quarter of `lease.ttlMs` if that is less',
-    doc: 'Time between the signals TERM and KILL when a command has to end.',
+    doc: 'Time between the signals TERM and KILL when a command has to end. A task with `--grace` or `--checkpoint` has its own time while it keeps its lease.',
   }),
   voterPolicy: setting<VoterPolicy>({
     key: 'authority.voter',
@@ -376,7 +376,7 @@ export const SETTINGS = {
     kind: durationMsKind(0, LIMITS.commandTimeoutMsMax),
     default: undefined,
     defaultText: 'never, which means that running tasks may finish',
-    doc: 'How long a task may keep a GPU after the owner has started to use it. After this time the task is ended and starts again on another node. Programs in containers count as programs of the owner, even if the task has started them.',
+    doc: 'How long a task may keep a GPU after the owner has started to use it. After this time the task gets TERM and its `--grace`, and starts again when a GPU is free, without using a retry. Programs in containers count as programs of the owner, even if the task has started them.',
   }),
   gpuQuarantineMs: setting({
     key: 'gpu.quarantineMs',

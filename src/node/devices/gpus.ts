@@ -19,7 +19,13 @@ import {
   type Reason,
 } from '../../base/index.ts'
 import type { DeviceFile } from '../../exec/index.ts'
-import { type Device, type DriverSample, findSystemGpus, type SystemGpu } from '../../gpu/index.ts'
+import {
+  type CudaCheck,
+  type Device,
+  type DriverSample,
+  findSystemGpus,
+  type SystemGpu,
+} from '../../gpu/index.ts'
 import { loadSavedItems, type MetaStore } from '../../store/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
 import type { EventSink } from '../events/node-events.ts'
@@ -58,6 +64,7 @@ interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
   readonly offersIntegrated?: boolean | undefined
   /** Probes the drivers. Settles when `observe` has received the results, or on a timeout. */
   readonly renew: () => Promise<void>
+  readonly cuda?: Pick<CudaCheck, 'hasFailed' | 'checkIfDue'>
   readonly quarantineMs: number
   /** How long a task may keep a GPU that the owner's programs also use; `undefined`: until it finishes. */
   readonly yieldAfterMs: number | undefined
@@ -136,6 +143,7 @@ export class GpuManager implements TaskDevices {
       if (this.health.observe(sample.devices, clock.wall())) this.save()
     } else if (sample.state !== 'silent') this.probed[kind] = []
     this.found = this.forTasks()
+    void this.checkCuda()
     const now = clock.now()
     this.foreign.observe(this.found, (uuid) => this.ledger.holdersOf(uuid).length > 0, now)
     this.refresh()
@@ -153,7 +161,11 @@ export class GpuManager implements TaskDevices {
 
   renewFor({ resources }: OfferRecord): Promise<void> | undefined {
     const isReady = Object.values(this.samples).some(({ state }) => state === 'ready')
-    return (resources?.gpus ?? 0) > 0 && isReady ? this.init.renew() : undefined
+    return (resources?.gpus ?? 0) > 0 && isReady ? this.init.renew().then(() => this.checkCuda()) : undefined
+  }
+
+  private checkCuda(): Promise<void> | undefined {
+    return this.samples.nvidia?.state === 'ready' ? this.init.cuda?.checkIfDue() : undefined
   }
 
   take(record: OfferRecord): Reason | undefined {
@@ -263,6 +275,7 @@ export class GpuManager implements TaskDevices {
       models: this.models,
       ownerOf,
       withheld: withheld(),
+      hasCudaFailed: this.init.cuda?.hasFailed === true,
       isSilent: (kind: GpuKind) => this.samples[kind]?.state === 'silent',
       healthOf: (device: string) => this.health.of(device, wall),
     }
@@ -274,10 +287,10 @@ export class GpuManager implements TaskDevices {
     this.models?.changed()
   }
 
-  /** Records an event when foreign use or quarantine of a device begins or ends. `WithheldDevices` records its own events. */
+  /** Records an event when foreign use, a CUDA failure or quarantine of a device begins or ends. `WithheldDevices` records its own events. */
   private report(before: OfferedGpu | undefined, now: OfferedGpu): void {
     const isBarred = (gpu: OfferedGpu | undefined): boolean =>
-      gpu?.reason === 'gpu_foreign_use' || gpu?.state === 'quarantined'
+      gpu?.reason === 'gpu_foreign_use' || gpu?.reason === 'gpu_cuda_failed' || gpu?.state === 'quarantined'
     if (isBarred(before) === isBarred(now) && before?.reason === now.reason) return
     if (!isBarred(before) && !isBarred(now)) return
     const type = isBarred(now) ? 'gpu:withheld' : 'gpu:released'

@@ -315,8 +315,13 @@ export class MeshNode {
     await this.submitter.stop(timeout)
     this.binder.stop()
     this.queue.stop()
-    await Promise.race([this.worker.stop(keepsTasks), timeout])
-    await Promise.race([this.autopilot.handOver(), timeout])
+    const { savingMs } = this.worker
+    const saving = Promise.withResolvers<void>()
+    const stopSavingTimer = savingMs === 0 ? undefined : this.init.scheduler.after(savingMs, saving.resolve)
+    const overdue = savingMs === 0 ? timeout : saving.promise
+    await Promise.race([this.worker.stop(keepsTasks), overdue])
+    await Promise.race([this.autopilot.handOver(), overdue])
+    stopSavingTimer?.()
     this.membership.stop()
     this.requiredConnections.stop()
     this.orders.stop()

@@ -83,7 +83,8 @@ export class ResultDownload {
     const { context, record, onCheckpoint } = this.init
     const { folder, work, state, earlier = [] } = record()
     const { checkpoint, home } = folder ?? {}
-    const mayHaveAny = isAsked || checkpoint !== undefined || earlier.some(({ outcome }) => outcome?.files)
+    const mayHaveAny =
+      isAsked || checkpoint !== undefined || [...earlier, record()].some(({ outcome }) => outcome?.files)
     const isOutdated = home?.state === 'home' || checkpoint?.home !== undefined || state === 'completed'
     if (readUploadedFolder(work)?.checkpoint === undefined || !isFinal(state) || !mayHaveAny || isOutdated)
       return this.placingCheckpoints ?? Promise.resolve(undefined)

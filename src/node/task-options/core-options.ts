@@ -112,6 +112,13 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     isDroppedByRetry: true,
   },
   {
+    flag: '--grace <duration>',
+    help: `time to save between SIGTERM and SIGKILL when the command has to end (default: ${LIMITS.checkpointGraceMs / 1000}s with --checkpoint, otherwise \`lease.stopGraceMs\` of its node)`,
+    field: 'demand.resources.extra.grace',
+    kind: durationKind({ minMs: 0, maxMs: LIMITS.taskGraceMsMax }),
+    since: '0.4',
+  },
+  {
     flag: '--fallback <policy>',
     help: 'if the node of the command is lost: `wait` waits for it, `local` runs the command on this node, `none` lets it fail; `local` and `none` need a majority of the voters (default: wait with --on; otherwise the command moves only where that is safe)',
     field: 'fallback',

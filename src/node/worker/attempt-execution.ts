@@ -11,6 +11,7 @@ import type {
   SurvivalTerms,
   Survivor,
 } from '../../exec/index.ts'
+import { NO_DEADLINE } from '../../exec/index.ts'
 import type { ImagePullProgress } from '../../task/index.ts'
 import {
   type Command,
@@ -48,6 +49,18 @@ const LINE_FEED = 0x0a
 /** A shell's exit code for "command not found". */
 const EXIT_NOT_FOUND = 127
 
+/** The task may already run elsewhere, or has lost the right to run here. It then gets at most the node's grace period. */
+const URGENT_STOP_CAUSES: ReadonlySet<StopCause> = new Set([
+  'lease-lost',
+  'submitter-lost',
+  'given-up',
+  'superseded',
+  'member-silent',
+  'quarantined',
+  'switched-off',
+  'not-lent',
+])
+
 interface AttemptExecutionInit {
   readonly context: WorkerContext
   readonly logger: Logger
@@ -55,6 +68,8 @@ interface AttemptExecutionInit {
     readonly longestSecretBytes?: number
   }
   readonly isDetached: boolean
+  /** `undefined` if the node's grace period applies. */
+  readonly graceMs: number | undefined
   /** `undefined` for a command that reads from `/dev/null`. */
   readonly input: AttemptInput | undefined
   /** `undefined`: the task runs on the node that it was submitted to, without a lease, until that node ends it. */
@@ -87,6 +102,7 @@ export class AttemptExecution {
   private cancelTimeout: StopTimer | undefined
   private readonly files: AttemptFiles | undefined
   private isSuspended = false
+  private isGraceCut = false
 
   constructor(init: AttemptExecutionInit) {
     this.init = init
@@ -213,12 +229,14 @@ export class AttemptExecution {
       ...buildCommandSpec(record, command, deadline, {}, input),
       container: buildContainerSpec(record, around, undefined, {}),
       isResumed: true,
+      graceMs: this.init.graceMs,
     }
     const execution = context.executor.run(spec, (stream, chunk) => this.passOn(stream, chunk))
     const ranMs = (endedAt ?? context.clock.now()) - startedAt
     this.follow(execution, record, ranMs)
     this.cleanUpAfterEnd()
     execution.extend(leases?.deadline ?? deadline)
+    if (record.stopCause !== undefined) this.cutGraceIfUrgent(record.stopCause)
     if (record.stopCause !== undefined) this.end(record.stopCause)
     else if (ranMs >= (timeoutMsOf(work) ?? Number.POSITIVE_INFINITY)) stop('timeout')
     else if (startedAt + ranMs >= (record.deadlineAt ?? Number.POSITIVE_INFINITY)) stop('deadline')
@@ -257,7 +275,17 @@ export class AttemptExecution {
   }
 
   extend(deadline: ExecutionDeadline): void {
-    this.execution?.extend(deadline)
+    if (!this.isGraceCut) this.execution?.extend(deadline)
+  }
+
+  /** Also shortens a grace period that has begun for another cause. */
+  cutGraceIfUrgent(cause: StopCause): void {
+    const { context, leases, graceMs } = this.init
+    if (graceMs === undefined || !URGENT_STOP_CAUSES.has(cause)) return
+    const deadline = leases?.deadline ?? NO_DEADLINE
+    const killAt = bootMs(Math.min(deadline.killAt, context.clock.now() + context.stopBudget.graceMs))
+    this.extend({ termAt: bootMs(Math.min(deadline.termAt, killAt)), killAt })
+    this.isGraceCut = this.isUnderWay
   }
 
   end(reason: StopCause | 'stopped'): void {
@@ -312,7 +340,11 @@ export class AttemptExecution {
     this.notices = formatEnvOverrideNotices(meant.env, spec.env)
     const survival = this.survivalTerms(record, timeoutMsOf(work))
     return context.executor.run(
-      { ...(context.confine?.(record, spec) ?? spec), ...(survival && { survival }) },
+      {
+        ...(context.confine?.(record, spec) ?? spec),
+        graceMs: this.init.graceMs,
+        ...(survival && { survival }),
+      },
       reader,
     )
   }
@@ -466,7 +498,7 @@ export class AttemptExecution {
     const lost = leases?.first === 'submitter-lost' ? 'submitter-lost' : watch.leaseLost
     const told: Outcome = outcome.cause === 'lease-lost' ? { ...outcome, cause: lost } : outcome
     if (this.files === undefined) this.init.onEnded(told)
-    else this.files.collect(told, this.init.onEnded)
+    else this.files.collect(told, this.init.onEnded, end.termUnixMs)
   }
 }
 

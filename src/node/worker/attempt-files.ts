@@ -52,6 +52,8 @@ export class AttemptFiles {
   private readonly settled = Promise.withResolvers<void>()
   /** Notices about the copy that the user sees before the output of the command. */
   notices = ''
+  /** See `ExecutionEnd.termUnixMs`. */
+  private termUnixMs: number | undefined
   private stopped: StopCause | 'stopped' | undefined
 
   constructor(init: AttemptFilesInit) {
@@ -98,11 +100,12 @@ export class AttemptFiles {
   }
 
   /** Adds the result files to the outcome. Skipped if processes may still be writing to the folder. */
-  collect(outcome: Outcome, ended: (outcome: Outcome) => void): void {
+  collect(outcome: Outcome, ended: (outcome: Outcome) => void, termUnixMs?: number): void {
     if (this.isKeptAfter(outcome)) {
       this.leave()
       return ended(outcome)
     }
+    this.termUnixMs = termUnixMs
     // A command that ended by itself just before a stop keeps its result.
     const isWanted =
       outcome.cause === 'exited' || this.stopped === undefined || FINAL_STOP_CAUSES.has(this.stopped)
@@ -123,7 +126,9 @@ export class AttemptFiles {
   private async withFiles(outcome: Outcome): Promise<Outcome> {
     const { context, record } = this.init
     try {
-      const files = await context.files().collect(record, outcome, this.unwanted.signal)
+      const files = await context
+        .files()
+        .collect(record, { ...outcome, termUnixMs: this.termUnixMs }, this.unwanted.signal)
       return files === undefined ? outcome : { ...outcome, files }
     } catch (thrown) {
       const error = toCodedError(thrown)
@@ -145,7 +150,11 @@ export class AttemptFiles {
     try {
       const files = await context
         .files()
-        .collect(record, { cause: 'worker-restarted', exitCode }, AbortSignal.abort())
+        .collect(
+          record,
+          { cause: 'worker-restarted', exitCode, termUnixMs: this.termUnixMs },
+          AbortSignal.abort(),
+        )
       if (files !== undefined && files.files > 0) return files
     } catch (thrown) {
       context.logger.warn({ err: toCodedError(thrown) }, 'the files of an interrupted task could not be kept')

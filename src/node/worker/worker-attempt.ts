@@ -27,6 +27,7 @@ import {
   type OutputLog,
   parseTraceId,
   type ReattachState,
+  readGraceMs,
   type StopCause,
   secretsToMask,
   type TaskMessage,
@@ -186,6 +187,11 @@ export class WorkerAttempt {
     this.input?.resize(size)
   }
 
+  get graceMs(): number | undefined {
+    const { work, resources } = this.task.record
+    return readGraceMs(work, resources, this.context.stopBudget.graceMs)
+  }
+
   get hasTerminal(): boolean {
     const { work } = this.task.record
     return work !== undefined && hasTerminal(work)
@@ -216,6 +222,7 @@ export class WorkerAttempt {
     // Applies to ended attempts too: the submitter acknowledges no more output, so the result would wait behind it forever.
     if (cause === 'given-up') this.output.giveUp()
     this.output.close()
+    this.execution.cutGraceIfUrgent(cause)
     return this.handle({ type: 'stop', cause })
   }
 
@@ -448,6 +455,7 @@ export class WorkerAttempt {
       context,
       logger,
       isDetached,
+      graceMs: this.graceMs,
       output: this.masked ?? this.replayed,
       input,
       leases,

@@ -117,7 +117,7 @@ export interface TaskFiles {
    */
   collect(
     record: OfferRecord,
-    end: Pick<Outcome, 'cause' | 'exitCode'>,
+    end: Pick<Outcome, 'cause' | 'exitCode'> & { readonly termUnixMs?: number | undefined },
     signal: AbortSignal,
   ): Promise<Outcome['files']>
   /** Called instead of `collect` when the command's result files are not wanted. */

@@ -123,6 +123,12 @@ export class Worker {
     return this.attemptTable.live.size
   }
 
+  /** How much longer than usual `stop` may take, because tasks save their work and hand it over. */
+  get savingMs(): number {
+    const graces = [...this.attemptTable.live].flatMap(({ graceMs }) => graceMs ?? [])
+    return graces.length === 0 ? 0 : Math.max(...graces) + LIMITS.lastCheckpointMsMax
+  }
+
   /** Submitters with unacknowledged attempts here. The node keeps connections to them open. */
   submitters(): Iterable<PeerId> {
     return this.attemptTable.submitters()

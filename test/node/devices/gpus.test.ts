@@ -32,6 +32,7 @@ class Machine {
   readonly saved = new Map<string, Uint8Array>()
   withheld: WithheldDevice[] = []
   hasNvidia = true
+  readonly cuda = { hasFailed: false, checkIfDue: async () => undefined }
   changes = 0
   readonly yielded: string[] = []
   gpus = this.begin()
@@ -51,6 +52,7 @@ class Machine {
       ignoredPrograms: [],
       hasDriver: () => this.hasNvidia,
       renew: async () => undefined,
+      cuda: this.cuda,
       quarantineMs: HOUR_MS,
       yieldAfterMs: 60_000,
       failed: (thrown) => expect.unreachable(String(thrown)),
@@ -472,4 +474,27 @@ describe('AMD beside NVIDIA', () => {
     expect([offered(amd(0, true)), offered(amd(0, true), amd(1))]).toEqual([['amd-0'], ['amd-1']])
     expect(machine.gpus.facts.others).toMatchObject([{ layer: 'integrated', id: 'amd-0' }])
   })
+})
+
+it('a task that has outlived its node keeps its GPU, although a probe came before the reattach', () => {
+  const machine = new Machine()
+  machine.sample({})
+  machine.take(1, { gpus: 1 })
+  const uuids = machine.gpus.uuidsOf(executionIdOf(offer(1)))
+  machine.begin()
+  machine.sample({ processes: { value: [{ pid: OURS, usedBytes: 2 ** 33 }] } })
+  machine.gpus.resume(offer(1, { gpus: 1 }), uuids)
+  expect([machine.sees(1), machine.take(2, { gpus: 1 })]).toEqual(['GPU-0', 'gpu_leased'])
+  machine.gpus.giveBack(executionIdOf(offer(1)))
+  expect(machine.offers).toEqual(['free'])
+})
+
+it('a GPU is withheld while CUDA fails', () => {
+  const machine = new Machine()
+  machine.cuda.hasFailed = true
+  machine.sample({})
+  expect(machine.take(1, { gpus: 1 })).toBe('gpu_cuda_failed')
+  machine.cuda.hasFailed = false
+  machine.sample({})
+  expect(machine.events).toMatchObject([{ type: 'gpu:withheld' }, { type: 'gpu:released' }])
 })

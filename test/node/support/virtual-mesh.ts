@@ -49,6 +49,7 @@ import { Incarnation, VirtualTime } from './virtual-time.ts'
 /**
  * Commands are functions of virtual time: `sleep MS`, `fail MS`, `takes MIB`, `forever`, `print N CHUNK_BYTES`, `lines N EVERY_MS`.
  * `says MS INDEX` prints its array index; every seventh member takes that long, and the one with that index fails.
+ * A command with a grace period of its own uses all of it.
  * An interrupt ends them at once, except for `saves MS N CHUNK_BYTES`, which then prints and ends after that time.
  */
 export class VirtualExecutor {
@@ -134,7 +135,7 @@ export class VirtualExecutor {
       extend: (deadline) => {
         killAt = deadline.killAt
       },
-      end: () => void this.time.after(1, () => finish('killed-on-order')),
+      end: () => void this.time.after(spec.graceMs ?? 1, () => finish('killed-on-order')),
       interrupt: () => void this.save(spec, onOutput).then(() => finish('killed-on-order', 0)),
     }
   }

@@ -13,7 +13,7 @@ export async function adviseOwner(cli: Cli, lends: boolean): Promise<readonly st
       const { nodeId: node } = await cli.client.status()
       return deniedFolderNotices(node, (await cli.clientOf(DOCTOR_CALLS).doctor({ node })).machine)
     }
-    return lends ? await sleepLockNotices(cli) : []
+    return lends ? [...(await sleepLockNotices(cli)), ...(await gpuYieldNotices(cli))] : []
   } catch (thrown) {
     if (thrown instanceof CodedError) return []
     throw thrown
@@ -25,6 +25,17 @@ async function sleepLockNotices({ dataDir, features }: Cli): Promise<readonly st
   if (!loadOfflineConfig(dataDir, features).keepsAwake) return []
   const missing = await (await import('../node/sleep-lock.ts')).findMissingPolkitRule(dataDir)
   return missing === undefined ? [] : [`Warning: ${sleepRuleAdvice(missing.user, dataDir)}`]
+}
+
+async function gpuYieldNotices({ dataDir, features, client }: Cli): Promise<readonly string[]> {
+  const { loadOfflineConfig } = await import('../../../node/config/index.ts')
+  const { gpuYieldAfterMs, deviceClass } = loadOfflineConfig(dataDir, features)
+  if (gpuYieldAfterMs !== undefined || deviceClass === 'server') return []
+  const nodes = await client.gpus().catch(() => [])
+  if (!nodes.some(({ self, gpus }) => self && gpus.length > 0)) return []
+  return [
+    'By default, a running task keeps its GPU when you start a game. To make it save and leave, set `gpu.yieldAfterMs = "10s"` in populi.toml, and restart the node.',
+  ]
 }
 
 /** A notice instead of a finding, because the owner may deny access to these folders on purpose. */

@@ -41,6 +41,8 @@ export class CheckpointFetcher {
   private readonly kept = new Map<string, Map<string, string>>()
   /** One transfer at a time for each task. */
   private readonly busy = new Map<string, Promise<void>>()
+  /** By waiting task: the attempt whose last checkpoints were requested. */
+  private readonly caughtUp = new WeakMap<object, number>()
   private readonly stopPolling: StopTimer
 
   constructor(init: CheckpointFetcherInit) {
@@ -56,8 +58,10 @@ export class CheckpointFetcher {
   readonly catchUp = async (record: TaskRecord): Promise<void> => {
     const { taskId, earlier = [], folder } = record
     while (this.busy.has(taskId)) await this.busy.get(taskId)
-    const last = earlier.findLast(({ outcome }) => outcome?.files !== undefined)
-    const isNewest = last !== undefined && last.number >= (folder?.checkpoint?.attempt ?? 0)
+    const last = record.outcome?.files
+      ? record.attempt
+      : earlier.findLast(({ outcome }) => outcome?.files !== undefined)
+    const isNewest = last !== undefined && (last.number ?? 0) >= (folder?.checkpoint?.attempt ?? 0)
     if (isNewest && !this.init.lacksLiveResults(last.peer)) await this.fetch(record, last)
   }
 
@@ -70,6 +74,11 @@ export class CheckpointFetcher {
       const { state, attempt, taskId } = record
       if (state === 'running' && attempt !== undefined && !this.busy.has(taskId))
         void this.fetch(record, attempt)
+      // The last worker may be switched off before the next attempt begins.
+      if (state === 'queued' && this.caughtUp.get(task) !== record.attempts) {
+        this.caughtUp.set(task, record.attempts)
+        void this.catchUp(record)
+      }
     }
     for (const task of this.kept.keys()) if (!running.has(task)) this.kept.delete(task)
   }

@@ -32,6 +32,7 @@ import { FileTunnels } from './file-tunnels.ts'
 import { type FreeSpaces, SubmitterFiles } from './home-files.ts'
 import { KeeperFiles } from './keeper-files.ts'
 import { KeptFilesManager } from './kept-by-nodes.ts'
+import { LastCheckpoints } from './last-checkpoints.ts'
 import { FILES_STREAM } from './messages.ts'
 import { answerSnapshot } from './pool-snapshots.ts'
 import { serveFiles } from './served-files.ts'
@@ -94,8 +95,15 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const offered = (): readonly TaskId[] => [...keeperFiles.offered().keys()]
   const paths = new ServedPaths(parts)
   const jobs = new CopyJobs(parts)
+  const lastCheckpoints = new LastCheckpoints({
+    scheduler: host.scheduler,
+    logger,
+    canFetch: (peer) =>
+      peer !== parts.transport.self && parts.transport.isConnected(peer) && !parts.lacksLiveResults(peer),
+  })
   const taskFiles: WorkerFiles = new WorkerFiles({
     ...parts,
+    lastCheckpoints,
     makeSpace: () => kept.cleanUp(1).then(({ copies, bytes }) => copies + bytes > 0),
     onEnded: () => kept.taskEnded(),
   })
@@ -115,7 +123,12 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     return host.control.as('node', FILES_CALLS).taskPath(id, { path, use })
   }
   const copies = new CopyCoordinator({ ...parts, paths, inTask })
-  serveTaskFiles(host, { ...parts, paths, catchUp: checkpoints.catchUp }, taskFiles, keeperFiles)
+  serveTaskFiles(
+    host,
+    { ...parts, paths, lastCheckpoints, catchUp: checkpoints.catchUp },
+    taskFiles,
+    keeperFiles,
+  )
   return {
     handlers: {
       copy: (...asked) => copies.run(...asked),
@@ -142,6 +155,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
       ),
     recordFields: () => ({ files_room_bytes: kept.roomBytes }),
     onWorkStop: () => {
+      lastCheckpoints.isNodeStopping = true
       for (const part of [tunnels, checkpoints, jobs, paths]) part.stop()
       scheduler.end()
     },
@@ -151,7 +165,10 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
 function serveTaskFiles(
   { node: { submitter, features }, clock }: Host,
   parts: FileLinks &
-    Pick<Parameters<typeof serveFiles>[0], 'client' | 'rights' | 'paths' | 'catchUp' | 'findTask'> & {
+    Pick<
+      Parameters<typeof serveFiles>[0],
+      'client' | 'rights' | 'paths' | 'lastCheckpoints' | 'catchUp' | 'findTask'
+    > & {
       scheduler: Scheduler
     },
   taskFiles: WorkerFiles,

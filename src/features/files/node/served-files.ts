@@ -7,6 +7,7 @@ import type { Rpc } from '../../../node/peers/index.ts'
 import type { RoleGuard } from '../../../node/roles/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
 import type { FilesClient, ServedTreeAccess, Tree } from '../process/index.ts'
+import type { LastCheckpoints } from './last-checkpoints.ts'
 import { type PathRequest, RELEASE, SERVE, TREE_ROLES, type TreeRequest } from './messages.ts'
 import type { ServedPaths } from './served-paths.ts'
 import type { TaskInputs } from './task-inputs.ts'
@@ -19,6 +20,7 @@ interface ServedFilesInit {
   readonly rights: RoleGuard
   readonly client: FilesClient
   readonly paths: ServedPaths
+  readonly lastCheckpoints?: LastCheckpoints
   readonly inputs: Pick<TaskInputs, 'serve'>
   /** Called when the submitter has received the results of an execution. */
   readonly onReleased: (execution: string) => void
@@ -70,6 +72,7 @@ export function serveFiles(init: ServedFilesInit): void {
     refuseRole(from, tree.kind === 'path' && paths.isGiven(from, tree) ? 'given path' : tree.kind)
     if (tree.kind === 'path') return paths.serve(from, tree)
     refuse(from, tree)
+    if (tree.kind === 'complete') init.lastCheckpoints?.onAsked(tree.execution)
     if (tree.kind === 'checkpoints') await catchUp(findTask(taskId(tree.task)).task.record)
     const isForAttempt = tree.kind === 'sent' && init.keeperOf?.(tree.task) !== from
     const answer = isForAttempt
@@ -93,6 +96,7 @@ export function serveFiles(init: ServedFilesInit): void {
         hash: tree.hash,
       })
     if (id !== undefined) await client.stopServing(id)
+    if (tree.kind === 'complete') init.lastCheckpoints?.onReleased(tree.execution)
     if (tree.kind === 'held') init.onReleased(tree.execution)
     // The record of the uploaded folder is kept, because the download of the results needs it.
     if (tree.kind === 'held') await client.forget({ execution: tree.execution, isHome: tree.isHome })

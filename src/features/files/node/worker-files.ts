@@ -33,6 +33,7 @@ import {
   type ReportProgress,
   releaseFiles,
 } from './file-links.ts'
+import type { LastCheckpoints } from './last-checkpoints.ts'
 import { buildResultsId, resultsIdOf } from './results-id.ts'
 import { ensureSetupFile, wrapWithSetup } from './setup.ts'
 import { SharedCopies } from './shared-copies.ts'
@@ -55,6 +56,7 @@ interface WorkerFilesInit extends FileLinks {
   /** Deletes copies that no command needs. @returns whether there were any. */
   readonly makeSpace: () => Promise<boolean>
   readonly onEnded: () => void
+  readonly lastCheckpoints?: LastCheckpoints
   readonly isAdmin?: (peer: PeerId) => boolean
 }
 
@@ -146,7 +148,7 @@ export class WorkerFiles implements TaskFiles {
 
   async collect(
     record: OfferRecord,
-    end: Pick<Outcome, 'cause' | 'exitCode'>,
+    end: Parameters<TaskFiles['collect']>[1],
     signal: AbortSignal,
   ): Promise<Outcome['files']> {
     const { client, scheduler, logger } = this.init
@@ -154,18 +156,23 @@ export class WorkerFiles implements TaskFiles {
     const keptMs = end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
     // A shell reports an exit code of 128 or more for a program killed by a signal.
     const hasExited = end.exitCode !== undefined && end.exitCode < 128
+    const below = this.checkpoints.get(results)?.below
+    const { termUnixMs } = end
+    const saving = below === undefined || termUnixMs === undefined ? undefined : { below, termUnixMs }
     this.endCheckpoints(results)
     const since = scheduler.now()
     try {
       for (;;) {
         try {
           const { deleted, ...held } = await this.shared.leave(record, async () => {
-            const collected = await client.collect(results, keptMs, hasExited)
+            const collected = await client.collect(results, keptMs, hasExited, saving)
             if (collected.files > 0) this.unreleased.set(results, originOf(record))
             for (const old of [...this.unreleased.keys()].slice(0, -LIMITS.workspaceCopiesMax))
               this.unreleased.delete(old)
             return collected
           })
+          if (below !== undefined && held.files > 0)
+            await this.init.lastCheckpoints?.untilFetched(results, record.submitter)
           return { ...held, deleted: deleted.length }
         } catch (thrown) {
           const error = toCodedError(thrown)

@@ -120,8 +120,9 @@ export class FilesClient {
     execution: string,
     keptMs: number = LIMITS.resultsKeptMs,
     hasExited = false,
+    saving?: Request<'collect'>['saving'],
   ): Promise<CollectedResults> {
-    return this.call('collect', { execution, keptMs, hasExited })
+    return this.call('collect', { execution, keptMs, hasExited, ...(saving && { saving }) })
   }
 
   /** Puts the results of an execution into the user's folder. */

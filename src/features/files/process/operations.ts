@@ -263,7 +263,13 @@ export const OPERATIONS = {
   },
   collect: {
     /** `hasExited`: the command has closed its files itself. */
-    request: z.strictObject({ execution: z.string(), keptMs: count, hasExited: z.boolean().optional() }),
+    request: z.strictObject({
+      execution: z.string(),
+      keptMs: count,
+      hasExited: z.boolean().optional(),
+      /** The checkpoint folder of a command that ended after TERM and needed no KILL. */
+      saving: z.strictObject({ below: z.string(), termUnixMs: count }).optional(),
+    }),
     /** The files and links that the command made or changed, and at most 100 that it deleted. */
     result: z.strictObject({
       ...size,

@@ -72,7 +72,10 @@ function reportTask(record: TaskRecord, { waiting, now }: OwnFacts): ReportedTas
   const turn = waiting.findIndex((one) => one.taskId === taskId)
   const plan = waiting[turn]?.plan
   // Uses the first matching entry, because a submitter records the state again after it has been offline.
-  const since = history.find((change) => change.state === state && change.leaseId === attempt?.leaseId)
+  const entered = history.find((change) => change.state === state && change.leaseId === attempt?.leaseId)
+  // A task that is back in the queue has not waited while it ran.
+  const since =
+    state === 'queued' ? history[history.findLastIndex((change) => change.state === 'running') + 1] : entered
   return {
     taskId,
     state,

@@ -156,8 +156,12 @@ export class WorkerCopies {
     return null
   }
 
-  collect({ execution, keptMs, hasExited = false }: Request<'collect'>): CollectedResults {
-    const { entries, deleted, stays = [] } = this.held.find(execution) ?? this.hold(execution, hasExited)
+  collect({ execution, keptMs, hasExited = false, saving }: Request<'collect'>): CollectedResults {
+    const {
+      entries,
+      deleted,
+      stays = [],
+    } = this.held.find(execution) ?? this.hold(execution, hasExited, saving)
     if (keptMs !== LIMITS.resultsKeptMs) this.kept.keepUntil(execution, Date.now() + keptMs)
     this.workspaces.giveBack(execution)
     const folders = countEmptyFolders(entries)
@@ -276,7 +280,7 @@ export class WorkerCopies {
     return workspace
   }
 
-  private hold(execution: string, hasExited: boolean): KeptTree {
+  private hold(execution: string, hasExited: boolean, saving: Request<'collect'>['saving']): KeptTree {
     const workspace = this.workspaceOf(execution)
     const folder = join(this.held.folderOf(execution), 'tree')
     // In a shared copy, only the last array member to leave collects the results of all.
@@ -293,10 +297,20 @@ export class WorkerCopies {
     recordWhatSetupMade(workspace, entries, this.recordOf(workspace), before.beganMs)
     writeFileSync(workspace.stateFile('ended'), '')
     writeFileSync(join(this.held.folderOf(execution), PLACE), workspace.place)
+    // The exit code does not show a save after TERM if a shell around the program has died of that signal.
+    const hasSaved =
+      saving !== undefined &&
+      entries
+        .filter(isFile)
+        .some(
+          ({ path, mtimeMs }) =>
+            mtimeMs > saving.termUnixMs && isAtOrBelow(path, saving.below) && !LOG.test(path),
+        )
     // A killed command may have been writing. After a power failure, only the time of `alive` shows when it stopped.
-    const completeUntilMs = hasExited
-      ? Date.now() + LIMITS.checkpointSettledMs
-      : (statIfExists(workspace.stateFile('alive'))?.mtimeMs ?? 0)
+    const completeUntilMs =
+      hasExited || hasSaved
+        ? Date.now() + LIMITS.checkpointSettledMs
+        : (statIfExists(workspace.stateFile('alive'))?.mtimeMs ?? 0)
     const named = [...writtenBeside(workspace, before.beganMs), ...stays]
       .slice(0, LIMITS.placedNamesMax)
       .map((one) => ({ ...one, path: one.path.slice(0, LIMITS.fileNameBytesMax) }))

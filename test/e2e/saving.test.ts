@@ -1,0 +1,120 @@
+/** Commands that save on TERM. The nodes' own grace period is zero, so whatever is saved proves that of the task. */
+import { execFile, spawn } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
+import { nightlyIf } from '../nightly.ts'
+import { PATIENT, untilConnected, untilTask, untilTerminated } from './support/conditions.ts'
+import { TestMesh } from './support/mesh.ts'
+
+const PYTHON = fileURLToPath(new URL('../../node_modules/.cache/torch/bin/python', import.meta.url))
+const TRAINING = fileURLToPath(new URL('../../bootstrap/testbeds/torch/resumable.py', import.meta.url))
+const SAVER = `cat ck/last && exit; trap "sleep 1; mkdir -p ck; echo saved >ck/last; exit" TERM; echo ready; while :; do sleep 0.1; done`
+/** The outer shell dies of TERM at once, as a user's wrapper script does. */
+const WRAPPED_SAVER = ['sh', '-c', `sh -c '${SAVER}'; true`]
+
+describe.skipIf(compiler === undefined)('2 real nodes', () => {
+  let mesh: TestMesh
+  let driver: FakeDriver
+  let folder: string
+
+  beforeAll(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'populi-saving-'))
+    driver = FakeDriver.buildIn(folder)
+    driver.keepsCalls = false
+    driver.set([])
+    mesh = await TestMesh.form(['laptop', 'attic'], (name) => ({
+      POPULI_LEASE_TTL_MS: '120000',
+      POPULI_LEASE_STOP_GRACE_MS: '0',
+      POPULI_COMMANDS_NICE: '0',
+      ...(name === 'attic' && {
+        POPULI_NVML_LIBRARY: driver.library,
+        FAKE_NVML_SCENARIO: driver.scenario,
+        POPULI_GPU_LOOK_EVERY_MS: '500',
+        POPULI_GPU_YIELD_AFTER_MS: '1000',
+      }),
+    }))
+  })
+
+  afterAll(async () => {
+    await mesh.end()
+    rmSync(folder, { recursive: true, force: true })
+  })
+
+  const cli = (...args: string[]) => mesh.get('laptop').cli(args)
+  const until = (id: string, fields: object) => untilTask(mesh.get('laptop'), id, fields)
+  const untilSaid = (args: string[], text: string | RegExp) =>
+    expect.poll(() => cli(...args), PATIENT).toMatch(text)
+
+  async function submit(flags: string[], argv = WRAPPED_SAVER, firstWord = 'ready') {
+    const cwd = mkdtempSync(join(folder, 'project-'))
+    const id = (
+      await mesh.get('laptop').cli(['submit', '--on=attic', ...flags, '--', ...argv], '', cwd)
+    ).trim()
+    await untilSaid(['logs', id], firstWord)
+    return { id, cwd }
+  }
+
+  async function startAttic() {
+    await mesh.get('attic').up()
+    await untilConnected(mesh.nodes)
+  }
+
+  it('the worker crashes: a task keeps its GPUs and its grace period, and a retry gets what it saves on a cancel', async () => {
+    const { id } = await submit(['--gpus=2', '--checkpoint=ck'])
+    await mesh.get('attic').crash()
+    await startAttic()
+    const next = (await mesh.get('attic').cli(['submit', '--gpus=1', '--', 'true'])).trim()
+    await untilTask(mesh.get('attic'), next, { state: 'queued', reason: 'gpu_leased' })
+    expect(await mesh.get('attic').cli(['gpus'])).toContain(`task ${id}`)
+    await cli('cancel', id)
+    await untilTask(mesh.get('attic'), next, { state: 'completed' })
+    const again = (await cli('retry', id)).trim()
+    await untilSaid(['logs', again], /./)
+    expect(await cli('logs', again)).toBe('saved\n')
+  })
+
+  it('no node runs at the timeout: the command has its --grace', async () => {
+    const { id, cwd } = await submit(['--files', '--grace=2m', '--timeout=15s'])
+    await mesh.get('attic').crash()
+    await untilTerminated(id)
+    await startAttic()
+    await until(id, { reason: 'timed_out', folder: { home: { state: 'home' } } })
+    expect(readFileSync(join(cwd, 'ck/last'), 'utf8')).toBe('saved\n')
+  })
+
+  it('a game starts three times: a PyTorch training ends with the weights of an undisturbed one', {
+    ...nightlyIf(existsSync(PYTHON)),
+    timeout: 900_000,
+  }, async () => {
+    const game = spawn('cat')
+    onTestFinished(() => void game.kill())
+    const steps = ['10', '20', '30']
+    const { id } = await submit(['--gpus=2', '--checkpoint=ck'], [PYTHON, TRAINING, ...steps], 'begins')
+    for (const step of steps) {
+      await untilSaid(['logs', id], `reached ${step}`)
+      driver.set([`graphics 0 ${game.pid} ${8 * 2 ** 30}`, `name ${game.pid} /usr/bin/doom`])
+      await until(id, { state: 'queued' })
+      await untilSaid(['gpus'], new RegExp(`doom.*Task ${id} waits`, 's'))
+      await untilSaid(['explain', id], /freed by pid \d+ `doom`/)
+      await untilSaid(['top', '--once'], /on attic: .*`doom`/s)
+      driver.set([])
+    }
+    const undisturbed = await promisify(execFile)(PYTHON, [TRAINING], { cwd: folder })
+    await until(id, { state: 'completed', starts: 4 })
+    const output = await cli('logs', id)
+    expect(output.match(/(?<=begins after )\d+/g)).toEqual(['0', ...steps])
+    expect(output).toContain(/weights \w{64}/.exec(undisturbed.stdout)?.[0])
+  })
+
+  it('the worker is shut down: the task goes on elsewhere with what it saved last', async () => {
+    const { id } = await submit(['--checkpoint=ck', '--fallback=local'])
+    await mesh.get('attic').end('SIGTERM')
+    await untilSaid(['logs', id], /ready\n./)
+    expect(await cli('logs', id)).toBe('ready\nsaved\n')
+  })
+})
