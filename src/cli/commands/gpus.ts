@@ -57,11 +57,8 @@ async function listGpus(cli: Cli): Promise<void> {
 async function describeWaitingTasks(cli: Cli): Promise<string> {
   // Not every role may list tasks.
   const tasks = await cli.client.tasks().catch(() => [])
-  // For half a minute after a task has yielded its GPU, its first reason is that it has just left that worker.
-  const reasons = ['gpu_foreign_use', 'worker_tried_before']
   const [first, ...more] = tasks.filter(
-    ({ state, reason = '', demand }) =>
-      state === 'queued' && reasons.includes(reason) && demand?.resources?.gpus,
+    ({ state, reason }) => state === 'queued' && reason === 'gpu_foreign_use',
   )
   if (first === undefined) return ''
   const who = `Task ${first.taskId} ${more.length === 0 ? 'waits' : `and ${more.length} more wait`}`
