@@ -5,7 +5,7 @@ import type { NodeConfig } from './config/index.ts'
 export class Lifecycle {
   readonly stopped: Promise<void>
   readonly stopTimeout: () => Promise<void>
-  /** Whether detached commands go on for the next node. Only a stop that is neither a failure nor a restart ends them. */
+  /** Whether detached commands go on for the next node. They do after a restart, and after most failures. */
   keepsTasks = true
   private readonly undo: (() => void | Promise<void>)[] = []
   private stopping: Promise<void> | undefined
@@ -37,7 +37,9 @@ export class Lifecycle {
   }
 
   stop(failure?: CodedError, isRestart = false): Promise<void> {
-    if (this.stopping === undefined) this.keepsTasks = isRestart || failure !== undefined
+    // The other process with this identity reports the commands as lost, so they may start elsewhere.
+    const isDoubled = failure?.code === 'node.doubled'
+    if (this.stopping === undefined) this.keepsTasks = isRestart || (failure !== undefined && !isDoubled)
     this.stopping ??= this.unwind().then((own) => this.settle(failure ?? own))
     return this.stopping
   }

@@ -107,15 +107,16 @@ async function bringUp(
   lifecycle.onStop(() => devices.stop())
   if (config.runsNoCommands) await endSurvivors(composed.guardian.directory, logger)
   const leftovers = config.runsNoCommands ? [] : await startGuardian(composed, lifecycle)
-  // Until the worker has taken over the surviving commands, it would answer that their ranks and folders are unused.
+  // Until the worker has read its journal and taken over the surviving commands, it would answer that their ranks and folders are unknown.
   const reattached = Promise.withResolvers<void>()
-  if (composed.guardian.inheritedExecutions.length > 0) node.rpc.gate = reattached.promise
+  node.rpc.gate = reattached.promise
   await network.start()
   lifecycle.onStop(() => network.stop())
   await listening.add(createPeerListener(network, config), { host: config.peerHost })
   lifecycle.onStop(() => awake.stop())
   await node.start(await executor.proveLeftovers(leftovers))
   reattached.resolve()
+  node.rpc.gate = undefined
   awake.notice()
   lifecycle.onStop(() => node.stop(lifecycle.stopTimeout(), lifecycle.keepsTasks))
   for (const start of hooks.all('start')) await start()

@@ -53,6 +53,8 @@ const recordSchema = z.object({
   finishedUnixMs: unixMs.optional(),
   /** The attempt finished without proof that all its processes have terminated. */
   mayBeLeft: z.boolean().optional(),
+  /** A rank of a group has succeeded. The other ranks may ask about it after this node has restarted. */
+  isCompletedRank: z.boolean().optional(),
 })
 
 /** The worker's record of one attempt. Once the submitter has acknowledged the result, only a tombstone remains. */

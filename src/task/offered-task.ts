@@ -33,6 +33,7 @@
  *
  * Pure. Effects are carried out in order, and a `journal` effect is durable before the effects after it.
  */
+
 import { LIMITS, type PeerId, type UnixMs, unreachable } from '../base/index.ts'
 import { type AttemptFields, attemptFields } from './attempt-name.ts'
 import { isTaskEndingCause, type Outcome, type TaskMessage } from './messages.ts'
@@ -46,6 +47,7 @@ import {
   type RunState,
 } from './run-states.ts'
 import { STOP_CAUSE_OUTCOMES, type StopCause } from './stop-causes.ts'
+import { isGroupRankWork } from './work.ts'
 
 export class OfferedTask {
   private current: OfferRecord
@@ -210,13 +212,14 @@ export class OfferedTask {
   }
 
   private conclude(end: Outcome): void {
-    const { leaseId, runs } = this.current
+    const { leaseId, runs, work } = this.current
     const ranMs = computeRunDurationMs(runs, this.eventAt)
     const outcome = ranMs === undefined ? end : { ...end, ranMs }
     this.current = {
       ...this.current,
       outcome: outcome.quiet ? outcome : withWarning(outcome),
       endNumber: this.nextEnd(),
+      ...(work && isGroupRankWork(work) && runStateOf(outcome) === 'complete' && { isCompletedRank: true }),
     }
     this.enter(runStateOf(outcome))
     this.become('ended', 'journal-later')
@@ -258,6 +261,7 @@ export class OfferedTask {
       state: 'finished',
       runs: [],
       finishedUnixMs: this.now,
+      ...(this.current.isCompletedRank && { isCompletedRank: true }),
       ...(outcome?.quiet === false ? { mayBeLeft: true } : {}),
     }
     this.effects.push({ type: 'forget' })

@@ -168,6 +168,16 @@ describe('3 machines: a running group', () => {
     expect((await scene.finish(group)).error).toContain('another machine of the task did not answer')
   })
 
+  it('goes on when the node of a completed rank restarts before the other rank has heard of its end', async () => {
+    const group = await scene.running(['sleep 1000', 'sleep 8000'])
+    mesh.link('b', 'c', false)
+    await mesh.time.run(1500)
+    mesh.kill('b')
+    await mesh.boot('b')
+    mesh.restore('b', 'c')
+    expect(await scene.finish(group)).toMatchObject({ state: 'completed', starts: 2 })
+  })
+
   it('outlives a restart of its submitter, with its output', async () => {
     const group = await scene.running(['lines 3 1000', 'sleep 6000'])
     await mesh.time.run(1500)

@@ -291,6 +291,9 @@ export class MeshNode {
   /** @param leftovers executions that ran when the node stopped, as the guardian found them. */
   async start(leftovers: readonly LeftoverExecution[] = []): Promise<void> {
     await this.worker.start(leftovers)
+    // The last node may have ended between an expulsion and the stop of that machine's commands.
+    for (const peer of [...this.worker.submitters()])
+      if (peer !== this.init.transport.self && this.orders.isOut(peer)) this.worker.submitterExpelled(peer)
     await this.submitter.start()
     this.restarting.start()
     this.link.open()

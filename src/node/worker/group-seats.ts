@@ -34,7 +34,11 @@ export class GroupSeats {
     const [taskId] = [...this.seats].find(([, one]) => one === seat) ?? []
     if (taskId === undefined) return
     this.seats.delete(taskId)
-    if (isCompleted) this.completed.add(taskId)
+    if (isCompleted) this.markCompleted(taskId)
+  }
+
+  markCompleted(taskId: string): void {
+    this.completed.add(taskId)
     const [oldest = ''] = this.completed
     if (this.completed.size > LIMITS.groupCompletedKeptMax) this.completed.delete(oldest)
   }

@@ -164,7 +164,7 @@ export class WorkerAttempt {
     await this.chain
   }
 
-  /** Leaves the command to the next node, and handles no more events. @returns false if the command would not survive. */
+  /** Leaves the command to the next node, and from now on handles only stops. @returns false if the command would not survive. */
   suspend(): boolean {
     this.isSuspended = this.execution.suspend()
     if (this.isSuspended) this.spool?.giveUp()
@@ -270,14 +270,15 @@ export class WorkerAttempt {
   }
 
   private async process(given: WorkerEvent): Promise<void> {
-    if (this.isSuspended) return
     const event =
-      given.type === 'ended' && this.masked !== undefined
+      given.type === 'ended' && this.masked !== undefined && !this.isSuspended
         ? { ...given, outcome: await this.masked.end(given.outcome, this.hasTerminal ? '\r\n' : '\n') }
         : given
     // The guardian forgets the output once the end is in the journal.
     if (event.type === 'ended' && this.spool?.lastWrite !== undefined)
       await this.spool.lastWrite.catch(() => undefined)
+    // The next node reports the end, with the output that this one no longer sends. A stop takes effect, because not all are repeated.
+    if (this.isSuspended && event.type !== 'stop') return
     const effects = this.task.handle(event, this.context.clock.wall())
     if (this.task.record.state === 'ended') this.context.ended(this)
     if (this.ended && !this.task.keepsLease) this.leases?.end()

@@ -150,6 +150,8 @@ export class Worker {
       )
     })
     this.restoreFinished(records)
+    for (const { taskId, isCompletedRank } of records)
+      if (isCompletedRank) this.init.groups?.markCompleted(String(taskId))
     for (const key of unreadable) this.finished.add(key, { at: clock.wall(), mayBeLeft: true })
     const { surviving, others, ...found } = findSurvivingAttempts(records, this.init.survivors, logger)
     this.unterminated = [
