@@ -9,6 +9,7 @@ const WORK = {
   'command-spawned': true,
   'command-exited': true,
   'command-gone': true,
+  'node-leaving': true,
   disturbed: true,
   doubled: true,
   'task-wished': true,
@@ -43,7 +44,9 @@ export function describeWork(fact: WorkFact): string {
     case 'command-exited':
       return `the command of ${fact.key} under ${leaseText(fact.leaseId)} exits: ${fact.exitCode}, ${fact.printedBytes} bytes printed`
     case 'command-gone':
-      return `the command of ${fact.key} under ${leaseText(fact.leaseId)} is gone${fact.isLeaseOver ? ', with its lease' : ''}`
+      return `the command of ${fact.key} under ${leaseText(fact.leaseId)} is gone: ${fact.reason}`
+    case 'node-leaving':
+      return `leaves, and its detached commands ${fact.keepsTasks ? 'go on' : 'end'}`
     case 'doubled':
       return 'is copied'
     case 'disturbed':

@@ -41,6 +41,7 @@ export async function runPlan({ plan, random, observers, isOver }: RunInit): Pro
     neverVote: plan.neverVote.map(nameOf),
     laptops: plan.laptops?.map(nameOf),
     raftOptions: plan.raftOptions,
+    hasSurvivors: plan.hasSurvivors,
     paths: plan.paths,
     disks: plan.disks,
     clockRateSpread: plan.clockRateSpread,

@@ -63,6 +63,19 @@ interface CommandGone {
   readonly leaseId: LeaseOrNone
   /** It was ended because one of its leases could not be kept. */
   readonly isLeaseOver: boolean
+  /** The reason of the order that ended it, or else the guardian's cause. */
+  readonly reason: string
+  /** The time until the latest deadline that a lease has given it. */
+  readonly leaseLeftMs: number
+  /** The time since the timeout or deadline of a detached task. */
+  readonly overdueMs: number
+}
+
+/** A node crashes or begins to stop, or its machine loses power. Reported only where commands can outlive their node. */
+interface NodeLeaving {
+  readonly type: 'node-leaving'
+  readonly node: PeerId
+  readonly keepsTasks: boolean
 }
 
 /** A fault strikes the machine or one of its paths. */
@@ -175,7 +188,12 @@ export type TaskWord =
   | { readonly kind: 'input'; readonly from: number; readonly to: number }
   | { readonly kind: 'input-read'; readonly bytes: number }
   | { readonly kind: 'files' }
-  | { readonly kind: 'result'; readonly outcome: string }
+  | {
+      readonly kind: 'result'
+      readonly outcome: string
+      readonly cause?: string
+      readonly outputBytes?: number
+    }
 
 /** A result with a token reached a submitter. `accepted` means that it changed the task. */
 interface ResultJudged {
@@ -260,6 +278,7 @@ export type WorkFact =
   | CommandSpawned
   | CommandExited
   | CommandGone
+  | NodeLeaving
   | Disturbed
   | Doubled
   | TaskWished

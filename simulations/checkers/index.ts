@@ -2,7 +2,7 @@
  * checkers: the judges of a run. `CheckerSuite` receives every observation once, in order, and passes it to all
  * checkers. Their verdicts go to a sink. The models that several checkers share are updated after the checkers have
  * seen an observation.
- * P1 to P10 in the comments are the promises in `docs/promises.md`.
+ * P1 to P13 in the comments are the promises in `docs/promises.md`.
  */
 
 import type { Observation, Observer } from '../observation.ts'
@@ -33,6 +33,7 @@ import { NoEarlyExpiry } from './no-early-expiry.ts'
 import { NodeLogs } from './node-logs.ts'
 import { OneFinalResult } from './one-final-result.ts'
 import { OneMesh } from './one-mesh.ts'
+import { OutlivesNode } from './outlives-node.ts'
 import { OutputKept } from './output-kept.ts'
 import { Reconnects } from './reconnects.ts'
 import { SingleOwner } from './single-owner.ts'
@@ -94,6 +95,7 @@ export class CheckerSuite implements Observer {
             new ToldTasks(sink),
             new OutputKept(sink),
             new WorkGoesOn(sink),
+            new OutlivesNode(sink),
           ]
         : []),
       new BoundStays(sink, bound),

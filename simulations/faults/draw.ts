@@ -58,6 +58,7 @@ function drawFault(kind: FaultKind, { random, machines }: DrawInit): Fault {
     case 'crash':
       return { kind, machine, how: pick(random, ['process', 'power'] as const), forMs }
     case 'stop':
+    case 'restart':
     case 'sleep':
     case 'stall':
     case 'disk-stall':

@@ -17,6 +17,8 @@ const fault = z.discriminatedUnion('kind', [
   /** `process`: SIGKILL, and the kernel closes the connections. `power`: the connections are not closed. */
   z.object({ kind: z.literal('crash'), machine, how: z.enum(['process', 'power']), forMs: ms }),
   z.object({ kind: z.literal('stop'), machine, forMs: ms }),
+  /** The node stops in good order, and leaves its detached commands to the next one. */
+  z.object({ kind: z.literal('restart'), machine, forMs: ms }),
   /** The machine is suspended. `stopsClock`: it is a virtual machine, whose clocks omit the sleep of its host. */
   z.object({ kind: z.literal('sleep'), machine, forMs: ms, stopsClock: z.boolean().optional() }),
   /** The node's process stands still, but its guardian runs on. */
@@ -86,8 +88,8 @@ const fault = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('quarantine'), machine, forMs: ms }),
   /** A new machine is invited, admitted and started. */
   z.object({ kind: z.literal('join') }),
-  /** The machine is switched off for good. */
-  z.object({ kind: z.literal('leave'), machine }),
+  /** The machine is switched off for good. With `process`, only its node is killed, and never starts again. */
+  z.object({ kind: z.literal('leave'), machine, how: z.literal('process').optional() }),
   /** The machine is off, and all calendars advance by `days` meanwhile. */
   z.object({ kind: z.literal('away'), machine: z.int().nonnegative(), forMs: ms, days: z.int().positive() }),
   // a thief (`theft.ts`)

@@ -87,6 +87,7 @@ export class FaultInjector {
     switch (fault.kind) {
       case 'crash':
       case 'stop':
+      case 'restart':
       case 'sleep':
       case 'stall':
       case 'slow-machine':
@@ -145,7 +146,7 @@ export class FaultInjector {
   }
 
   private onMachine(
-    fault: Named<'crash' | 'stop' | 'sleep' | 'stall' | 'slow-machine' | 'leave'>,
+    fault: Named<'crash' | 'stop' | 'restart' | 'sleep' | 'stall' | 'slow-machine' | 'leave'>,
     machine: Machine,
   ): void {
     switch (fault.kind) {
@@ -153,7 +154,8 @@ export class FaultInjector {
         machine.kill(fault.how)
         return this.startLater(machine, fault.forMs)
       case 'stop':
-        machine.stop()
+      case 'restart':
+        machine.stop(fault.kind === 'restart')
         return this.startLater(machine, fault.forMs)
       case 'sleep':
         machine.suspend()
@@ -166,7 +168,7 @@ export class FaultInjector {
         return this.slow(machine, fault.stallMs, this.world.queue.nowMs + fault.forMs)
       case 'leave':
         this.left.add(machine)
-        machine.kill('power')
+        machine.kill(fault.how ?? 'power')
         return this.mesh.left(machine)
       default:
         return unreachable(fault)

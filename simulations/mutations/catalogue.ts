@@ -11,6 +11,7 @@ import { LEASE_MUTATIONS } from './lease-mutations.ts'
 import { LEGACY_MUTATIONS } from './legacy-mutations.ts'
 import { MEMBERSHIP_MUTATIONS } from './membership-mutations.ts'
 import type { Mutation } from './mutation.ts'
+import { RESTART_MUTATIONS } from './restart-mutations.ts'
 import { SCHEDULE_MUTATIONS } from './schedule-mutations.ts'
 import { STORAGE_MUTATIONS } from './storage-mutations.ts'
 import { TASK_MUTATIONS } from './task-mutations.ts'
@@ -23,6 +24,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...LEASE_MUTATIONS,
   ...LEGACY_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,
+  ...RESTART_MUTATIONS,
   ...SCHEDULE_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...TASK_MUTATIONS,

@@ -324,7 +324,7 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'simulations/world/virtual-guardian.ts',
-          find: "for (const guarded of this.running) this.kill(guarded, 'guardian-lost')",
+          find: "for (const guarded of this.attached) this.kill(guarded, 'guardian-lost')",
           replace: 'this.init.random.float()',
         },
         {

@@ -18,6 +18,8 @@ export const authority: Scenario = {
       raftOptions: drawRaftOptions(random),
       machines,
       safetyMs: SAFETY_MS,
+      // A congested stream drops the answer of a worker, for which a task then waits 10 s before it runs elsewhere.
+      restWithinMs: 18_000,
       faults: drawFaults({
         random: random.fork(),
         machines,

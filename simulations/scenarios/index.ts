@@ -15,6 +15,7 @@ import { membershipChanges } from './membership-changes.ts'
 import { olderDisks } from './older-disks.ts'
 import { oneWay } from './one-way.ts'
 import { partitions } from './partitions.ts'
+import { restarts } from './restarts.ts'
 import type { Scenario } from './scenario.ts'
 import { schedules } from './schedules.ts'
 import { tasks } from './tasks.ts'
@@ -42,6 +43,7 @@ export const SCENARIOS: readonly Scenario[] = [
   keepers,
   wrongClock,
   oneWay,
+  restarts,
 ]
 
 export const isScenario = (name: string): boolean => SCENARIOS.some((scenario) => scenario.name === name)

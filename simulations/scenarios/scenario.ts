@@ -24,6 +24,8 @@ export interface Plan {
   readonly undialable?: readonly number[]
   /** Submitters forget what they have done, so of the rules about tasks only those of P1 are checked. */
   readonly journalsGoBack?: boolean
+  /** Detached commands outlive their node (P13). Otherwise they end with it, as in a container or before version 0.4. */
+  readonly hasSurvivors?: boolean
   /** Options that differ from the defaults. */
   readonly raftOptions: Partial<RaftOptions>
   readonly paths: PathQuality
@@ -36,6 +38,8 @@ export interface Plan {
   readonly overlaps?: OverlapLimits
   readonly leases: LeaseWorkload | undefined
   readonly tasks: TaskWorkload | undefined
+  /** Only the first machine asks for leases and submits tasks. */
+  readonly hasOneUser?: boolean
   readonly legacy: LegacyWorkload | undefined
   /** The number of schedules. */
   readonly schedules?: number

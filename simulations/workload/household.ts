@@ -194,6 +194,7 @@ export class Household {
     machine.onEmptied = () => tasks?.journalLost()
     machine.start()
     if (tasks !== undefined) this.tasks.push(tasks)
+    if (plan.hasOneUser === true && machine !== world.machine(0)) return
     if (leases !== undefined) this.leases.push(leases)
     if (this.isStopped) return
     tasks?.start()

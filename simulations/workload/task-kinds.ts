@@ -9,8 +9,13 @@ export interface TaskWorkload {
   /**
    * `work`: commands that work and print one byte. `lives`: everything that a user may ask for. `endless`: commands that go on
    * without their submitter for as long as they may. `nights`: as `lives`, but mostly detached, and with the default fallback.
+   * `movable`: as `lives`, but detached, never bound, and for any machine.
    */
-  readonly kinds: 'work' | 'lives' | 'endless' | 'nights'
+  readonly kinds: 'work' | 'lives' | 'endless' | 'nights' | 'movable'
+  /** The number of lines of a task that prints much. */
+  readonly muchLines?: number
+  /** The part of the detached tasks of `nights` that have a retry. */
+  readonly retriesPart?: number
 }
 
 /** How a user reads the output and changes of a task. */
@@ -46,8 +51,12 @@ export function drawTask(
   const on =
     random.float() < ON_SOME_MACHINE_PART ? machines[random.integer(0, machines.length - 1)] : undefined
   const { kinds, workMsMax } = workload
-  if (kinds === 'lives') return drawGeneration(random, workMsMax, on, now)
-  if (kinds === 'nights') return drawNight(random, drawGeneration(random, workMsMax, on, now), workMsMax)
+  if (kinds === 'lives') return drawGeneration(random, workload, on, now)
+  if (kinds === 'nights') return drawNight(random, drawGeneration(random, workload, on, now), workload)
+  if (kinds === 'movable') {
+    const { request, cancelAfterMs } = drawGeneration(random, workload, undefined, now)
+    return { request: { ...request, attached: false }, reader: { kind: 'none' }, cancelAfterMs }
+  }
   if (kinds === 'endless') {
     const argv = ['work', String(ENDLESS_MS), 'obeys']
     const request = { argv, on, cwd: undefined, env: {}, timeoutMs: undefined, attached: false }
@@ -87,11 +96,16 @@ const DETACHED_PART = 0.45
 /** Part of the tasks that may not fall back to their submitter. */
 const NO_FALLBACK_PART = 0.3
 
-function drawGeneration(random: Random, workMsMax: number, on: string | undefined, now: UnixMs): DrawnTask {
+function drawGeneration(
+  random: Random,
+  { workMsMax, muchLines = MUCH_LINES }: TaskWorkload,
+  on: string | undefined,
+  now: UnixMs,
+): DrawnTask {
   const workMs = random.integer(5, random.float() < SHORT_PART ? SHORT_MS_MAX : workMsMax)
   const temper = random.float() < OBEYS_PART ? 'obeys' : 'ignores'
   const exitCode = random.float() < FAILS_PART ? random.integer(1, 255) : 0
-  const much = random.float() < MUCH_PART ? MUCH_LINES : random.integer(1, LINES_MAX)
+  const much = random.float() < MUCH_PART ? muchLines : random.integer(1, LINES_MAX)
   const lines = random.float() < PRINTS_PART ? much : 0
   const timeoutMs = random.float() < TIMEOUT_PART ? random.integer(10, workMsMax) : undefined
   const deadlineInMs = random.float() < DEADLINE_PART ? random.integer(10, 2 * workMsMax) : undefined
@@ -115,11 +129,15 @@ function drawGeneration(random: Random, workMsMax: number, on: string | undefine
 const NIGHT_FALLBACKS = [undefined, undefined, undefined, undefined, 'wait', 'local'] as const
 const RETRIES_PART = 0.2
 
-function drawNight(random: Random, life: DrawnTask, workMsMax: number): DrawnTask {
+function drawNight(
+  random: Random,
+  life: DrawnTask,
+  { workMsMax, retriesPart = RETRIES_PART }: TaskWorkload,
+): DrawnTask {
   const { request } = life
   const attached = request.attached === true && random.float() < 0.4
   const fallback = NIGHT_FALLBACKS[random.integer(0, NIGHT_FALLBACKS.length - 1)]
-  const retries = !attached && random.float() < RETRIES_PART ? 1 : 0
+  const retries = !attached && random.float() < retriesPart ? 1 : 0
   const argv = request.argv.with(1, String(random.integer(5, workMsMax)))
   return {
     ...life,

@@ -39,6 +39,8 @@ export interface Incarnation {
   /** Whether the node accepts requests: from the end of its start until it stops. */
   isServing: boolean
   isStopping: boolean
+  /** As `Lifecycle.keepsTasks`. */
+  keepsTasks: boolean
 }
 
 interface IncarnationInit {
@@ -90,6 +92,7 @@ export function newGeneration(init: IncarnationInit): Incarnation {
     registry: undefined,
     isServing: false,
     isStopping: false,
+    keepsTasks: true,
   }
 }
 

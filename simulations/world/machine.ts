@@ -39,6 +39,7 @@ import { SavedRoster } from './saved-roster.ts'
 import type { Damage, VirtualDisk } from './virtual-disk.ts'
 import type { VirtualGuardian } from './virtual-guardian.ts'
 import type { VirtualProcess } from './virtual-process.ts'
+import { VirtualSurvivors } from './virtual-survivors.ts'
 
 /** No machine of a simulation forges records, so signatures are not needed. */
 const RECORD_SIGNER = { sign: () => new Uint8Array(64), verify: () => true }
@@ -71,6 +72,8 @@ export interface MachineInit {
   readonly defect: (message: string) => void
   /** The machine runs on a copy of another machine's folder, and has to stop when it learns of that. */
   readonly isDouble?: boolean
+  /** See `Plan.hasSurvivors`. */
+  readonly hasSurvivors?: boolean | undefined
 }
 
 /** Process numbers of a copied machine start here, so that they differ from those of the original. */
@@ -89,6 +92,9 @@ export class Machine implements Endpoint {
   private ops = 0
   private current: Incarnation | undefined
   private lastGuardian: VirtualGuardian | undefined
+  /** The newest guardian, and earlier ones that had commands when it started. */
+  private guardians: readonly Pick<Incarnation, 'guardian' | 'guardianProcess'>[] = []
+  private readonly survivors: VirtualSurvivors | undefined
   /** Whether to start the node again when the stopping process has ended. */
   private isWanted = false
   /** The simulator has damaged the disk, so the node may refuse it. */
@@ -116,6 +122,7 @@ export class Machine implements Endpoint {
     this.disk = init.disk
     this.disk.tellProcess = (work) => this.take(work)
     this.random = init.random
+    this.survivors = init.hasSurvivors ? new VirtualSurvivors() : undefined
     this.roster = new SavedRoster(init.knows)
     this.expulsions = new ExpulsionTap(this.peer, init.observe)
     if (init.isDouble) this.lives = GENERATIONS_OF_DOUBLES
@@ -232,7 +239,7 @@ export class Machine implements Endpoint {
   /** SIGKILL or a power failure: there is no orderly end, and the write under way reaches the disk or not. */
   kill(how: 'process' | 'power'): void {
     const life = this.current
-    if (life === undefined) return
+    if (life === undefined) return how === 'power' ? this.endGuardians() : undefined
     this.wake()
     const batch = this.disk.crash()
     this.init.observe({ type: 'fault', node: this.peer, what: `crash (${how}), batch under way: ${batch}` })
@@ -246,6 +253,7 @@ export class Machine implements Endpoint {
     const what = this.disk.damage(damage)
     this.init.observe({ type: 'fault', node: this.peer, what: `disk ${damage}: ${what}` })
     if (this.current !== undefined) this.ended(this.current, 'crash', true)
+    else this.endGuardians()
     if (damage !== 'emptied') return
     this.init.observe({ type: 'journal-lost', node: this.peer })
     this.onEmptied()
@@ -259,17 +267,19 @@ export class Machine implements Endpoint {
     this.onEmptied()
   }
 
-  /** Sends SIGTERM. */
-  stop(): void {
+  /** Stops the node in good order. A restart leaves detached commands to the next node. */
+  stop(isRestart = false): void {
     const life = this.current
     const node = life?.node
     if (life === undefined || node === undefined || life.isStopping) return
     life.isServing = false
     life.isStopping = true
+    life.keepsTasks = isRestart
+    this.reportLeaving(isRestart)
     const { stopGraceMs } = this.init.config
     const timeout = new Promise<void>((resolve) => life.process.after(stopGraceMs + STOP_TIMEOUT_MS, resolve))
     void node
-      .stop(timeout)
+      .stop(timeout, isRestart)
       .then(() => life.stores?.close())
       .then(
         () => this.ended(life, 'stop', false),
@@ -280,7 +290,7 @@ export class Machine implements Endpoint {
   suspend(): void {
     if (this.current === undefined || this.clock.isAsleep) return
     this.clock.suspend()
-    this.current.guardian.fellAsleep()
+    for (const { guardian } of this.guardians) guardian.fellAsleep()
     this.init.network.fellAsleep(this.peer)
   }
 
@@ -288,7 +298,7 @@ export class Machine implements Endpoint {
     if (!this.clock.isAsleep) return
     this.clock.wake()
     this.current?.process.goOn()
-    this.current?.guardianProcess.goOn()
+    for (const { guardianProcess } of this.guardians) guardianProcess.goOn()
     this.init.network.wokeUp(this.peer)
   }
 
@@ -308,6 +318,7 @@ export class Machine implements Endpoint {
       uncaught: (thrown) => this.gaveUp(life, thrown),
     })
     this.lastGuardian = life.guardian
+    this.guardians = [...this.guardians.filter(({ guardian }) => !guardian.isIdle), life]
     return life
   }
 
@@ -340,6 +351,7 @@ export class Machine implements Endpoint {
       savedState,
       transport,
       executor: guardian.executorFor(process),
+      ...this.survivors?.connect(life),
       clock: process,
       scheduler: process,
       random: this.random.fork(),
@@ -426,16 +438,32 @@ export class Machine implements Endpoint {
     })
   }
 
+  private reportLeaving(keepsTasks: boolean): void {
+    if (this.survivors !== undefined) this.init.observe({ type: 'node-leaving', node: this.peer, keepsTasks })
+  }
+
+  private endGuardians(): void {
+    this.reportLeaving(false)
+    this.survivors?.guardiansGone()
+    for (const { guardian, guardianProcess } of this.guardians) {
+      guardian.powerLost()
+      guardianProcess.end()
+    }
+  }
+
   private ended(life: Incarnation, how: 'crash' | 'stop' | 'failed', powerIsGone: boolean): void {
     if (this.current !== life) return
     if (life.node !== undefined) this.init.observe({ type: 'life-ended', node: this.peer, how })
     life.tap.end()
     life.taskTap.end()
     life.process.end()
-    if (powerIsGone) {
-      life.guardian.powerLost()
-      life.guardianProcess.end()
-    } else life.guardian.nodeGone()
+    if (powerIsGone || (how === 'stop' && !life.keepsTasks && this.survivors !== undefined))
+      this.endGuardians()
+    else {
+      this.reportLeaving(life.keepsTasks)
+      life.guardian.nodeGone()
+      this.survivors?.nodeGone()
+    }
     this.wasRejoining = life.stores?.rejoin.isPending ?? this.wasRejoining
     this.current = undefined
     if (this.hasItsIdentity) this.init.network.wentDown(this.peer, powerIsGone)

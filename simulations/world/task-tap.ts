@@ -59,7 +59,9 @@ export class TaskTap {
     const message = decodeTaskMessage(bytes)
     const { taskOfKey, node } = this.init
     const { idempotency_key: key } = message
-    if (message.type === 'remote_task_envelope') taskOfKey.set(key, taskId(String(message.task_id)))
+    // A cancel can be the first message of a task, if its offer never left the node.
+    if (message.type === 'remote_task_envelope' || message.type === 'remote_task_cancel')
+      taskOfKey.set(key, taskId(String(message.task_id)))
     const task = taskOfKey.get(key)
     if (task === undefined) return
     this.tell({
@@ -209,8 +211,10 @@ function wordOf(message: TaskMessage): TaskWord {
       return { kind: 'files' }
     case 'remote_task_input_read':
       return { kind: 'input-read', bytes: message.bytes }
-    case 'remote_task_result':
-      return { kind: 'result', outcome: outcomeDigest(message.outcome) }
+    case 'remote_task_result': {
+      const { cause, outputBytes } = message.outcome
+      return { kind: 'result', outcome: outcomeDigest(message.outcome), cause, outputBytes }
+    }
     default:
       return unreachable(message)
   }

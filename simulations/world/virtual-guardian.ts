@@ -1,5 +1,5 @@
 /**
- * The guardian of one machine, with its commands. It is a process of its own: it goes on when the node stands still,
+ * The guardian of one run of a node, with its commands. It is a process of its own: it goes on when the node stands still,
  * and notices the death of the node by the closed pipe. It reads the machine's clock at each poll, as the real one
  * does.
  *
@@ -27,7 +27,7 @@ import { LINE_BYTES, markOf, printed } from './printed.ts'
 import type { VirtualProcess } from './virtual-process.ts'
 
 /** Interval at which deadlines are checked, as in `src/exec/guarded-execution.ts`. */
-const POLL_MS = 50
+export const POLL_MS = 50
 /** Time until the end of the node is noticed on the pipe, and until a process ends after a signal. */
 const NOTICED_AFTER_MS_MAX = 20
 const DYING_MS_MAX = 30
@@ -51,6 +51,7 @@ interface Guarded {
   readonly leaseId: LeaseOrNone
   readonly mark: string
   readonly obeys: boolean
+  readonly survival: ExecutionSpec['survival']
   readonly exitCode: number
   /** Number of lines that the node has taken. */
   printedLines: number
@@ -60,8 +61,10 @@ interface Guarded {
   deadline: ExecutionDeadline
   cause: ExecutionEnd['cause'] | undefined
   isKilled: boolean
-  /** The node has ended it because a lease could not be kept. */
-  isLeaseOver: boolean
+  /** The reason of the order that has ended it. */
+  reason: string | undefined
+  /** The latest `termAt` that it has ever had. */
+  leasedUntil: number
   /** Number of the reported execution. `undefined` while the machine sleeps or has just woken up. */
   counted: number | undefined
 }
@@ -76,8 +79,17 @@ export class VirtualGuardian {
     this.init = init
   }
 
-  get isTerminated(): boolean {
+  get isIdle(): boolean {
     return this.running.size === 0
+  }
+
+  /** Whether the commands that need their node have ended. */
+  get isTerminated(): boolean {
+    return this.attached.length === 0
+  }
+
+  private get attached(): readonly Guarded[] {
+    return [...this.running].filter(({ survival }) => survival === undefined)
   }
 
   /** The executor for one process of the node. Ends are reported to that process only. */
@@ -92,10 +104,12 @@ export class VirtualGuardian {
         if (this.running.has(guarded)) this.perform(guarded, spec, node, onOutput)
         return handle(spec.executionId, ended.promise, {
           extend: (deadline) => {
-            if (guarded.cause === undefined) guarded.deadline = deadline
+            if (guarded.cause !== undefined) return
+            guarded.deadline = deadline
+            guarded.leasedUntil = Math.max(guarded.leasedUntil, deadline.termAt)
           },
           end: (reason) => {
-            guarded.isLeaseOver ||= guarded.cause === undefined && LEASE_ENDS.has(reason)
+            if (guarded.cause === undefined) guarded.reason = reason
             this.order(guarded)
           },
         })
@@ -103,11 +117,11 @@ export class VirtualGuardian {
     }
   }
 
-  /** The pipe from the node was closed, so everything gets KILL. */
+  /** The pipe from the node was closed, so the commands that need it get KILL. */
   nodeGone(): void {
     const { process, random } = this.init
     process.after(random.float() * NOTICED_AFTER_MS_MAX, () => {
-      for (const guarded of this.running) this.kill(guarded, 'guardian-lost')
+      for (const guarded of this.attached) this.kill(guarded, 'guardian-lost')
     })
   }
 
@@ -141,7 +155,9 @@ export class VirtualGuardian {
       deadline: spec.deadline,
       cause: undefined,
       isKilled: false,
-      isLeaseOver: false,
+      survival: spec.survival,
+      reason: undefined,
+      leasedUntil: spec.deadline.termAt,
       counted: undefined,
     }
     const { process, node, observe } = this.init
@@ -260,9 +276,12 @@ export class VirtualGuardian {
 
   private vanishes(guarded: Guarded): void {
     this.discount(guarded)
-    const { key, leaseId, cause } = guarded
-    const isLeaseOver = guarded.isLeaseOver || cause === 'deadline'
-    this.init.observe({ type: 'command-gone', node: this.init.node, key, leaseId, isLeaseOver })
+    const { key, leaseId, cause, reason = cause ?? 'power-lost', leasedUntil, survival } = guarded
+    const { node, process, observe } = this.init
+    const isLeaseOver = LEASE_ENDS.has(reason) || cause === 'deadline'
+    const now = process.now()
+    const end = { reason, leaseLeftMs: leasedUntil - now, overdueMs: now - (survival?.endAt ?? now) }
+    observe({ type: 'command-gone', node, key, leaseId, isLeaseOver, ...end })
   }
 
   private stopLooking(): void {

@@ -36,6 +36,7 @@ export interface WorldInit {
   /** Names of machines with a battery. */
   readonly laptops?: readonly string[] | undefined
   readonly raftOptions: Partial<RaftOptions>
+  readonly hasSurvivors?: boolean | undefined
   readonly paths: PathQuality
   readonly disks: DiskQuality
   /** Rates of boot clocks are drawn from 1 ± this value. */
@@ -152,6 +153,7 @@ export class World {
       },
       raftOptions,
       knows,
+      hasSurvivors: this.init.hasSurvivors,
       observe: (fact) => this.observe(fact),
       keyOfLease: this.keyOfLease,
       taskOfKey: this.taskOfKey,

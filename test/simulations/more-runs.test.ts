@@ -20,6 +20,7 @@ const LAST_SEED_OF = {
   legacy: 3,
   schedules: 3,
   keepers: 4,
+  restarts: 20,
 } as const
 
 const runs = new Map<string, ReturnType<typeof runSeed>>()

@@ -37,6 +37,7 @@ describe('the schedules', () => {
     const kinds: Record<FaultKind, true> = {
       crash: true,
       stop: true,
+      restart: true,
       sleep: true,
       stall: true,
       'slow-machine': true,
