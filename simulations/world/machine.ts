@@ -272,6 +272,7 @@ export class Machine implements Endpoint {
     const life = this.current
     const node = life?.node
     if (life === undefined || node === undefined || life.isStopping) return
+    if (isRestart) this.wake()
     life.isServing = false
     life.isStopping = true
     life.keepsTasks = isRestart

@@ -171,6 +171,13 @@ export class WorkerAttempt {
     return this.isSuspended
   }
 
+  async suspendOrShutDown(): Promise<void> {
+    if (this.suspend()) return
+    // A bound attempt that waits for the journal starts its command before it handles a stop.
+    await this.chain
+    if (!this.suspend()) await this.shutDown()
+  }
+
   acknowledgeOutput(bytes: number): void {
     this.output.acknowledge(bytes)
   }

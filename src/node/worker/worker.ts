@@ -253,8 +253,9 @@ export class Worker {
   async stop(keepsTasks = false): Promise<void> {
     this.stage = 'stopping'
     this.init.reservations.stop()
-    const ending = [...this.attemptTable.live].filter((attempt) => !(keepsTasks && attempt.suspend()))
-    await Promise.all(ending.map((attempt) => attempt.shutDown()))
+    await Promise.all(
+      Array.from(this.attemptTable.live, (one) => (keepsTasks ? one.suspendOrShutDown() : one.shutDown())),
+    )
     this.stage = 'stopped'
     this.cancelTick?.()
     this.cancelTick = undefined
