@@ -84,12 +84,12 @@ export const RESTART_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'held-output-dropped',
-    why: 'A guardian frees output that its node has not stored.',
+    why: 'A guardian drops the output that a command prints while no node runs.',
     edits: [
       {
         file: 'src/exec/surviving-command.ts',
-        find: 'ends[stream] + this.init.terms.overlapBytes > stored[stream]',
-        replace: 'false',
+        find: 'this.pieces.push(event)',
+        replace: 'if (this.isAttached) this.pieces.push(event)',
       },
     ],
     scenarios,
