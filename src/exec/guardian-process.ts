@@ -12,7 +12,7 @@ import { FrameWriter, readFrames } from './frames.ts'
 import { guardianSocketPath, listGuardians, withShortPath } from './guardian-socket.ts'
 import { guardianEnvironment } from './markers.ts'
 import { eventSchema, type GuardianCommand, type GuardianEvent, type SurvivorEvent } from './protocol.ts'
-import { planScope, type ServiceUnit } from './service-unit.ts'
+import { findRestriction, planScope, type ServiceUnit } from './service-unit.ts'
 
 /** `.ts` in the repository, `.js` in the package. */
 const PROGRAM = fileURLToPath(new URL(`./guardian-main${import.meta.url.slice(-3)}`, import.meta.url))
@@ -76,13 +76,15 @@ export class GuardianProcess {
 
   /** @throws CodedError `exec.guardian_lost` when it cannot be started, or ends before it is ready. */
   static async start(init: GuardianProcessInit): Promise<GuardianProcess> {
+    const { unit, logger } = init
+    const warn = (reason: string): void =>
+      logger.warn({ reason }, 'the guardian gets no systemd scope, so tasks end with the node')
+    const restriction = unit && findRestriction(unit)
     try {
-      if (init.unit !== undefined) return await GuardianProcess.startInScope(init, init.unit)
+      if (restriction !== undefined) warn(`${restriction} of the service would not apply there`)
+      else if (unit !== undefined) return await GuardianProcess.startInScope(init, unit)
     } catch (thrown) {
-      init.logger.warn(
-        { reason: String(thrown) },
-        'the guardian gets no systemd scope, so tasks end with the node',
-      )
+      warn(String(thrown))
     }
     return GuardianProcess.launch({ ...init, unit: undefined }, [])
   }

@@ -66,16 +66,15 @@ export async function findServiceUnit(logger: Logger, host = THIS_MACHINE): Prom
   }
 }
 
-/**
- * @returns the name of a new scope, and the command that enters it and then executes its further arguments.
- * @throws Error if commands would escape a restriction of the service.
- */
+/** The name of a setting of the service that commands would escape in a scope. */
+export const findRestriction = ({ properties }: ServiceUnit): string | undefined =>
+  RESTRICTIONS.find((key) => !UNSET.includes(properties.get(key) ?? ''))
+
+/** @returns the name of a new scope, and the command that enters it and then executes its further arguments. */
 export function planScope({ manager, name: service, properties }: ServiceUnit): {
   name: string
   prefix: readonly string[]
 } {
-  const restriction = RESTRICTIONS.find((key) => !UNSET.includes(properties.get(key) ?? ''))
-  if (restriction !== undefined) throw new Error(`${restriction} of ${service} would not apply to a scope`)
   const name = `${SCOPE_PREFIX}${randomBytes(4).toString('hex')}.scope`
   const settings = [
     // Units stop in reverse order, so at a shutdown the node ends its tasks and reports them first.

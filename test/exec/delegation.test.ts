@@ -9,6 +9,7 @@ import { claimDelegatedCgroup, NO_DELEGATION } from '../../src/exec/delegation.t
 import { GuardianClient } from '../../src/exec/index.ts'
 import {
   type CgroupHost,
+  findRestriction,
   findServiceUnit,
   isServiceRestarting,
   planScope,
@@ -106,7 +107,7 @@ const unitWith = async (answer: object) =>
   present(await findServiceUnit(silentLogger, machine(answer)), 'the unit')
 
 test('the scope of a guardian is in the slice of the service, and stops after it', async () => {
-  const { prefix } = planScope(await unitWith({ Slice: 'lent.slice', MemoryMax: 'infinity' }))
+  const { prefix } = planScope(await unitWith({ Slice: 'lent.slice' }))
   expect(prefix).toEqual(
     expect.arrayContaining(['--user', '--slice=lent.slice', '--property=Before=populi.service']),
   )
@@ -114,7 +115,8 @@ test('the scope of a guardian is in the slice of the service, and stops after it
 
 test('commands stay in a service whose owner has limited it', async () => {
   const unit = await unitWith({ MemoryMax: 2 ** 30 })
-  expect(() => planScope(unit)).toThrow('MemoryMax')
+  expect(findRestriction(unit)).toBe('MemoryMax')
+  expect(findRestriction(await unitWith({ MemoryMax: 'infinity' }))).toBeUndefined()
   const client = new GuardianClient({
     directory: temporaryDirectory(),
     unit,
