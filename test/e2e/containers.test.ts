@@ -356,8 +356,8 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
 
   it('lets `exec` and the network of the machine into the container, and a cancel gives it time to save', async () => {
     const port = engine === 'podman' ? 8101 : 8102
-    const script = `echo inner > /tmp/mark; httpd -p ${port} -h /tmp; trap 'echo saved; exit 3' TERM; echo ready; sleep 70001 & wait`
-    const id = await begin([...inImage, '--env', 'OWN=1', '--', 'sh', '-c', script])
+    const script = `echo inner > /tmp/mark; httpd -p ${port} -h /tmp; trap 'sleep 3; echo saved; exit 3' TERM; echo ready; sleep 70001 & wait`
+    const id = await begin([...inImage, '--grace=1m', '--env', 'OWN=1', '--', 'sh', '-c', script])
     expect((await populi(['exec', id, '--', 'sh', '-c', 'cat /tmp/mark; echo $OWN'])).out).toBe('inner\n1\n')
     expect((await populi(['cp', `${id}:/etc/passwd`, '.'])).err).toContain('runs in a container')
     expect(await theLab().asAccount(['busybox', 'wget', '-qO-', `http://127.0.0.1:${port}/mark`])).toBe(
