@@ -13,6 +13,9 @@ import { TestMesh, typedIn } from './support/mesh.ts'
 const hasJupyter = spawnSync(PYTHON, ['-c', 'import jupyter_server']).status === 0
 if (!hasJupyter) process.stderr.write('The test with Jupyter is left out: type bootstrap/python/install.sh\n')
 
+/** Jupyter needs more than a minute to start on a busy machine. */
+const JUPYTER_START = { timeout: 300_000, interval: 500 }
+
 let mesh: TestMesh
 let project: string
 
@@ -76,7 +79,7 @@ it.each(['here', 'desk'])(
 
 it.runIf(hasJupyter)(
   '3 real nodes: Jupyter has its notebook after twenty restarts of its machine',
-  { timeout: 1_800_000 },
+  { timeout: 3_600_000 },
   async () => {
     const home = mkdtempSync(join(mesh.folder, 'home-'))
     const socketPath = join(home, 'sock')
@@ -96,13 +99,15 @@ it.runIf(hasJupyter)(
     const id = await submit('nas', '--env', `HOME=${home}`, '--', ...server)
     const cells: object[] = []
     const content = { cells, metadata: {}, nbformat: 4, nbformat_minor: 4 }
-    await expect.poll(() => call('PUT', { type: 'notebook', content })).toMatchObject({ name: 'notes.ipynb' })
+    await expect
+      .poll(() => call('PUT', { type: 'notebook', content }), JUPYTER_START)
+      .toMatchObject({ name: 'notes.ipynb' })
     await mesh.get('laptop').end('SIGTERM')
     for (let count = 1; count <= 20; count++) {
       cells.push({ cell_type: 'markdown', metadata: {}, source: `before restart ${count}` })
       await call('PUT', { type: 'notebook', content })
       await reboot(count % 2 === 0 ? 'SIGKILL' : 'SIGTERM')
-      await expect.poll(() => call('GET')).toMatchObject({ content: { cells } })
+      await expect.poll(() => call('GET'), JUPYTER_START).toMatchObject({ content: { cells } })
     }
     await untilTask(mesh.get('nas'), id, { state: 'running', starts: 21 })
     await mesh.get('laptop').up()
