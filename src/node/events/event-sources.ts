@@ -34,6 +34,18 @@ type TypeOf<Kind> = { [Type in EventType]: KindOf<Type> extends Kind ? Type : ne
 type LeaseEvent = Extract<AuthorityEvent, { type: 'lease-granted' | 'lease-revoked' | 'lease-ended' }>
 type LeaseOutcome = keyof EventCounts['leases']
 
+const TASK_EVENT_TYPES = {
+  queued: 'task:queued',
+  placing: 'task:placing',
+  leasing: 'task:leasing',
+  offered: 'task:offered',
+  running: 'task:running',
+  fallback: 'task:fallback',
+  completed: 'task:completed',
+  failed: 'task:failed',
+  cancelled: 'task:cancelled',
+} as const
+
 const LEASE_EVENT_TYPES: Readonly<Record<LeaseOutcome, TypeOf<'lease'>>> = {
   granted: 'lease:granted',
   revoked: 'lease:revoked',
@@ -202,7 +214,7 @@ export class EventSources {
     const cancelMs = runState === undefined || runState === 'start' ? undefined : cancelLatencyMs(runs)
     this.sink.record({
       kind: 'task',
-      type: `task:${state}` as const,
+      type: TASK_EVENT_TYPES[state],
       node,
       reason,
       detail: { taskId, leaseId, detail, runState, cancelLatencyMs: cancelMs, ...taskFacts(record, change) },
