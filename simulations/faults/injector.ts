@@ -28,7 +28,6 @@ export class FaultInjector {
   private readonly world: World
   /** Functions that end the lasting faults. */
   private readonly lasting = new Set<() => void>()
-  private readonly left = new Set<Machine>()
   private readonly rateSpreadMax: number
   private readonly mesh: MeshChanges
   private readonly restoredDisks: RestoredDisks
@@ -71,7 +70,7 @@ export class FaultInjector {
       machine.wake()
       machine.disk.heal()
       machine.process?.heal()
-      if (!this.left.has(machine)) this.start(machine)
+      this.start(machine)
     }
   }
 
@@ -167,7 +166,7 @@ export class FaultInjector {
       case 'slow-machine':
         return this.slow(machine, fault.stallMs, this.world.queue.nowMs + fault.forMs)
       case 'leave':
-        this.left.add(machine)
+        machine.hasLeft = true
         machine.kill(fault.how ?? 'power')
         return this.mesh.left(machine)
       default:
@@ -321,9 +320,7 @@ export class FaultInjector {
   }
 
   private startLater(machine: Machine, forMs: number): void {
-    this.world.queue.after(forMs, () => {
-      if (!this.left.has(machine)) this.start(machine)
-    })
+    this.world.queue.after(forMs, () => this.start(machine))
   }
 
   /** Calls `end` after `forMs`, or when everything is healed. */

@@ -109,6 +109,8 @@ export class Machine implements Endpoint {
   olderTasks: readonly JournalWrite[] = []
   /** Whether it takes the tasks that others hand over. */
   isKeeper = true
+  /** The node never starts again, even if a start was pending. */
+  hasLeft = false
   /** Called for each node that has finished its start. */
   onRunning: (node: MeshNode) => void = () => undefined
   /** Called when everything on the disk is lost, or replaced by an older copy. */
@@ -225,7 +227,7 @@ export class Machine implements Endpoint {
 
   start(): void {
     if (this.current?.isStopping) this.isWanted = true
-    if (this.current !== undefined || this.isInRepair) return
+    if (this.current !== undefined || this.isInRepair || this.hasLeft) return
     this.isWanted = false
     if (this.lastGuardian?.isTerminated === false) {
       this.init.queue.after(GUARDIAN_WAIT_MS, () => this.start())
