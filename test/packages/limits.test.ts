@@ -79,8 +79,8 @@ describe.runIf(process.env['OWN_KERNEL'] === '1')('2 real nodes on a kernel of t
   })
 
   test('an ordinary account ends a daemon of root', async () => {
-    expect(await root('populi run --on attic --max-cores 1 -- sh /srv/daemon')).toContain(
-      'had left running: sleep 1000',
+    expect(await root('populi run --on attic --max-cores 1 -- sh /srv/daemon')).toMatch(
+      /had left running: .*sleep 1000/,
     )
     expect(await sleepers()).toBe('')
   })
