@@ -15,12 +15,9 @@ import { unixMs } from './fields.ts'
 export const answerSchema = z.discriminatedUnion('ok', [
   z.object({
     ok: z.literal(true),
-    /**
-     * The lease id of a grant, the session id of an open, and a result for the commands of legacy clients; 0 when there
-     * is none.
-     */
+    /** The lease id for a grant, the session id for `session.open`, or the result of a legacy client's command; otherwise 0. */
     id: z.number().int().nonnegative(),
-    /** The TTL of the granted or renewed lease. The holder plans by this value, not by the one that was requested. */
+    /** The TTL of the granted or renewed lease. The holder must compute its deadlines from this value, not from the TTL it requested. */
     ttlMs: z.number().int().positive().optional(),
     /** The encoded roster entry of an enrolment, or the expiry time of a legacy client's lease or message claim. */
     data: bytesSchema.optional(),
@@ -42,7 +39,7 @@ export const accepted = (
   ...more,
 })
 
-/** Accepts a legacy client's lease or message claim, and includes its expiry time. */
+/** Builds the success answer to a legacy client's lease request or message claim, including the expiry time. */
 export const acceptedUntil = (id: number, untilUnixMs: UnixMs): Answer =>
   accepted(id, { data: encode(untilUnixMs) })
 
@@ -56,7 +53,7 @@ export const refused = (code: ErrorCode, details: ErrorDetails = {}): Answer => 
   details: { ...details },
 })
 
-/** @throws CodedError the refusal, when the answer is one. */
+/** Returns a successful answer unchanged. @throws CodedError if the answer is a refusal. */
 export function unwrapAnswer(value: Answer): Extract<Answer, { ok: true }> {
   if (value.ok) return value
   if (isErrorCode(value.code)) throw new CodedError(value.code, value.details)

@@ -25,13 +25,13 @@ export type AuthorityEvent =
   /** Not emitted for an installed snapshot, because only the leader needs this event. */
   | { readonly type: 'schedule-changed'; readonly name: string }
   | { readonly type: 'legacy-joined'; readonly node: LegacyNode }
-  /** `forgotten`: the node was silent for a long time and was evicted to admit a new node. `unseen`: see `LeaseEnd`. */
+  /** `forgotten`: evicted after a long silence, to make room for a new node. `unseen`: missing from an installed snapshot, reason unknown. */
   | {
       readonly type: 'legacy-left'
       readonly node: LegacyNode
       readonly how: 'left' | 'forgotten' | 'unseen'
     }
-  /** Messages that were not acknowledged were dropped in favour of newer ones. */
+  /** The mailbox dropped `count` unacknowledged messages to make room for newer ones. */
   | { readonly type: 'mail-dropped'; readonly count: number }
   /**
    * The state was replaced by that of a snapshot. This event comes after the events for the differences. Leases that

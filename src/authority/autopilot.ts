@@ -57,7 +57,7 @@ interface Member extends VoterCandidate {
   readonly isFar: boolean
 }
 
-/** The next step towards the voters that the mesh should have. Pure: the same view and time give the same plan. */
+/** Plans the next change to the Raft voters and learners. Pure: the same view and time give the same plan. */
 export function planVoters(view: AutopilotInput, now: BootMs, options: AutopilotOptions): VoterPlan {
   return new Planner(view, now, options).plan()
 }
@@ -68,7 +68,7 @@ class Planner {
   private readonly options: AutopilotOptions
   private readonly members: readonly Member[]
   private readonly truth: string
-  /** Laptops rank last for votes: a desktop votes or could vote now, and no possible leader runs a version without this rule. */
+  /** Whether desktops are preferred to laptops as voters. Requires an eligible desktop, and that every possible leader's version has this rule. */
   private readonly areLaptopsLast: boolean
 
   constructor(view: AutopilotInput, now: BootMs, options: AutopilotOptions) {
@@ -104,12 +104,11 @@ class Planner {
     const seatsNow = oddVoterCount(voters.length)
     const best = ranked.slice(0, seats)
     if (seats >= seatsNow || this.mayShrinkTo(best)) return best
-    // The group may not shrink yet, so some leaving voters keep their votes. Connected ones come first, even if their policy
-    // is `never`.
+    // The group may not shrink yet, so fill the remaining seats with voters due for demotion. Prefer connected ones, even with policy `never`.
     const leaving = voters
       .filter((member) => !ranked.includes(member))
       .sort((left, right) => Number(right.isConnected) - Number(left.isConnected) || byVoteRank(left, right))
-    // If a laptop replaced an absent desktop here, the next plan would shrink the group without waiting for that desktop.
+    // Do not promote a laptop in place of an offline desktop: the next plan would then shrink the group without waiting for that desktop.
     const staying = ranked.filter((member) => member.isVoter || !this.yieldsToDesktops(member))
     return [...staying, ...leaving].slice(0, seatsNow)
   }
@@ -166,7 +165,7 @@ class Planner {
     )
   }
 
-  /** The machines besides `voters` that are connected or already in the Raft group, up to `LIMITS.raftLearnersMax`. */
+  /** Chooses the learners: non-voters that are connected or already in the Raft group, up to `LIMITS.raftLearnersMax`. */
   private wantedLearners(voters: readonly Member[]): readonly PeerId[] {
     const rank = (member: Member): number => {
       const isMember = member.isLearner || member.isVoter
@@ -195,10 +194,7 @@ class Planner {
     )
   }
 
-  /**
-   * A leader that loses its vote first hands leadership over to a voter that stays. If there is none, it leads until the
-   * change is committed, and then steps down.
-   */
+  /** Plans a leadership transfer if this leader is about to lose its vote. Without a successor, it leads until the change commits, then steps down. */
   private handOver(wanted: readonly Member[]): VoterPlan | undefined {
     if (wanted.some(({ isSelf }) => isSelf)) return undefined
     const [successor] = wanted.filter((member) => member.isVoter && isHealthy(member))
@@ -317,7 +313,7 @@ function voteRankOf(member: Member): number {
   return policy + (member.isVoter ? 0 : 4) + place
 }
 
-/** A longer connection is better. Among disconnected machines, the most recently connected is better. */
+/** Sort key for voter candidates, lowest first: the longest connected or, among disconnected machines, the most recently seen. */
 const trustedSince = ({ isConnected, connectionSince }: Member): number =>
   isConnected ? connectionSince : -connectionSince
 

@@ -14,10 +14,7 @@ const NOT_FOR_PUBLIC: ReadonlySet<string | undefined> = new Set([
   'trusted_only',
 ])
 
-/**
- * @param claimer the record of the node.
- * @param owner the owner of the node that signed the message, if known.
- */
+/** Whether a node may claim the message. @param claimer the claiming node's record. @param owner the owner of the node that signed the message, if known. */
 export function mayHandleMessage(message: MailMessage, claimer: Fields, owner: string | undefined): boolean {
   const visibility = normalizeText(claimer['visibility']) ?? 'private'
   const privacyClass = normalizeText(message.privacyClass)
@@ -39,7 +36,7 @@ function isDonatedTo(message: MailMessage, policy: Fields, owner: string | undef
   return allowed == null || (owner !== undefined && list(allowed).includes(owner))
 }
 
-/** Drops underscores because the legacy server compared against its internal kind names, where `text_infer` is `textinfer`. */
+/** Whether a donation slot accepts `taskKind`. Underscores are dropped to match the legacy server, where `text_infer` is `textinfer`. */
 function isSlotFor(slot: unknown, taskKind: string): boolean {
   const kind = isFields(slot) ? normalizeText(slot['task_kind']) : undefined
   return kind?.replaceAll('_', '') === taskKind.toLowerCase()

@@ -64,13 +64,10 @@ function pack(command: AuthorityCommand): Packed {
   }
 }
 
-/** How often a request is decoded: by the leader, which may be of version 0.1, and then by the replicas. */
+/** A request is decoded twice: by the leader, which may run version 0.1, and then by the replicas. */
 const READINGS = 2
 
-/**
- * Checks that the decoded command equals the given one. Text with a lone surrogate has no encoding, and would silently
- * become another text.
- */
+/** Throws if encoding and decoding changed the command. A string with a lone surrogate, for example, would be altered silently. */
 function checkSame(read: AuthorityCommand, given: AuthorityCommand): void {
   const field = findFirstDifference(given, read)
   if (field === undefined) return
@@ -151,10 +148,7 @@ const KINDS: ReadonlySet<unknown> = new Set<unknown>([
   ...[GRANT, RENEW, RELEASE, CLIENT_GRANT, CLIENT_RENEW, CLIENT_RELEASE],
 ])
 
-/**
- * Decodes an entry as replicas of every version do.
- * @throws CodedError `wire.unknown_type` for a kind of command that only a newer version knows; `wire.malformed`
- */
+/** Decodes a log entry, in the same way in every version. @throws CodedError `wire.unknown_type` for a command of a newer version; `wire.malformed` */
 export function decodeProposal(data: Uint8Array): Proposal {
   const value = decodeUnchecked(data, 'authority command', 0)
   const hot = readProposal(value)
@@ -172,7 +166,7 @@ function kindOf(value: unknown): string | number | undefined {
   return typeof kind === 'string' || typeof kind === 'number' ? kind : undefined
 }
 
-/** Decodes with the schema alone. @throws CodedError `wire.malformed` */
+/** Validates a decoded proposal with the schema, bypassing the fast readers. @throws CodedError `wire.malformed` */
 export const checkProposal = (value: unknown): Proposal =>
   validateDecoded(Array.isArray(value) ? packedProposal : proposalSchema, value, 'authority command')
 
@@ -196,6 +190,6 @@ export function validateLocalRequest(asked: ClientRequest): ClientRequest {
   return read ?? asked
 }
 
-/** Decodes with the schema alone. @throws CodedError `wire.malformed` */
+/** Validates a decoded request with the schema, bypassing the fast readers. @throws CodedError `wire.malformed` */
 export const checkClientRequest = (value: unknown): ClientRequest =>
   validateDecoded(packedClientRequest, value, 'authority request')

@@ -60,10 +60,10 @@ const expireLeases = z.object({
 const createInvite = z.object({
   type: z.literal('invite.create'),
   inviteId: text(LIMITS.idBytesMax),
-  /** Proves knowledge of the invite's secret. The secret itself exists only in the invite. */
+  /** A key derived from the invite's secret, for verifying that a joining machine knows the secret. Only the invite holds the secret itself. */
   derivedKey: bytes(LIMITS.inviteKeyBytesMax),
   expiresUnixMs: unixMs,
-  /** Present when the inviting machine admits with its own key (ADR 0048). Requires the log feature `own_keys`. */
+  /** The role and duration to grant. Set if the inviter signs the credential with its own key (ADR 0048). Requires the log feature `own_keys`. */
   admits: admissionTermsSchema.optional(),
 })
 
@@ -76,20 +76,17 @@ export const rosterEntrySchema = z.object({
   addresses: z.array(text(LIMITS.addressBytesMax)).max(LIMITS.addressesMax),
 })
 
-/**
- * Uses up an invite. The proposing leader has checked the proof and the credential, because a pure core has no
- * cryptography.
- */
+/** Adds a machine to the roster and consumes its invite. The leader verifies proof and credential first: the state machine has no cryptography. */
 const admit = z.object({
   type: z.literal('roster.admit'),
   inviteId: text(LIMITS.idBytesMax),
   entry: rosterEntrySchema,
 })
 
-/** The first machine of a scope. `populi init` writes this into the log before any other command. */
+/** Adds the founding machine to the roster. `populi init` writes this into the log before any other command. */
 const found = z.object({ type: z.literal('roster.found'), entry: rosterEntrySchema })
 
-/** Proposed by the leader only, when every machine of the mesh knows the feature. Later log entries may use the feature. */
+/** Allows later log entries to use a feature. Only the leader proposes this, once every machine of the mesh supports the feature. */
 const enableFeature = z.object({ type: z.literal('feature.enable'), feature: text(LIMITS.idBytesMax) })
 
 export const clientCommandSchema = z.discriminatedUnion('type', [
@@ -125,7 +122,7 @@ const requestIdSchema = z.object({
   session: positive,
   /** 1, 2, 3, … within the session. */
   sequence: positive,
-  /** Every answer below this sequence has arrived and need not be remembered any more. */
+  /** The requester has received the answers to all lower sequence numbers, so the authority can drop them from its cache. */
   answeredBelow: positive,
 })
 export type RequestId = z.output<typeof requestIdSchema>

@@ -22,7 +22,7 @@ function fitsUtf8(value: string, bytesMax: number): boolean {
   return bytesTotal <= bytesMax
 }
 
-/** Whether the schema `text` accepts the value. */
+/** Whether `value` is a non-empty string of at most `bytesMax` UTF-8 bytes. */
 export const isText = (value: unknown, bytesMax: number): value is string =>
   typeof value === 'string' && value.length > 0 && fitsUtf8(value, bytesMax)
 
@@ -33,7 +33,7 @@ export const text = (bytesMax: number) =>
     .min(1)
     .refine((value) => fitsUtf8(value, bytesMax), { error: `longer than ${bytesMax} bytes` })
 
-/** Like `text`, but may be empty. */
+/** A string of at most `bytesMax` UTF-8 bytes, which may be empty. */
 export const anyText = (bytesMax: number) =>
   z.string().refine((value) => fitsUtf8(value, bytesMax), { error: `longer than ${bytesMax} bytes` })
 

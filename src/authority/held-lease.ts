@@ -22,7 +22,7 @@ import { type BootMs, bootMs, type LeaseId } from '../base/index.ts'
 export interface StopBudget {
   /** The time between TERM and KILL, in which a process can end by itself. */
   readonly graceMs: number
-  /** The time between KILL and the proof that nothing of the work is left. */
+  /** The time allowed after KILL for confirming that all of the task's processes have exited. */
   readonly proofMs: number
 }
 
@@ -38,7 +38,7 @@ interface LeasePlan {
 const RENEW_PART = 1 / 3
 /** The fraction of the TTL after which an unanswered renewal is retried. */
 export const RETRY_TTL_FRACTION = 1 / 12
-/** An unanswered renewal never stops the work before this fraction of the TTL, however long the grace, so renewal gets a chance. */
+/** If renewals go unanswered, TERM waits for at least this fraction of the TTL, so that a long grace period leaves time to renew. */
 const TERM_PART_MIN = 1 / 2
 
 /**
@@ -75,11 +75,11 @@ export class HeldLease {
   constructor(init: {
     leaseId: LeaseId
     ttlMs: number
-    /** The start of the span: `s` in the comment at the top of this file. */
+    /** The time from which the TTL counts, on the holder's clock (`s` in the comment at the top of this file). */
     from: BootMs
     driftRatio: number
     budget: StopBudget
-    /** When the first renewal is due, if that is earlier than usual. */
+    /** Brings the first renewal forward to this time. Ignored if it is later than the regular renewal time. */
     renewAt?: BootMs
   }) {
     this.leaseId = init.leaseId
@@ -104,10 +104,7 @@ export class HeldLease {
     return bootMs(Math.min(this.nextAttemptAt, this.current.termAt))
   }
 
-  /**
-   * A renewal that was sent at `sentAt` succeeded, and the lease has this TTL from now on. An answer that arrives out
-   * of order never shortens the plan.
-   */
+  /** Extends the deadlines after the renewal sent at `sentAt` succeeded. An out-of-order answer never moves them earlier. */
   renewed(sentAt: BootMs, ttlMs: number): void {
     if (this.end !== undefined) return
     const plan = planLease(sentAt, ttlMs, this.driftRatio, this.budget)
@@ -140,8 +137,8 @@ export class HeldLease {
   }
 
   /**
-   * The present action. `renew`: send a renewal (repeated after a twelfth of the TTL without an answer). `lost`: stop
-   * the work, because the lease was refused or TERM is due. `revoked`: stop the work, because the lease was revoked.
+   * Returns the action that is due. `renew`: send a renewal (repeated every TTL/12 until answered). `lost`: stop the work, because a
+   * renewal was refused or TERM is due. `revoked`: stop the work, because the lease was revoked.
    */
   tick(now: BootMs): HeldLeaseAction {
     if (now >= this.current.termAt) this.end ??= 'lost'

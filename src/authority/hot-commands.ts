@@ -6,7 +6,7 @@ import { type LeaseId, LIMITS, type PeerId, type ScopeKey, unixMs } from '../bas
 import type { ClientRequest, CommandOf, Proposal, RequestId } from './commands.ts'
 import { isText } from './fields.ts'
 
-/** The first item of a command that is an array. These codes are on every disk: never reorder or reuse them. */
+/** Opcodes: the first item of an array-encoded command. They are stored in the log, so never renumber or reuse them. */
 export const GRANT = 0
 export const RENEW = 1
 export const RELEASE = 2

@@ -34,7 +34,7 @@ export class Inbox {
     if (ids.length === 0) this.buckets.splice(at, 1)
   }
 
-  /** In the order in which the messages should be handled. */
+  /** Yields the message ids, highest priority first, and oldest first within a priority. */
   *inOrder(): Generator<number, void> {
     for (const { ids } of this.buckets) yield* ids
   }

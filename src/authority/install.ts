@@ -50,7 +50,7 @@ function leaseEvents(known: Lease | undefined, lease: Lease): AuthorityEvent[] {
   return events
 }
 
-/** A node that left and rejoined counts as a new node. */
+/** Events for legacy nodes that joined or left between the two states. A node that left and rejoined counts as a new node. */
 function legacyChanges(before: Tables, after: Tables): AuthorityEvent[] {
   const isIn = ({ legacy }: Tables, { nodeId, since }: LegacyNode): boolean =>
     legacy.nodes.get(nodeId)?.since === since

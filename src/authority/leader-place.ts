@@ -13,7 +13,7 @@ type VoterDistances = ReadonlyMap<PeerId, readonly number[]>
  */
 const GAIN_MS_MIN = 20
 
-/** The round trip to the farthest voter of the nearest majority; infinite when too few voters answer. */
+/** The round-trip time in which a voter reaches a majority of the voters; infinite when too few answer. */
 export function majorityDistanceMs(roundTripsMs: readonly number[], voters: number): number {
   const others = Math.floor(voters / 2)
   if (others === 0) return 0

@@ -68,7 +68,7 @@ export function revokeLease(context: ApplyContext, command: CommandOf<'lease.rev
       ...(command.reason === undefined ? {} : { reason: command.reason }),
     },
   }
-  // A legacy client cannot be told to stop. It learns of the revocation when it renews.
+  // A legacy client cannot be told to stop, so its lease ends at once. The client finds out at its next renewal.
   if (command.force || lease.client !== undefined) {
     endLease(context, revoked, 'forced')
   } else if (lease.revocation === undefined) {
@@ -98,7 +98,7 @@ export function endLease(context: ApplyContext, lease: Lease, how: LeaseEnd): vo
   context.events.push({ type: 'lease-ended', lease, how })
 }
 
-/** Refuses a key whose revoked lease has not ended. No clock is read here: the lease ends at most one TTL after the last renewal or leader change. */
+/** Refuses a grant because a revoked lease still holds the key. Reads no clock: that lease ends within one TTL of the last renewal or leader change. */
 export function refuseCoolingKey(lease: Lease): Answer {
   const { scopeKey, holder, leaseId, ttlMs } = lease
   return refused('lease.cooling', { scopeKey, holder, leaseId, ttlMs })

@@ -19,7 +19,7 @@ import { type Deadline, DeadlineHeap } from './deadline-heap.ts'
 import type { Lease } from './rows.ts'
 import { isTakeoverWait } from './takeover-wait.ts'
 
-/** The pause after a proposal that was not accepted: the leader is overloaded, and expiry can wait. */
+/** The delay before retrying a rejected expiry proposal. Rejection means that the leader is overloaded, and expiry is not urgent. */
 const RETRY_AFTER_MS = 500
 
 interface Span extends Deadline {
@@ -60,7 +60,7 @@ export class LeaseExpiry {
     for (const lease of live) this.start(lease, now, wait === undefined ? 0 : this.spanMs(wait))
   }
 
-  /** This node no longer leads, so it expires no leases. */
+  /** Stops tracking all leases. Called when this node loses leadership. */
   end(): void {
     this.leading = false
     this.spans.clear()
@@ -70,8 +70,8 @@ export class LeaseExpiry {
   }
 
   /**
-   * Starts the span of a lease. For a node, `now` is when the grant or renewal was applied. For a legacy client, `now` is the time of the
-   * proposal, because the client relies on the expiry time that it received.
+   * Starts or restarts a lease's expiry timer. For a node, `now` is when the grant or renewal was applied. For a legacy client, it is the
+   * time of the proposal, because the client relies on the expiry time that it received.
    */
   start(lease: Lease, now: BootMs, atLeastMs = 0): void {
     if (!this.leading) return

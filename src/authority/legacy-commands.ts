@@ -10,10 +10,7 @@ const nodeId = anyText(LIMITS.legacyNodeIdBytesMax)
 const claimer = text(LIMITS.legacyNodeIdBytesMax)
 const word = anyText(LIMITS.mailFieldBytesMax)
 
-/**
- * This module treats the record as plain data, except for the fields that `legacy-node-commands.ts` and `claim-policy.ts`
- * name.
- */
+/** A legacy node's self-reported record. It is opaque here, except for the fields read in `legacy-node-commands.ts` and `claim-policy.ts`. */
 const record = z.custom<Readonly<Record<string, unknown>>>(
   (value) =>
     typeof value === 'object' &&
@@ -23,15 +20,15 @@ const record = z.custom<Readonly<Record<string, unknown>>>(
   'expected plain data',
 )
 
-/** Replaces the whole record. Answer: the index of the entry; a replica that has applied it has the record. */
+/** Registers a legacy node or replaces its record. Returns the log index; any replica that has applied that index has the record. */
 const join = z.object({ type: z.literal('legacy.join'), nodeId, record })
-/** Changes the fields that heartbeats may change, and joins an unknown node. Answer: as for `legacy.join`. */
+/** A legacy node's heartbeat: updates some record fields, or registers the node if unknown. Returns the log index. */
 const beat = z.object({ type: z.literal('legacy.beat'), nodeId, record })
 const leave = z.object({ type: z.literal('legacy.leave'), nodeId })
 /** Lowers the trust tier of a node that sent an invalid signature. */
 const degrade = z.object({ type: z.literal('legacy.degrade'), nodeId })
 
-/** Answer: the id of the message, or of an unacknowledged one with the same `dedupeKey`; 0 if the message was already imported. */
+/** Adds a message to the mailbox. Returns its id, the id of an unacknowledged one with the same `dedupeKey`, or 0 if already imported. */
 const deliver = z.object({
   type: z.literal('mail.deliver'),
   receiver: word,
@@ -40,14 +37,14 @@ const deliver = z.object({
   privacyClass: word.optional(),
   taskKind: word.optional(),
   senderNodeId: nodeId.optional(),
-  /** The rest of the message, in the form that its readers expect. */
+  /** The remaining fields of the message, already encoded for its recipients. */
   content: bytes(LIMITS.mailMessageBytesMax),
-  /** Set for a message imported from a former hub, where it had this id. Ids arrive in ascending order, so each is imported once. */
+  /** The source and original id of a message imported from a former hub. Ids arrive in ascending order, so repeats are recognized. */
   origin: z.object({ source: text(LIMITS.idBytesMax), id: positive, createdUnixMs: unixMs }).optional(),
   /** How many messages are kept, acknowledged ones included. The oldest are removed first. */
   rowsMax: positive.max(LIMITS.mailboxRowsMax),
 })
-/** Answer: the id of the claimed message and the claim's expiry time; 0 when there is no message for this claimer. */
+/** Claims the receiver's next message. Returns the message id and the claim's expiry time, or 0 if there is none for this claimer. */
 const claim = z.object({ type: z.literal('mail.claim'), receiver: word, claimer, ttlMs })
 const renewClaim = z.object({
   type: z.literal('mail.renew'),
@@ -66,7 +63,7 @@ const release = z.object({ type: z.literal('exec.release'), leaseId, claimer })
 /** Consumes a key that may be used only once in the whole mesh. Answer: 1 the first time, then 0. */
 const useOnce = z.object({
   type: z.literal('once.use'),
-  /** For a secret, its digest. */
+  /** The single-use key. If the key is a secret, pass its digest instead. */
   key: text(LIMITS.idBytesMax),
   /** The key is remembered as used until this time. */
   untilUnixMs: unixMs,

@@ -10,9 +10,9 @@ import type { LegacyNode } from './legacy-rows.ts'
 
 type Fields = LegacyNode['record']
 
-/** Fields that only other nodes may set. They are never taken from the node's own record. */
+/** Fields that a node may not set for itself. They are stripped from the record it sends. */
 const FIELDS_OF_OTHERS = ['quarantined', 'last_seen_unix_ms'] as const
-/** Fields that are taken from the node's first record and then kept. */
+/** Fields that keep the value from the node's first join. Later joins do not overwrite them. */
 const KEPT_FIELDS = ['maintenance', 'maintenance_until_unix_ms'] as const
 /** The fields that a heartbeat changes, if it contains them. */
 const HEARTBEAT_FIELDS = [
@@ -46,7 +46,7 @@ export function applyLegacyHeartbeat(context: ApplyContext, command: CommandOf<'
   return keep(context, known, { ...known.record, ...only(command.record, HEARTBEAT_FIELDS) })
 }
 
-/** The node's leases and claims are left to expire. */
+/** Removes a legacy node. Its leases and message claims stay until they expire. */
 export function leaveLegacyNode(context: ApplyContext, { nodeId }: CommandOf<'legacy.leave'>): Answer {
   const known = context.tables.legacy.nodes.get(nodeId)
   if (known === undefined) return refused('member.unknown', { node: nodeId })
@@ -106,6 +106,6 @@ function removeNode(context: ApplyContext, node: LegacyNode, how: 'left' | 'forg
 const without = (record: Fields, names: readonly string[]): Fields =>
   Object.fromEntries(Object.entries(record).filter(([name]) => !names.includes(name)))
 
-/** A field that is `null` counts as absent. */
+/** Picks the named fields from `record`, skipping any that are missing or `null`. */
 const only = (record: Fields, names: readonly string[]): Fields =>
   Object.fromEntries(names.filter((name) => record[name] != null).map((name) => [name, record[name]]))

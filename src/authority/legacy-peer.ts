@@ -13,7 +13,7 @@ const BEGIN = '12D3KooWLegacy'
 const PEER_ID_CHARS = 52
 const LEGACY_PEER = new RegExp(`^${BEGIN}x+([1-9][1-9o]*)$`)
 
-/** Base58 has no zero, so `o` stands for it. */
+/** Builds a legacy node's peer id from the log index at which it joined. Base58 has no `0`, so `o` is used instead. */
 export const buildLegacyPeerId = (since: LogIndex): PeerId =>
   (BEGIN +
     String(since)

@@ -118,10 +118,10 @@ const packMessage = (row: MailMessage): readonly unknown[] => [
   row.content,
 ]
 
-/** The node that handles a message now. This is a separate row, so that a renewal does not write the message again. */
+/** A node's claim on a message. Stored in its own row, so that renewing the claim does not rewrite the message. */
 export interface MessageClaim {
   readonly nodeId: string
-  /** On the mailbox's own clock; see `mailbox.ts`. */
+  /** When the claim expires, on the mailbox's own clock (see `mailbox.ts`). */
   readonly untilMs: number
 }
 
@@ -146,7 +146,7 @@ export const lastImportedIdFormat: RowFormat<number> = {
 export interface MailboxCounters {
   /** The id of the next message. */
   readonly nextId: number
-  /** The mailbox clock's reading when the leader's wall clock last showed `wallUnixMs`. */
+  /** The latest time of the mailbox's own clock. `wallUnixMs` is the leader's wall clock at the same moment. */
   readonly timeMs: number
   readonly wallUnixMs: UnixMs
 }

@@ -14,7 +14,7 @@ export class LegacyState {
   readonly mailbox = new Mailbox()
   readonly usedOnce = new Table<UnixMs>('once', usedOnceFormat)
   readonly tables = [this.nodes, this.usedOnce, ...this.mailbox.tables] as const
-  /** Cached, because every lease request needs a peer id. */
+  /** Cache of the legacy nodes' peer ids, because every lease request needs one. */
   private readonly peers = new WeakMap<LegacyNode, PeerId>()
 
   peerOf(nodeId: string): PeerId | undefined {
@@ -44,9 +44,9 @@ export class LegacyState {
     )
   }
 
-  /** Called after the tables were filled. @throws CodedError `wire.malformed` */
+  /** Restores the node order and the mailbox after the tables were loaded. @throws CodedError `wire.malformed` */
   restored(): void {
-    // A record of version 0.1 may have lost a U+FEFF at the beginning of the name (ADR 0026), but its key has not.
+    // Version 0.1 could drop a leading U+FEFF from the node id in a row (ADR 0026). Restore the id from the row's key, which is intact.
     for (const [nodeId, node] of [...this.nodes.entries()])
       if (node.nodeId !== nodeId)
         this.nodes.migrate(nodeId, { ...node, nodeId, record: { ...node.record, id: nodeId } })

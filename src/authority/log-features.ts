@@ -38,7 +38,7 @@ export const LOG_FEATURES: LogFeatures = {
   },
 }
 
-/** A feature that the saved state uses and this version does not know. Other records may then have an unknown form, too. */
+/** Finds a feature that the saved state uses but this version does not support. If there is one, other records may be unreadable too. */
 export function findUnknownFeature(
   records: ReadonlyMap<string, Uint8Array>,
   { known }: LogFeatures,
@@ -55,7 +55,7 @@ export function featureNeededByEntry(data: Uint8Array, { neededBy }: LogFeatures
   try {
     return neededBy(decodeProposal(data).command)
   } catch (thrown) {
-    // Every version skips an entry that is malformed.
+    // A malformed entry requires no feature, because every version skips it.
     if (thrown instanceof CodedError) return readUnknownTypeName(thrown)
     throw thrown
   }

@@ -55,7 +55,7 @@ export function renewClaim(context: ApplyContext, command: CommandOf<'mail.renew
   return acceptedUntil(id, mailbox.claim(id, claimer, ttlMs, now))
 }
 
-/** A repeated acknowledgement is accepted. */
+/** Marks a message as handled. Idempotent: acknowledging it again also succeeds. */
 export function acknowledgeMessage(context: ApplyContext, command: CommandOf<'mail.acknowledge'>): Answer {
   const { mailbox } = context.tables.legacy
   const { receiver, messageId: id } = command

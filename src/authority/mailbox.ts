@@ -25,7 +25,7 @@ import {
 import { Table } from './table.ts'
 
 const COUNTERS_KEY = 'marks'
-/** The size of a message beyond its content, in memory and in the store. Rounded up. */
+/** The approximate per-message overhead in memory and in the store, rounded up. */
 const MESSAGE_OVERHEAD_BYTES = 512
 
 export class Mailbox {
@@ -38,7 +38,7 @@ export class Mailbox {
 
   /** Derived: the ids of unacknowledged messages, by receiver. */
   private readonly inboxes = new Map<string, Inbox>()
-  /** Derived: the keys of messages that are not acknowledged. */
+  /** Derived index: the id of each unacknowledged message, by its `dedupeKey`. */
   private readonly idOfKey = new Map<string, number>()
   /** Derived: the size of all messages that are not acknowledged. */
   private bytes = 0
@@ -111,7 +111,7 @@ export class Mailbox {
       this.countersTable.put(COUNTERS_KEY, { ...counters, timeMs: this.timeAt(wallUnixMs), wallUnixMs })
   }
 
-  /** The agent that handles the message, while its claim lasts. */
+  /** The node that has claimed the message, and until when; `undefined` if there is no claim or it has expired. */
   claimOf(id: number, now: UnixMs): { readonly nodeId: string; readonly untilUnixMs: UnixMs } | undefined {
     const claim = this.claims.get(id)
     if (claim === undefined || claim.untilMs <= this.timeAt(now)) return undefined
@@ -119,13 +119,13 @@ export class Mailbox {
     return { nodeId: claim.nodeId, untilUnixMs: unixMs(wallUnixMs + claim.untilMs - timeMs) }
   }
 
-  /** @param now the time of the last call of `advanceTime`. @returns the claim's expiry time. */
+  /** Claims a message for `nodeId`. @param now the time last passed to `advanceTime`. @returns the claim's expiry time. */
   claim(id: number, nodeId: string, ttlMs: number, now: UnixMs): UnixMs {
     this.claims.put(id, { nodeId, untilMs: this.timeAt(now) + ttlMs })
     return unixMs(now + ttlMs)
   }
 
-  /** The next message that `may` accepts, and that is unclaimed or already claimed by `nodeId`. */
+  /** The receiver's next message that passes the `may` filter and is not claimed by another node. */
   next(
     receiver: string,
     nodeId: string,
@@ -141,7 +141,7 @@ export class Mailbox {
     return undefined
   }
 
-  /** The newest first. */
+  /** Lists the receiver's unacknowledged messages with ids below `beforeId`, newest first. */
   list(receiver: string, beforeId: number, countMax: number): readonly MailMessage[] {
     const ids = this.inboxes.get(receiver)?.newest(beforeId, countMax) ?? []
     return ids.flatMap((id) => this.open(id) ?? [])
@@ -153,7 +153,7 @@ export class Mailbox {
       if (row.content !== undefined && this.claimOf(row.id, now) === undefined) yield row
   }
 
-  /** Called after the tables were filled. @throws CodedError `wire.malformed` when their rows contradict each other. */
+  /** Validates the loaded tables and rebuilds the indexes. @throws CodedError `wire.malformed` if the rows are inconsistent. */
   restored(): void {
     const { nextId } = this.counters
     const rows = [...this.messages.values()].sort((left, right) => left.id - right.id)

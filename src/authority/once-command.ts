@@ -3,10 +3,10 @@ import { type Answer, accepted, refused } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
 
-/** Expired keys are swept each time the table grows by this many. Size triggers the sweep because all replicas agree on it. */
+/** Expired keys are deleted each time the table grows by this many rows. The trigger is the size, because it is the same on all replicas. */
 const SWEEP_EVERY = 256
 
-/** A full table refuses new keys. (The legacy server cleared the table instead, which allowed intercepted keys to be replayed.) */
+/** Marks a key as used. A full table refuses new keys; clearing it, as the legacy server did, would let intercepted keys be replayed. */
 export function consumeSingleUseKey(
   { tables, proposal }: ApplyContext,
   command: CommandOf<'once.use'>,

@@ -15,11 +15,11 @@ const BEHIND_MAX = 256
 interface PeerSighting {
   readonly peer: PeerId
   readonly isConnected: boolean
-  /** The last index that the peer's log is known to have; `undefined` for a peer that does not get the log. */
+  /** The highest log index known to be replicated to the peer; `undefined` if the peer is neither a voter nor a learner. */
   readonly matchIndex: number | undefined
   /** The last index of the leader's log. */
   readonly lastIndex: number
-  /** The peer's network path to the leader is longer than a path within a LAN. */
+  /** Whether the peer's latency to the leader is higher than on a LAN. */
   readonly isFar: boolean
 }
 
@@ -29,7 +29,7 @@ export interface PeerHealthState {
   readonly connectionSince: BootMs
   /** Since when the peer has been caught up; `undefined` while it is not. */
   readonly caughtUpSince: BootMs | undefined
-  /** Since when the peer has been far away; `undefined` while it is near. */
+  /** When the peer's latency to the leader rose above that of a LAN; `undefined` while the latency is low. */
   readonly farSince: BootMs | undefined
 }
 

@@ -54,10 +54,7 @@ export function admitPeer(context: ApplyContext, command: CommandOf<'roster.admi
   return accepted(0, { data: encodeRosterEntry(entry) })
 }
 
-/**
- * Accepted only while the roster is empty: the log of a scope begins with its founder, and no other machine can become
- * one.
- */
+/** Adds the founding machine to the roster. Refused unless the roster is empty, so a scope can have only one founder. */
 export function admitFounder(context: ApplyContext, command: CommandOf<'roster.found'>): Answer {
   if (context.tables.roster.size > 0) return refused('internal', { reason: 'the scope has a founder' })
   admit(context, command.entry)

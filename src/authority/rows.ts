@@ -32,7 +32,7 @@ export interface RowFormat<Row> {
 
 const VERSION = z.literal(2, { error: 'another version of populi wrote it' })
 
-/** Whether a value was written by version 0.1: it is a map, CBOR's major type 5. */
+/** Whether version 0.1 wrote this row. That version stored rows as CBOR maps (major type 5). */
 export const isVersion1Row = (value: Uint8Array): boolean => (value[0] ?? 0) >> 5 === 5
 
 const revocation = z.object({ by: peer, atUnixMs: unixMs, reason: revokeReason.optional() })
@@ -127,7 +127,7 @@ export interface Session {
   /** Log index of the last request. When there are too many sessions, the least recently used one is evicted. */
   readonly lastUsed: number
   readonly requester: string
-  /** Answers below this sequence have arrived and are forgotten. */
+  /** The requester has received the answers to all lower sequence numbers, so they are no longer cached. */
   readonly answeredBelow: number
 }
 
@@ -168,10 +168,7 @@ interface RememberedAnswer {
   readonly answer: Answer
 }
 
-/**
- * How many sequences share one row. Few enough that a request can rewrite the row, and enough that most requests add no
- * row.
- */
+/** How many cached answers share one row: few enough that rewriting the row is cheap, and enough that most requests add no row. */
 export const ANSWERS_PER_PAGE = 16
 export const answerPageNumber = (sequence: number): number => Math.floor(sequence / ANSWERS_PER_PAGE)
 export const answerPageKey = (session: string | number, page: number): string => `${session}/${page}`
@@ -215,12 +212,9 @@ const invite = z.object({
   derivedKey: bytes(LIMITS.inviteKeyBytesMax),
   expiresUnixMs: unixMs,
   admits: admissionTermsSchema.optional(),
-  /** The machine that created the invite, and the only one that may answer it. Present together with `admits`. */
+  /** The machine that created the invite. Only that machine may admit the invited one. Set only together with `admits`. */
   by: peer.optional(),
-  /**
-   * Present when the invite was used. The row is kept until the invite expires, so that a lost answer can be repeated
-   * to the same peer.
-   */
+  /** The peer that used the invite. The row is kept until the invite expires, so that this peer can retry if the answer was lost. */
   usedBy: peer.optional(),
 })
 export type Invite = z.output<typeof invite>
@@ -230,7 +224,7 @@ export const inviteFormat: RowFormat<Invite> = {
   decode: (value) => decode(invite, value, 'invite record'),
 }
 
-/** A feature in use has a row without content: its name is the key. */
+/** The row format for enabled log features. The key is the feature's name, and the value carries no data. */
 export const featureFormat: RowFormat<true> = {
   encode: () => encode([1]),
   decode: (value) => decode(z.tuple([z.literal(1)]), value, 'record of a feature') && true,

@@ -126,7 +126,8 @@ function withMissed(
 }
 
 /**
- * Adds a run that the anchor started by itself, and corrects a miss recorded by a leader that could not reach the anchor.
+ * Adds a run that the schedule's anchor machine started without the leader. If the leader had recorded that run as missed, the miss is
+ * removed.
  * @returns `undefined` when the report conflicts with the row.
  */
 export function withReportedRun(
@@ -151,7 +152,7 @@ export function withReportedRun(
   return { ...next, open: { ...run, text, isCancelled: false } }
 }
 
-/** Whether the open run has started on the anchor machine, where it continues without a lease. */
+/** Whether the unfinished run has started on the schedule's anchor machine, where it may continue without a lease. */
 export const isRunningOnAnchor = ({ open: run, anchor }: Schedule): boolean =>
   run !== undefined && run.leases > 0 && anchor !== undefined && run.place?.peer === anchor
 
@@ -209,7 +210,7 @@ const withEnded = (row: Schedule, run: EndedRun): Schedule => ({
 const isLeased = (tables: Tables, { open: run }: Schedule): boolean =>
   run?.place !== undefined && tables.leaseOfKey.has(leaseKeyOfRun(run.place))
 
-/** The answer's id is the number of the newest run. */
+/** Saves the schedule, emits `schedule-changed`, and answers with the number of the newest run. */
 function store({ tables, events }: ApplyContext, row: Schedule): Answer {
   tables.schedules.put(row.name, row)
   events.push({ type: 'schedule-changed', name: row.name })

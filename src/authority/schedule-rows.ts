@@ -11,7 +11,7 @@ const why = z.string().max(LIMITS.scheduleWhyCharsMax)
 /** The signed schedule definition. Replicas do not parse `json`, so they need no clock or time zone table. */
 const signed = z.object({ json: text(LIMITS.scheduleBytesMax), signature: bytes(LIMITS.credentialBytesMax) })
 
-/** The author is the machine that requested the log entry. */
+/** A signed schedule definition with its author: the machine that submitted it to the log. */
 export const signedScheduleDefinitionSchema = signed.extend({ author: peer })
 export type SignedScheduleDefinition = z.output<typeof signedScheduleDefinitionSchema>
 
@@ -30,7 +30,7 @@ export const runResultSchema = z.object({
   reason: word.optional(),
   errorCode: word.optional(),
   why: why.optional(),
-  /** Measured by the machine that executed the run. */
+  /** The run's duration, measured by the machine that executed it. */
   tookMs: count.optional(),
 })
 export type RunResult = z.output<typeof runResultSchema>
@@ -38,7 +38,7 @@ export type RunResult = z.output<typeof runResultSchema>
 const run = z.object({
   number: positive,
   version: positive,
-  /** Absent for a manual run. */
+  /** The time for which the run was scheduled. Absent for a manual run. */
   dueUnixMs: unixMs.optional(),
   beganUnixMs: unixMs,
   place: place.optional(),
@@ -49,7 +49,7 @@ const run = z.object({
 const openRun = run.extend({ text: signedScheduleDefinitionSchema, isCancelled: z.boolean() })
 export type OpenRun = z.output<typeof openRun>
 
-/** With `times`, the entry stands for that many missed due times, and `dueUnixMs` is the newest of them. */
+/** A finished or missed run. Consecutive misses share one entry: `times` counts them, and `dueUnixMs` is the latest. */
 const endedRun = run.extend({ result: runResultSchema, times: positive.optional() })
 export type EndedRun = z.output<typeof endedRun>
 
@@ -62,7 +62,7 @@ const schedule = z.object({
   doneUntilUnixMs: unixMs,
   /** The time of the last takeover. The log may lack entries that the previous leader wrote before it (ADR 0050). */
   takenOverUnixMs: unixMs.optional(),
-  /** The machine that may be running the schedule by itself (ADR 0071). */
+  /** The machine that may start this schedule's runs on its own, without the leader (ADR 0071). */
   anchor: peer.optional(),
   /** The number of the newest run. */
   runs: count,
@@ -79,11 +79,11 @@ export const scheduleFormat = {
 
 export const leaseKeyOfRun = (at: RunAssignment): ScopeKey => `task:${at.taskId}` as ScopeKey
 
-/** The run began before a takeover, so a lost part of the log may have moved it or ended it. */
+/** Whether the unfinished run began before the last takeover. If so, lost log entries may have reassigned or ended it. */
 export const isRunFromBeforeTakeover = ({ open, takenOverUnixMs }: Schedule): boolean =>
   open !== undefined && takenOverUnixMs !== undefined && open.beganUnixMs <= takenOverUnixMs
 
-/** The newest due time of a listed run that was not missed, or 0. */
+/** The latest due time of any recorded run, ignoring missed runs; 0 if there is none. */
 export const findLastRunDueTime = ({ open, ended }: Schedule): number =>
   Math.max(
     open?.dueUnixMs ?? 0,
@@ -91,18 +91,18 @@ export const findLastRunDueTime = ({ open, ended }: Schedule): number =>
   )
 
 export const SCHEDULE_COMMANDS = [
-  /** `replaces`: the current version number, or 0 for a new schedule. `pauses`: pauses in the same entry, so no run starts in between. */
+  /** Creates or updates a schedule. `replaces`: the current version, or 0 if new. `pauses`: also pauses it atomically, so no run starts. */
   z.object({
     type: z.literal('schedule.put'),
     name,
     replaces: count,
     signed,
     pauses: z.boolean().optional(),
-    /** A version of populi without this feature would drop some settings and run the task incorrectly. */
+    /** A feature that the schedule requires. A populi version without it would drop some settings and run the task incorrectly. */
     needs: z.enum(['images', 'secrets', 'gpu_kinds']).optional(),
-    /** The new version has the same timetable, so pending due times stay due. */
+    /** Set if the update leaves the timetable unchanged, so that overdue runs can still start. */
     keepsDue: z.literal(true).optional(),
-    /** The new version has a different timetable, so these pending due times are recorded as missed. */
+    /** Overdue runs to record as missed, because the update changes the timetable. */
     missed: z.object({ dueUnixMs: unixMs, times: positive }).optional(),
   }),
   z.object({ type: z.literal('schedule.remove'), name }),
@@ -110,7 +110,7 @@ export const SCHEDULE_COMMANDS = [
   /** Starts a manual run. */
   z.object({ type: z.literal('schedule.run'), name, version: positive, signed }),
   z.object({ type: z.literal('schedule.cancel'), name }),
-  /** Grants the requester a lease for the task, if the task is the open run and is assigned to the requester. */
+  /** Requests a lease for a scheduled run. Granted only if `taskId` is the schedule's unfinished run and is assigned to the requester. */
   z.object({ type: z.literal('schedule.lease'), name, taskId, ttlMs }),
 ] as const
 
@@ -126,7 +126,7 @@ export const SCHEDULE_STEPS = [
   z.object({ type: z.literal('schedule.move'), ...seen, place }),
   z.object({ type: z.literal('schedule.end'), ...seen, result: runResultSchema }),
   z.object({ type: z.literal('schedule.anchor'), name, peer: peer.optional() }),
-  /** Reports a run that the anchor machine started without the leader. With no result, it becomes the open run. */
+  /** Records a run that the anchor machine started without the leader. Without `result`, the run is still in progress. */
   z.object({
     type: z.literal('schedule.report'),
     ...due,

@@ -29,7 +29,7 @@ export function openSession(context: ApplyContext): Answer {
   return accepted(index)
 }
 
-/** The remembered answer, a refusal, or `undefined` for a request that has to be executed. */
+/** Deduplicates a request. Returns its cached answer or a refusal, or `undefined` if the request is new and must be executed. */
 export function recallAnswer(context: ApplyContext, request: RequestId): Answer | undefined {
   const { tables, proposal } = context
   const { sequence } = request
@@ -63,7 +63,7 @@ export function rememberAnswer(context: ApplyContext, request: RequestId, answer
   while (tables.answersRemembered > LIMITS.answersRememberedMax) forgetLongestUnused(tables)
 }
 
-/** Forgets the answers of a session below `to`. There are none below `from`. */
+/** Deletes a session's cached answers with sequence numbers below `to`. Those below `from` are already deleted. */
 function dropAnswers(tables: Tables, session: string | number, from: number, to: number): void {
   const first = answerPageNumber(from)
   const last = Math.min(answerPageNumber(to), first + PAGES_PER_SESSION - 1)

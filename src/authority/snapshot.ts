@@ -21,8 +21,8 @@ export function encodeSnapshot(tables: Tables): Uint8Array {
 }
 
 /**
- * Decodes records that `AuthorityStateMachine.install` accepts.
- * @throws CodedError `limit.exceeded` for more than `LIMITS.snapshotBytesMax`, `wire.malformed`
+ * Decodes and validates a snapshot for `AuthorityStateMachine.install`.
+ * @throws CodedError `limit.exceeded` above `LIMITS.snapshotBytesMax`, `wire.malformed`
  */
 export function decodeSnapshot(data: Uint8Array): ReadonlyMap<string, Uint8Array> {
   if (data.length > LIMITS.snapshotBytesMax) {

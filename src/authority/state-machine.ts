@@ -57,10 +57,7 @@ export class AuthorityStateMachine {
   private readonly knows: LogFeatures
   private unknown: string | undefined
 
-  /**
-   * @throws CodedError `store.corrupt` when a stored record cannot be read. Without the record this replica would
-   * differ from the others.
-   */
+  /** @throws CodedError `store.corrupt` for an unreadable record. Skipping the record would make this replica diverge from the others. */
   constructor(saved: SavedState, knows = LOG_FEATURES) {
     this.applied = saved.appliedIndex
     this.knows = knows
@@ -74,10 +71,7 @@ export class AuthorityStateMachine {
     }
   }
 
-  /**
-   * The feature or kind of command in the log that this version does not know. The replica stops at the entry that uses it. A newer
-   * version continues from there.
-   */
+  /** The unsupported feature or command kind at which this replica stopped applying the log. After an update, it resumes at that entry. */
   get outdatedBy(): string | undefined {
     return this.unknown
   }
@@ -149,7 +143,7 @@ export class AuthorityStateMachine {
     return new AuthorityStateMachine({ appliedIndex: this.applied, records }, this.knows)
   }
 
-  /** The state with which the log of a takeover begins at `index`. `wait`: see `takeover-wait.ts`. */
+  /** Builds the snapshot that starts the new log at `index` after a takeover. For `wait`, see `takeover-wait.ts`. */
   snapshotForTakeover(index: LogIndex, wait: TakeoverWait | undefined, now: UnixMs): Uint8Array {
     const copy = this.copy()
     copy.beginTakeover(index, wait, now)
@@ -162,7 +156,7 @@ export class AuthorityStateMachine {
     recordTakeover(this.tables, now)
   }
 
-  /** Present while the leader that took over waits for the expiry of leases that its log may lack. */
+  /** The lease that represents the waiting period after a takeover, in which leases missing from the new log run out. */
   get takeoverWait(): Lease | undefined {
     return findTakeoverWait(this.tables)
   }
@@ -195,12 +189,12 @@ export class AuthorityStateMachine {
     return [...this.tables.features.entries()].map(([name]) => name)
   }
 
-  /** The number of `leases`, without sorting them. */
+  /** The number of live leases. Cheaper than `leases().length`, which sorts. */
   get leaseCount(): number {
     return this.tables.leases.size
   }
 
-  /** Live leases, including cooling ones, in the order of their ids. */
+  /** All live leases, sorted by id. Includes revoked leases that have not ended yet. */
   leases(): readonly Lease[] {
     return [...this.tables.leases.values()].sort((left, right) => left.leaseId - right.leaseId)
   }

@@ -13,7 +13,7 @@ export interface SavedState {
   readonly records: ReadonlyMap<string, Uint8Array>
 }
 
-/** Port of the replicated state machine's store. The applied index and the effects commit in one batch. */
+/** The storage interface of the replicated state machine. State changes and the applied index are committed atomically. */
 export interface StateStore {
   /** @throws CodedError `store.corrupt` */
   load(): Promise<SavedState>

@@ -12,7 +12,7 @@ export class Table<Row> {
   readonly name: string
   private readonly format: RowFormat<Row>
   private readonly rows = new Map<string, Row>()
-  /** Keys written since the changes were last taken; `true` when the store has an earlier value. */
+  /** The keys changed since the last `takeChanges`, each mapped to whether the store already has a value for it. */
   private readonly written = new Map<string, boolean>()
 
   constructor(name: string, format: RowFormat<Row>) {
@@ -36,20 +36,20 @@ export class Table<Row> {
     return this.rows.entries()
   }
 
-  /** A new row becomes the last one. A replaced row keeps its place. */
+  /** Inserts or replaces a row. In iteration order, a new row goes last and a replaced row keeps its position. */
   put(key: string | number, row: Row): void {
     const name = String(key)
     if (!this.written.has(name)) this.written.set(name, this.rows.has(name))
     this.rows.set(name, row)
   }
 
-  /** Stores the row and makes it the last one. */
+  /** Stores the row and moves it to the end of the iteration order. */
   putLast(key: string | number, row: Row): void {
     this.put(key, row)
     this.makeLast(key)
   }
 
-  /** Changes only the order, which is not stored. */
+  /** Moves a row to the end of the iteration order. The order is not persisted. */
   makeLast(key: string | number): void {
     const name = String(key)
     const row = this.rows.get(name)
@@ -71,7 +71,7 @@ export class Table<Row> {
     this.rows.set(key, this.format.decode(value))
   }
 
-  /** Loads a row whose stored value has an older form. It is written with the next changes. */
+  /** Loads a row converted from an older format, and marks it as changed so that the next commit rewrites it. */
   migrate(key: string, row: Row): void {
     this.rows.set(key, row)
     this.written.set(key, true)

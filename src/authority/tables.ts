@@ -29,9 +29,9 @@ import { Table } from './table.ts'
 
 export class Tables {
   readonly leases = new Table<Lease>('lease', leaseFormat)
-  /** By the index of their opening entry, in the order of their last use. */
+  /** Client sessions, keyed by the log index of their `session.open` entry, least recently used first. */
   readonly sessions = new Table<Session>('session', sessionFormat)
-  /** By `answerPageKey`. */
+  /** Cached answers for deduplicating retries, keyed by `answerPageKey`. */
   readonly answers = new Table<AnswerPage>('answers', answersFormat)
   readonly invites = new Table<Invite>('invite', inviteFormat)
   readonly roster = new Table<RosterEntry>('roster', rosterFormat)
@@ -52,7 +52,7 @@ export class Tables {
 
   /** Derived: scope key → id of its live lease. */
   readonly leaseOfKey = new Map<ScopeKey, LeaseId>()
-  /** Derived: node id → peer, of the roster. */
+  /** Derived index of the roster: node id → peer id. */
   readonly peerOfName = new Map<string, PeerId>()
   /** Derived: the number of answers in all pages. */
   answersRemembered = 0
@@ -79,10 +79,7 @@ export class Tables {
     return id === undefined ? undefined : this.leases.get(id)
   }
 
-  /**
-   * The peer id of a machine of the mesh, or of a node that joined over HTTP. If both have the name, the machine's is
-   * returned.
-   */
+  /** Looks up the peer id of a mesh machine or a legacy node. The mesh machine wins if both have this node id. */
   peerOf(nodeId: string): PeerId | undefined {
     return this.peerOfName.get(nodeId) ?? this.legacy.peerOf(nodeId)
   }

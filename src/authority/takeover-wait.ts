@@ -18,7 +18,7 @@ export interface TakeoverWait {
   readonly grantedUnixMs: UnixMs
 }
 
-/** The key alone does not identify the wait, because a legacy client may choose any key for its own leases. */
+/** Whether the lease is the post-takeover wait. Checking the key is not enough, because a legacy client may lease any key. */
 export const isTakeoverWait = ({ scopeKey, client }: Lease): boolean =>
   scopeKey === KEY && client === undefined
 
@@ -27,10 +27,7 @@ export function findTakeoverWait(tables: Tables): Lease | undefined {
   return lease !== undefined && isTakeoverWait(lease) ? lease : undefined
 }
 
-/**
- * Replaces the wait of an earlier takeover, whose end would otherwise free the key.
- * @param index of the entry with which the new log begins.
- */
+/** Starts the post-takeover wait. Replaces any earlier wait, whose expiry would free the shared key. @param index the new log's first index. */
 export function beginTakeoverWait(tables: Tables, index: LogIndex, wait: TakeoverWait): void {
   const leaseId = index as number as LeaseId
   const former = findTakeoverWait(tables)

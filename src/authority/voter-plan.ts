@@ -32,11 +32,9 @@ export interface AutopilotInput {
   readonly self: PeerId
   readonly voters: readonly PeerId[]
   readonly learners: readonly PeerId[]
-  /** A change is not final yet, or leadership is being transferred. */
+  /** Whether a membership change or a leadership transfer is still in progress. */
   readonly isPending: boolean
-  /**
-   * Every admitted peer, including the leader. A peer that is missing here is no longer admitted and loses its place.
-   */
+  /** Every admitted peer, including the leader. A voter or learner that is not listed is removed from the Raft group. */
   readonly peers: readonly VoterCandidate[]
 }
 
@@ -50,7 +48,7 @@ export interface AutopilotOptions {
 }
 
 export type VoterPlan = {
-  /** One sentence for `populi status` that describes the present situation, including its weaknesses. */
+  /** A one-sentence summary for `populi status` of who votes and how many voters may be offline. */
   readonly truth: string
 } & (
   | {

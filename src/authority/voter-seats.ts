@@ -19,13 +19,13 @@ const VOTERS_MAX = 5
 
 type Machine = Pick<VoterCandidate, 'kind'>
 
-/** The largest odd number of voters out of `count`: 0, 1, 3 or 5. */
+/** Rounds `count` down to a valid number of voters: 0, 1, 3 or 5. */
 export function oddVoterCount(count: number): number {
   const most = Math.min(count, VOTERS_MAX)
   return most % 2 === 1 ? most : Math.max(0, most - 1)
 }
 
-/** How many of these machines vote when laptops rank last. */
+/** The number of voters to choose from these machines, such that the voters still have a majority while all laptops sleep. */
 export function countVotersPreferringDesktops(machines: readonly Machine[]): number {
   const others = machines.filter((machine) => !isLaptop(machine)).length
   return oddVoterCount(others === 2 ? Math.min(machines.length, 3) : others)

@@ -29,7 +29,7 @@ function describeSoleVoter(
   )
 }
 
-/** `undefined` unless laptops are the reason for a single voter, or one of them is about to lose its vote. */
+/** Advice for a mesh that has a single voter because laptops do not vote, or whose sole voter is a laptop about to be replaced. */
 function laptopAdvice(voter: MemberFacts, eligible: readonly MemberFacts[]): string | undefined {
   const desktop = eligible.find(isDesktop)
   if (desktop === undefined || eligible.some(isOutdated) || countVotersPreferringDesktops(eligible) > 1)
@@ -41,7 +41,7 @@ function laptopAdvice(voter: MemberFacts, eligible: readonly MemberFacts[]): str
   return `${namesOf(laptops)} have batteries and do not vote, because the mesh would stop while they sleep: for three voters, add a machine without a battery or a witness`
 }
 
-/** One clause if an older version may be the reason why laptops vote, and none otherwise. */
+/** Advises updating the outdated machines, if they may be the reason why laptops still vote. Otherwise empty. */
 function updateAdvice(eligible: readonly MemberFacts[]): readonly string[] {
   const outdated = eligible.filter(isOutdated)
   if (outdated.length === 0 || !eligible.some((one) => one.isVoter && isLaptop(one))) return []

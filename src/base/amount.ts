@@ -12,7 +12,7 @@ export const NO_AMOUNT: ResourceAmount = { cores: 0, memoryMib: 0 }
 /** Floating-point tolerance: ten reservations of 0.1 cores must fit into one core. */
 const ROUNDING = 1e-6
 
-/** `undefined` for a task that reserves nothing. */
+/** The cores and memory that a task reserves; `undefined` if it reserves neither. */
 export const reservationOf = ({ cores = 0, memory_mib = 0 }: Resources = {}): ResourceAmount | undefined =>
   cores === 0 && memory_mib === 0 ? undefined : { cores, memoryMib: memory_mib }
 

@@ -2,7 +2,7 @@
 import { type DecodeOptions, Token, Type } from 'cborg'
 import { TextTokenizer } from './text-marks.ts'
 
-/** From this length on, the CBOR header of a byte string is `BYTES_32` followed by a four-byte length. */
+/** Byte strings of at least this length are not copied. Their CBOR header is `BYTES_32` followed by a four-byte length. */
 export const BULK_BYTES_MIN = 0x1_0000
 const BYTES_32 = 0x5a
 const HEAD_BYTES = 5
@@ -13,7 +13,7 @@ export function encodeBulkHeader(length: number): Uint8Array {
   return head
 }
 
-/** An option for cborg's `decode` that returns views for large byte strings. A malformed byte string is left to cborg, which throws the error. */
+/** A cborg tokenizer that returns large byte strings as views instead of copies. Malformed ones are passed on to cborg, which throws. */
 export class BulkTokenizer extends TextTokenizer {
   constructor(bytes: Uint8Array, options: DecodeOptions) {
     super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), options, 1)

@@ -40,11 +40,11 @@ const SYSTEM: ClockSource = {
   wallMs: () => Date.now(),
 }
 
-/** A difference of more than two coarse steps of `os.uptime()` cannot be rounding, so the machine was suspended. */
+/** If the uptime gains this much on the monotonic clock, the machine was suspended. Over two 10 ms uptime steps, so it cannot be rounding. */
 const SUSPEND_NOTICED_MS = 25
 
 const COMPARE_EVERY_MS = 50
-/** Below `SUSPEND_NOTICED_MS`, because shorter suspends are not counted anyway. */
+/** A larger jump of the wall clock triggers a check for a suspend. It is below `SUSPEND_NOTICED_MS`, the shortest suspend that counts. */
 const WALL_JUMP_MS = 10
 
 export class SystemClock implements Clock {
@@ -59,7 +59,7 @@ export class SystemClock implements Clock {
     this.comparedAtMs = source.monotonicMs()
     this.wallAheadMs = source.wallMs() - this.comparedAtMs
     this.suspendedMs = source.uptimeMs() - this.comparedAtMs
-    // Without a suspend, both clocks count from boot. A small difference is rounding, which would differ between processes.
+    // Both clocks count from boot, so a small offset is only rounding. Ignore it, or processes would disagree about the time.
     if (Math.abs(this.suspendedMs) <= SUSPEND_NOTICED_MS) this.suspendedMs = 0
   }
 

@@ -67,7 +67,7 @@ export function decode<Schema extends z.ZodType>(
 }
 
 /**
- * The first half of `decode`, for messages that have a faster reader than their schema.
+ * Decodes CBOR without schema validation, for messages that have a faster hand-written reader.
  * @param readings the same as in `encode`, or 0 to decode like version 0.1, which drops a leading U+FEFF from texts.
  * @throws as `decode`
  */
@@ -117,7 +117,7 @@ function safeParse<Schema extends z.ZodType>(schema: Schema, value: unknown, wha
   try {
     return schema.safeParse(value)
   } catch (cause) {
-    // zod freezes a value for a `readonly()` schema even if the value does not match, and bytes cannot be frozen.
+    // zod throws a TypeError if a `readonly()` schema receives bytes: it freezes even invalid values, and bytes cannot be frozen.
     if (!(cause instanceof TypeError)) throw cause
     throw new CodedError(
       'wire.malformed',

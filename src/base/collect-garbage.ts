@@ -8,7 +8,7 @@ export function collectGarbage(how: NodeJS.GCOptions): void {
   collect?.(how)
 }
 
-/** A VM context that is created while `--expose-gc` is set has the `gc` function. */
+/** Obtains `gc` at run time, by creating a VM context while `--expose-gc` is temporarily set. */
 function exposed(): typeof globalThis.gc {
   const { setFlagsFromString } = process.getBuiltinModule('node:v8')
   setFlagsFromString('--expose-gc')

@@ -19,12 +19,12 @@ export const isLimitBlocker = (code: string | undefined): code is LimitBlocker =
 export const hasLimits = ({ max_memory_mib, max_cores }: Resources = {}): boolean =>
   max_memory_mib !== undefined || max_cores !== undefined
 
-/** @param blockers as the machine reports them; absent if its version does not support limits. */
+/** The reasons why a machine cannot enforce the task's limits. @param blockers as reported by the machine; absent if its version has no limits. */
 export function findLimitBlockers(
   resources: Resources = {},
   blockers: readonly string[] = ['limits_need_update'],
 ): readonly LimitBlocker[] {
-  // The container engine enforces the limits, or the task fails before it starts.
+  // For a container task, the container engine enforces the limits. If it cannot, the task fails before it starts.
   if (resources.image !== undefined) return []
   // Unknown blockers from a newer version are ignored here; that worker itself refuses the affected tasks.
   return blockers

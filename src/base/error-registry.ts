@@ -72,7 +72,6 @@ export const ERRORS = {
     4,
     'the sender may run a newer version of populi: update populi on this machine',
   ),
-  // store
   ...STORE_ERRORS,
   // net
   'net.port_in_use': entry(
@@ -118,7 +117,6 @@ export const ERRORS = {
     4,
     'write large data to a file, and send the name of the file',
   ),
-  // identity and enrolment
   ...ENROLMENT_ERRORS,
   // authority
   'authority.no_leader': entry(
@@ -232,14 +230,12 @@ export const ERRORS = {
     2,
     'set VOX_MESH_TOKEN to the same long random text on every node; or, if no client uses the older HTTP interface, start with `--facade-legacy false`, which still lets machines join',
   ),
-  // task and exec
   ...TASK_ERRORS,
   ...SHARED_TASK_ERRORS,
-  // files
   ...FILES_ERRORS,
   ...PROBLEM_ERRORS,
   ...PROJECT_ERRORS,
-  // node/forward
+  // Errors of individual features.
   ...MESH_FILE_ERRORS,
   ...REACTION_ERRORS,
   ...BACKUP_ERRORS,

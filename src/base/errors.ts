@@ -9,7 +9,7 @@ export type { ErrorCode } from './error-registry.ts'
 
 export type ErrorDetails = Readonly<Record<string, string | number | boolean>>
 
-/** The form in which an error is sent to another process: over HTTP, the control socket or the peer protocol. */
+/** A serialized error, as sent over HTTP, the control socket or the peer protocol. */
 export interface ErrorShape {
   readonly code: ErrorCode
   readonly message: string
@@ -35,7 +35,7 @@ export class CodedError extends Error {
     return ERRORS[this.code].exitCode
   }
 
-  /** Tells the user how to fix the error. The detail `meant` adds a "did you mean" suggestion. */
+  /** Tells the user how to fix the error. If `details.meant` is set, the hint starts with a "did you mean" suggestion. */
   get hint(): string {
     const { meant } = this.details
     const hint = fill(ERRORS[this.code].hint, this.details)
@@ -57,7 +57,7 @@ export class CodedError extends Error {
   }
 }
 
-/** An error whose text was written by another process. */
+/** An error received from another process. It keeps the sender's message and hint instead of using the local templates. */
 class ReceivedError extends CodedError {
   private readonly receivedHint: string | undefined
 

@@ -22,7 +22,7 @@ export const EVENT_KINDS = {
     'Signed orders of administrators: quarantine, maintenance, freeze, retire, expel. `node` is the node that the order is about. `reason` is the kind of order, or tells why it was refused. `detail` names the node that gave it.',
 } as const
 
-/** Each phrase is printed after the name of the event's `node`, or describes this node if the event has none. */
+/** The phrase printed for each event type. Its subject is the event's `node`, or this node if the event names none. */
 export const EVENT_TYPES = {
   'node:started': 'has started',
   'node:stopping': 'was told to stop',
@@ -131,5 +131,5 @@ export const EVENT_TYPES = {
 
 export type EventKind = keyof typeof EVENT_KINDS
 export type EventType = keyof typeof EVENT_TYPES
-/** The part of a type before the colon. */
+/** Extracts the kind from an event type, such as `task` from `task:queued`. */
 export type EventKindOf<Type extends EventType> = Type extends `${infer Kind}:${string}` ? Kind : never

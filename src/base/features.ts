@@ -49,5 +49,5 @@ export const PROTOCOL_FEATURES = {
 
 export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES
 
-/** The protocol feature of a task option in `resources.extra`. */
+/** The name of the protocol feature that a node lists if it supports the task option `name` in `resources.extra`. */
 export const featureNameForOption = (name: string): string => `option:${name}`

@@ -13,9 +13,9 @@ const PROXY_HEADERS = [
 export const isForwarded = (headers: Readonly<Record<string, unknown>>): boolean =>
   PROXY_HEADERS.some((name) => headers[name] !== undefined)
 
-/** Nobody can register a name below `.localhost` or `.internal`. Containers reach their host as `host.docker.internal`. */
+/** Host names that mean this machine. `.localhost` and `.internal` cannot be registered; containers use `host.docker.internal`. */
 const LOCAL_HOST =
   /^(([\w.-]+\.)?localhost\.?|[\w.-]+\.internal\.?|127(\.\d{1,3}){3}|0\.0\.0\.0|\[::1?\])(:\d+)?$/i
 
-/** Whether a `Host` header has a name that reaches this machine only from the machine itself. */
+/** Whether a `Host` header is a local-only name, such as `localhost` or a loopback address. */
 export const isLocalHost = (host: string): boolean => LOCAL_HOST.test(host)

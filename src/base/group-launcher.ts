@@ -1,12 +1,13 @@
 /**
- * A group with a launcher starts a cluster on all its machines, and runs the command only on rank 0. A feature provides the
- * launcher. The launcher's field and variable are declared in `base`, because they are part of released requests, records and views.
+ * The task fields that select a cluster launcher, such as Ray. A launcher starts a cluster on all machines of a group task, and runs the
+ * command only on rank 0. Features implement launchers, but the fields are in `base` because released requests, records and views contain
+ * them.
  */
 import { z } from 'zod'
 
 export const LAUNCHER_FIELDS = { ray: z.boolean().optional() }
 
-/** The secret with which the machines of the cluster authenticate each other. */
+/** The environment variable that holds the secret with which the cluster's machines authenticate each other. */
 export const LAUNCHER_TOKEN = 'POPULI_RAY_TOKEN'
 
 export const pickLauncher = (from: { readonly ray?: boolean | undefined } = {}): { ray: true } | undefined =>

@@ -17,11 +17,11 @@ export type NodeId = Brand<string, 'NodeId'>
 export type ScopeId = Brand<string, 'ScopeId'>
 /** Id of a task: a random decimal number that the submitter chooses. It has at most 15 digits, so that a JSON number holds it exactly. */
 export type TaskId = Brand<string, 'TaskId'>
-/** The subject of a lease, such as `task:<task id>`. At most `LIMITS.scopeKeyBytesMax` bytes. */
+/** The key that a lease locks, such as `task:<task id>`. At most `LIMITS.scopeKeyBytesMax` bytes. */
 export type ScopeKey = Brand<string, 'ScopeKey'>
 /** Public part of an invite. */
 export type InviteId = Brand<string, 'InviteId'>
-/** One attempt to run a command under the guardian. */
+/** Identifies one attempt to run a command under the guardian, the process that starts and stops commands. */
 export type ExecutionId = Brand<string, 'ExecutionId'>
 
 /** Raft term, which starts at 0 and rises with each election. */
@@ -30,7 +30,7 @@ export type Term = Brand<number, 'Term'>
 export type LogIndex = Brand<number, 'LogIndex'>
 /** Lease id and fencing token: the log index of the entry that granted the lease. It is sent as decimal text. */
 export type LeaseId = Brand<number, 'LeaseId'>
-/** SWIM incarnation of a member. It rises with each restart and each refutation, and the higher one wins. */
+/** A node's SWIM incarnation number. It rises when the node restarts or refutes a suspicion. Gossip with the higher number wins. */
 export type Incarnation = Brand<number, 'Incarnation'>
 /** Milliseconds on a clock that never goes back and also counts suspended time. Values of different machines cannot be compared. */
 export type BootMs = Brand<number, 'BootMs'>
@@ -45,7 +45,7 @@ export const unixMs = (value: number): UnixMs => value as UnixMs
 
 const NODE_ID = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/
 const PEER_ID = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/
-/** Numbers of 15 digits are exact in a `number`. After a takeover, log indexes have 15 digits (`raft/outdated-log.ts`). */
+/** At most 15 digits, which a `number` holds exactly. Log indexes need all 15 after a takeover (`raft/outdated-log.ts`). */
 const LEASE_ID = /^[1-9][0-9]{0,14}$/
 const TASK_ID = /^[1-9][0-9]{0,14}$/
 const SCOPE_ID = /^[a-z2-7]{16,52}$/

@@ -7,12 +7,15 @@
 import { collectGarbage } from './collect-garbage.ts'
 import { MiB } from './units.ts'
 
-/** Data are copied up to ten times, so this stays below the 64 MiB at which V8 starts full collections. A cheap collection takes 1 ms. */
+/** Streamed data is copied up to ten times, so this keeps garbage below the 64 MiB that triggers a full GC. A minor GC takes 1 ms. */
 const COLLECT_EVERY_BYTES = 4 * MiB
 
 let passed = { in: 0, out: 0 }
 
-/** Each direction is counted separately. Otherwise a relaying node would collect twice while a buffer is in flight, and V8 would promote it to the old generation. */
+/**
+ * Counts streamed bytes, and runs a minor GC every `COLLECT_EVERY_BYTES`. Directions are counted separately. Otherwise a relaying node
+ * would collect twice while a buffer is in use, and V8 would promote that buffer to the old generation.
+ */
 export function countStreamedBytes(direction: 'in' | 'out', bytes: number): void {
   passed[direction] += bytes
   if (passed[direction] < COLLECT_EVERY_BYTES) return

@@ -6,9 +6,9 @@
  * One command takes 1 µs here and 5 µs with cborg. With cborg, a busy follower would spend a seventh of its time in the codec.
  */
 
-/** For larger values the codec saves nothing, because copying is most of their cost. */
+/** The largest encoding that the fast path produces. For larger values it gains nothing, because copying dominates. */
 const SCRATCH_BYTES = 16 * 1024
-/** Values that are nested deeper, including circular values, are left to cborg. */
+/** The deepest nesting that the fast path handles. Deeper or circular values fall back to cborg. */
 const DEPTH_MAX = 8
 
 const [UINT, BYTES, TEXT, LIST] = [0x00, 0x40, 0x60, 0x80]
@@ -17,7 +17,7 @@ const TWO_POW_32 = 2 ** 32
 
 const scratch = new Uint8Array(SCRATCH_BYTES)
 
-/** @returns `undefined` for values that are left to cborg. */
+/** The fast path for encoding CBOR. @returns `undefined` if the value is unsupported and the caller must use cborg. */
 export function encodePlain(value: unknown): Uint8Array | undefined {
   const end = writeItem(value, 0, 0)
   if (end === -1) return undefined
@@ -30,7 +30,7 @@ function pooled(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(copy.buffer, copy.byteOffset, copy.length)
 }
 
-/** Writes a value at `at`. @returns its end, or −1 for a value that is left to cborg. */
+/** Writes a value to `scratch` at offset `at`. @returns the end offset, or −1 if the value is unsupported. */
 function writeItem(value: unknown, at: number, depth: number): number {
   if (typeof value === 'number')
     return Number.isSafeInteger(value) && value >= 0 ? writeHead(UINT, value, at) : -1
@@ -72,7 +72,7 @@ function writeByte(byte: number, at: number): number {
   return at + 1
 }
 
-/** Writes a type with its number or length in the shortest form. */
+/** Writes a CBOR header (the major type, and a number or length) in its shortest form. */
 function writeHead(major: number, value: number, at: number): number {
   if (at + 9 > SCRATCH_BYTES) return -1
   if (value < 24) return writeByte(major | value, at)
@@ -83,7 +83,7 @@ function writeHead(major: number, value: number, at: number): number {
   return at + 1 + width
 }
 
-/** @returns `undefined` for values that are left to cborg. */
+/** The fast path for decoding CBOR. @returns `undefined` if the bytes are unsupported or malformed and the caller must use cborg. */
 export function decodePlain(bytes: Uint8Array): unknown {
   const reader = new Reader(bytes)
   const value = reader.item(0)
@@ -102,7 +102,7 @@ class Reader {
     return this.at === this.bytes.length
   }
 
-  /** Reads one value. `undefined` means that the bytes are left to cborg. */
+  /** Reads one value, or returns `undefined` if it is unsupported or malformed. */
   item(depth: number): unknown {
     const head = this.bytes[this.at] ?? 0xff
     if (head >= FALSE) {
@@ -125,7 +125,7 @@ class Reader {
     }
   }
 
-  /** The number or length in a head; −1 if it is not in its shortest form. */
+  /** Reads the number or length from a CBOR header; −1 if it is invalid or not in its shortest form. */
   private headValue(info: number): number {
     this.at += 1
     if (info < 24) return info

@@ -46,7 +46,7 @@ export class Random {
     return min + Math.floor(this.float() * (max - min + 1))
   }
 
-  /** An independent generator, so that one consumer does not change the numbers of another. */
+  /** Creates an independent generator, so that drawing from it does not affect the sequence that other users of this one get. */
   fork(): Random {
     return new Random(this.nextUint32())
   }

@@ -312,7 +312,7 @@ export const REASONS = {
     'wait, or submit the task with a higher `--priority`',
   ),
 
-  // Why one of several suitable nodes was chosen, or was not.
+  // Why placement chose or passed over a node.
   requested_node: reason('the node was requested by name', NOTHING_TO_DO),
   requested_node_unknown: reason(
     'the mesh has no node with the requested name',

@@ -8,18 +8,18 @@ import { LIMITS } from './limits.ts'
 /** Such as `550`, `550.54` or `12.4`. Versions are compared number by number. */
 const version = z.string().regex(/^\d{1,5}(\.\d{1,5}){0,3}$/, 'must be a version such as 550.54')
 
-/** A name with its registry, tag or digest. It never begins with a dash, so no engine takes it for an option. */
+/** Matches a container image name with optional registry, tag or digest. A leading dash is rejected: the engine would read it as an option. */
 export const IMAGE_NAME = /^[A-Za-z0-9[][\w.:/@[\]-]*$/
 
 export const GPU_KINDS = ['nvidia', 'amd'] as const
 export type GpuKind = (typeof GPU_KINDS)[number]
-/** `any`: either kind, but the same for all GPUs of the task. */
+/** The GPU vendors that a task can request. With `any`, either will do, but all GPUs of the task come from the same vendor. */
 export const GPU_KIND_CHOICES = [...GPU_KINDS, 'any'] as const
 
 const declaredResourcesSchema = z.object({
   /** The number of GPUs reserved for the task. A task that reserves none sees no GPU. */
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
-  /** Workers default to `nvidia`, as older versions do. A submitter sets `amd` if its mesh has only AMD GPUs. */
+  /** The GPU vendor. If absent, workers assume `nvidia`, as older versions do. The submitter sets `amd` if the mesh has only AMD GPUs. */
   gpu_kind: z.enum(GPU_KIND_CHOICES).optional(),
   /** Free memory that each GPU of the task must have, in MiB. */
   min_vram_mib: z.number().int().positive().optional(),
@@ -29,9 +29,9 @@ const declaredResourcesSchema = z.object({
   cores: z.number().min(LIMITS.commandCoresMin).max(LIMITS.commandCoresMax).optional(),
   /** Memory that the worker reserves for the task, in MiB. */
   memory_mib: z.int().positive().max(LIMITS.commandMemoryMibMax).optional(),
-  /** Labels that the node must have, all of them. */
+  /** The task runs only on a node that has all of these labels. */
   labels: z.array(z.string().min(1).max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly().optional(),
-  /** Names that the node must have in its `[paths]`. Only the listed names are expanded in the command. Version 0.1 reports no paths, so its nodes get no task with paths. */
+  /** Named paths that the worker must define in `[paths]`. Only these are expanded in the command. Nodes of version 0.1 report none, so never match. */
   paths: z.array(z.string().min(1).max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().optional(),
   /** The command runs in a container of this image. Older workers report no container engine, so they get no task with an image. */
   image: z.string().regex(IMAGE_NAME).max(LIMITS.imageNameCharsMax).optional(),
@@ -41,11 +41,11 @@ const declaredResourcesSchema = z.object({
   same_nvlink: z.boolean().optional(),
   /** The task's GPUs may be shared with other tasks that also set this. */
   share_gpu: z.boolean().optional(),
-  /** The kernel ends a command whose processes together need more memory than this, in MiB. */
+  /** The memory limit in MiB for all of the command's processes together. The kernel kills the command if it is exceeded. */
   max_memory_mib: z.int().min(LIMITS.commandMemoryMibMin).max(LIMITS.commandMemoryMibMax).optional(),
-  /** The processes of a command together get the CPU time of at most this many cores. */
+  /** The CPU limit, in cores, for all of the command's processes together. */
   max_cores: z.number().min(LIMITS.commandCoresMin).max(LIMITS.commandCoresMax).optional(),
-  /** The values of task options that features declare. Only nodes that list `featureNameForOption(name)` get such a task. */
+  /** Values of task options added by features, keyed by name. The worker must advertise `featureNameForOption(name)` for each. */
   extra: z
     .record(
       z.string().max(LIMITS.idBytesMax),
@@ -59,7 +59,7 @@ export type Resources = Readonly<z.output<typeof declaredResourcesSchema>>
 export const restartsAlways = (resources: Resources | undefined): boolean =>
   resources?.extra?.['restart'] === 'always'
 
-/** A GPU requirement without `gpus` implies one GPU. */
+/** Parses a task's resources. `gpus` defaults to 1 if any other GPU option is set. */
 export const resourcesSchema = declaredResourcesSchema.transform((needed): Resources => {
   const { gpus, gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed
   const aboutGpus = [gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu]
@@ -76,7 +76,7 @@ export function acceptsGpuKind(resources: Resources, kind: GpuKind): boolean {
   return (wanted === kind || wanted === 'any') && (kind === 'nvidia' || !needsNvidia(resources))
 }
 
-/** Kinds of work. They decide over which connections a task may be sent. */
+/** The workload categories. A task's category determines over which kinds of network connection it may be sent. */
 export const WORK_TYPES = {
   agent: 'work without a GPU of its own, such as a step of an agent',
   inference: 'work on GPUs that is short enough to be repeated',
@@ -99,7 +99,7 @@ export const taskRequirementsSchema = z.object({
   queue: z.enum(QUEUE_MODES).optional(),
   /** The task fails if no node has capacity now, instead of waiting. */
   noWait: z.boolean().optional(),
-  /** The task's result can run code in the caller, so machines with the role worker are excluded. Only the submitter reads this. */
+  /** Excludes machines with the role `worker`, because a malicious result could run code in the caller. Only the submitter reads this. */
   adminsOnly: z.boolean().optional(),
 })
 export type Demand = Readonly<z.output<typeof taskRequirementsSchema>>

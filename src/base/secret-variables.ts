@@ -1,8 +1,5 @@
-/**
- * The variables that hold the node's tokens and keys, under their legacy and current names. A command may come from another machine, and
- * must not be able to act as the node.
- */
+/** Matches the environment variables, legacy and current, that hold the node's secrets. Tasks must not see them, or they could impersonate the node. */
 const SECRET = /^(VOX_MESH|VOX_ORCHESTRATOR|POPULI)_(.*_)?(TOKEN|SECRET|KEY|PASSWORD|PASSPHRASE|INVITE)$/
 
-/** Whether an environment variable of this name holds a secret of the node, which commands never get. */
+/** Whether this environment variable holds a secret of the node. Such variables are never passed to commands. */
 export const isSecretVariable = (name: string): boolean => SECRET.test(name)

@@ -39,7 +39,7 @@ export function raceStaggered<Candidate, Result>(
     const next = (): void => {
       if (begun.at(-1) === own && answering.size === 0) begin()
     }
-    // If the process was busy, the timer can fire before an answer that has already arrived is read.
+    // `setImmediate` lets pending I/O run first: in a busy process, the timer can fire before an answer that has arrived is read.
     timer = setTimeout(() => setImmediate(next), STAGGER_MS)
     const ownSignal = signal === undefined ? own.signal : AbortSignal.any([signal, own.signal])
     attempt(candidate, ownSignal, () => answering.add(own)).then(
@@ -47,7 +47,7 @@ export function raceStaggered<Candidate, Result>(
         clearTimeout(timer)
         hasWinner = true
         resolve(result)
-        // The signal of the winner is not aborted, because its socket may still listen to it.
+        // Abort only the losing attempts. The winner's socket may still be tied to its abort signal.
         for (const other of begun) if (other !== own) other.abort()
       },
       (failure: unknown) => {

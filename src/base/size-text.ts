@@ -1,7 +1,7 @@
 /** Decimal units, as disk vendors and file managers use them. */
 export const SIZE_UNITS = ['kB', 'MB', 'GB', 'TB'] as const
 
-/** Such as `412 MB` or `3.1 GB`. */
+/** Formats a byte count in decimal units, such as `412 MB` or `3.1 GB`. */
 export function formatSize(bytes: number): string {
   if (bytes < 1000) return bytes === 1 ? '1 byte' : `${bytes} bytes`
   const power = Math.min(SIZE_UNITS.length, Math.floor(Math.log10(bytes) / 3))

@@ -9,23 +9,20 @@ const MARK = '\ufeff'
 const MARK_CODE = 0xfeff
 const MARK_BYTES = Buffer.from(MARK)
 
-/** How many decoders of version 0.1 read a value, including the last one. */
+/** How many times a value will be decoded on its way. In version 0.1, each decoding drops one leading U+FEFF from a string. */
 export type DecodeCount = 0 | 1 | 2
 
-/** A quick check for U+FEFF anywhere in the bytes, which rules out nearly every message. */
+/** Whether the bytes contain U+FEFF anywhere. This cheap check lets nearly all messages skip the BOM handling. */
 export const mayContainBom = (bytes: Uint8Array): boolean =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(MARK_BYTES)
 
-/** An option for cborg's `encode`. */
+/** Creates cborg `typeEncoders` that prepend one extra U+FEFF per decoding to each string that starts with U+FEFF. */
 export const createBomEncoders = (readings: DecodeCount): NonNullable<EncodeOptions['typeEncoders']> => ({
   string: (text: string) =>
     text.charCodeAt(0) === MARK_CODE ? new Token(Type.string, MARK.repeat(readings) + text) : null,
 })
 
-/**
- * An option for cborg's `decode` that restores a text written for this number of readings. Version 0.1 wrote marks without doubling them. A single
- * mark can only come from that version, so it is kept.
- */
+/** A cborg tokenizer that strips only the extra U+FEFFs added by the encoder. Version 0.1 added none, so a single U+FEFF is kept. */
 export class TextTokenizer extends Tokenizer {
   private readonly readings: DecodeCount
 
@@ -41,7 +38,7 @@ export class TextTokenizer extends Tokenizer {
     return token
   }
 
-  /** Whether the text of the item at `start` begins with a mark. */
+  /** Whether the CBOR string at offset `start` begins with U+FEFF. */
   private hasMark(start: number): boolean {
     const info = (this.data[start] ?? 0) & 0x1f
     const at = start + 1 + (info < 24 ? 0 : 1 << (info - 24))

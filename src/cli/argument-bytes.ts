@@ -13,7 +13,7 @@ const REPLACEMENT = '\ufffd'
  */
 export function checkArgumentsAreUtf8(argv: readonly string[], bytesOf: () => Buffer | undefined): void {
   if (!argv.some((word) => word.includes(REPLACEMENT))) return
-  // In latin1 every byte is one character, so nothing is lost.
+  // Decode as latin1, which maps each byte to one character and so preserves invalid UTF-8.
   const words = bytesOf()?.toString('latin1').split('\0').slice(0, -1).slice(-argv.length) ?? []
   for (const [at, word] of words.entries()) {
     if (isUtf8(Buffer.from(word, 'latin1'))) continue

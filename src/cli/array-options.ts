@@ -1,4 +1,4 @@
-/** Computes the array of a request from `--array`, `--each` or `--everywhere`. */
+/** Turns a run request into a task array, according to `--array`, `--each` or `--everywhere`. */
 
 import { CodedError } from '../base/index.ts'
 import { hasPlaceholder } from '../base/values/index.ts'
@@ -79,7 +79,7 @@ export function refuseConflictingOptions(option: string, others: Readonly<Record
   if (other !== undefined) throw new CodedError('task.options_clash', { option, other })
 }
 
-/** Reasons that only mean that a machine is busy. Such a machine is included, and runs the command once it is free. */
+/** Placement reasons that mean a machine is merely busy. `--everywhere` still includes it, and the command runs once it is free. */
 const BUSY =
   /^(cores_taken|memory_taken|worker_full|reserved_for_earlier|gpu_(leased|serving|memory_taken|foreign_use))$/
 

@@ -8,7 +8,7 @@ import { duration } from './render/time.ts'
 
 const POLL_MS = 500
 const BAR_CELLS = 20
-/** The time left is estimated from recent completions, because machines come and go. `ends` widens the window for slow array members. */
+/** The sliding window for estimating the time left: at least `ms` and `ends` completions. Older data is dropped, as machines come and go. */
 const WINDOW = { ms: 60_000, ends: 50 }
 
 type Counts = NonNullable<TaskView['array']>

@@ -1,7 +1,7 @@
 /** Opens a link in the browser of this machine's desktop. */
 import { spawn } from 'node:child_process'
 
-/** `xdg-open` fails quickly if it fails at all. If it starts the browser itself, it may run until the browser is closed. */
+/** If `xdg-open` has not failed by then, assume success. It fails quickly, but on success may keep running until the browser closes. */
 const FAILS_WITHIN_MS = 1500
 
 /** @returns whether a browser seems to have opened the link. */

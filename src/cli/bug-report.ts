@@ -5,7 +5,7 @@ import type { GpuCapture } from '../gpu/index.ts'
 import type { Cli } from './command.ts'
 import { absolutePath } from './io.ts'
 
-/** @returns the full path. @throws CodedError `input.invalid` */
+/** Writes `content` and the populi version to a new JSON file. @returns the absolute path. @throws CodedError `input.invalid` */
 export async function writeNewJson(cli: Cli, flag: string, file: string, content: object): Promise<string> {
   if (file === '-')
     throw new CodedError('input.invalid', { field: flag, got: file, accepts: 'the path of a new file' })
@@ -19,7 +19,7 @@ export async function writeNewJson(cli: Cli, flag: string, file: string, content
   return path
 }
 
-/** The GPUs of this machine without personal data, read with the settings of its node. No node has to exist. @throws CodedError `config.…` */
+/** Captures anonymized data about this machine's GPUs. Uses the node's settings, but works without a node. @throws CodedError `config.…` */
 export async function captureLocalGpus({ dataDir, io, features }: Cli): Promise<GpuCapture> {
   const [{ loadConfig }, { captureGpus }] = await Promise.all([
     import('../node/config/index.ts'),

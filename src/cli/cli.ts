@@ -131,14 +131,17 @@ export function buildProgram(
       writeErr: (text) => write('stderr', text),
       getOutHelpWidth: () => cli.io.stdout.columns ?? 100,
       getErrHelpWidth: () => cli.io.stderr.columns ?? 100,
-      // `reportUsageError` prints these errors in the same form as all others.
+      // Silence commander's own error output. `reportUsageError` prints usage errors in populi's format instead.
       outputError: () => undefined,
     })
   for (const add of adders) add(cli, program)
   return program
 }
 
-/** Scripts call `run` in loops, and declaring all commands would take a tenth of each call's time. `submit` is needed because usage errors of `run` suggest options of `submit`. */
+/**
+ * The only commands registered for `populi run`. Scripts call it in loops, and registering all commands would take a tenth of each call.
+ * `submit` is included because usage errors of `run` suggest its options.
+ */
 const FOR_RUN = [addRun, addSubmit]
 
 const callsRun = ([first, , third]: readonly string[]): boolean =>

@@ -10,7 +10,7 @@ const POLL_MS = 30_000
 const BUSY_PART_MAX = 0.1
 /** Collect only after RSS has grown by this much. Even an idle node produces 1 MiB of garbage per minute. */
 const WORTH_BYTES = 6 * 1024 ** 2
-/** Polls between two collections: four minutes, so that their cost does not matter. */
+/** The minimum number of polls between collections (four minutes), which keeps their cost negligible. */
 const POLLS_BETWEEN = 8
 
 interface Memory {
@@ -34,7 +34,7 @@ export function createIdleCollector(memory: Memory): () => void {
   }
 }
 
-/** Collects whenever the node is idle. */
+/** Starts a timer that runs a full garbage collection when the node is idle and its memory has grown. */
 export function collectGarbageWhenIdle(): void {
   let before = performance.eventLoopUtilization()
   const poll = createIdleCollector({

@@ -40,7 +40,7 @@ export class Cli {
   exitCode = 0
   /** Whether the last output did not end with a line break, so that the cursor is in the middle of a line. */
   isLineOpen = false
-  /** The options that a `populi.project.toml` has set. Errors name them, because the person may not remember that file. */
+  /** Describes the options taken from `populi.project.toml`. Shown with errors, because the user may have forgotten about that file. */
   project: string | undefined
   /** An `AbortSignal` for calls that stream until the program exits. It never aborts, because an OS signal ends the whole process. */
   readonly untilEnd = new AbortController().signal
@@ -77,12 +77,12 @@ export class Cli {
     return { paint: createPainter(this.io, this.io.stdout), width: this.io.stdout.columns }
   }
 
-  /** Prints the answer of a command: `value` as JSON, or the text that `render` makes of it. */
+  /** Prints a command's result: as JSON with `--json`, otherwise formatted by `render`. */
   async answer<Value>(value: Value, render: (value: Value) => string): Promise<void> {
     await this.io.stdout.write(this.json ? `${toJson(value)}\n` : render(value))
   }
 
-  /** Prints output of a task. */
+  /** Writes a chunk of a task's output to this process's stdout or stderr. */
   async pass({ stream, chunk }: Printed): Promise<void> {
     if (this.io[stream].isTerminal && chunk.length > 0) this.isLineOpen = chunk.at(-1) !== LINE_FEED
     await this.io[stream].write(chunk)
@@ -153,10 +153,10 @@ export const addParentCommand = (
   summary: string,
 ): Command => program.command(name).summary(summary).description(summary).helpGroup(HELP_GROUPS[group])
 
-/** The commands of a feature, and its additions to commands of the core. */
+/** How a feature extends the CLI: its own commands, and hooks into the core commands. */
 export interface CliFeature extends SettingsOwner, TaskOptionsOwner {
   readonly commands?: readonly ((cli: Cli, program: Command) => void)[]
-  /** Finds a task by a name or the beginning of its id. @returns `undefined` to take the word as a whole id. */
+  /** Finds a task by name or id prefix. @returns `undefined` if the argument should be treated as a full task id. */
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
   /** `populi attach`: the running tasks of all machines, or `undefined` when they cannot be fetched. */
   tasksOfMesh?(cli: Cli): Promise<readonly TaskView[] | undefined>
@@ -166,9 +166,9 @@ export interface CliFeature extends SettingsOwner, TaskOptionsOwner {
   explain?(cli: Cli, name: string): Promise<boolean>
   /** `populi nodes`: the tasks that run in the mesh. */
   runningTasks?(cli: Cli): Promise<readonly { readonly node: string | undefined; readonly name: string }[]>
-  /** `populi down`: the things that need this machine to be on. */
+  /** For `populi down`: lists the work that stops when `node` is shut down. */
   stopsWith?(cli: Cli, node: string): Promise<readonly { readonly message: string }[]>
-  /** `populi up` and `populi lend on`: permissions that the node will need and lacks, as lines for people. */
+  /** For `populi up` and `populi lend on`: returns warnings about permissions that the node needs but lacks. */
   adviseOwner?(cli: Cli, lends: boolean): Promise<readonly string[]>
   /** `populi expel`: the work that stops when `nodes` are expelled, as fields of `--json` and as text. */
   endsWith?(cli: Cli, nodes: readonly string[]): Promise<{ readonly fields: object; readonly text: string }>

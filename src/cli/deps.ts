@@ -43,13 +43,13 @@ export interface CliDeps {
   ): Promise<EnrolledNode>
   /** @throws CodedError `store.absent`, `store.in_use`, `net.port_in_use`, `config.…` */
   start(options: { dataDir: string; flags: ConfigFlags }): Promise<CliNode>
-  /** `populi lend` while no node runs. @throws CodedError `store.absent`, `config.…` */
+  /** Reads or changes the `populi lend` setting of a stopped node. @throws CodedError `store.absent`, `config.…` */
   lendAtRest(options: { dataDir: string; on: boolean | undefined }): Promise<LendView>
-  /** `populi switch` while no node runs. @throws CodedError `store.absent`, `config.…`, `switch.…` */
+  /** Reads or changes the kill switches of a stopped node. @throws CodedError `store.absent`, `config.…`, `switch.…` */
   switchAtRest(dataDir: string, request: SwitchRequest): Promise<SwitchesView>
   /** Archives the data directory of a stopped node; `undefined` when it has no data. @throws CodedError `store.write_failed`, `store.other_account` */
   archiveDataDir(dataDir: string): Promise<ArchivedFolder | undefined>
-  /** A client for the node that uses `dataDir`. It connects at each call, so creating it never fails. The audit log names `agent` as the caller. */
+  /** Creates a client for the node in `dataDir`. Never fails, because it connects per call. `agent` is the caller's name in the audit log. */
   connect<Of extends Calls>(dataDir: string, calls: Of, silenceMsMax?: number, agent?: string): Client<Of>
   /**
    * Starts `populi` with these arguments in the background, and resolves when its node is ready.
@@ -64,7 +64,7 @@ export interface CliDeps {
     signal: AbortSignal,
     env?: NodeJS.ProcessEnv,
   ): Promise<void>
-  /** The node as a background service of this account. */
+  /** Manages the systemd or launchd service that runs the node for this account. */
   readonly service: ServiceManager
 }
 

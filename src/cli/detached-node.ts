@@ -1,4 +1,4 @@
-/** A node in the background without a service manager: how `populi up --detach` starts it, and how its log stays small. */
+/** Starts the node in the background without a service manager (`populi up --detach`), and rotates its log. */
 import { closeSync, copyFileSync, existsSync, fstatSync, ftruncateSync, openSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -10,7 +10,7 @@ const PRIVATE = 0o600
 
 export const nodeLogPath = (dataDir: string): string => join(dataDir, 'node.log')
 
-/** As `CliDeps.startDetached`. The first line of `up --json` says that the node is ready, or why it did not start. */
+/** Implements `CliDeps.startDetached`. Waits for the child's first JSON line, which reports either readiness or the startup error. */
 export async function startDetached(
   argv: readonly string[],
   logPath: string,

@@ -1,4 +1,4 @@
-/** The list of `--each`. */
+/** Reads the input lines of `--each`, and prepares the command that runs for each line. */
 
 import { createReadStream } from 'node:fs'
 import { basename } from 'node:path'
@@ -9,7 +9,7 @@ import type { CliIo } from './io.ts'
 import { absolutePath } from './io.ts'
 
 /**
- * Empty lines are skipped, and nothing is trimmed. A list from `find -print0` has NUL in place of line ends.
+ * Reads the `--each` list, split at newlines or at NULs (`find -print0`). Empty lines are skipped, and nothing is trimmed.
  * @param typed a file, or `-` for standard input.
  * @throws CodedError `input.invalid`, `input.not_text`, `limit.exceeded`
  */
@@ -46,7 +46,7 @@ export async function readEachList(io: CliIo, typed: string): Promise<readonly s
 }
 
 function linesOf(name: string, bytes: Buffer): readonly string[] {
-  // UTF-16 text also ends with NUL. It is recognized by its byte order mark or its last line ending.
+  // A trailing NUL means a NUL-separated list, unless the byte order mark or the last line ending shows that the text is UTF-16.
   const isNulSeparated =
     bytes.at(-1) === 0 &&
     bytes.length > 1 &&
@@ -74,7 +74,7 @@ async function bytesOf(source: AsyncIterable<Uint8Array>, name: string): Promise
 }
 
 const SHELL = /^(ba|da|z|k|a)?sh$/
-/** Programs that take code as an argument, and the option before it. */
+/** Interpreters that accept inline code, each with the option that introduces the code, such as `sh -c`. */
 const INTERPRETERS: readonly (readonly [program: RegExp, option: RegExp])[] = [
   [SHELL, /^-[a-zA-Z]*c[a-zA-Z]*$/],
   [/^(fish|t?csh|python[\d.]*)$/, /^-[a-zA-Z]*c$/],
@@ -82,8 +82,8 @@ const INTERPRETERS: readonly (readonly [program: RegExp, option: RegExp])[] = [
 ]
 
 /**
- * Refuses placeholders inside an inline script, where the line would run as code, unless the whole script is `{}`. A shell script gets
- * the line as `$1`, and as `$0` like with `xargs`.
+ * Guards `--each` against code injection: rejects placeholders inside an inline script, unless the whole script is `{}`. A shell script
+ * gets the line as `$1` instead, and also as `$0`, as with `xargs`.
  * @throws CodedError `task.line_in_script`
  */
 export function prepareEachCommand(argv: readonly string[]): readonly string[] {

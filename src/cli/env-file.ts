@@ -12,10 +12,10 @@ const QUOTED = { "'": /^'([^']*)'/, '"': /^"((?:[^"\\]|\\.)*)"/s } as const
 const EXPANDS =
   'has a `$` that other programs would expand; put the value in single quotes to keep it as it is'
 
-/** The last value of a name counts. @param path names the file in errors. @throws CodedError `secret.env_file_invalid` */
+/** If a variable is set twice, the last value wins. @param path names the file in errors. @throws CodedError `secret.env_file_invalid` */
 export function parseEnvFile(path: string, text: string): ReadonlyMap<string, string> {
   const values = new Map<string, string>()
-  // Files that were joined with `cat` have a byte order mark before each part.
+  // Strip byte order marks at the start of any line, because files joined with `cat` can have one per part.
   let rest = text.replace(/\r+\n?/g, '\n').replace(/^\uFEFF/gm, '')
   for (let line = 1; rest !== ''; ) {
     const refuse = (flaw: string): never => {
@@ -45,7 +45,7 @@ const flawOfHead = (line: string): string =>
 
 const firstLine = (text: string): string => /^[^\n]*/.exec(text)?.[0] ?? ''
 
-/** @returns the value at the beginning of `text`, and the length up to the end of its last line. */
+/** Parses the value at the start of `text`. @returns the value, and the number of characters up to the end of its last line. */
 function valueAt(text: string, refuse: (flaw: string) => never): { value: string; length: number } {
   const line = firstLine(text)
   const start = line.length - line.trimStart().length

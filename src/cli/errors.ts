@@ -20,7 +20,7 @@ const EXIT_USAGE = 2
  */
 export async function reportError(thrown: unknown, cli: Cli, called: string): Promise<number> {
   const error = await withLocalAdvice(cli, toCodedError(thrown))
-  // A reader that closed the output (`populi tasks | head -1`) has all that it wanted, so nothing is reported.
+  // A closed pipe, as in `populi tasks | head -1`, is normal, so print no error message.
   if (error.code === 'output.closed') return error.exitCode
   try {
     if (cli.json) await cli.io.stdout.write(`${toJson({ error: error.toShape() })}\n`)
@@ -42,7 +42,7 @@ const lines = (io: CliIo, sentence: string, hint: string): string =>
 const detailLine = (io: CliIo, label: string, text: string): string =>
   `  ${createPainter(io, io.stderr)('dim', `${label}:`)} ${printable(text)}\n`
 
-/** An option from a `populi.project.toml` may be the reason why a call is wrong or was refused. */
+/** An extra error line that lists the options from `populi.project.toml`, because one of them may have caused the error. */
 function projectLine({ io, project }: Cli, { code, exitCode }: CodedError): string {
   if (project === undefined || code === 'store.absent' || ![2, 3, 4].includes(exitCode)) return ''
   return detailLine(io, 'project', project)
@@ -94,7 +94,7 @@ const nameOf = (path: readonly Command[]): string => path.map((command) => comma
 function commandPath(program: Command, argv: readonly string[]): readonly Command[] {
   const path = [program]
   for (const [at, word] of argv.entries()) {
-    // A profile can have the name of a command.
+    // Skip the value of `--profile`, because a profile can be named like a command.
     if (argv[at - 1] === '--profile') continue
     const next = path.at(-1)?.commands.find((command) => command.name() === word)
     if (next !== undefined) path.push(next)
@@ -102,7 +102,7 @@ function commandPath(program: Command, argv: readonly string[]): readonly Comman
   return path
 }
 
-/** `run` and `submit` share most options, so people expect `--retries` and `--array` in both. */
+/** A hint for when `run` was given an option that only `submit` has. The mistake is common, because the two share most options. */
 function onlyForSubmit(sentence: string, [program, called]: readonly Command[]): string | undefined {
   if (called?.name() !== 'run') return undefined
   const [, typed] = /^unknown option '([^'=]+)/.exec(sentence) ?? []
@@ -129,7 +129,7 @@ function guessedLines(program: Command): readonly string[] {
   const found = flattenCommandTree(parent).flatMap((command) => {
     const guesses = Object.entries(commandTexts.get(command)?.guessedAs ?? {})
     const fits = command.registeredArguments.length > 0 || (args[0]?.startsWith('-') ?? true)
-    // A subcommand may have been typed without its parent, as in `quarantine attic`.
+    // Also match a subcommand entered without its parent, such as `quarantine attic` without `admin`.
     const meant =
       command.name() === typed && fits ? args : guesses.find(([name]) => name === typed)?.[1](args)
     const line = meant && quoteForShell([...commandWordsOf(command), ...mesh, ...meant])

@@ -18,7 +18,7 @@ const RESET_MODES = [
 ].join('')
 
 export interface LocalTerminal {
-  /** The streams that are on the terminal. */
+  /** Which of stdin, stdout and stderr are TTYs. */
   readonly streams: readonly (typeof STREAMS)[number][]
   readonly size: WindowSize
   onResized(handler: (size: WindowSize) => void): void
@@ -30,7 +30,7 @@ export interface LocalTerminal {
 export interface RawModeTerminal {
   /** Keystrokes from `/dev/tty`, when standard input is a pipe or a file. */
   readonly keys?: AsyncIterable<Uint8Array>
-  /** @param isCutOff whether the command ended without a chance to restore the terminal modes. */
+  /** Leaves raw mode. @param isCutOff also reset the screen modes, because the remote command ended before it could. */
   restore(isCutOff: boolean): void
 }
 
@@ -61,5 +61,5 @@ export function createLocalTerminal(): LocalTerminal {
   }
 }
 
-/** @returns a descriptor of the controlling terminal, from which programs like `less` also read keys; `undefined` without one. */
+/** Opens `/dev/tty` to read keys when stdin is redirected, as `less` does. @returns `undefined` if there is no controlling terminal. */
 const openKeyboard = (): number | undefined => tryOrUndefined(() => openSync('/dev/tty', 'r'))

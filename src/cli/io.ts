@@ -22,7 +22,7 @@ export interface CliIo {
   commandLine(): Buffer | undefined
   readonly stdin: AsyncIterable<Uint8Array>
   readonly terminal: LocalTerminal
-  /** See `openForwardedStdin`. */
+  /** Opens standard input for forwarding to a remote command. A terminal is forwarded only if `isTyped` (`--interactive`) is set. */
   passedInput(isTyped: boolean): Promise<PassedInput | undefined>
   /** Whether piped or redirected data is waiting on standard input. The data is not consumed. */
   hasUnreadInput(): Promise<boolean>
@@ -46,10 +46,7 @@ const ENDING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 /** Signals for Ctrl-C, for a normal request to end, and for a closed terminal. */
 export type EndingSignal = (typeof ENDING_SIGNALS)[number]
 
-/**
- * A repetition of a signal within this time is ignored. One Ctrl-C can arrive twice: from the terminal, and a little later from `npm run`,
- * which passes it on.
- */
+/** The same signal is ignored if it repeats within this time. One Ctrl-C can arrive twice: from the terminal, and forwarded by `npm run`. */
 const REPETITION_MS = 300
 
 export interface OutputSink {
@@ -64,10 +61,7 @@ export interface OutputSink {
 }
 
 interface ProcessIo extends CliIo {
-  /**
-   * Ends the process. If a signal decided the exit code, the process ends by that signal, because a shell stops a loop only
-   * for a program that Ctrl-C has killed.
-   */
+  /** Exits the process. If the exit code stems from a caught signal, re-raises it: a shell aborts a loop only if Ctrl-C really killed the program. */
   end(exitCode: number): never
 }
 
@@ -111,13 +105,13 @@ export function createProcessIo(): ProcessIo {
     end: (exitCode) => {
       if (caught !== undefined && exitCode === exitCodeOfSignal(caught.signal))
         process.kill(process.pid, caught.signal)
-      // As PID 1 in a container, the process survives the signal.
+      // Also reached after the kill when running as PID 1 in a container, where the signal is ignored.
       process.exit(exitCode)
     },
   }
 }
 
-/** Whether the program was started with `nohup`. Node.js resets SIGHUP and so undoes `nohup`, but the shell leaves the name of the program in `_`. */
+/** Whether the program was started with `nohup`. Node.js resets the ignored SIGHUP, so check `$_`, where the shell stores the program's name. */
 const isNohup = (): boolean => basename(process.env['_'] ?? '') === 'nohup'
 
 /** Resolves a relative path against the current folder. @throws CodedError `input.no_folder` */
@@ -152,7 +146,7 @@ export function createStreamSink(
 }
 
 function writeError(cause: NodeJS.ErrnoException, name: string, isTerminal: boolean): CodedError {
-  // A closed terminal also reports EIO, which otherwise means a broken disk.
+  // EIO means a disk failure, except on a terminal, where it means that the terminal was closed.
   if (cause.code === 'ENOSPC' || (cause.code === 'EIO' && !isTerminal))
     return new CodedError('store.write_failed', { path: name, reason: describeFileError(cause) }, { cause })
   return new CodedError('output.closed', {}, { cause })

@@ -3,13 +3,13 @@ import { CodedError, quoteForShell } from '../base/index.ts'
 import type { Cli } from './command.ts'
 import { isOutOfMesh } from './setup/membership.ts'
 
-/** The hints of these errors suggest commands for the local node. Other hints may refer to other machines. */
+/** Matches the error codes whose hints suggest commands for the local node. Other hints may be meant for another machine. */
 const ABOUT_THIS_NODE =
   /^(store\.|node\.(not_running|stopping|named)$|(control|agent)\.older_node$|task\.(groups_off|array_goes_on)$|enrol\.(no_address|expelled)$)/
 
 const COMMAND = /`populi\s((?:up|down|leave|init|join|status|store|service)\b[^`]*)`/g
 
-/** Changes only the texts of the error. The error code and exit code are kept, because scripts rely on them. */
+/** Tailors an error's message and hint to the local node. The error code and exit code stay, because scripts rely on them. */
 export async function withLocalAdvice(cli: Cli, error: CodedError): Promise<CodedError> {
   const { code, details } = error
   if (!ABOUT_THIS_NODE.test(code)) return error
@@ -18,7 +18,7 @@ export async function withLocalAdvice(cli: Cli, error: CodedError): Promise<Code
       ? await cli.deps.readMembership(cli.dataDir).catch((thrown: unknown) => thrown)
       : undefined
   if (isOutOfMesh(found)) return CodedError.fromShape({ ...found.toShape(), code }, details)
-  // `reportError` prints a separate line about `--profile`.
+  // With a profile, leave the hint unchanged: `reportError` adds a separate line about `--profile`.
   if (cli.profile !== undefined || cli.meshWords.length === 0) return error
   const hint = error.hint.replace(COMMAND, (whole, words: string) =>
     /--(data-dir|profile)/.test(words) ? whole : `\`populi ${words} ${quoteForShell(cli.meshWords)}\``,

@@ -11,7 +11,7 @@ type NewerOptions = Readonly<Record<string, unknown>>
 
 const statuses = new WeakMap<Cli, ReturnType<Cli['client']['status']>>()
 
-/** The status is cached, because the node takes seconds to answer while the mesh has no leader. */
+/** Whether the running node is older than version `than`. Its status is cached, because the call takes seconds while the mesh has no leader. */
 export async function isOlderNode(cli: Cli, than: '0.2' | '0.3' | '0.4'): Promise<boolean> {
   const status = statuses.get(cli) ?? cli.client.status()
   statuses.set(cli, status)
@@ -20,7 +20,7 @@ export async function isOlderNode(cli: Cli, than: '0.2' | '0.3' | '0.4'): Promis
   return role === undefined || ['0.2', '0.3'].some((old) => old < than && version.startsWith(`${old}.`))
 }
 
-/** @param since the version that introduced the options. @throws CodedError `control.older_node` */
+/** Throws if the running node is too old for a given option. @param since the version that added the options. @throws CodedError `control.older_node` */
 export async function checkNodeSupportsOptions(
   cli: Cli,
   newer: NewerOptions,

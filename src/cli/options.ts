@@ -24,7 +24,7 @@ export function createOptionParser<Value>(flag: string, kind: ValueKind<Value>):
 export const durationOption = (flag: string, maxMs: number) =>
   createOptionParser(flag, durationKind({ maxMs }))
 
-/** A time in the future, in milliseconds since 1970. */
+/** Creates a parser for an option that takes a future time. It returns milliseconds since 1970. */
 export const timeOption = (flag: string, io: CliIo) => (text: string) =>
   parseValueOrThrow(timeKind({ now: io.now(), in: 'future' }), flag, text)
 
@@ -37,7 +37,7 @@ export function deadlineOption(flag: string, maxMs: number, io: CliIo): (text: s
   }
 }
 
-/** A duration before now, or a time in the past. The result tells how long ago it was, in milliseconds. */
+/** Creates a parser for an option that takes a duration or a past time. It returns how many milliseconds ago that was. */
 export function sinceOption(flag: string, maxMs: number, io: CliIo): (text: string) => number {
   return (text) => {
     const now = io.now()
@@ -61,17 +61,17 @@ const TAIL = eitherKind(
   mapKind(sizeKind({ min: 0, unitBytes: 1 }), (bytes) => ({ bytes })),
 )
 
-/** `100` means lines, and `64KiB` means bytes. */
+/** Parses `--tail`: a plain number such as `100` counts lines, and a size such as `64KiB` counts bytes. */
 export const tailOption: (text: string) => { lines: number } | { bytes: number } = createOptionParser(
   '--tail',
   TAIL,
 )
 
-/** The result carries its choices, so that the shell can complete them. */
+/** Creates a parser that accepts one of `choices`, and exposes them as `.choices` for tab completion. */
 export const choiceOption = <Choice extends string>(flag: string, choices: readonly Choice[]) =>
   Object.assign(createOptionParser(flag, choiceKind(choices)), { choices })
 
-/** Collects the values of an option that can be repeated, and keeps the choices of `read`. */
+/** Wraps the parser `read` so that a repeated option collects its values in an array. Keeps `read.choices` for tab completion. */
 export const repeatableOption = <Value>(read: (text: string) => Value) =>
   Object.assign((text: string, before: readonly Value[] = []): readonly Value[] => [...before, read(text)], {
     ...read,

@@ -5,8 +5,8 @@ import { quoteForShell } from '../base/index.ts'
 import { findRelaunchCommand } from './service/program.ts'
 
 /**
- * Call this before the node starts, because its commands inherit `env`.
- * @returns a function that writes the wrapper script, to be called once the node has accepted the data directory.
+ * Adds a folder for a `populi` wrapper script to `PATH` in `env`, if needed. Call before the node starts, because tasks inherit `env`.
+ * @returns a function that writes the script; call it once the node has accepted the data directory.
  */
 export function addPopuliToPath(dataDir: string, env: NodeJS.ProcessEnv): () => void {
   const path = env['PATH'] ?? '/bin:/usr/bin'
@@ -20,7 +20,7 @@ export function addPopuliToPath(dataDir: string, env: NodeJS.ProcessEnv): () => 
       const script = `#!/bin/sh\nexec ${quoteForShell(findRelaunchCommand().argv)} "$@"\n`
       writeFileSync(join(folder, 'populi'), script, { mode: 0o700 })
     } catch {
-      // The node must start even on a full disk. Only tasks that call `populi` fail then.
+      // Ignore the error, so that the node starts even on a full disk. Only tasks that call `populi` need the script.
     }
   }
 }

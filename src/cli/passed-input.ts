@@ -10,9 +10,9 @@ import type { PeekableInput } from '../os/index.ts'
 const POLL_MS_MAX = 50
 
 export interface PassedInput {
-  /** The input in order. It can be read once. */
+  /** The chunks of input. Can be iterated only once. */
   readonly pieces: AsyncIterable<Uint8Array>
-  /** Consumes local input up to the total number of bytes that the command has read. */
+  /** Called with the total number of bytes that the remote command has read. Consumes local input up to that point. */
   read(bytes: number): void
 }
 
@@ -24,7 +24,7 @@ export const streamedInput = (pieces: AsyncIterable<Uint8Array>): PassedInput =>
 
 interface Parts {
   readonly waiting: PeekableInput
-  /** The input after the part that was peeked at. */
+  /** Opens a stream of the remaining input, once the peeked part has been consumed. */
   readonly rest: () => AsyncIterable<Uint8Array>
   readonly pause: (ms: number) => Promise<void>
 }
@@ -57,7 +57,7 @@ export class PeekedInput implements PassedInput {
       if (piece.length === 0) return
       this.shownBytes += piece.length
       this.allTaken = Promise.withResolvers()
-      // Signal the end of input at once, because most input is small and its reader waits for EOF.
+      // After the last chunk, send EOF without waiting for the command to read it. Most input is small, and the command waits for EOF.
       const isLast = waiting.isAll(piece.length)
       yield piece
       if (isLast) return

@@ -10,7 +10,7 @@ import { defaultDataDirectory, resolveDataDirectory } from './options.ts'
 const DEFAULT_PROFILE = 'default'
 export const DEV_PROFILE = 'dev'
 
-/** Dots are not allowed, because the names of archived folders contain them. */
+/** Parses a profile name. Dots are not allowed, because they would make a profile look like an archived data directory. */
 const NAME = wordKind('up to 40 letters, digits, hyphens and underscores, such as fleet', (text) =>
   /^[\p{L}\p{N}][\p{L}\p{M}\p{N}_-]{0,39}$/u.test(text) ? text.toLowerCase() : new Refused(),
 )
@@ -28,10 +28,10 @@ interface Profile {
 /** Profiles are stored next to the default data directory, not inside it, because leaving a mesh moves that directory. */
 const profilesFolder = (io: CliIo): string => `${defaultDataDirectory(io)}-profiles`
 
-/** A folder named `.populi` is never uploaded with a task. */
+/** The data directory of a project's dev mesh. It is inside `.populi`, which is never uploaded with a task. */
 export const devDataDirectory = (project: string): string => join(project, '.populi', DEV_PROFILE)
 
-/** Command-line options override environment variables. @throws CodedError `input.invalid`, `profile.no_dev` */
+/** Resolves the data directory and profile. Command-line options override the environment. @throws CodedError `input.invalid`, `profile.no_dev` */
 export function resolveMeshOptions(
   typed: MeshOptions,
   io: CliIo,
@@ -75,7 +75,7 @@ function findDevDataDir(folder: string, io: CliIo): string | undefined {
   return dirname(folder) === folder ? undefined : findDevDataDir(dirname(folder), io)
 }
 
-/** All other commands are assumed to change state. */
+/** Commands that print no profile notice, because they only read. All others are assumed to change state. */
 const READ_ONLY_COMMANDS: ReadonlySet<string> = new Set([
   ...['status', 'top', 'doctor', 'nodes', 'leases', 'tasks', 'task', 'explain', 'logs', 'wait', 'events'],
   ...['audit', 'reactions', 'schedules', 'list', 'show', 'orders', 'check', 'profiles', 'depends', 'version'],

@@ -18,7 +18,7 @@ const SETTLED_MS = 10_000
 
 function settle(): void {
   flushCompileCache()
-  // Without this flag, V8 marks the heap constantly under load. It is set after the flush, because cached code is valid only for the flags it was written with.
+  // This flag stops V8 from marking the heap constantly under load. Set it after the flush: cached code is valid only for unchanged flags.
   process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=100')
 }
 

@@ -5,10 +5,10 @@ import { quoteForShell } from '../base/index.ts'
 const FOR_SHELLS =
   /^(?:[A-Za-z_]\w*=|~|\$|(?:cd|export|source|\.|alias|ulimit|umask|eval|exec|set|unset|if|for|while)$)/
 
-/** Matches a whole command line. A space alone is not enough, because a program's path can contain one. */
+/** Matches a "program name" that is clearly a whole command line. A space alone is no proof, because a path can contain one. */
 const SURELY_A_LINE = /^[^/]*\s|\s[-/|&;<>]/
 
-/** A command line in quotes arrives as the name of a single program. */
+/** Whether the command looks as if it needs a shell: it starts with shell syntax, or is a single argument with spaces. */
 export const mayNeedShell = ([program = '', ...rest]: readonly string[]): boolean =>
   FOR_SHELLS.test(program) || (rest.length === 0 && /\s/.test(program))
 
@@ -16,7 +16,7 @@ export const mayNeedShell = ([program = '', ...rest]: readonly string[]): boolea
 export const needsShell = ([program = '', ...rest]: readonly string[]): boolean =>
   FOR_SHELLS.test(program) || (rest.length === 0 && SURELY_A_LINE.test(program))
 
-/** Such as `sh -c 'ls | wc'`. */
+/** Rewrites a command to run through a shell, such as `sh -c 'ls | wc'`. */
 export function wrapInShell([program = '', ...rest]: readonly string[]): string {
   const line = [program, ...(rest.length === 0 ? [] : [quoteForShell(rest)])].join(' ')
   return quoteForShell(['sh', '-c', line])

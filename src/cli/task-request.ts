@@ -18,13 +18,13 @@ import { absolutePath, type CliIo } from './io.ts'
 import { choiceOption, createOptionParser, deadlineOption, repeatableOption } from './options.ts'
 import { plainVariables, type VariableOptions } from './variable-options.ts'
 
-/** The parsed flags. Only those that the command line itself reads are listed. */
+/** The parsed task flags. Only the flags that CLI code reads directly are declared here. */
 export interface TaskFlags extends ArrayOptions, FolderOptions, VariableOptions {
   readonly on?: string | undefined
   readonly machines?: number
   readonly image?: string
   readonly path?: readonly string[]
-  /** Left unparsed, because its meaning depends on the current time. */
+  /** The raw text of `--deadline`. It is parsed later, because its meaning depends on the current time. */
   readonly deadline?: string
 }
 
@@ -63,7 +63,7 @@ export const addTaskArguments = (cli: Cli, command: Command, entry: TaskEntry): 
     .option('--no-project', 'ignore the `populi.project.toml` of this folder or of one above it')
     .passThroughOptions()
 
-/** Secrets, arrays and dependencies need I/O, so the callers add them. @throws CodedError `input.invalid` */
+/** Builds a run request from the flags. Callers add secrets, arrays and dependencies, which need I/O. @throws CodedError `input.invalid` */
 export function buildRunRequest(
   { io, taskOptions }: Pick<Cli, 'io' | 'taskOptions'>,
   options: TaskFlags,

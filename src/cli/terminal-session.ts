@@ -62,7 +62,7 @@ export async function attachTerminal(cli: Cli, task: TaskId): Promise<number> {
   }
 }
 
-/** @param shownBytes how much output was already shown. If given, the local node is restarting and the call retries until it is back. */
+/** Attaches the terminal to a task until it ends. @param shownBytes the output offset to resume at; if set, retries until the local node is back. */
 async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number): Promise<number> {
   const { client, io } = cli
   const left = new AbortController()
@@ -110,7 +110,7 @@ async function tellOpen(cli: Cli, task: TaskId): Promise<number> {
 /** The local terminal while it is attached to a remote command. */
 class Window {
   readonly keys: KeystrokeBuffer | undefined
-  /** Standard input that does not come from the terminal. */
+  /** Piped or redirected standard input; `undefined` if stdin is the terminal. */
   readonly input: PassedInput | undefined
   readonly escaped: Promise<EscapeAction>
   isLeftOpen = false

@@ -17,7 +17,7 @@ export async function* interceptEscapeKeys(
     const keys: number[] = []
     for (const key of piece) {
       if (isHeld && (key === DOT || key === D)) return leave(key === DOT ? 'end' : 'leave-open')
-      // `~~` sends a single tilde.
+      // No escape followed the held-back tilde, so send it now. `~~` sends just one tilde.
       if (isHeld && key !== TILDE && TILDE !== undefined) keys.push(TILDE)
       const isEscape: boolean = !isHeld && isLineStart && key === TILDE
       if (!isEscape) keys.push(key)

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises'
 
-/** Short, because the user is waiting and a healthy node answers within milliseconds. */
+/** How long to wait for an optional result. It is short, because the user is waiting and a healthy node answers within milliseconds. */
 const TIMEOUT_MS = 1000
 
 /** Awaits an optional result. Returns `undefined` on failure or timeout. */

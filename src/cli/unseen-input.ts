@@ -10,7 +10,7 @@ const CANCELS = ['\x03', '\x04']
 const ERASES_ALL = '\x15'
 
 /**
- * Leaves stdin open for further prompts.
+ * Prompts for secrets without echo, and leaves stdin open.
  * @param severalLines builds the error for a multi-line paste. Without it, only the first line is used.
  * @throws CodedError `operation.cancelled`
  */

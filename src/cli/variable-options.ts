@@ -12,7 +12,7 @@ import { repeatableOption } from './options.ts'
 import { printable } from './render/text.ts'
 
 interface Layer {
-  /** `null`: the value comes from this shell. */
+  /** The variables of `--env`. `null` means that the value is read from the CLI's own environment. */
   readonly env?: Readonly<Record<string, string | null>> | undefined
   readonly envFile?: readonly string[] | undefined
   readonly secret?: readonly string[] | undefined
@@ -62,7 +62,7 @@ export async function resolveTaskVariables(io: CliIo, options: VariableOptions):
   }
 }
 
-/** An env file in the folder of a task is not uploaded, because its copies would outlast the task. `--with` overrides that. */
+/** Adds variables and secrets to the request. Env files are not uploaded, unless `--with` names them, because the copies would outlive the task. */
 export async function addTaskVariables<Request extends Pick<RunRequest, 'folder'>>(
   io: CliIo,
   options: VariableOptions,
@@ -89,7 +89,7 @@ export async function collectRetrySecrets(
   options: VariableOptions,
 ): Promise<Pick<RunRequest, 'secretValues'>> {
   const values = new Map(await typedSecrets(cli, taskId, options))
-  // Only a local task record is trusted to name the variables and files to read on this machine.
+  // Use only the local task record. A record from another machine must not decide which variables and files are read here.
   const { secrets = {} } = (await cli.client.tasks()).find((one) => one.taskId === taskId) ?? {}
   const open = Object.entries(secrets).filter(([name]) => !values.has(name))
   for (const [source, named] of Map.groupBy(open, ([, from]) => from)) {
@@ -121,10 +121,10 @@ async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap
   const all = new Map<string, Variable>()
   for (const { envFile = [], secret = [], env = {} } of layers) {
     for (const path of envFile.map((file) => absolutePath(io, file))) {
-      // Pipes are not recorded as a source: a retry cannot reread them, and would block on the terminal at `/dev/stdin`.
+      // Do not record a pipe as the secret's source: a retry cannot read it again, and would hang on `/dev/stdin`.
       const source = /^\/(dev\/(stdin$|fd\/)|proc\/)/.test(path) ? '' : path
       const values = await readEnvFile(path)
-      // A password manager that fails leaves an empty file or pipe.
+      // Warn about an empty env file: it is what a failed password manager command leaves behind.
       if (values.size === 0) await io.stderr.write(`populi: warning: ${printable(path)} has no variables\n`)
       for (const [name, value] of values) all.set(name, { value, source })
     }
@@ -135,7 +135,7 @@ async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap
   return all
 }
 
-/** Detects `--env $TOKEN`, which passes a secret in place of a name. Most tokens contain lowercase letters. */
+/** Whether a supposed variable name may be a secret value, as after `--env $TOKEN`. Most tokens contain lowercase letters. */
 const mayBeValue = (name: string): boolean => /[a-z]/.test(name)
 
 function fromShell({ env }: CliIo, name: string): string {

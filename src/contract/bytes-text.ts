@@ -11,14 +11,14 @@ export function toBase64url(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64url')
 }
 
-/** Decodes a text; `undefined` when it is not the canonical spelling of its bytes. */
+/** Decodes base64url text; `undefined` if it is invalid or not in canonical form. */
 export function fromBase64url(text: string): Uint8Array | undefined {
   if (!BASE64URL.test(text)) return undefined
   const bytes = new Uint8Array(Buffer.from(text, 'base64url'))
   return toBase64url(bytes) === text ? bytes : undefined
 }
 
-/** A field that is text in JSON and bytes in the program, of `bytesMin` to `bytesMax` bytes. */
+/** A schema for `bytesMin` to `bytesMax` bytes, encoded as base64url in JSON. */
 export function base64urlBytesSchema(bytesMin: number, bytesMax = bytesMin) {
   const text = z.string().max(Math.ceil((bytesMax * 4) / 3))
   const bytes = bytesSchema.refine(

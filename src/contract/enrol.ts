@@ -20,7 +20,7 @@ import { base64urlBytesSchema } from './bytes-text.ts'
 const INVITE_ID = /^[a-z2-7]{26}$/
 const MULTIADDR = /^\/[\x21-\x7e]+$/
 
-/** A schema for the ids for which `check` does not throw. */
+/** Builds a schema from an id validator that throws on invalid input. */
 function id<Id extends string>(check: (value: string) => Id, message: string) {
   const isValid = (value: unknown): boolean =>
     typeof value === 'string' && tryOrUndefined(() => check(value)) !== undefined
@@ -52,7 +52,7 @@ export type EnrolRequest = z.output<typeof enrolRequestSchema>
 
 export const enrolAnswerSchema = z.object({
   version: z.literal(1),
-  /** Not secret. The joining machine compares its fingerprint with the one in the invite. */
+  /** The mesh's root public key. The joining machine checks it against the fingerprint in the invite. */
   rootPublicKey: base64urlBytesSchema(32),
   /** Credential and roster, signed with the root key and encrypted for the holder of the invite. */
   sealed: base64urlBytesSchema(1, LIMITS.enrolAnswerBytesMax),

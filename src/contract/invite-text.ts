@@ -3,7 +3,7 @@
  * contains its own length, so its end does not have to be guessed.
  */
 
-/** Size of the length prefix. */
+/** Size of the length prefix at the start of an encoded invite. */
 export const INVITE_LENGTH_BYTES = 2
 /** Size of the trailing checksum. */
 export const INVITE_CHECKSUM_BYTES = 4
@@ -15,7 +15,7 @@ const BEGIN = /populi\d{1,4}\./g
 const LENGTH_CHARS = 3
 
 interface FoundInvite {
-  /** The invite in one piece, starting with `populi`. */
+  /** The invite with line breaks and quoting removed, starting with `populi`. */
   readonly text: string
   /** Whether the invite has its full length. Its content may still be invalid. */
   readonly isWhole: boolean

@@ -10,7 +10,7 @@ export const FLOAT_MAX = 3.4028235e38
 const UNSIGNED = {
   8: { minimum: 0, maximum: 255 },
   32: { format: 'uint32', minimum: 0, maximum: 4_294_967_295 },
-  // A `number` cannot represent this value exactly.
+  // Written as raw JSON, because a `number` cannot hold 2^64 − 1 exactly.
   64: { format: 'uint64', minimum: 0, maximum: rawJson('18446744073709551615') },
 } as const
 

@@ -27,8 +27,8 @@ import { type Refusal, ROUTE_REFUSALS, refusal } from './refusals.ts'
 import type { ObjectShape } from './shape.ts'
 
 /**
- * The tokens that a route accepts. The mesh token and the admin token are always accepted. `worker` also accepts the worker token, and `deliver` the
- * submitter token. `open` needs no token.
+ * A route's access level. `admin` accepts the mesh and admin tokens, `worker` also the worker token, and `deliver` also the submitter
+ * token (but not the worker's). `open` needs no token.
  */
 export type RouteGroup = 'open' | 'worker' | 'deliver' | 'admin'
 
@@ -37,7 +37,7 @@ export interface LegacyRoute {
   readonly path: string
   readonly summary: string
   readonly group: RouteGroup
-  /** The answer to a caller whose token the route does not accept. */
+  /** The 403 response for a token that is not allowed on this route. */
   readonly forbidden: Refusal
   /** `undefined` when the route ignores the request body. */
   readonly request: ObjectShape | undefined
@@ -257,7 +257,7 @@ export const LEGACY_ROUTES = {
   ),
 } as const satisfies Readonly<Record<string, LegacyRoute>>
 
-/** Sent as a header of every answer. The old server sent the same list. */
+/** The value of the `x-populi-feature` header on every response. The legacy server sent the same list. */
 export const LEGACY_FEATURES_HEADER = [
   'mesh-auth-v1',
   'a2a-observe-v1',

@@ -39,7 +39,7 @@ const capabilities = object('TaskCapabilityHints', {
   force_socrates_research: off,
 })
 
-/** Spelt as the legacy server writes them. The legacy CLI spells `train_q_lo_r_a` differently. */
+/** The task kinds, spelled as the legacy server writes them. The legacy CLI spells `train_q_lo_r_a` differently. */
 const taskKind = enumShape(
   'text_infer',
   'image_gen',

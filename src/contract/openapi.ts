@@ -123,7 +123,7 @@ function refusalsOf({ group, request, forbidden, refusals }: LegacyRoute): Schem
   return Object.fromEntries([...references, ...merged])
 }
 
-/** @param refusals must all have the same status. */
+/** Merges error responses into one OpenAPI response. @param refusals must all have the same status. */
 function refusalResponse(refusals: readonly Refusal[]): Schema {
   const sentences = new Set(refusals.map(({ sentence }) => sentence.trim()).filter((text) => text !== ''))
   const description =

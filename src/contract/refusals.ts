@@ -15,18 +15,18 @@ export const refusal = (status: number, sentence = ''): Refusal => ({
 /** A 503 for a missing setting. It has no `Retry-After`, because only the owner can fix the cause. */
 const unconfigured = (sentence: string): Refusal => ({ status: 503, sentence, comeBack: false })
 
-/** Refusals that are possible on every route. */
+/** Error responses that any route can return. */
 export const REFUSALS = {
   unauthorized: refusal(401, 'unauthorized'),
   untrustedNode: refusal(403, 'untrusted node'),
   /** Not part of the legacy interface. Stops DNS rebinding attacks when no token is configured. */
   otherHost: refusal(403, 'populi: without a token only localhost is served under its own name'),
-  /** Not part of the legacy interface. */
+  /** Rejects a local caller without a token that runs under another OS account. Not part of the legacy interface. */
   otherAccount: refusal(
     403,
     'populi: without a token only the account of the node is served; set VOX_MESH_TOKEN, or facade.otherAccounts = true',
   ),
-  /** Not part of the legacy interface. */
+  /** Rejects a caller without a token that could be a guest's sandboxed task. Not part of the legacy interface. */
   guest: refusal(
     403,
     "populi: a guest's task runs on this machine, so callers in a sandbox, a container or an SSH tunnel need a token; set VOX_MESH_TOKEN",
@@ -35,15 +35,15 @@ export const REFUSALS = {
   wrongMethod: refusal(405),
   contentType: refusal(415, 'Expected request with `Content-Type: application/json`'),
   bodyTooLarge: refusal(413, 'Failed to buffer the request body: length limit exceeded'),
-  /** The message of the parser follows this text. */
+  /** A prefix: the JSON parser's error message is appended. */
   notJson: refusal(400, 'Failed to parse the request body as JSON: '),
-  /** The message of the parser follows this text. */
+  /** A prefix: the description of the mismatch is appended. */
   wrongShape: refusal(422, 'Failed to deserialize the JSON body into the target type: '),
   tooLargeForMesh: refusal(413, 'populi: larger than the mesh can hold'),
   tooMany: refusal(429, 'populi: too many requests from this address'),
   /** The mesh is temporarily unavailable. Clients do not treat a 503 as a lost lease. */
   notNow: refusal(503, 'populi: the mesh cannot answer now, try again'),
-  /** Only machines with the role admin serve legacy clients. */
+  /** Returned by a machine without the admin role, because only admins serve legacy clients. */
   notHere: unconfigured(
     'populi: the role of this machine does not allow this request, use the address of a machine with the role admin',
   ),
@@ -56,7 +56,7 @@ const nodeBlank = refusal(400, 'populi: node_id required')
 const claimerUnknown = refusal(403, 'populi: unknown claimer_node_id (join node first)')
 const unknown = refusal(404)
 
-/** Refusals for a claimer that is subject to an admin order. Old clients do not know "retired", so it is reported as quarantine. */
+/** Errors for a node that an admin has barred from work. Legacy clients do not know "retired", so it is reported as quarantined. */
 const stopped = {
   'lease.holder_quarantined': refusal(403, 'populi: claimer node is quarantined'),
   'lease.holder_retired': refusal(403, 'populi: claimer node is quarantined'),

@@ -16,7 +16,7 @@ export const remoteTaskEnvelope = z.looseObject({
   idempotency_key: key,
   task_id: taskNumber,
   payload: z.string(),
-  /** The lease that the sender holds. A sender without a lease may also run the task itself. */
+  /** The id of the sender's lease for this task. If there is none, the sender may be running the task itself too. */
   exec_lease_id: z.string().nullish(),
 })
 export type RemoteTaskEnvelope = z.output<typeof remoteTaskEnvelope>
@@ -32,7 +32,7 @@ export const remoteTaskResult = z.looseObject({
   error: words,
 })
 
-/** The result as it is sent, with all fields present. */
+/** An outgoing task result. Unlike an incoming one, it always has every field. */
 export interface RemoteTaskResult {
   readonly idempotency_key: string
   readonly task_id: number

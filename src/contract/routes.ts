@@ -5,7 +5,7 @@ import { wordsAnswerSchema, wordsConfirmationSchema, wordsInviteSchema, wordsOpe
 
 /** Routes that need no token, except that the metrics routes require one from remote callers. */
 export const ROUTES = {
-  /** Part of the legacy interface. Only shows that the server answers. */
+  /** A liveness check that only shows that the server responds. Part of the legacy interface. */
   health: { method: 'GET', path: '/health', answerText: 'ok\n' },
   /** Not part of the legacy interface. Returns the OpenAPI document. */
   openapi: { method: 'GET', path: '/openapi.json' },
@@ -29,7 +29,7 @@ export const ROUTES = {
     request: wordsOpeningSchema,
     answer: wordsAnswerSchema,
   },
-  /** Not part of the legacy interface. Gives a machine that knows the words an invite. Errors have the form `ErrorBody`. */
+  /** Completes the three-word exchange: verifies the proof and returns the invite. Errors are `ErrorBody`. Not part of the legacy interface. */
   wordsProof: {
     method: 'POST',
     path: '/v1/populi/words/proof',
@@ -40,7 +40,7 @@ export const ROUTES = {
 } as const
 
 type Routes = typeof LEGACY_ROUTES & typeof ROUTES
-/** Method and path of each route. */
+/** The union of all routes as strings, such as `GET /health`. */
 export type RouteName = {
   [Name in keyof Routes]: `${Routes[Name]['method']} ${Routes[Name]['path']}`
 }[keyof Routes]

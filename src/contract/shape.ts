@@ -70,10 +70,10 @@ export const float: Shape<number> = { kind: 'float' }
 export const unsigned = (bits: 8 | 32 | 64): Shape<number> => ({ kind: 'unsigned', bits })
 export const enumShape = (...words: readonly string[]): Shape<string> => ({ kind: 'word', words })
 export const list = <Value>(of: Shape<Value>): Shape<readonly Value[]> => ({ kind: 'list', of })
-/** An object with a count for each name. It is only written, never read. */
+/** A JSON object that maps names to counts. Used only in responses, so it is never parsed. */
 export const counts: Shape<Readonly<Record<string, number>>> = { kind: 'counts' }
 
-/** @param name of the type in the OpenAPI document. */
+/** Describes a JSON object with the given fields. @param name the type's name in the OpenAPI document. */
 export function object<const Of extends Readonly<Record<string, Field>>>(
   name: string,
   fields: Of,

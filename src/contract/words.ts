@@ -7,9 +7,9 @@ const version = z.literal(1)
 
 export const wordsOpeningSchema = z.object({
   version,
-  /** Random, and different for each exchange. */
+  /** A random id for this key exchange. */
   session: base64urlBytesSchema(16),
-  /** The public share of the new machine. */
+  /** The joining machine's public key share. */
   share: base64urlBytesSchema(32),
 })
 export type WordsOpening = z.output<typeof wordsOpeningSchema>
@@ -18,7 +18,7 @@ export const wordsAnswerSchema = z.object({ version, share: base64urlBytesSchema
 export type WordsAnswer = z.output<typeof wordsAnswerSchema>
 
 export const wordsConfirmationSchema = wordsOpeningSchema.extend({
-  /** HMAC-SHA512 with the common key, which only a machine that knows the words can compute. */
+  /** Proves knowledge of the three words: an HMAC-SHA512 with the shared key, which cannot be derived without them. */
   proof: base64urlBytesSchema(64),
 })
 export type WordsConfirmation = z.output<typeof wordsConfirmationSchema>

@@ -3,7 +3,7 @@ import { userInfo } from 'node:os'
 import { tryOrUndefined } from '../base/index.ts'
 import { isFolder } from './find-program.ts'
 
-/** The environment and the folder that commands of this machine get unless their task says otherwise. */
+/** The default environment variables and working directory for commands on this machine. A task can override them. */
 export interface CommandDefaults {
   readonly env: Readonly<Record<string, string>>
   /** The working directory for tasks that specify none. If `undefined`, see `ExecutionSpec.startsAtHome`. */
@@ -16,10 +16,10 @@ export interface CommandDefaults {
 const LOCALE_FILES = ['/etc/locale.conf', '/etc/default/locale']
 
 /**
- * The variables that ssh would set for this account. The node's own variables may be missing or belong to another account, depending on
- * whether it was started by systemd, over ssh, or with `sudo`.
+ * Builds the defaults for commands, with the variables that an ssh login would set. The node's own variables are unreliable: under
+ * systemd, ssh or `sudo`, they may be missing or belong to another account.
  *
- * @param chosen the owner's settings, which override the account's.
+ * @param chosen the configured values, which override the account's.
  * @param node the node's environment, which commands inherit.
  */
 export function readCommandDefaults(

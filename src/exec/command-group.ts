@@ -35,7 +35,7 @@ export class CommandCgroup {
     // An earlier execution with this id may have left its cgroup behind, with a stale OOM kill count.
     this.remove()
     mkdirSync(this.folder)
-    // With the cpu controller enabled, cgroup weights alone divide CPU time between a command and the node.
+    // Apply `nice` as a cgroup weight too: with the cpu controller on, only the weights divide CPU time between a command and the node.
     if (nice !== undefined) ifPossible(() => this.write('cpu.weight.nice', String(nice)))
     if (cores !== undefined) this.write('cpu.max', `${Math.round(cores * PERIOD_MICROS)} ${PERIOD_MICROS}`)
     if (memoryMib === undefined) return
@@ -60,12 +60,12 @@ export class CommandCgroup {
     return `${CGROUPS_FOLDER}${controlGroupOf(pid) ?? ''}/`.startsWith(`${this.folder}/`)
   }
 
-  /** Unlike a scan of the process table, this check also sees processes that `hidepid` hides from this account. */
+  /** Whether the cgroup has no processes. Unlike a scan of the process table, this also sees processes hidden by `hidepid`. */
   get isEmpty(): boolean {
     return this.counter('cgroup.events', 'populated') === 0
   }
 
-  /** `undefined` when the kernel has killed no process of the group for lack of memory. */
+  /** The cause of an OOM kill in this cgroup: its own limit, or the machine's memory. `undefined` if there was no OOM kill. */
   get shortage(): OomKillCause | undefined {
     if (this.counter('memory.events', 'oom_kill') === 0) return undefined
     return this.counter('memory.events', 'oom') > 0 ? 'limit' : 'machine'
@@ -84,7 +84,7 @@ export class CommandCgroup {
   }
 
   private write(file: string, value: string): void {
-    // The kernel refuses to open `cgroup.kill` for reading, and a missing file must not be created.
+    // Open write-only and without O_CREAT: `cgroup.kill` cannot be opened for reading, and a missing file must not be created.
     const descriptor = openSync(join(this.folder, file), constants.O_WRONLY)
     try {
       writeFileSync(descriptor, value)
@@ -93,7 +93,7 @@ export class CommandCgroup {
     }
   }
 
-  /** Only a missing file counts as 0. Other errors are thrown, because assuming 0 could falsely prove termination. */
+  /** Reads a counter from a cgroup file, or 0 if the file is missing. Other errors throw, because a false 0 would report live processes as gone. */
   private counter(file: string, name: string): number {
     try {
       const lines = readFileSync(join(this.folder, file), 'latin1').split('\n')
@@ -105,7 +105,7 @@ export class CommandCgroup {
   }
 }
 
-/** Recursive, because the command may have created child cgroups. */
+/** Removes a cgroup recursively, because the command may have created child cgroups. */
 function removeTree(folder: string): void {
   for (const entry of readdirSync(folder, { withFileTypes: true }))
     if (entry.isDirectory()) removeTree(join(folder, entry.name))
@@ -116,6 +116,6 @@ function ifPossible(change: () => void): void {
   try {
     change()
   } catch {
-    // Safe to ignore: the proof of termination relies only on `isEmpty`.
+    // Safe to ignore, because only `isEmpty` is used to confirm that the processes have exited.
   }
 }

@@ -19,7 +19,7 @@ interface ProgramStart {
   readonly argv: readonly [string, ...string[]]
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string | undefined
-  /** The command reads its input from a pipe instead of `/dev/null`. */
+  /** Whether the command's stdin is a pipe. Otherwise it is `/dev/null`. */
   readonly fed: boolean
   readonly terminal?: TerminalStart | undefined
   readonly nice?: number | undefined
@@ -39,7 +39,7 @@ export interface CommandInput {
   readonly isTyped: boolean
   /** Bytes that are in the pipe and that the command has not read. */
   unread(): number
-  /** Call this after all of the command's processes have exited. */
+  /** Releases the pipe. Call only after all of the command's processes have exited. */
   close(): void
 }
 
@@ -118,7 +118,7 @@ class LibraryStarter {
     }
   }
 
-  /** The read end stays open, so that unread input can still be measured after the write end is closed. */
+  /** Wraps the command's stdin pipe. The read end is kept open, so that unread bytes can be counted even after the write end closes. */
   private inputOf({ readEnd, writeEnd }: Pipe): CommandInput {
     return {
       pipe: new Socket({ fd: writeEnd, readable: false, writable: true }),
@@ -139,7 +139,7 @@ class LibraryStarter {
     }
   }
 
-  /** Checks all children, because the kernel merges SIGCHLD signals that arrive together. */
+  /** Reaps all children that have exited. One SIGCHLD can stand for several exits, because the kernel merges them. */
   private poll(): void {
     for (const end of this.library.endsOf(this.running.keys())) {
       this.running.get(end.pid)?.({ ...nameSignal(end), usage: usageOf(end) })
@@ -162,12 +162,12 @@ function outputOf(
   return { stdout: out, stderr: out === shown ? Readable.from([]) : shown }
 }
 
-/** Keystrokes count as read once they are written to the terminal. */
+/** Uses the terminal as the command's input. Keystrokes count as read as soon as they are written to it. */
 function keysOf(terminal: PseudoTerminal | undefined): CommandInput | undefined {
   return terminal && { pipe: terminal.keys, isTyped: true, unread: () => 0, close: () => undefined }
 }
 
-/** Peak memory is reported only if it exceeds the guardian's, because a lower value may be inherited from the guardian. */
+/** A command's CPU time and peak memory. A peak no higher than the guardian's is omitted, because it may be inherited from the guardian. */
 function usageOf({ cpuMs, peakKib }: ProcessExit): CommandUsage {
   const isOwn = peakKib > process.resourceUsage().maxRSS + KiB
   return { cpuMs: Math.round(cpuMs), ...(isOwn && { peakMemoryMib: Math.ceil(peakKib / KiB) }) }

@@ -31,7 +31,7 @@ export const NO_DELEGATION: CgroupDelegation = { folder: undefined, blockers: ['
 
 const CONTROLLERS = ['memory', 'cpu'] as const
 
-/** Call this before the node starts other processes. Never rejects, because a node can work without resource limits. */
+/** Prepares the cgroup that systemd delegated to the node. Call before starting any child process. Never rejects: limits are optional. */
 export async function claimDelegatedCgroup(
   logger: Logger,
   host: CgroupHost = THIS_MACHINE,

@@ -22,24 +22,24 @@ export interface ExecutionSpec {
   /** The standard input. Without one, the command reads from `/dev/null`. */
   readonly input?: InputSource | undefined
   readonly terminal?: TerminalStart | undefined
-  /** Limits need a cgroup. If none can be created, the command does not start. */
+  /** CPU and memory limits. They require a cgroup; if none can be created, the command does not start. */
   readonly limits?: CommandLimits | undefined
-  /** Variables that the command gets only if neither its task, the settings nor the environment of the node have them. */
+  /** Fallback environment variables. The task, the settings and the node's environment all override them. */
   readonly defaultEnv?: Readonly<Record<string, string>> | undefined
   /** Defaults to the node's nice value. */
   readonly nice?: number | undefined
   /** Host paths that a container or sandbox must mount at the same location. */
   readonly folders?: readonly TaskFolder[] | undefined
   readonly container?: ContainerSpec | undefined
-  /** The command is an engine's client for this container, which it either starts (`isOwn`) or enters. */
+  /** Set if the command is the docker or podman client for container `name`. It starts the container if `isOwn`, and otherwise execs into it. */
   readonly client?: { readonly name: string; readonly isOwn: boolean } | undefined
-  /** See `containers/wrappers.ts`. */
+  /** Puts `docker` and `podman` wrappers on the command's `PATH`, to track the containers it starts (`containers/wrappers.ts`). */
   readonly hasWrappers?: boolean | undefined
   /** The command gets only `env` and the marker variables, and inherits nothing from the node or the machine. */
   readonly isIsolated?: boolean | undefined
-  /** Without these terms, the command ends with its node. */
+  /** Lets the command keep running while the node restarts. If unset, the command ends with the node. */
   readonly survival?: SurvivalTerms | undefined
-  /** Starts nothing, but takes over the `Survivor` with this id. */
+  /** Reattaches to the command with this id that survived a node restart, instead of starting a new one. */
   readonly isResumed?: boolean | undefined
 }
 
@@ -58,7 +58,7 @@ export interface DeviceFile {
 
 export interface ContainerSpec {
   readonly image: string
-  /** Pins the image, because its name may since have moved to another image. */
+  /** The id of the exact image to run, because the tag in `image` may have moved since it was resolved. */
   readonly imageId?: string | undefined
   /** Runs the command in the existing container of the given execution. */
   readonly inside?: ExecutionId | undefined
@@ -67,7 +67,7 @@ export interface ContainerSpec {
   /** NVIDIA GPUs by UUID. AMD GPUs are passed as `deviceFiles`. */
   readonly gpus?: readonly string[] | undefined
   readonly deviceFiles?: readonly DeviceFile[] | undefined
-  /** The variables that the engine must not store. */
+  /** The names of secret environment variables, which the engine must not write to disk. */
   readonly secretNames?: readonly string[] | undefined
   /** For guest tasks: drops almost all capabilities and mounts named paths read-only. */
   readonly isConfined?: boolean | undefined
@@ -101,13 +101,13 @@ export interface CommandInputSink {
 /** Provides the standard input of a command. */
 export interface InputSource {
   opened(command: CommandInputSink): void
-  /** Reports the total bytes that the command has read. The final total is reported before the execution ends. */
+  /** Called with the total bytes that the command has read so far. The last call comes before the execution ends. */
   read(bytes: number): void
 }
 
 /**
- * Times on the boot clock (`SystemClock.now()`), which all processes of a machine share. They are absolute, so time
- * that a command spends waiting in a pipe counts. `termAt` is at or before `killAt`.
+ * When to stop a command, as absolute times on the boot clock (`SystemClock.now()`), which all processes of a machine share. A delay in
+ * delivering the deadline therefore does not extend it. `termAt` is at or before `killAt`.
  */
 export interface ExecutionDeadline {
   /** When the command gets SIGTERM. */
@@ -136,7 +136,7 @@ export interface ExecutionEnd {
   readonly exitCode: number | undefined
   readonly signal: string | undefined
   readonly cause: ExitCause
-  /** True only when it is proven that no process of the execution is left. */
+  /** Whether all processes of the execution are confirmed to have exited. */
   readonly quiet: boolean
   /** The known processes of the execution, main process first. Used to check whether the GPU driver still has work for them. */
   readonly processes?: readonly ProcessIdentity[]
@@ -149,10 +149,10 @@ export interface ExecutionEnd {
    * with `exited`, when a function failed: `function.failed`, `function.host_lost`, `limit.exceeded`.
    */
   readonly error?: ErrorShape
-  /** The kernel killed a process for lack of memory. This is known only of commands with limits. */
+  /** Set if the kernel's OOM killer ended a process. Detected only for commands with limits. */
   readonly shortage?: OomKillCause
   readonly usage?: CommandUsage
-  /** The guardian has seen the container's processes, so it would also detect any that survive. */
+  /** Whether the container's processes were visible to the guardian. Only then can it confirm that none survived. */
   readonly sawContainer?: boolean
   /** When TERM was sent, if all processes then ended without KILL. A file that is newer was written by a process that handled TERM. */
   readonly termUnixMs?: number
@@ -173,10 +173,7 @@ export interface UnkillableProcess extends LeftoverProcess {
 
 export type OutputStream = 'stdout' | 'stderr'
 
-/**
- * Takes one piece of output, in order within each stream. The next piece comes when the promise settles, so a slow
- * reader makes the command wait. A rejection ends the execution.
- */
+/** Receives output chunks, in order per stream. The returned promise applies backpressure to the command; a rejection ends the execution. */
 export type OutputReader = (stream: OutputStream, chunk: Uint8Array) => Promise<void>
 
 export interface Execution {
@@ -201,9 +198,6 @@ export interface Execution {
 
 /** An execution whose input the node writes. */
 export interface ExecutionWithInput extends Execution {
-  /**
-   * Writes to the command's input under a new deadline: both reach the command or neither does. Call it only after the
-   * command has started. It has no effect once the command was told to end.
-   */
+  /** Atomically writes to the command's stdin and sets a new deadline. Call only after the start. Ignored once the command is being stopped. */
   feed(bytes: Uint8Array, deadline: ExecutionDeadline): void
 }

@@ -41,7 +41,7 @@ import { endProcesses, type OrphanOwner, type ProcessScan, ProcessSearch } from 
 export const POLL_MS = 50
 
 const SAVING_POLL_MS = 10
-/** How long before KILL an engine is told to stop the containers that a command has started. */
+/** How long before SIGKILL the engine is asked to stop the containers that the command started. */
 const ENGINE_LEAD_MS = 750
 
 type EndCause = Exclude<EndedEvent['cause'], 'spawn-failed'>
@@ -49,7 +49,7 @@ type EndCause = Exclude<EndedEvent['cause'], 'spawn-failed'>
 interface ExecutionParts {
   readonly clock: Clock
   readonly send: (event: GuardianEvent) => void
-  /** See `ProcessCriteria.ownerOfOrphan`. */
+  /** Decides whether an orphaned process belongs to this execution (see `ProcessCriteria.ownerOfOrphan`). */
   readonly ownerOfOrphan: (orphan: ProcessInfo) => OrphanOwner
   readonly containers: CommandContainers
 }
@@ -78,7 +78,7 @@ export class GuardedExecution {
   private exit: Pick<EndedEvent, 'exitCode' | 'signal' | 'usage'> = {}
   private isSessionLowered = false
   private deadline: ExecutionDeadline
-  /** `undefined` while the command runs and was not told to end. */
+  /** Why the execution is ending; `undefined` while it runs normally. */
   private cause: EndCause | undefined
   private interruption: Interruption | undefined
   private graceEndsAt: BootMs | undefined
@@ -126,7 +126,7 @@ export class GuardedExecution {
     send({ kind: 'started', executionId, ...identity })
   }
 
-  /** Called every `POLL_MS`. Reads the clock each time, because timers pause during suspend. */
+  /** Enforces the deadline and polls the command's I/O every `POLL_MS`. It reads the clock, because timers pause during suspend. */
   poll(): void {
     const now = this.clock.now()
     if (now >= this.deadline.killAt) this.kill('deadline')
@@ -198,7 +198,7 @@ export class GuardedExecution {
     const { pid, startTicks } = this.leader
     if ([orphan.pid, orphan.group, orphan.session].includes(pid) || this.search.knows(orphan)) return 'ours'
     if (this.controlGroup?.holds(orphan.pid) === true) return 'ours'
-    // An execution that is being killed has no processes to protect, so it need not claim the orphan.
+    // Any orphan younger than the command could be its own, so `unclear` protects it. That is pointless once the command is being killed.
     return startTicks <= orphan.startTicks && !this.killing ? 'unclear' : 'strange'
   }
 
@@ -207,13 +207,13 @@ export class GuardedExecution {
     return this.search.members.filter(isAlive)
   }
 
-  /** Sends KILL at once. If the execution is already ending, its cause stays. */
+  /** Sends SIGKILL at once. `cause` is ignored if the execution is already ending for another reason. */
   kill(cause: EndCause, seen?: ProcessScan): void {
     this.cause ??= cause
     if (this.killing) return
     this.killing = true
     const isClosed = this.containers.closeGate()
-    // A scan taken before the gate was closed may have missed a container that was starting.
+    // For a container, scan again: the earlier scan may have missed a container that started just before `closeGate`.
     const first = this.command.client === undefined ? seen : undefined
     // An error of this search (for example, no file descriptor left) is deliberately not caught: guessing could report
     // a false proof of termination. The guardian ends instead, and the node takes over.
@@ -263,14 +263,14 @@ export class GuardedExecution {
     this.cause = cause
     // Scan before signalling, while parent links are still intact. The search remembers the processes it finds.
     const { found } = await this.search.scan()
-    // A shell with a terminal ignores TERM, and each of its jobs has a group of its own.
+    // With a terminal, send SIGHUP to every process group: an interactive shell ignores SIGTERM, and each of its jobs has its own group.
     const hasTerminal = this.terminal !== undefined
     const inner = this.containers.groupsIn(found)
     const outer = hasTerminal ? new Set(found.map(({ group }) => group)) : [this.leader.pid]
     const groups = inner.length > 0 ? inner : outer
     for (const group of groups) {
       sendSignal(-group, hasTerminal ? 'SIGHUP' : 'SIGTERM')
-      // A stopped process handles a signal only after it continues.
+      // Also send SIGCONT, because a stopped process cannot handle the signal until it resumes.
       sendSignal(-group, 'SIGCONT')
     }
     // Rounded up, because file times have fractions of a millisecond.
@@ -294,8 +294,8 @@ export class GuardedExecution {
   }
 
   /**
-   * The main process has ended after INT. A wrapper such as `flock` dies of INT at once, while its child is still saving.
-   * A background job of a shell ignores INT, and is not waited for.
+   * If SIGINT killed the main process, waits for the processes that handle SIGINT: a wrapper such as `flock` dies at once, while its
+   * child is still saving. A shell's background jobs ignore SIGINT and are not waited for.
    */
   private async letSave({ handlers }: Interruption): Promise<void> {
     const saving = this.exit.signal === 'SIGINT' ? handlers : []
@@ -324,7 +324,7 @@ export class GuardedExecution {
     this.kill(cause, poll)
   }
 
-  /** @returns the scan at which `isOver` was true; `undefined` when KILL was sent before. */
+  /** Scans the execution's processes until `isOver` accepts them. @returns that scan, or `undefined` if SIGKILL was sent first. */
   private async pollUntil(
     isOver: (found: ProcessScan['found']) => boolean,
   ): Promise<ProcessScan | undefined> {

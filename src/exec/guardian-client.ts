@@ -34,7 +34,7 @@ const NICE_MAX = 19
 interface InheritedCommand {
   readonly guardian: GuardianProcess
   readonly leader: ProcessIdentity
-  /** Resolves when the guardian has died and the command was ended without it. */
+  /** Resolves if the command's guardian dies, once the node has killed the command itself. */
   readonly lost: Promise<LeftoverExecution | undefined>
 }
 
@@ -44,13 +44,13 @@ interface GuardianClientInit {
   readonly logger: Logger
   /** Time from TERM to KILL when an execution is told to end, in milliseconds. The deadline may cut it short. */
   readonly stopGraceMs: number
-  /** Not applied to functions, which belong to the program that registered them. */
+  /** The default environment and folder for commands. Not applied to functions, which belong to the program that registered them. */
   readonly commandDefaults?: CommandDefaults
   /** The default `PATH` for commands. */
   readonly searchPath?: { readonly current: string } | undefined
   /** Added to the node's nice value for commands. Commands with a terminal are exempt, so that they stay responsive. */
   readonly nice?: number
-  /** See `Delegation.folder`. */
+  /** The path of the cgroup that systemd delegated to the node, if any. */
   readonly delegated?: string | undefined
   readonly unit?: ServiceUnit | undefined
 }
@@ -64,17 +64,14 @@ export class GuardianClient implements Survivors {
   readonly directory: string
   readonly nodeGuard = new NodeGuard((command) => this.tellNodeGuard(command))
   private readonly executions = new Map<ExecutionId, TrackedExecution>()
-  /** The commands that outlive this node and are not released. */
+  /** The executions that may keep running after this node process exits. An entry stays until `release` is called. */
   private readonly surviving = new Set<ExecutionId>()
-  /** The surviving commands that run under the guardians of earlier nodes. */
+  /** Commands that survived a node restart and still run under a guardian from before that restart. */
   private readonly inherited = new Map<ExecutionId, InheritedCommand>()
   private readonly earlier = new Set<GuardianProcess>()
   private phase: 'new' | 'started' | 'stopping' = 'new'
   private guardian: GuardianProcess | undefined
-  /**
-   * Replaces a lost guardian. It is set from the loss until the next guardian is ready, so only one replacement runs at
-   * a time.
-   */
+  /** The replacement of a dead guardian, while it is in progress. Ensures that only one replacement runs at a time. */
   private recovery: Promise<void> | undefined
   private leftoversInit: LeftoversInit | undefined
 
@@ -84,10 +81,10 @@ export class GuardianClient implements Survivors {
   }
 
   /**
-   * Attaches to the guardians of earlier nodes, ends the commands that have none, and starts a guardian for new commands.
+   * Reconnects to guardians from before the node's restart, kills commands whose guardian has died, and starts a guardian for new
+   * commands.
    *
-   * @returns the executions that were left, according to the journal. Those that are not terminated are tried again at the
-   *   next start.
+   * @returns the leftover executions found in the journal. Any that could not be killed are retried at the next start.
    * @throws CodedError `exec.unsupported_system`, `exec.guardian_lost`, `store.write_failed`
    */
   async start(): Promise<readonly LeftoverExecution[]> {
@@ -198,7 +195,7 @@ export class GuardianClient implements Survivors {
     }
   }
 
-  /** An earlier guardian exits by itself when its last command is released. Otherwise it was lost. */
+  /** Kills the remaining commands of an inherited guardian that has exited. If there are any, it crashed: normally it exits after the last release. */
   private async endCommandsOf(guardian: GuardianProcess): Promise<readonly LeftoverExecution[]> {
     const traces = [...this.inherited].flatMap(([executionId, one]) =>
       one.guardian === guardian ? { executionId, leader: one.leader } : [],
@@ -215,7 +212,7 @@ export class GuardianClient implements Survivors {
   private workApartFrom(lost: readonly Pick<LeftoverExecution, 'executionId'>[]): GuardedWork {
     const ids = new Set(lost.map(({ executionId }) => executionId))
     return {
-      // A guardian that this node is just starting is known only as its child.
+      // A guardian that is still starting is not registered yet, so recognize it as a child process without an execution marker.
       isGuardian: ({ pid, parent }) =>
         (parent === process.pid && executionOfProcess(pid) === undefined) ||
         [...this.earlier].some((one) => one.pid === pid),
@@ -307,7 +304,7 @@ export class GuardianClient implements Survivors {
   }
 
   private onEvent(event: GuardianEvent, from: GuardianProcess): void {
-    // An earlier guardian may still report an attached command whose id is in use again.
+    // Ignore events from a guardian that does not own the execution: an old guardian may still report on an id that has been reused.
     if ('executionId' in event && this.guardianOf(event.executionId) !== from) return
     switch (event.kind) {
       case 'started': {

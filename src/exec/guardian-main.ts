@@ -22,13 +22,13 @@ import { commandSchema, GUARDIAN_PROTOCOL, type GuardianEvent } from './protocol
 const SOCKET_POLL_MS = 1000
 const SERVICE_POLL_MS = 2000
 
-/** Set while a node is connected. */
+/** Writes events to the node; `undefined` while no node is connected. */
 let events: FrameWriter | undefined
 let server: Server | undefined
 let isShuttingDown = false
 const send = (event: GuardianEvent): void => events?.write(event)
 
-// Not `process.stdout`: its writes block on some systems and kinds of pipe, and then a stopped node would also stop the deadlines.
+// Avoids `process.stdout`, whose writes can block on some systems. A hung node would then keep the guardian from enforcing deadlines.
 const eventPipe = new Socket({ fd: 1, readable: false, writable: true }).on('error', () => undefined)
 events = new FrameWriter(eventPipe)
 
@@ -46,7 +46,7 @@ const openLibrary = (): CLibrary => {
 }
 const guardian = new Guardian({
   directory,
-  // If the node has already died, the parent is another process that adopts orphans. That process must never be killed.
+  // Check that the parent is still the node. If the node has died, another process has adopted the guardian and must never be killed.
   node: process.ppid === nodePid ? readProcess(nodePid) : undefined,
   journal: new ExecutionJournal(directory),
   start: createCommandStarter((message) => send({ kind: 'warning', message }), openLibrary),
@@ -66,7 +66,7 @@ function shutDown(): void {
   void guardian.shutDown().then(exit)
 }
 
-/** Serves one node until it is gone. */
+/** Handles the messages of one node process until it disconnects. */
 async function serve(commands: Socket, to: Socket): Promise<void> {
   if (commands.destroyed) return
   events = new FrameWriter(to)
@@ -76,7 +76,7 @@ async function serve(commands: Socket, to: Socket): Promise<void> {
     (command) => {
       if (command.kind === 'shut-down') return shutDown()
       guardian.handle(command)
-      // A later node gives new commands to its own guardian.
+      // After a node restart, exit once idle: the restarted node runs new commands under a new guardian.
       if (to !== eventPipe && guardian.isIdle) exit()
     },
     (error) => {
@@ -110,7 +110,7 @@ function listen(): void {
       message: `tasks will end with this node, because the guardian has no socket: ${error}`,
     })
   }
-  // A node waits for its turn, so that every message of the one before it has been handled.
+  // Serve connections one at a time, so that all messages of the previous node process are handled first.
   server = createServer((socket) => {
     socket.on('error', () => undefined)
     serving = serving.then(() => serve(socket, socket))
@@ -122,21 +122,20 @@ function listen(): void {
   }
 }
 
-// A service manager sends TERM to the whole control group, and a closing terminal sends HUP. A running node decides how to react,
-// and needs the guardian until it has stopped.
+// Ignore signals while the node runs, because it needs the guardian until it has stopped. A service manager sends SIGTERM to the whole
+// cgroup, and a closing terminal sends SIGHUP.
 for (const signal of ['SIGINT', 'SIGHUP'] as const) process.on(signal, () => undefined)
 process.on('SIGTERM', () => events ?? shutDown())
 process.stderr.on('error', () => undefined)
 
 let serving = serve(new Socket({ fd: 0, readable: true, writable: false }), eventPipe).then(() => {
   if (service.length > 0) void watchService()
-  // Without its socket, as after the data directory was deleted, no node can ever find this guardian.
+  // Exit when idle, or when the socket file is gone (as when the data directory was deleted), because no node could reconnect.
   setInterval(() => {
     if (guardian.isIdle) exit()
     if (events === undefined && !existsSync(socketPath)) shutDown()
   }, SOCKET_POLL_MS)
 })
 
-// With `NODE_COMPILE_CACHE` set, Node writes the cache when a process ends normally, which a guardian seldom does. With
-// the cache, the next guardian needs 65 MiB instead of 95.
+// Write the compile cache now: Node.js does so only on a normal exit, which is rare here. It cuts the next guardian's memory from 95 to 65 MiB.
 flushCompileCache()

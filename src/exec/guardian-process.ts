@@ -14,7 +14,7 @@ import { guardianEnvironment } from './markers.ts'
 import { eventSchema, type GuardianCommand, type GuardianEvent, type SurvivorEvent } from './protocol.ts'
 import { findRestriction, planScope, type ServiceUnit } from './service-unit.ts'
 
-/** `.ts` in the repository, `.js` in the package. */
+/** The path of the guardian's entry script: `.ts` in the repository, `.js` in the package. */
 const PROGRAM = fileURLToPath(new URL(`./guardian-main${import.meta.url.slice(-3)}`, import.meta.url))
 
 /**
@@ -32,7 +32,7 @@ const LEAVE_MS = 10_000
 interface GuardianProcessInit {
   readonly directory: string
   readonly owner: string
-  /** See `Delegation.folder`. */
+  /** The path of the cgroup that systemd delegated to the node, if any. */
   readonly delegated: string | undefined
   readonly unit?: ServiceUnit | undefined
   readonly logger: Logger
@@ -45,23 +45,23 @@ type AttachInit = Omit<GuardianProcessInit, 'owner' | 'delegated' | 'unit'>
 
 type GuardianChild = ChildProcessByStdio<Writable, Readable, Readable>
 
-/** The pipes of a child, or the socket of an earlier node's guardian. */
+/** A connection to a guardian: stdio pipes if this process spawned it, or a socket if it is from before a node restart. */
 interface GuardianLink {
   readonly pid: number | undefined
   readonly commands: Writable
   readonly events: Readable
   readonly closed: Promise<void>
   readonly kill: () => void
-  /** Closes the link, and lets this process exit without the guardian. */
+  /** Disconnects and leaves the guardian running, so that this process can exit. */
   readonly drop: () => void
 }
 
-/** The guardian as the node sees it. It is pinged while it is needed. */
+/** The node's handle to a guardian process. While the guardian has work, it is pinged to detect a hang. */
 export class GuardianProcess {
   /** Resolves when the process has ended and every event that it sent was handled. */
   readonly closed: Promise<void>
   readonly survivors: SurvivorEvent[] = []
-  /** See `Delegation.folder`. */
+  /** The path of the delegated cgroup that this guardian uses, if any. */
   delegated: string | undefined
   /** Whether it has a systemd scope of its own, and so outlives the node's service. */
   hasScope = false
@@ -111,12 +111,12 @@ export class GuardianProcess {
       .promise
   }
 
-  /** Connects to the guardians that earlier nodes have left. Those that hang or speak an unknown protocol are killed. */
+  /** Reconnects to the guardians left running by earlier runs of the node. Kills any that hang or use an unknown protocol. */
   static async attachAll(init: AttachInit): Promise<GuardianProcess[]> {
     const attaching = listGuardians(init.directory).map((identity) => {
       const path = guardianSocketPath(init.directory, identity)
       const guardian = new GuardianProcess(linkToSocket(path, identity), init)
-      // The guardian answers only when the attached commands of the last node have ended, and its memory may be swapped out.
+      // Allow extra time for the first reply: the guardian first ends the previous node's attached commands, and may be swapped out.
       guardian.silentPings = -2 * SILENT_PINGS_MAX
       return guardian.ready.promise.catch(() => rmSync(path, { force: true }))
     })
@@ -171,13 +171,13 @@ export class GuardianProcess {
     return this.commands.queuedBytes === 0
   }
 
-  /** Sends KILL. The caller has to end the commands that the guardian had started. */
+  /** Kills the guardian with SIGKILL. The caller must then end the commands that the guardian had started. */
   kill(reason: string): void {
     this.logger.error({ guardian: this.pid, reason }, 'the guardian is killed')
     this.link.kill()
   }
 
-  /** Leaves the guardian and its commands to the next node. */
+  /** Disconnects and leaves the guardian and its commands running, so that the node can reconnect after a restart. */
   async detach(): Promise<void> {
     await this.flushed()
     this.hasEnded = true
@@ -193,7 +193,7 @@ export class GuardianProcess {
     clearTimeout(overdue)
   }
 
-  /** Pings from the first command until the guardian is idle. */
+  /** Starts pinging the guardian, if not already doing so. The pings stop when the guardian is idle. */
   private keepWatch(): void {
     if (this.hasEnded) return
     this.watch ??= setInterval(() => {

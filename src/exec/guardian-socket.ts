@@ -1,4 +1,4 @@
-/** The sockets on which guardians wait for a later node. Their folder is open to its owner only. */
+/** The Unix sockets through which a restarted node reconnects to running guardians. Only the owner can access their folder. */
 import { closeSync, openSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { type ProcessIdentity, pathOfOpenFile } from '../os/index.ts'
@@ -18,7 +18,7 @@ export function listGuardians(directory: string): readonly ProcessIdentity[] {
   })
 }
 
-/** @param open binds or connects at once. A path that is too long for a socket is reached through a descriptor of its folder. */
+/** Calls `open` with a path short enough for a Unix socket, using the folder's file descriptor if needed. @param open must bind or connect at once. */
 export function withShortPath<Opened>(path: string, open: (path: string) => Opened): Opened {
   if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return open(path)
   const folder = openSync(dirname(path), 'r')

@@ -34,11 +34,11 @@ interface GuardianInit {
   readonly directory: string
   readonly journal: ExecutionJournal
   readonly start: CommandStarter
-  /** See `Delegation.folder`. */
+  /** The path of the cgroup that systemd delegated to the node, if any. */
   readonly delegated: string | undefined
   readonly clock: Clock
   readonly send: (event: GuardianEvent) => void
-  /** Opens the socket for a later node. */
+  /** Starts listening on the socket through which a restarted node reconnects. */
   readonly listen: () => void
 }
 
@@ -47,19 +47,17 @@ export class Guardian {
   private readonly init: GuardianInit
   private readonly executions = new Map<ExecutionId, GuardedExecution>()
   /**
-   * Ended executions with a process that still hangs in a driver. Such a process has lost its memory, and thus its markers, and must not
-   * be attributed to another execution.
+   * Ended executions that still have a process stuck in a driver. Kept so that the process, whose environment markers are gone, is not
+   * attributed to another execution.
    */
   private readonly lingering = new Set<GuardedExecution>()
-  /** Stays after the end of a command, until the node has released it. */
+  /** The commands that may outlive the node. An entry stays even after its command ends, until the node releases it. */
   private readonly survivors = new Map<ExecutionId, SurvivingCommand>()
   private readonly call: EngineCall
   private readonly started: StartedContainers
   private pollTimer: NodeJS.Timeout | undefined
   private leaving = false
-  /**
-   * When the guardian has to kill the node itself, because a function call in it may not outlive its lease (ADR 0014).
-   */
+  /** The deadline for killing the node process. Function tasks run inside that process and must not outlive their leases (ADR 0014). */
   private nodeGuard: { readonly killAt: BootMs; readonly label: string } | undefined
 
   constructor(init: GuardianInit) {
@@ -69,7 +67,7 @@ export class Guardian {
     this.started = new StartedContainers(init.directory, readGuardianOwnerId(), this.call)
   }
 
-  /** A command about an execution that has already ended has no effect. */
+  /** Handles a message from the node. Messages about an execution that has already ended are ignored. */
   handle(command: Exclude<GuardianCommand, { kind: 'shut-down' }>): void {
     const survivor = 'executionId' in command ? this.survivors.get(command.executionId) : undefined
     switch (command.kind) {
@@ -109,7 +107,7 @@ export class Guardian {
     }
   }
 
-  /** Whether no command runs, and no outcome waits for a node. */
+  /** Whether no command is running and no result is waiting to be collected by a node. */
   get isIdle(): boolean {
     return this.executions.size + this.survivors.size === 0
   }
@@ -131,7 +129,7 @@ export class Guardian {
     for (const survivor of this.survivors.values()) this.init.send(survivor.describe())
   }
 
-  /** Kills the commands that need their node, without a grace period (ADR 0006). Resolves when they have terminated, or on timeout. */
+  /** Kills the commands that may not outlive the node, with no grace period (ADR 0006). Resolves when they have exited, or on timeout. */
   async onNodeGone(maySurvive: boolean): Promise<void> {
     this.leaving = true
     if (!maySurvive) this.survivors.clear()
@@ -141,7 +139,7 @@ export class Guardian {
     await Promise.all(attached.map((execution) => execution.quiet))
   }
 
-  /** Like `onNodeGone`, and ends the other commands with their grace period. */
+  /** Ends all commands. Those that may outlive the node get their grace period; the others are killed at once. */
   async shutDown(): Promise<void> {
     for (const survivor of this.survivors.values()) survivor.end()
     await Promise.all([this.onNodeGone(true), ...[...this.executions.values()].map(({ quiet }) => quiet)])
@@ -204,7 +202,7 @@ export class Guardian {
     const isTerminated = await execution.quiet
     if (isTerminated) clearTimeout(record)
     if (isTerminated && isRecorded) this.journaled(() => journal.remove(executionId))
-    // Record the surviving processes for a retry at the next start, when nothing else may link them to the execution.
+    // Journal the processes that could not be killed, so that the next start retries. By then, nothing else may link them to the execution.
     if (!isTerminated)
       this.journaled(() =>
         journal.add({ executionId, leader: spawned.identity, remaining: execution.remaining }),
@@ -267,7 +265,7 @@ export class Guardian {
     sendSignal(node.pid, 'SIGKILL')
   }
 
-  /** A failed journal write (such as a full disk) is only a warning, because the environment markers find the same processes, at a higher cost. */
+  /** Runs a journal write, and only warns if it fails (such as on a full disk). The environment markers can still find the processes, more slowly. */
   private journaled(write: () => void): void {
     try {
       write()

@@ -25,7 +25,7 @@ export class InputPump {
     if (this.waiting.length === 1) this.writeNext()
   }
 
-  /** No more input follows. */
+  /** Closes the command's stdin once all queued chunks are written. */
   end(): void {
     this.isEnded = true
     if (this.waiting.length === 0) this.input.pipe.end()
@@ -38,7 +38,7 @@ export class InputPump {
     this.tell(readBytes)
   }
 
-  /** Call this after all of the command's processes have exited. */
+  /** Reports the final byte count and closes the input. Call only after all of the command's processes have exited. */
   close(): void {
     clearTimeout(this.timer)
     this.poll()
@@ -50,7 +50,7 @@ export class InputPump {
     const [piece] = this.waiting
     if (piece === undefined) return void (this.isEnded && this.input.pipe.end())
     this.input.pipe.write(piece, (failure) => {
-      // The command has ended. Its end is reported elsewhere.
+      // A failed write means that the command has exited, which is reported elsewhere.
       if (failure) return
       this.writtenBytes += piece.length
       this.waiting.shift()

@@ -2,8 +2,8 @@
 import { type ProcessIdentity, type ProcessInfo, readProcessStatus, sendSignal } from '../os/index.ts'
 
 /**
- * These programs forward INT to their child and wait for it; `uv` does so only when its input is not a terminal. The child
- * would get the signal twice, and in Python the second one aborts the handler of the first.
+ * Programs that forward SIGINT to their child (`uv` only if stdin is not a terminal). They are not signalled, or the child would get
+ * SIGINT twice, and in Python the second one aborts the handler of the first.
  */
 const FORWARDERS: ReadonlySet<string | undefined> = new Set(['uv', 'timeout'])
 
@@ -17,10 +17,10 @@ export function interruptGroup(group: number, found: readonly ProcessInfo[]): re
     .map((info) => ({ ...info, ...readProcessStatus(info.pid) }))
   const parents = new Set(members.map(({ parent }) => parent))
   const targets = members.filter(({ pid, name }) => !(FORWARDERS.has(name) && parents.has(pid)))
-  // Only a signal to the whole group also reaches a process that was started a moment ago.
+  // Signal the whole group if possible, because that also reaches processes started since the scan.
   if (targets.length === members.length) sendSignal(-group, 'SIGINT')
   else for (const { pid } of targets) sendSignal(pid, 'SIGINT')
-  // A stopped process handles a signal only after it continues.
+  // Also send SIGCONT, because a stopped process cannot handle the signal until it resumes.
   sendSignal(-group, 'SIGCONT')
   return targets.filter(({ handlesInterrupt }) => handlesInterrupt)
 }

@@ -16,13 +16,13 @@ import { bootId, type ProcessIdentity } from '../os/index.ts'
 import { executionIdSchema, pidSchema, processIdentitiesSchema, startTicksSchema } from './protocol.ts'
 
 const SUFFIX = '.execution'
-/** Holds the reason why the guardian killed the node, for the next run of the node to report. */
+/** The name of the file that records why the guardian killed the node. The node reports this at its next start. */
 const NODE_KILLED = 'node-killed'
 
 const recordSchema = z.strictObject({
   version: z.literal(1),
   executionId: executionIdSchema,
-  /** Also the id of the process group and of the session that it leads. */
+  /** The pid of the main process, which is also its process group id and session id. */
   pid: pidSchema,
   startTicks: startTicksSchema,
   /** Processes that could not be killed. They may have no process group or marker that links them to the execution. */

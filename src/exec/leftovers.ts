@@ -27,12 +27,12 @@ export interface LeftoversInit {
   readonly journal: ExecutionJournal
   readonly directory: string
   readonly owner: string
-  /** See `Delegation.folder`. */
+  /** The path of the cgroup that systemd delegated to the node, if any. */
   readonly delegated: string | undefined
   readonly logger: Logger
 }
 
-/** The guardians that still work, and their executions. */
+/** The live guardians and their executions, which the cleanup of leftovers must not kill. */
 export interface GuardedWork {
   readonly isGuardian: (info: ProcessInfo) => boolean
   readonly executions: () => readonly ExecutionId[]
@@ -59,13 +59,13 @@ export async function endLeftovers(
   for (const record of recorded)
     if (!spared.includes(record.executionId)) byId.set(record.executionId, record)
   const sparedContainers = spared.map((executionId) => buildContainerName(owner, executionId))
-  // On a running node, close only the lost executions' gates, because other containers may be meant for the next guardian.
+  // Pick the containers to block from starting. On a running node, only the lost executions' qualify: others may be waiting for the next guardian.
   const lost = Array.from(byId.keys(), (executionId) => buildContainerName(owner, executionId))
   const containers = listFolderOrEmpty(containersFolder(directory)).filter((name) =>
     traces === undefined ? !sparedContainers.includes(name) : lost.includes(name),
   )
   const areClosed = containers.map((name) => removeContainerGate(directory, name)).every(Boolean)
-  // This search comes first: while the parents live, it also finds children that cleared their environment.
+  // Search by owner marker first. While the parents are alive, this also finds children that have cleared their environment.
   const everything = endProcesses(
     new ProcessSearch({
       leader: undefined,
@@ -101,7 +101,7 @@ export async function endLeftovers(
   })
 }
 
-/** A process in a container of Docker descends from its daemon, so only its marker tells its execution. */
+/** Whether a process belongs to a live guardian, by ancestry or by marker. Processes in Docker containers descend from the daemon, so need the marker. */
 function isGuarded(info: ProcessInfo, table: ProcessTable, { isGuardian, executions }: GuardedWork): boolean {
   const ancestors = new Set([info])
   for (const { parent } of ancestors) ancestors.add(table.get(parent) ?? info)

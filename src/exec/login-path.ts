@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline'
 import { LIMITS, type Logger, tryOrUndefined } from '../base/index.ts'
 import { DEFAULT_SEARCH_PATH, isFile } from './find-program.ts'
 
-/** Always added, because shell profiles add these folders only if they exist at login. */
+/** Folders under home that are always added to `PATH`. Shell profiles add them only if they already exist at login. */
 const USUAL_FOLDERS = ['.local/bin', 'bin']
 
 /** Shell profiles that installers edit, relative to the home folder. A folder's ctime changes when a file is added. */
@@ -36,7 +36,7 @@ interface LoginPathInit {
 interface Probe {
   /** Resolves when the shell has answered or failed. */
   readonly ended: Promise<void>
-  /** Resolves with `ended`, or earlier once commands have waited for `waitMs`. */
+  /** Resolves when commands should stop waiting for the shell: when it has finished, or after `waitMs`. */
   readonly due: Promise<void>
   isDue: boolean
 }
@@ -101,7 +101,7 @@ export class LoginPath {
     return probe
   }
 
-  /** Tries an interactive shell first, because conda and nvm edit files that only it reads. Those files may start tmux and hang, hence the fallback. */
+  /** Reads `PATH` from an interactive login shell, which conda and nvm need. Falls back to a non-interactive one, as rc files may start tmux and hang. */
   private async readFolders(): Promise<void> {
     const interactive = await this.ask(['-i'])
     const path = interactive ?? (await this.ask([]))
@@ -114,7 +114,7 @@ export class LoginPath {
       )
   }
 
-  /** Precedence: an environment that was active when the node started, then the login shell's additions such as conda, then the system folders. */
+  /** Merges the node's `PATH` with the login shell's. Order: the node's custom folders, the shell's (such as conda), then the system folders. */
   private merged(login: readonly string[]): readonly string[] {
     const own = (this.init.env['PATH'] ?? DEFAULT_SEARCH_PATH).split(':')
     const first = [own, login].flatMap(takeBeforeSystem)
@@ -168,6 +168,6 @@ function killGroup(pid: number): void {
   try {
     process.kill(-pid, 'SIGKILL')
   } catch {
-    // The shell has ended, and has left nothing behind.
+    // The process group no longer exists, so there is nothing to kill.
   }
 }

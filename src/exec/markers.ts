@@ -11,14 +11,11 @@ import { folderIdentity, readProcessVariables } from '../os/index.ts'
  */
 export const MARK_PREFIX = 'POPULI_EXECUTION_'
 const EXECUTION_ID = `${MARK_PREFIX}ID`
-/** Every execution's mark begins with this. */
+/** The prefix of the `NAME=value` environment entry that marks a process as part of an execution. */
 export const EXECUTION_MARK = `${EXECUTION_ID}=`
 const EXECUTION_OWNER = `${MARK_PREFIX}OWNER`
 
-/**
- * Variables that a service manager sets for the node alone. With them a command could report as the service or take its
- * sockets.
- */
+/** Service manager variables that commands must not inherit. With them, a command could impersonate the service or take its sockets. */
 const SERVICE_VARIABLES = [
   'NOTIFY_SOCKET',
   'WATCHDOG_PID',
@@ -35,7 +32,7 @@ const ALLOCATOR_SETTINGS = [
   'MALLOC_TRIM_THRESHOLD_=131072',
 ]
 
-/** The owner's mark of the node that keeps its executions in `directory`, which must exist. */
+/** Computes the id that marks all processes started by this node. It is a hash of `directory`'s path and identity; the folder must exist. */
 export function computeOwnerId(directory: string): string {
   const folder = `${realpathSync(directory)}\0${folderIdentity(directory)}`
   return createHash('sha256').update(folder).digest('hex').slice(0, 32)
@@ -74,16 +71,14 @@ export function buildMarkerVariables(
   return { ...KEEP_ENVIRONMENT, [EXECUTION_ID]: executionId, [EXECUTION_OWNER]: owner }
 }
 
-/** The owner's mark of this process, which must be a guardian. */
+/** Reads the node's owner id from the environment. Valid only in a guardian process. */
 export const readGuardianOwnerId = (): string => process.env[EXECUTION_OWNER] ?? ''
 
 export function executionOfProcess(pid: number): string | undefined {
   return readProcessVariables(pid, EXECUTION_MARK)?.[0]?.slice(EXECUTION_MARK.length)
 }
 
-/**
- * Derives the environment of a command from the guardian's. The marks come last, so that `extra` cannot replace them.
- */
+/** Builds a command's environment from the guardian's. The marker variables come last, so that `extra` cannot override them. */
 export function commandEnvironment(
   guardian: NodeJS.ProcessEnv,
   extra: Readonly<Record<string, string>>,

@@ -30,8 +30,7 @@ export class NodeGuard {
   }
 
   /**
-   * Call this before `call` begins and when its deadline changes. If it returns a promise, the call may begin only
-   * after that has resolved.
+   * Registers or updates a function call's kill deadline with the guardian. If this returns a promise, await it before starting the call.
    *
    * @throws (rejects) CodedError `exec.guardian_lost`
    */
@@ -90,7 +89,7 @@ export class NodeGuard {
     const sent = this.send({ kind: 'guard-node', killAt: next?.killAt, label: next?.label ?? '' })
     this.told = sent === undefined ? next?.killAt : 'unknown'
     return sent?.then(() => {
-      // The guardian may have been replaced meanwhile, so that an older time arrived after a newer one.
+      // Send the deadline again: if the guardian was replaced meanwhile, an older message may have arrived after a newer one.
       this.told = 'unknown'
       this.updateSoon()
     })

@@ -49,13 +49,13 @@ export class OutputPump {
     if (wasFull && !this.isWindowFull) for (const pipe of this.pipes) pipe.resume()
   }
 
-  /** All processes of the command are dead. Delivers the output that is left in the pipes, then resolves. */
+  /** Delivers the output left in the pipes, then resolves. Call after all of the command's processes have exited. */
   drain(): Promise<void> {
     this.writersAreDead = true
     return this.closed
   }
 
-  /** The command was told to end: limits how long a slow reader may delay the end. */
+  /** Limits draining to `pollsMax` polls, so that a slow reader cannot hold up a command that is being stopped. */
   hurry(pollsMax: number): void {
     this.pollsLeft = Math.min(this.pollsLeft, pollsMax)
   }
@@ -98,7 +98,7 @@ export class OutputPump {
 
 function whenClosed(pipe: Readable): Promise<void> {
   return new Promise((resolve) => {
-    // After a read error the pipe is closed, just as after its end.
+    // Ignore read errors: `close` follows them, just as it follows EOF.
     pipe.on('error', () => undefined)
     pipe.on('close', resolve)
   })

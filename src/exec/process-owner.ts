@@ -4,7 +4,7 @@ import { MARK_PREFIX, ownerMarker } from './markers.ts'
 /** The node itself, a task that it runs, any other process, or a process that has ended. */
 export type ProcessOwner = 'node' | 'task' | 'foreign' | 'gone'
 
-/** The facts that `findProcessOwner` decides from. Tests supply their own. */
+/** The system queries that `findProcessOwner` uses. Tests replace them. */
 export interface ProcessFacts {
   /**
    * `undefined` where the kernel shows no such process: it has ended, is hidden by `hidepid`, or runs outside this

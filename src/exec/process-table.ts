@@ -10,7 +10,7 @@ export class ProcessTable {
   private readonly marks = new Map<number, readonly string[] | undefined>()
   private complete = true
 
-  /** @param since see `listProcesses`. */
+  /** @param since pids of recently started processes; older processes may be omitted. `undefined` lists all (see `listProcesses`). */
   constructor(since: readonly number[] | undefined) {
     this.processes = listProcesses(since)
     this.byPid = new Map(this.processes.map((info) => [info.pid, info]))
@@ -25,7 +25,7 @@ export class ProcessTable {
     return this.byParent.get(pid) ?? []
   }
 
-  /** @param marker `NAME=value`, see `markers.ts`. */
+  /** Whether the process's environment contains the marker. @param marker `NAME=value`, see `markers.ts`. */
   carries(pid: number, marker: string): boolean {
     return this.marksOf(pid)?.includes(marker) === true
   }
@@ -57,7 +57,7 @@ export class ProcessTable {
   }
 }
 
-/** The scope of the next table: all processes, or those started since the given pids. */
+/** The processes that the pending snapshot must include: all, or those started since any of these pids. */
 let wanted: number[] | 'all' = []
 let next: Promise<ProcessTable> | undefined
 

@@ -46,12 +46,12 @@ export const GUARDIAN_PROTOCOL = 1
 const count = z.int().min(0)
 const streamBytesSchema = z.strictObject({ stdout: count, stderr: count })
 
-/** From `offset` on, the task's output comes from `source`. The other fields count the command's bytes before that offset. */
+/** A run of the task's combined output that starts at `offset` and comes from `source`. `stdout` and `stderr` count each stream's earlier bytes. */
 const spanSchema = streamBytesSchema.extend({ offset: count, source: z.enum(['stdout', 'stderr', 'node']) })
 export type OutputSpan = z.output<typeof spanSchema>
 
 const progressSchema = z.strictObject({
-  /** The task's output before this offset needs no replay. */
+  /** How many bytes of the task's output are safely stored, and so need no replay after a node restart. */
   storedBytes: count,
   spans: z.array(spanSchema),
   /** The names of the secrets that were masked so far. */
@@ -72,7 +72,7 @@ const runSchema = executionMessage('run', {
   nice: z.int().optional(),
   client: z.strictObject({ name: z.string().regex(/^[\w-]+$/), isOwn: z.boolean() }).optional(),
   hasWrappers: z.literal(true).optional(),
-  /** See `SurvivalTerms`. */
+  /** Set if the command may outlive the node (see `SurvivalTerms`). */
   survival: z
     .strictObject({ state: bytesSchema, endAt: bootMsSchema.optional(), overlapBytes: count, graceMs: count })
     .optional(),
@@ -91,7 +91,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
    * deadline.
    */
   executionMessage('feed', { deadline: deadlineSchema, bytes: bytesSchema }),
-  /** The next piece of a command's standard input, or its end when there are no bytes. */
+  /** The next chunk of a command's standard input. A message without `bytes` means EOF. */
   executionMessage('input', { bytes: bytesSchema.optional() }),
   /** Keystrokes for the command's terminal, when its stdin is not that terminal. */
   executionMessage('keys', { bytes: bytesSchema }),
@@ -105,14 +105,14 @@ export const commandSchema = z.discriminatedUnion('kind', [
     label: z.string(),
   }),
   executionMessage('end', { graceMs: z.number().int().min(0) }),
-  /** Sends INT. `end` with this grace period follows when the command has ended, or after `execInterruptMsMax`. */
+  /** Sends SIGINT. When the main process exits or `execInterruptMsMax` passes, the guardian continues as for `end` with `graceMs`. */
   executionMessage('interrupt', { graceMs: z.number().int().min(0) }),
   /** Returns flow-control credit after the node has consumed a chunk of output. */
   executionMessage('acknowledge', { credit: z.number().int().min(1) }),
   z.strictObject({ kind: z.literal('ping') }),
-  /** `spans` replaces the known ones from its first offset on. */
+  /** Reports how much output is stored. `spans` replaces the guardian's spans from the first given offset on. */
   executionMessage('progress', progressSchema.shape),
-  /** Replays the held output of a survivor, and continues with its events. */
+  /** Reattaches to a command that survived a node restart: the guardian replays its buffered output, then sends new events. */
   executionMessage('resume', {}),
   executionMessage('release', {}),
   /** Ends all commands, each with its grace period, and then the guardian. */
@@ -158,14 +158,14 @@ const survivorSchema = executionMessage('survivor', {
   state: bytesSchema,
   deadline: deadlineSchema,
   endedAt: bootMsSchema.optional(),
-  /** `replayFrom` counts the bytes of each stream that the guardian no longer holds. */
+  /** `replayFrom` is the offset in each stream at which the replay starts. The guardian has discarded the earlier bytes. */
   output: progressSchema.extend({ replayFrom: streamBytesSchema }),
   input: z.strictObject({ takenBytes: count, readBytes: count, isEnded: z.boolean() }),
 })
 export type SurvivorEvent = z.output<typeof survivorSchema>
 
 export const eventSchema = z.discriminatedUnion('kind', [
-  /** A guardian greets each node with its survivors, and then with `ready`. */
+  /** When a node connects, the guardian sends one `survivor` event per command that outlived the previous node, then `ready`. */
   survivorSchema,
   z.strictObject({
     kind: z.literal('ready'),
@@ -174,11 +174,11 @@ export const eventSchema = z.discriminatedUnion('kind', [
   }),
   executionMessage('started', { pid: pidSchema, startTicks: startTicksSchema }),
   executionMessage('output', { stream: z.enum(['stdout', 'stderr']), bytes: bytesSchema }),
-  /** The command has read this many bytes of its standard input in all. */
+  /** The total number of bytes that the command has read from stdin. */
   executionMessage('input-read', { bytes: z.number().int().min(1) }),
   /** The last event of an execution. */
   endedSchema,
-  /** Goes to the log of the node. */
+  /** A warning for the node to write to its log. */
   z.strictObject({ kind: z.literal('warning'), message: z.string() }),
   z.strictObject({ kind: z.literal('pong') }),
 ])

@@ -10,7 +10,7 @@ import { DEFAULT_SEARCH_PATH, describeSearchPath, findProgram, isFile, isFolder 
 import { commandEnvironment } from './markers.ts'
 import type { RunCommand as Message } from './protocol.ts'
 
-/** `wrappers` is a folder that comes first in `PATH`. */
+/** A `run` message, plus the folder of `docker` and `podman` wrapper scripts to prepend to `PATH`. */
 type RunCommand = Message & { readonly wrappers?: string }
 
 /** Copied once, because each read of `process.env` calls into libc and the guardian never changes its environment. */
@@ -25,7 +25,7 @@ export interface SpawnedCommand extends StartedCommand {
 /**
  * Starts the command as the leader of a new session and process group. Its stdin defaults to `/dev/null`.
  *
- * @param delegated see `Delegation.folder`.
+ * @param delegated the path of the node's delegated cgroup.
  * @throws CodedError `exec.not_found`, `exec.spawn_failed`
  */
 export function spawnCommand(command: RunCommand, start: CommandStarter, delegated?: string): SpawnedCommand {
@@ -40,14 +40,14 @@ export function spawnCommand(command: RunCommand, start: CommandStarter, delegat
     limits === undefined
       ? startUnlimited(command, start, delegated)
       : startLimited(command, limits, start, delegated)
-  // The process can be read even if it has ended already, because its exit code was not collected yet.
+  // This works even if the process has already exited, because it has not been reaped yet.
   const { pid, startTicks } = present(readProcess(started.pid), 'the process that was just started')
-  // Writing to a command that has ended fails. Its end is reported elsewhere.
+  // Ignore write errors: they mean that the command has exited, which is reported elsewhere.
   started.input?.pipe.on('error', () => undefined)
   return { ...started, identity: { pid, startTicks } }
 }
 
-/** A command gets its own cgroup even without limits, because systemd-oomd kills whole cgroups and must spare the node and other commands. */
+/** Starts a command without limits. It still gets its own cgroup, because systemd-oomd kills whole cgroups and must not hit the node or other tasks. */
 function startUnlimited(
   command: RunCommand,
   start: CommandStarter,

@@ -3,25 +3,25 @@ import type { BootMs, ExecutionId } from '../base/index.ts'
 import type { OutputProgress, OutputSpan, SurvivorEvent } from './protocol.ts'
 
 export interface SurvivalTerms {
-  /** The state with which the next node takes the command over. It has secrets, so the guardian keeps it in memory only. */
+  /** The state that a restarted node needs to take the command over. It contains secrets, so the guardian never writes it to disk. */
   readonly state: Uint8Array
   /** The task's timeout or deadline, which the guardian enforces while no node runs. */
   readonly endAt: BootMs | undefined
-  /** Output that is replayed although it is stored, so that the next node recognises a secret that begins in it. */
+  /** How many already stored output bytes to replay too, so that a restarted node can mask a secret that spans the boundary. */
   readonly overlapBytes: number
 }
 
-/** A command of an earlier node. It may have ended meanwhile. */
+/** A command that was started before the node restarted. It may have ended in the meantime. */
 export type Survivor = Omit<SurvivorEvent, 'kind' | 'pid' | 'startTicks'>
 
 export interface Survivors {
-  /** Returns the commands found at the start, once. The caller runs each with `isResumed`, or releases it. */
+  /** Returns the commands that survived the node's restart; later calls return none. The caller must resume (`isResumed`) or release each. */
   takeSurvivors(): readonly Survivor[]
-  /** Call this before the output that it describes is stored. */
+  /** Tells the guardian the layout of a task's output and how much of it is stored. Call before storing the output that the new spans describe. */
   reportOutput(executionId: ExecutionId, progress: OutputProgress): void
-  /** The outcome is durable, so the guardian may forget the command. A command that still runs is ended. */
+  /** Lets the guardian forget a command, once its outcome is stored durably. If the command is still running, it is ended. */
   release(executionId: ExecutionId): void
-  /** Leaves a command to the next node: its output and its end no longer arrive. @returns false if it would not survive. */
+  /** Stops following a command, so that the node can resume it after a restart. @returns false if the command would not survive the restart. */
   detach(executionId: ExecutionId): boolean
 }
 

@@ -1,4 +1,4 @@
-/** The guardian's memory of a command that outlives its node: everything that the node has not made durable yet. It does no I/O. */
+/** The guardian's buffer for a command that may outlive the node. Holds the output and result until the node has stored them. Does no I/O. */
 import { type BootMs, LIMITS } from '../base/index.ts'
 import {
   computeOutputCredit,
@@ -16,7 +16,7 @@ interface SurvivingCommandInit
   extends Pick<SurvivorEvent, 'executionId' | 'pid' | 'startTicks' | 'deadline'> {
   readonly terms: NonNullable<RunCommand['survival']>
   readonly send: (event: GuardianEvent) => void
-  /** Lets the command print more. */
+  /** Returns flow-control credit, so that more of the command's output is read. */
   readonly acknowledge: (credit: number) => void
   readonly end: (graceMs: number) => void
 }
@@ -27,9 +27,9 @@ export class SurvivingCommand {
   private isAttached = true
   private pieces: OutputEvent[] = []
   private heldCredit = 0
-  /** The credit that the command waits for. */
+  /** Flow-control credit for output that has been read from the command but not yet acknowledged. */
   private owedCredit = 0
-  /** Acknowledgements of replayed output that the command has had already. */
+  /** Credit already returned for output that is being replayed. It is deducted from the node's acknowledgements, so that it does not count twice. */
   private advancedCredit = 0
   private progress: OutputProgress = { storedBytes: 0, spans: [FIRST_OUTPUT_SPAN], masked: [] }
   private readonly replayFrom = { stdout: 0, stderr: 0 }
@@ -70,7 +70,7 @@ export class SurvivingCommand {
       masked,
       spans: [stored, ...all.filter(({ offset }) => offset > storedBytes)],
     }
-    // A node that has not resumed yet relies on the `replayFrom` that it was told.
+    // Discard no output before the node resumes, because it expects the replay to start at the `replayFrom` it was given.
     if (!this.isAttached) return
     const ends = { ...this.replayFrom }
     this.pieces = this.pieces.filter(({ stream, bytes }) => {
@@ -95,7 +95,7 @@ export class SurvivingCommand {
     this.advancedCredit = 0
   }
 
-  /** Does the node's work while there is none: reads the output, and enforces the time limit. */
+  /** While no node is connected, keeps buffering the command's output and enforces its time limit. */
   poll(now: BootMs): void {
     if (this.isAttached) return
     if (this.heldCredit < LIMITS.execHeldBytesMax) this.acknowledge(this.owedCredit)
@@ -130,7 +130,7 @@ export class SurvivingCommand {
     for (const piece of this.pieces) send(piece)
     if (this.input.readBytes > 0) send({ kind: 'input-read', executionId, bytes: this.input.readBytes })
     if (this.ended !== undefined) send(this.ended.event)
-    // The node acknowledges exactly the replayed pieces, which may be more or fewer than the command waits for.
+    // Reconcile the flow control: the node will acknowledge all replayed chunks, which may be more or less credit than the command is owed.
     this.advancedCredit = this.heldCredit - this.owedCredit
     this.acknowledge(0)
   }

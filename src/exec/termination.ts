@@ -41,11 +41,11 @@ import {
 import type { CommandCgroup } from './command-group.ts'
 import { type ProcessTable, takeProcessTable } from './process-table.ts'
 
-/** Describes the processes that have to end. */
+/** The criteria that identify the processes of an execution. */
 export interface ProcessCriteria {
   /** The main process, which leads its group and session. `undefined` when only the mark is known. */
   readonly leader: ProcessIdentity | undefined
-  /** `NAME=value`, see `markers.ts`. */
+  /** The `NAME=value` environment entry that marks the processes (see `markers.ts`). */
   readonly marker: string
   /**
    * Whether to trust the process group id after its leader has exited. That is safe right after the exit. Much later the id may have been
@@ -53,31 +53,28 @@ export interface ProcessCriteria {
    */
   readonly groupOutlivesLeader: boolean
   readonly controlGroup?: CommandCgroup | undefined
-  /** See `gateMountSuffix`. */
+  /** Mount path suffixes that identify the processes inside the execution's containers (see `gateMountSuffix`). */
   readonly mounts?: readonly string[]
   /** Processes that an earlier search found and could not end. */
   readonly known?: readonly ProcessIdentity[]
-  /** The caller has just started the leader, which makes the first searches cheaper. */
+  /** Set if the main process has only just started. Early scans can then skip older processes, which is cheaper. */
   readonly isNew?: boolean
-  /** Exempts a process that has the marker. */
+  /** Returns true for a process that must not be killed, even though it has the marker. */
   readonly spares?: (info: ProcessInfo, table: ProcessTable) => boolean
-  /** Attributes an orphan that has no marker variable. Absent unless this process is a subreaper. */
+  /** Decides whether an orphan without a marker variable belongs to this execution. Set only if this process adopts orphans (subreaper). */
   readonly ownerOfOrphan?: (orphan: ProcessInfo) => OrphanOwner
 }
 
-/** `unclear`: the orphan may belong to this execution or to another one that is still running. */
+/** Whether an orphan belongs to an execution: yes (`ours`), no (`strange`), or possibly, but also possibly to another running one (`unclear`). */
 export type OrphanOwner = 'ours' | 'strange' | 'unclear'
 
-/**
- * For this long after the leader starts, pid order distinguishes newer processes from older ones (`listProcesses`). The pids, at least
- * 32,768, cannot wrap around that fast.
- */
+/** For this long after a command starts, scans use pid order to skip older processes (`listProcesses`). At least 32,768 pids cannot wrap that fast. */
 const NEW_MS = 1000
 
 export interface ProcessScan {
   /** The living processes that match the criteria. Never includes this process. */
   readonly found: readonly ProcessInfo[]
-  /** Nothing was found, and no process was left unidentified. */
+  /** Whether the scan proves that the execution has ended: no process matched, and none had an uncertain owner. */
   readonly isTerminated: boolean
 }
 
@@ -130,7 +127,7 @@ export class ProcessSearch {
     return [...(leader === undefined ? [] : [leader]), ...others].slice(0, LIMITS.execProcessesToldMax)
   }
 
-  /** @param round the number of earlier calls. */
+  /** Sends one round of kill signals to the processes. @param round the number of earlier calls. */
   kill(found: readonly ProcessInfo[], round: number): void {
     this.criteria.controlGroup?.kill()
     const group = this.groupIsOurs ? this.criteria.leader?.pid : undefined
@@ -148,7 +145,7 @@ export class ProcessSearch {
     return isMarked && this.criteria.spares?.(info, table) !== true
   }
 
-  /** Children of this process that carry no mark and are young enough to belong to the execution. */
+  /** Adopted orphans that could belong to the execution: children of this process that have no marker and are no older than the command. */
   private orphansIn(table: ProcessTable): readonly ProcessInfo[] {
     const { leader, ownerOfOrphan } = this.criteria
     if (ownerOfOrphan === undefined || leader === undefined) return []

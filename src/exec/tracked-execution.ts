@@ -24,7 +24,7 @@ export interface TrackedExecutionInit {
   readonly reader: OutputReader
   readonly logger: Logger
   readonly stopGraceMs: number
-  /** Has an input that `feed` writes to. */
+  /** Whether the command's stdin is a pipe that `feed` writes to. */
   readonly fed: boolean
   /** Sends a command to the guardian. */
   readonly send: (command: GuardianCommand) => void
@@ -44,7 +44,7 @@ export class TrackedExecution implements ExecutionWithInput {
   private readonly pieces: (readonly [OutputStream, Uint8Array])[] = []
   private isDelivering = false
   private readerFailed = false
-  /** The execution was told to end, so a slow reader may delay the end only for a limited time. */
+  /** Set once the execution was asked to stop. From then on, delivering its remaining output has a timeout. */
   private isHurried = false
   /** The result, which is held back until the rest of the output was read. */
   private result: ExecutionEnd | undefined
@@ -98,7 +98,7 @@ export class TrackedExecution implements ExecutionWithInput {
     return this.result !== undefined
   }
 
-  /** The processes of this execution, as far as the node knows them. */
+  /** The execution id and main process, for finding the execution's processes if the guardian dies. */
   get trace(): ExecutionTrace {
     return { executionId: this.executionId, leader: this.leader }
   }
@@ -134,7 +134,7 @@ export class TrackedExecution implements ExecutionWithInput {
     }
   }
 
-  /** Takes over a command that runs under the guardian of an earlier node. */
+  /** Reattaches to a command that survived a node restart under its old guardian. */
   resume(leader: StartedExecution['leader']): void {
     this.isGuarded = true
     this.onStarted(leader)
@@ -198,7 +198,7 @@ export class TrackedExecution implements ExecutionWithInput {
     this.finish({ exitCode: undefined, signal: undefined, cause: 'guardian-lost', quiet, processes, error })
   }
 
-  /** The command was not started. */
+  /** Ends the execution with `spawn-failed`, because the command could not be started. */
   fail(error: ErrorShape): void {
     this.finish({ exitCode: undefined, signal: undefined, cause: 'spawn-failed', quiet: true, error })
   }
@@ -238,7 +238,7 @@ export class TrackedExecution implements ExecutionWithInput {
 
   /** Bounds the time for draining output, so that a stalled reader cannot delay `ended` forever. */
   private limitDrain(): void {
-    // Replayed output may be large, and waits only for the disk.
+    // No timeout for a resumed command: its replayed output may be large, and its reader waits only for the disk.
     if (this.init.spec.isResumed === true) return
     this.drainLimit ??= setTimeout(() => {
       this.pieces.length = 0

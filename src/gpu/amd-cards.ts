@@ -32,7 +32,7 @@ export function listMatchingEntries(folder: string, pattern: RegExp): readonly s
   }
 }
 
-/** Lines such as `simd_count 24`, `DRIVER=amdgpu` or `drm-client-id: 7`. */
+/** Parses key-value lines such as `simd_count 24`, `DRIVER=amdgpu` or `drm-client-id: 7`. */
 export const parseKernelFields = (text: string): ReadonlyMap<string, string> =>
   new Map(Array.from(text.matchAll(/^([\w-]+)[=: \t]+(.*)$/gm), ([, name = '', value = '']) => [name, value]))
 
@@ -44,7 +44,7 @@ export const listAmdDeviceFolders = (root: string): readonly string[] =>
 
 interface KfdNode {
   readonly address: string
-  /** KFD's number for the GPU in its list of processes. */
+  /** The id of this GPU in the per-process files of KFD, the driver's compute interface. */
   readonly gpuId: string
   /** 16 hex digits. */
   readonly uniqueId: string | undefined
@@ -62,14 +62,14 @@ export interface AmdCard {
   readonly uuid: string
   readonly pciId: string
   readonly name: string
-  /** `undefined` for a GPU that only KFD lists. */
+  /** The card's sysfs device folder. `undefined` if the GPU appears only in the KFD topology. */
   readonly folder: string | undefined
-  /** `undefined`: ROCm cannot use the GPU. */
+  /** The GPU's entry in the KFD (compute) topology. `undefined` if ROCm cannot use the GPU. */
   readonly kfd: KfdNode | undefined
   /** The value that selects this GPU in `ROCR_VISIBLE_DEVICES`. */
   readonly selector: string | undefined
   readonly isIntegrated: boolean
-  /** The device files that a program must open. `undefined`: one of them is missing, or this account may not open it. */
+  /** The device files needed to use the GPU. `undefined` if any of them is missing or inaccessible to this user. */
   readonly files: readonly { readonly path: string; readonly group: number }[] | undefined
 }
 
@@ -90,7 +90,7 @@ export function readAmdCards(root: string): readonly AmdCard[] {
       const own = folder && /^[0-9a-f]{1,16}$/.exec(readKernelText(folder, 'unique_id'))?.[0]
       return { address, folder, kfd, uniqueId: (own && hexId(BigInt(`0x${own}`))) || kfd?.uniqueId }
     })
-  // ROCm counts only the GPUs whose render node it can open.
+  // When ROCm assigns GPU indexes, it skips GPUs whose render node it cannot open.
   const counted = nodes.filter(({ renderNode }) => hasReadWriteAccess(join(root, 'dev/dri', renderNode)))
   return found.slice(0, LIMITS.gpuDevicesMax).map(({ address, folder, kfd, uniqueId }): AmdCard => {
     const isUnique = uniqueId !== undefined && found.filter((one) => one.uniqueId === uniqueId).length === 1

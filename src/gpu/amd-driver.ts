@@ -43,7 +43,7 @@ export class AmdDriver {
     this.now = now
   }
 
-  /** @param isForProof only KFD's process list is needed, so open files and sensors are not read again. */
+  /** @param isForProof true when only verifying that processes have exited. KFD's process list is enough, so open files and sensors are skipped. */
   sample(isForProof = false): DriverSample {
     const at = this.now()
     if (!isForProof) this.clients = readDrmClients(this.root)
@@ -56,7 +56,7 @@ export class AmdDriver {
           ? device
           : lost(device, 'the kernel no longer lists it'),
       )
-      // A card can come back at another address.
+      // Drop a lost card's entry if the same card has reappeared at another PCI address.
       .filter((device) => 'value' in device.processes || !isListedAgain(device, cards))
       .slice(0, LIMITS.gpuDevicesMax)
       .map((device, index) => ({ ...device, index }))
@@ -169,7 +169,7 @@ function memoryOf(
     return { value: { totalBytes: pool, usedBytes: bytes('vram_used') ?? computedBytes } }
   const machine = parseKernelFields(readKernelText(root, 'proc/meminfo'))
   const totalBytes = Math.min(pool, parseKernelSize(machine.get('MemTotal')) || pool)
-  // The counter of GTT can miss what ROCm has allocated.
+  // `gtt_used` can miss ROCm's allocations, so use the total of the compute processes if that is larger.
   const unused = Math.max(0, totalBytes - Math.max(bytes('gtt_used') ?? 0, computedBytes))
   const freeBytes = machine.has('MemAvailable')
     ? Math.min(unused, parseKernelSize(machine.get('MemAvailable')))

@@ -12,8 +12,8 @@ export const KFD_PROCESSES = 'sys/class/kfd/kfd/proc'
 const NUMBER = /^\d+$/
 
 /**
- * The memory of each process that has memory or a queue on the GPU. ROCm opens every GPU, so being listed is not enough.
- * The kernel removes a process only after its queues have stopped (`kfd_process.c`).
+ * GPU memory in bytes by PID, for processes with memory or a queue on this GPU. KFD lists others too, because ROCm opens every GPU. The
+ * kernel removes a process only after its queues have stopped (`kfd_process.c`).
  */
 export function readKfdProcessMemory(root: string, gpuId: string): ReadonlyMap<number, number> {
   const processes = new Map<number, number>()
@@ -33,7 +33,7 @@ interface OpenDevice {
   readonly target: string
 }
 
-/** Takes tens of milliseconds on a desktop. */
+/** Scans all processes for open DRM device files. This takes tens of milliseconds on a desktop. */
 export function listOpenDrmDevices(root: string): readonly OpenDevice[] {
   return listMatchingEntries(join(root, 'proc'), NUMBER).flatMap((pid) =>
     listMatchingEntries(join(root, 'proc', pid, 'fd'), NUMBER).flatMap((descriptor) => {

@@ -23,7 +23,6 @@ export interface GpuCapture {
   readonly format: 1
   /** Such as `linux 6.12.9 x64`. */
   readonly system: string
-  /** The results of the probes. */
   readonly nvidia: DriverSample
   readonly amd: DriverSample
   /** `files` and `links` are keyed by their path below the root. A device file that the account may open appears as an empty file. */
@@ -33,7 +32,7 @@ export interface GpuCapture {
   readonly isCut: boolean
 }
 
-/** A base folder, followed by one regular expression per path segment. */
+/** A pattern for the files to capture: a base folder, followed by one regular expression per path segment. */
 type Wanted = readonly string[]
 
 const CARD = [DRM, 'card\\d+']
@@ -55,13 +54,13 @@ const DEVICE_FILES: readonly Wanted[] = [
   ['dev', 'kfd'],
   ['dev/dri', 'renderD\\d+'],
 ]
-/** `drm-client-name` is left out, because a program chooses it. */
+/** The fdinfo lines to capture. `drm-client-name` is excluded, because a program can put any text in it. */
 const CLIENT_LINE = /^drm-(driver|pdev|client-id|(engine|cycles|memory|total|shared|resident)-[\w-]+):/
 /** Program names that are not anonymized, because they describe the desktop and reveal nothing personal. */
 const PUBLIC_PROGRAMS =
   /^(Xorg|Xwayland|gnome-shell|kwin_wayland|kwin_x11|plasmashell|sway|Hyprland|gamescope|systemd|systemd-logind|ollama|llama-server|python[\d.]*)$/
 
-/** Needs no node, and never rejects. */
+/** Takes an anonymized snapshot of this machine's GPU data. Works without a running node, and never rejects. */
 export async function captureGpus(settings: {
   readonly nvmlLibrary: string | undefined
   readonly gpuSystemRoot: string
@@ -116,7 +115,7 @@ function readTree(root: string, aliases: Aliases): { readonly files: Entries; re
     ),
     linesOf('proc/meminfo', /^Mem(Total|Available):/),
     ...find(SENSORS).map((path) => [path, isAsleep(path) ? '' : readKernelText(root, path)] as const),
-    // A path that ends in a slash is a folder, which matters here even when it is empty.
+    // Record that KFD's process folder exists, even if it is empty. The trailing slash marks the entry as a folder.
     ...find([['sys/class/kfd/kfd', 'proc']]).map((path) => [`${path}/`, ''] as const),
     ...cards,
     ...[...pids].map(
@@ -168,7 +167,7 @@ class Aliases {
     return JSON.parse(JSON.stringify(sample, replace)) as DriverSample
   }
 
-  /** A PCI address that is used in place of a missing id is not replaced. */
+  /** Anonymizes a device UUID. A PCI address, which stands in for a missing UUID, is left unchanged. */
   private ofUuid(uuid: Device['uuid']): Device['uuid'] {
     if (!('value' in uuid) || uuid.value.includes(':')) return uuid
     const [, prefix = '', id = ''] = /^((?:GPU-|MIG-)*)(.*)/.exec(uuid.value) ?? []

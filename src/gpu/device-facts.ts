@@ -32,7 +32,7 @@ const factOf = <Schema extends z.ZodType>(
   ask,
 })
 
-/** The clock throttle reasons that say something about the condition of the device. */
+/** The clock throttle reasons that indicate a power, thermal or hardware problem. */
 const SLOWDOWNS = ['power_cap', 'hardware', 'software_thermal', 'hardware_thermal', 'power_brake'] as const
 
 const GPU_SENSOR = 0
@@ -64,21 +64,21 @@ const SLOWDOWN_BITS: readonly (readonly [bigint, (typeof SLOWDOWNS)[number]])[] 
 const errors = z.strictObject({ corrected: count, uncorrected: count })
 type ErrorCounts = z.output<typeof errors>
 
-/** These facts stay the same while the library is open, even if the device is lost. */
+/** The device properties that never change while NVML is open, even if the device is lost. */
 export const STATIC_DEVICE_FACTS = {
   uuid: factOf(text, (library, device) => queryNvmlText(library, 'nvmlDeviceGetUUID', device)),
   name: factOf(text, (library, device) => queryNvmlText(library, 'nvmlDeviceGetName', device)),
-  /** `00000000:01:00.0`, and vendor and device such as `10de:2684`. */
+  /** The PCI address, such as `00000000:01:00.0`, and the vendor:device id, such as `10de:2684`. */
   pci: factOf(z.strictObject({ address: text, id: text }), pciOf),
   /** Compute capability of CUDA, such as `8.9`. */
   computeCapability: factOf(text, capabilityOf),
-  /** At this temperature the device slows down. */
+  /** The temperature at which the GPU starts to throttle. */
   slowdownC: factOf(count, (library, device) => temperatureLimit(library, device, 'slowdown')),
   /** At this temperature the device turns itself off. */
   shutdownC: factOf(count, (library, device) => temperatureLimit(library, device, 'shutdown')),
 }
 
-/** These facts change, and are read at intervals. */
+/** The device readings that change over time, and are refreshed periodically. */
 export const DYNAMIC_DEVICE_FACTS = {
   utilization: factOf(z.strictObject({ gpuPercent: count, memoryPercent: count }), utilizationOf),
   temperatureC: factOf(z.int(), (library, device) =>
@@ -91,10 +91,10 @@ export const DYNAMIC_DEVICE_FACTS = {
   slowdowns: factOf(z.array(z.enum(SLOWDOWNS)).readonly(), slowdownsOf),
   eccVolatile: factOf(errors, (library, device) => errorsOf(library, device, SINCE.driverWasLoaded)),
   eccAggregate: factOf(errors, (library, device) => errorsOf(library, device, SINCE.deviceWasMade)),
-  /** Memory pages that are no longer used, by the kind of their errors. */
+  /** The number of memory pages retired after errors, by error type. */
   retiredPages: factOf(errors.extend({ isPending: z.boolean() }), retiredPagesOf),
   remappedRows: factOf(errors.extend({ isPending: z.boolean(), hasFailed: z.boolean() }), remappedRowsOf),
-  /** Clock of the multiprocessors (SM). */
+  /** The clock frequency of the streaming multiprocessors (SM). */
   clockMhz: factOf(count, (library, device) => clockOf(library, device, 'multiprocessors')),
   memoryClockMhz: factOf(count, (library, device) => clockOf(library, device, 'memory')),
   /** Energy consumed since the driver was loaded, in millijoules. */
@@ -146,7 +146,7 @@ export const queryDeviceFacts = <Table extends FactTable>(
     Object.entries(table).map(([name, { ask }]) => [name, ask(library, device)]),
   ) as FactResults<Table>
 
-/** `nvmlMemory_v2_t`: version, total, reserved, free, used. `nvmlMemory_t`: total, free, used. */
+/** Reads the device's memory usage. Tries `nvmlMemory_v2_t` (version, total, reserved, free, used), then `nvmlMemory_t` (total, free, used). */
 export function queryDeviceMemory(library: NvmlLibrary, device: DeviceHandle): Fact<Memory> {
   const detailed = new BigUint64Array([MEMORY_VERSION, 0n, 0n, 0n, 0n])
   if (library.call('nvmlDeviceGetMemoryInfo_v2', device, detailed) === NVML_SUCCESS) {
@@ -162,7 +162,7 @@ export function queryDeviceMemory(library: NvmlLibrary, device: DeviceHandle): F
   return toMissingFact(library, 'nvmlDeviceGetMemoryInfo', code)
 }
 
-/** `nvmlPciInfo_t`: the old address in 16 bytes, five numbers of which the fourth is the device id, and the address. */
+/** The size of `nvmlPciInfo_t`: a 16-byte legacy address, five 32-bit integers (the fourth is the device id), and the full address. */
 export const PCI_INFO_BYTES = 68
 export const decodePciAddress = (info: Uint8Array): string => decodeCString(info.subarray(36))
 
@@ -175,10 +175,7 @@ function pciOf(library: NvmlLibrary, device: DeviceHandle): Fact<{ address: stri
   })
 }
 
-/**
- * A temperature threshold in degrees. Newer drivers do not report the threshold itself. They report how far the device
- * is from its limit, and the distance between the threshold and that limit.
- */
+/** Reads a temperature threshold in °C. Newer drivers do not report it, so it is derived: temperature + margin to the limit - the threshold's offset. */
 function temperatureLimit(
   library: NvmlLibrary,
   device: DeviceHandle,
@@ -272,7 +269,7 @@ function retiredPagesOf(
   const count = (cause: number): Fact<number> => {
     const [pages, noAddress] = [new Uint32Array(1), new BigUint64Array(1)]
     const code = library.call('nvmlDeviceGetRetiredPages', device, cause, pages, noAddress)
-    // Without a buffer for the addresses, the driver reports the number of pages together with this error.
+    // No space is given for the page addresses, so `insufficientSize` is expected. The driver still reports the page count.
     if (code === NVML_SUCCESS || code === NVML_ERROR.insufficientSize) return { value: pages[0] ?? 0 }
     return toMissingFact(library, 'nvmlDeviceGetRetiredPages', code)
   }

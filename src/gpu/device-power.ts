@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { tryOrUndefined } from '../base/index.ts'
 import { readKernelText } from './amd-cards.ts'
 
-/** `always-on`: at least one GPU never sleeps, so asking the driver costs no power. */
+/** The combined power state of a driver's GPUs. `always-on`: at least one GPU never sleeps, so polling costs no extra power. */
 export type DevicePower = 'always-on' | 'awake' | 'asleep'
 
 /** @param root prefix for `/proc` and `/sys`, which tests replace. */
@@ -18,7 +18,7 @@ export function readNvidiaPowerState(root = '/'): DevicePower {
   const states = addresses(root).map((address) => {
     const file = (name: string): string => readKernelText(root, 'sys/bus/pci/devices', address, 'power', name)
     if (file('control') !== 'auto') return 'always-on'
-    // Ubuntu sets `auto` for every NVIDIA GPU, also for those that the driver never switches off.
+    // `auto` does not prove that the GPU can sleep, because Ubuntu sets it for every NVIDIA GPU. So check for runtime D3 support too.
     const status = file('runtime_status')
     return status === 'suspended' || hasRuntimeD3(root, address) ? status : 'always-on'
   })

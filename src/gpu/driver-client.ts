@@ -31,7 +31,7 @@ interface ProbeClientInit {
 
 interface Driver {
   readonly source: ProbeSource
-  /** Must be cheap. @param hasProbe whether a probe of this driver is running. */
+  /** Whether the driver is loaded. Must be cheap to call. @param hasProbe whether a probe process for this driver is running. */
   readonly isLoaded: (hasProbe: boolean) => boolean
   readonly power: () => DevicePower
 }
@@ -68,7 +68,7 @@ class ProbeClient {
    */
   sample(isForProof = false): Promise<DriverSample> {
     this.isForProof &&= isForProof
-    // A poll that has not begun yet also answers this caller.
+    // If a poll is already queued, share its result.
     if (this.next !== undefined) return this.next
     if (this.running === undefined) return this.begin()
     this.next = this.running.then(() => {
@@ -125,7 +125,7 @@ class ProbeClient {
     })
   }
 
-  /** The driver cannot be used for a while, so no process is kept for it. */
+  /** Kills the probe process, and reuses the failed `sample` until it is time to retry the driver. */
   private markUnusable(probe: ProbeProcess, sample: DriverSample): void {
     this.probe = undefined
     probe.kill()
@@ -133,7 +133,6 @@ class ProbeClient {
   }
 }
 
-/** NVIDIA's driver. */
 export class NvidiaClient extends ProbeClient {
   /** `library` overrides the system's NVML library, and is used even if no kernel driver is loaded. */
   constructor({ library, ...init }: ProbeClientInit & { readonly library: string | undefined }) {
@@ -150,7 +149,7 @@ export class AmdClient extends ProbeClient {
   constructor({ root, ...init }: ProbeClientInit & { readonly root: string }) {
     super(init, {
       source: { amdRoot: root },
-      // A running probe reports a card that has vanished as lost.
+      // Keep polling a running probe even if no card is listed, so that it can report a vanished card as lost.
       isLoaded: (hasProbe) => hasProbe || listAmdDeviceFolders(root).length > 0,
       // The AMD probe avoids waking a sleeping card, so polling costs no power.
       power: () => 'always-on',

@@ -14,10 +14,7 @@ const processSchema = z.strictObject({
 })
 
 const processes = fact(z.array(processSchema).max(LIMITS.gpuProcessesMax).readonly())
-/**
- * How close two devices are, nearest first: on one board, behind one or several PCIe switches, at one host bridge, at
- * one CPU.
- */
+/** The kinds of PCI path between two GPUs, closest first: same board, one switch, several switches, same host bridge, same CPU, across CPUs. */
 export const PCI_PATHS = ['board', 'switch', 'switches', 'host_bridge', 'numa_node', 'system'] as const
 
 const instanceSchema = z.strictObject({
@@ -37,7 +34,7 @@ const amdSchema = z.strictObject({
     .array(z.strictObject({ path: z.string(), group: count }))
     .readonly()
     .optional(),
-  /** `selector` names the GPU in `ROCR_VISIBLE_DEVICES`. Missing when the kernel does not offer the GPU to ROCm. */
+  /** ROCm details, absent if the kernel does not expose the GPU to ROCm. `selector` is the GPU's value for `ROCR_VISIBLE_DEVICES`. */
   rocm: z.strictObject({ architecture: text, selector: text }).optional(),
 })
 
@@ -70,7 +67,7 @@ const factsSchema = z.strictObject({
    * on it.
    */
   nvlinks: fact(z.array(text).readonly()),
-  /** The path to each device with a higher index. */
+  /** The kind of PCI path from this device to each device with a higher index. */
   paths: fact(z.array(z.strictObject({ to: count, path: z.enum(PCI_PATHS) })).readonly()),
 })
 

@@ -1,7 +1,4 @@
-/**
- * One fact from the driver, or the reason why it is missing. Facts are independent of each other: if an old driver or a
- * broken device cannot report one, all others are still there.
- */
+/** A `Fact` is one value reported by a GPU driver, or the reason why it is missing. A fact that cannot be read does not affect the others. */
 import { z } from 'zod'
 import { LIMITS } from '../base/index.ts'
 

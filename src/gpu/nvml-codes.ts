@@ -1,4 +1,4 @@
-/** The values of `nvmlReturn_t` that this program treats differently, from NVIDIA's public header `nvml.h`. */
+/** The `nvmlReturn_t` codes that need special handling, from NVIDIA's public header `nvml.h`. */
 export const NVML_SUCCESS = 0
 
 export const NVML_ERROR = {

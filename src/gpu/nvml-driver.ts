@@ -36,21 +36,21 @@ import {
 import { queryNvlinkTargets, queryPciPaths } from './nvml-topology.ts'
 
 export interface NvmlSource {
-  /** A path, or a name that the loader searches for. */
+  /** The path of the NVML library, or a file name for the dynamic loader to search for. */
   readonly library: string
   /** The folder of NVIDIA's kernel module in /proc. */
   readonly kernelFolder: string
 }
 
-/** How long the changing facts of a device are reused. */
+/** How long a device's dynamic readings, such as temperature and power, are cached. */
 const DYNAMIC_FACTS_KEPT_MS = 1000
-/** Shortest and longest time between two attempts to find a lost device by opening the library again. */
+/** The bounds of the backoff between attempts to recover a lost device by reopening NVML. */
 const REOPEN_MS = 5000
 const REOPEN_MS_MAX = 60_000
 
 interface Known {
   readonly staticFacts: FactResults<typeof STATIC_DEVICE_FACTS> & Pick<Device, 'nvlinks' | 'paths'>
-  /** Whether the device reports critical errors. */
+  /** The result of subscribing to critical errors (Xid): an empty list, or the reason why the device cannot report them. */
   readonly xids: Device['xids']
   dynamicFacts: FactResults<typeof DYNAMIC_DEVICE_FACTS> & Pick<Device, 'tensorActive'>
   readAt: number
@@ -119,7 +119,7 @@ export class NvmlDriver {
     this.opened = undefined
   }
 
-  /** False under WSL2, where the driver is that of Windows and Linux has no module for it. */
+  /** Whether NVIDIA's Linux kernel module is loaded. False under WSL2, which uses the Windows driver. */
   private isOfLinux(): boolean {
     return existsSync(join(this.source.kernelFolder, 'version'))
   }
@@ -154,10 +154,7 @@ function scanThrough(opened: Opened, now: number): DriverSample {
   }
 }
 
-/**
- * Under WSL2 the process query returns "unknown error" for every device, instead of "not supported". If only one of several devices
- * returns it, that device has a real problem.
- */
+/** Treats the process list as unsupported if all devices return "unknown error", as under WSL2. If only some do, the error is real. */
 function markProcessesUnsupported(library: NvmlLibrary, sample: DriverSample): DriverSample {
   if (sample.state !== 'ready') return sample
   const reason = formatNvmlError(library, 'nvmlDeviceGetComputeRunningProcesses', NVML_ERROR.unknown)
@@ -261,6 +258,6 @@ const unusable = (library: NvmlLibrary, name: NvmlFunction, code: number): Drive
 const isSame = (one: Fact<string>, other: Fact<string>): boolean =>
   'value' in one && 'value' in other && one.value === other.value
 
-/** Whether a fact is missing that the device should report. */
+/** Whether reading the device's UUID or process list failed for a reason other than `unsupported`. */
 const isFaulty = ({ uuid, processes }: Device): boolean =>
   [uuid, processes].some((fact) => 'missing' in fact && fact.missing !== 'unsupported')

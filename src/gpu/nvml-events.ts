@@ -15,7 +15,7 @@ const XID = 8n
 /** `nvmlEventData_t`: device, type, error number, and two ids that are not needed here. */
 const EVENT_BYTES = 32
 
-/** The handle may be the only way to identify a device that has just fallen off its bus. */
+/** A critical GPU error. It includes the device handle, because the UUID may be unreadable once a device has fallen off the bus. */
 interface XidEvent {
   readonly device: DeviceHandle
   readonly uuid: Fact<string>

@@ -11,7 +11,7 @@ import koffi, { type LibraryHandle } from 'koffi'
 import { tryOrUndefined } from '../base/index.ts'
 import { NVML_ERROR } from './nvml-codes.ts'
 
-/** Functions with a version suffix and the same arguments in each version, newest first. All others have no suffix. */
+/** The version suffixes to try for each NVML function, newest first. All versions take the same arguments. Unlisted functions have no suffix. */
 const GENERATIONS: Readonly<Record<string, readonly string[]>> = {
   nvmlInit: ['_v2', ''],
   nvmlSystemGetCudaDriverVersion: ['_v2', ''],
@@ -43,19 +43,13 @@ export class NvmlLibrary {
     this.errorString = bind(library, 'nvmlErrorString', 'str', ['int'])
   }
 
-  /**
-   * The first call of a function declares its argument types, which must be the same in later calls. @returns
-   * `nvmlReturn_t`
-   */
+  /** Calls an NVML function. The first call fixes the argument types, so later calls must use the same types. @returns `nvmlReturn_t` */
   call(name: NvmlFunction, ...args: readonly Argument[]): number {
     if (!this.functions.has(name)) this.functions.set(name, this.find(name, args.map(typeOf)))
     return this.functions.get(name)?.call(...args) ?? NVML_ERROR.functionNotFound
   }
 
-  /**
-   * Returns the suffix of a function that was called before (`_v3`, `_v2` or none), or `undefined` when the driver
-   * lacks it.
-   */
+  /** The version suffix (`_v3`, `_v2` or none) that `name` resolved to, or `undefined` if the driver lacks it. Valid only after the first call. */
   generationOf(name: NvmlFunction): string | undefined {
     return this.functions.get(name)?.generation
   }
@@ -79,7 +73,7 @@ function typeOf(argument: Argument): string {
   return typeof argument === 'number' ? 'uint' : 'void *'
 }
 
-/** @returns the reason as a text when the library cannot be loaded, as on most machines. */
+/** Loads NVML. @returns the error message if the library cannot be loaded, which is normal on most machines. */
 export function openNvml(path: string): NvmlLibrary | string {
   try {
     return new NvmlLibrary(koffi.load(path))

@@ -1,23 +1,17 @@
-/** Reads the processes of a device. The result has three layouts, which `nvml.h` does not describe completely. */
+/** Lists the processes on an NVIDIA GPU. Drivers use three different entry layouts, and `nvml.h` does not document all of them. */
 import { assert, LIMITS } from '../base/index.ts'
 import type { Device, DeviceProcess } from './driver-sample.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
 import { type DeviceHandle, queryNvml, queryNvmlText, truncateGpuText } from './nvml-query.ts'
 
-/**
- * An entry is `{unsigned pid; unsigned long long usedGpuMemory}`, and from the second generation
- * on `{…; unsigned gpuInstanceId, computeInstanceId}`.
- */
+/** The entry size by API version. An entry is `{unsigned pid; unsigned long long usedGpuMemory}`; `_v2` adds `unsigned gpuInstanceId, computeInstanceId`. */
 const ENTRY_BYTES: Readonly<Record<string, number>> = { '': 16, _v2: 24, _v3: 24 }
 /**
  * Some drivers of the 535 series write a fifth field (protected memory), although entries have four according to the
  * header.
  */
 const LONGER_ENTRY_BYTES = 32
-/**
- * The fill byte that marks unwritten parts of the buffer. Real entries never consist of it: pids are far smaller, and
- * unknown memory is all ones.
- */
+/** The fill byte that reveals which parts of the buffer the driver wrote. No real entry looks like it: PIDs are far smaller, and unknown memory is 0xff. */
 const UNTOUCHED = 0xa5
 /** `NVML_VALUE_NOT_AVAILABLE` */
 const NOT_AVAILABLE = 0xffff_ffff_ffff_ffffn
@@ -69,7 +63,7 @@ function lengthOfEntries(buffer: Uint8Array, count: number, entryBytes: number):
   const end = count * LONGER_ENTRY_BYTES
   const isWritten = (from: number, to: number): boolean =>
     buffer.subarray(from, to).some((byte) => byte !== UNTOUCHED)
-  // Bytes written beyond the longest possible result mean that the driver used the buffer as scratch space, so the entry size from `nvml.h` is assumed.
+  // Data past the expected end means longer entries, unless it extends past even those: then the driver used the buffer as scratch space.
   const isLonger = isWritten(count * entryBytes, end) && !isWritten(end, end + LONGER_ENTRY_BYTES)
   return isLonger ? LONGER_ENTRY_BYTES : entryBytes
 }

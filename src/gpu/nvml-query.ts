@@ -8,10 +8,10 @@ export type DeviceHandle = bigint
 
 type Argument = Parameters<NvmlLibrary['call']>[1]
 
-/** `NVML_DEVICE_UUID_V2_BUFFER_SIZE` and `NVML_DEVICE_NAME_V2_BUFFER_SIZE`, the longest texts. */
+/** The buffer size for NVML's longest strings: `NVML_DEVICE_UUID_V2_BUFFER_SIZE` and `NVML_DEVICE_NAME_V2_BUFFER_SIZE`. */
 const TEXT_BYTES = 96
 
-/** @param read reads the answer from the buffers among `args` after a successful call. */
+/** Calls an NVML function and wraps the result in a `Fact`. @param read extracts the value from the output buffers in `args` on success. */
 export function queryNvml<Value>(
   library: NvmlLibrary,
   name: NvmlFunction,

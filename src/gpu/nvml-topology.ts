@@ -34,7 +34,7 @@ export function queryNvlinkTargets(library: NvmlLibrary, device: DeviceHandle): 
   for (let link = 0; link < LINKS_MAX; link++) {
     const isUp = new Uint32Array(1)
     const code = library.call('nvmlDeviceGetNvLinkState', device, link, isUp)
-    // A device without NVLink reports that for the first link. A link that does not exist is an invalid argument.
+    // A device without NVLink returns an error for link 0. Past the last link, the driver returns `invalidArgument`.
     if (code !== NVML_SUCCESS && link === 0) return toMissingFact(library, 'nvmlDeviceGetNvLinkState', code)
     if (code === NVML_ERROR.invalidArgument) break
     if (code !== NVML_SUCCESS || isUp[0] !== 1) continue
@@ -44,10 +44,7 @@ export function queryNvlinkTargets(library: NvmlLibrary, device: DeviceHandle): 
   return { value: [...ends] }
 }
 
-/**
- * The target of a link. The address of a switch may be hidden, and is not needed, because all devices on a switch reach
- * each other.
- */
+/** The remote end of an NVLink: a PCI address, or `switch`. A switch's address may be hidden, and is not needed: it connects all its devices. */
 function endOf(library: NvmlLibrary, device: DeviceHandle, link: number): Fact<string> {
   const kind = queryNvmlNumber(library, 'nvmlDeviceGetNvLinkRemoteDeviceType', device, link)
   if ('value' in kind && kind.value === IS_SWITCH) return { value: 'switch' }

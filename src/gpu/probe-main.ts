@@ -18,7 +18,7 @@ const sourceSchema = z.union([
 const argument: unknown = JSON.parse(present(process.argv[2], 'the source'))
 const source = validateDecoded(sourceSchema, argument, 'the source')
 
-/** If koffi does not support this system, the driver cannot be used and counts as absent. */
+/** Loads the GPU driver. If the FFI package koffi does not support this system, every sample reports the driver as `absent`. */
 async function openDriver(): Promise<{ sample(isForProof: boolean): DriverSample }> {
   try {
     const { endWithParent } = await import('./parent-death.ts')
@@ -40,7 +40,7 @@ async function openDriver(): Promise<{ sample(isForProof: boolean): DriverSample
   }
 }
 
-// A terminal or service manager sends these signals to all processes of the node. The node decides how to react.
+// Ignore these signals. A terminal or service manager sends them to all of the node's processes, but only the node should react.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)
 process.on('disconnect', () => process.exit(0))
 const driver = openDriver()

@@ -4,7 +4,7 @@ import { LIMITS, type Logger, toCodedError, validateDecoded } from '../base/inde
 import { type DriverSample, driverSampleSchema } from './driver-sample.ts'
 import type { NvmlSource } from './nvml-driver.ts'
 
-/** `.ts` in the repository, `.js` in the package. */
+/** The path of the probe's entry point. Its extension is `.ts` in the repository and `.js` in the published package. */
 const PROGRAM = fileURLToPath(new URL(`./probe-main${import.meta.url.slice(-3)}`, import.meta.url))
 /** A small heap is enough, because the probe accumulates no data. */
 const SMALL_HEAP = ['--max-semi-space-size=1', '--max-old-space-size=64']
@@ -13,7 +13,7 @@ export type ProbeSource = NvmlSource | { readonly amdRoot: string } | { readonly
 
 /** One probe process, which serves one request at a time. */
 export class ProbeProcess {
-  /** Never rejects. */
+  /** Resolves when the probe process has exited or failed to start. Never rejects. */
   readonly ended: Promise<void>
   private readonly child: ChildProcess
   private answer: ((sample: DriverSample) => void) | undefined
@@ -50,7 +50,7 @@ export class ProbeProcess {
       () => resolve({ state: 'silent', reason: `no answer within ${answerMsMax} ms` }),
       answerMsMax,
     )
-    // A failure means that the process has ended, which `close` reports.
+    // Ignore send errors: they mean that the probe has exited, which the `close` handler reports.
     this.child.send(isForProof ? 'proof' : 'poll', () => undefined)
     const sample = await promise
     clearTimeout(overdue)
@@ -58,7 +58,7 @@ export class ProbeProcess {
     return sample
   }
 
-  /** Kills the probe. It can no longer keep this process alive, even if the kernel cannot end it. */
+  /** Kills and unrefs the probe, so that the node can exit even if the probe is stuck in the kernel. */
   kill(): void {
     this.wasKilled = true
     this.child.kill('SIGKILL')

@@ -16,9 +16,9 @@ import { z } from 'zod'
 import { LIMITS, MiB } from '../base/index.ts'
 
 export interface SystemGpu {
-  /** `integrated`: an APU that the probe has found, and that the node does not offer. */
+  /** Where the GPU was found. `integrated`: an APU that the probe reported, but that the node does not offer to tasks. */
   readonly layer: 'nvidia-proc' | 'drm' | 'metal' | 'integrated'
-  /** Stays the same after a restart: the device's own id, or its position on the bus. */
+  /** An id that is stable across restarts: the device's own id, or else its bus address. */
   readonly id: string
   readonly name: string
   readonly memoryMib: number | undefined
@@ -66,7 +66,7 @@ async function ofNvidiaModule({ root }: SystemGpusInit): Promise<readonly System
   return gpus
 }
 
-/** Keyed by PCI vendor id. Devices of other vendors are server consoles and displays of virtual machines. */
+/** GPU vendor names by PCI vendor id. Other vendors are ignored, because their devices are server consoles or virtual displays. */
 const MAKERS: Readonly<Record<string, string>> = { '0x1002': 'AMD', '0x8086': 'Intel', '0x10de': 'NVIDIA' }
 
 async function ofDrm({ root }: SystemGpusInit): Promise<readonly SystemGpu[]> {
@@ -81,7 +81,7 @@ async function ofCard(folder: string, card: string): Promise<readonly SystemGpu[
   const events = (await fact('uevent')) ?? ''
   const [, driver = ''] = /^DRIVER=(.*)$/m.exec(events) ?? []
   const maker = MAKERS[(await fact('vendor')) ?? '']
-  // NVIDIA's own kernel module has already listed its devices, and those of amdgpu have a probe.
+  // Avoid duplicates: `ofNvidiaModule` lists the `nvidia` driver's cards, and the AMD probe reports those of `amdgpu`.
   if (maker === undefined || driver === 'nvidia' || driver === 'amdgpu') return []
   const [, place] = /^PCI_SLOT_NAME=(.*)$/m.exec(events) ?? []
   const [, model = ''] = /^PCI_ID=(.*)$/m.exec(events) ?? []

@@ -12,7 +12,7 @@ export interface HttpAudit {
   ): void
 }
 
-/** A looping client, or an attacker guessing tokens, must not push the rare changes out of the audit log. */
+/** The actions that the audit log treats as frequent, like all failures, so that a looping client or a token guesser cannot evict rare entries. */
 const FREQUENT: ReadonlySet<string> = new Set(['client.join', 'client.leave'])
 
 async function recorded<Answer>(

@@ -1,7 +1,6 @@
 /**
- * Identifies the caller of a request by a bearer, which is one of four tokens or a JWT, or by a signature with a key
- * that the owner has listed (`docs/reference/facade.md`). A request with a wrong bearer is refused, even if it is
- * signed as well.
+ * Authenticates a request by its bearer token (one of four role tokens, or a JWT), or by a signature from a key that the owner has listed
+ * (`docs/reference/facade.md`). An invalid bearer token is rejected even if the request is also signed.
  */
 import { timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
@@ -53,14 +52,14 @@ export class Authentication {
     })
   }
 
-  /** @throws Refused 401, 403; CodedError when the mesh cannot say whether a token was used. */
+  /** Authenticates a request. @throws Refused 401, 403; CodedError if the mesh cannot check whether a single-use token was already used. */
   async callerOf(path: string, headers: IncomingHttpHeaders, socket?: Socket): Promise<Caller> {
     if (!this.isProtected) {
       const caller = openCaller(headers.host)
       const { isOwnAccount, mayBeGuest } = this.parts
       if (socket !== undefined && (await mayBeGuest?.(socket))) throw new Refused(REFUSALS.guest)
       if (isOwnAccount === undefined) return caller
-      // A proxy such as `tailscale serve` runs as root but forwards requests from other machines, so its account proves nothing.
+      // Never trust a proxied request by its socket's owner: a proxy such as `tailscale serve` runs as root, but forwards for other machines.
       if (socket !== undefined && !isProxiedRequest(headers) && (await isOwnAccount(socket))) return caller
       throw new Refused(REFUSALS.otherAccount)
     }
@@ -107,8 +106,8 @@ export const isProxiedRequest = (headers: IncomingHttpHeaders): boolean =>
   isForwarded(headers) || !isLocalHost(headers.host || 'localhost')
 
 /**
- * Refuses a foreign Host header, against DNS rebinding: a web page in a local browser can reach loopback through a domain name, but
- * cannot hide that name.
+ * Grants access without credentials, unless the Host header is a domain name. That blocks DNS rebinding, in which a web page reaches
+ * loopback through its own domain.
  *
  * @throws Refused 403
  */
@@ -117,7 +116,7 @@ function openCaller(host: string | undefined): Caller {
   return CALLERS.mesh
 }
 
-/** Accepts exactly `Bearer ` and visible ASCII. Anything else counts as no bearer. */
+/** Extracts the token from an Authorization header. Returns `undefined` unless the header is `Bearer ` followed by printable ASCII. */
 function bearerOf(authorization: string | undefined): string | undefined {
   if (authorization === undefined || !/^Bearer [\t\x20-\x7e]*$/.test(authorization)) return undefined
   const bearer = authorization.slice(7).trim()

@@ -31,12 +31,12 @@ export class ConnectionLimiter {
     })
   }
 
-  /** Call when the whole request has been received. */
+  /** Protects the connection from being closed at the limit. Call it once the whole request has been received. */
   busy(socket: Socket): void {
     this.waiting.delete(clientEnd(socket))
   }
 
-  /** Call when the response has been sent. */
+  /** Allows the connection to be closed at the limit again. Call it once the response has been sent. */
   idle(socket: Socket): void {
     if (!socket.destroyed) this.waiting.set(clientEnd(socket), socket)
   }

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { Caller } from './caller.ts'
 import type { Reply } from './reply.ts'
 
-/** A request as its route sees it. */
+/** The HTTP request that is passed to an endpoint's handler. */
 export interface EndpointRequest {
   readonly caller: Caller
   /** Identifies the client in rate limits; see `clientOf`. */
@@ -11,7 +11,7 @@ export interface EndpointRequest {
   readonly contentType: string | undefined
   readonly headers: IncomingHttpHeaders
   readonly query: URLSearchParams
-  /** Whether the request may come from a guest's task, which is not trusted merely because it connects over loopback. */
+  /** Whether the request may come from a guest's task on this machine. Such a request must not be trusted, although it uses loopback. */
   mayBeGuest(): Promise<boolean>
   /**
    * Reads the body. Call it once.
@@ -22,13 +22,13 @@ export interface EndpointRequest {
   body(bytesMax: number): Promise<Buffer | 'too-long'>
 }
 
-/** One path of the façade. */
+/** One route of the façade HTTP server, with its handler. */
 export interface Endpoint {
   readonly method: 'GET' | 'POST'
   readonly path: string
   /** The route needs no credentials, and does not check any. */
   readonly open: boolean
   answer(call: EndpointRequest): Promise<Reply> | Reply
-  /** Turns an error of `answer` that is not a `Refused` into a reply. */
+  /** Builds the reply for any error that `answer` throws, except `Refused`. */
   failure(thrown: unknown): Reply
 }

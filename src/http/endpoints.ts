@@ -75,7 +75,7 @@ function legacyEndpoints(
   )
 }
 
-/** For routes whose `answer` cannot fail. */
+/** Shared fields for unauthenticated endpoints whose handler cannot fail. */
 const neverFails = { open: true, failure: () => ({ status: 500 }) } as const
 
 const health: Endpoint = {

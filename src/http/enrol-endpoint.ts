@@ -9,7 +9,7 @@ import { jsonReply } from './reply.ts'
 import { WrongProofLimit } from './wrong-proof-limit.ts'
 
 /**
- * Accepts or refuses an enrolment. The façade only forwards the request.
+ * Decides whether a machine may join the mesh. The HTTP server only forwards the request to this handler.
  *
  * @throws CodedError `enrol.*`, `authority.*`
  */
@@ -17,9 +17,7 @@ export type EnrolHandler = (request: EnrolRequest, remoteAddress: string) => Pro
 
 const route = ROUTES.enrol
 
-/**
- * The enrolment route with its two rate limits. Errors are sent as an `ErrorBody`. The handler logs its own refusals.
- */
+/** Builds the enrolment route, which rate-limits both requests and wrong secrets. Errors are sent as an `ErrorBody`; `enrol` logs its own refusals. */
 export function enrolEndpoint(parts: {
   readonly enrol: EnrolHandler
   readonly clock: Clock

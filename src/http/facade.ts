@@ -22,11 +22,11 @@ export interface Facade {
    * @throws CodedError `net.port_in_use`, `net.address_absent`, `net.cannot_listen`, `http.no_secret`, `config.invalid`
    */
   listen(where: Where): Promise<void>
-  /** Accepts no new connections on this address. Running requests may finish. */
+  /** Stops listening on `host`. Requests in progress may finish. */
   leave(host: string): void
-  /** URLs under which the façade can be reached, the best first. Empty unless it listens. */
+  /** The URLs at which this server can be reached, best first. Empty if it is not listening. */
   urls(): readonly string[]
-  /** Accepts no new request, lets running ones finish for up to `LIMITS.facadeStopMsMax`, then closes what is left. */
+  /** Shuts down gracefully: requests in progress get up to `LIMITS.facadeStopMsMax` to finish, then all connections are closed. */
   close(): Promise<void>
 }
 
@@ -40,7 +40,7 @@ interface Where {
 export interface FacadeParts extends EndpointParts {
   /** The rate limit per client. When absent, there is none. */
   readonly rate?: Rate | undefined
-  /** Whether the caller is the node's own account. If set and no credential is configured, only such callers may use the legacy routes. */
+  /** Whether the client runs as the same OS user as the node. If set and no credential is configured, only such clients may use the legacy routes. */
   readonly isOwnAccount?: ((socket: Socket) => Promise<boolean>) | undefined
   /** Whether the caller may be a guest's task. Such a caller is refused unless it has credentials. */
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
@@ -48,7 +48,7 @@ export interface FacadeParts extends EndpointParts {
   readonly refusal?: (route: RouteName) => CodedError | undefined
   /** Called for each request to a protected route, after authentication has succeeded. */
   readonly onRequest?: (route: RouteName, address: string) => void
-  /** The addresses at which other machines could reach this one, the best first. When absent, only loopback has URLs. */
+  /** This machine's externally reachable addresses, best first. If omitted, `urls()` returns only loopback URLs. */
   readonly ownAddresses?: () => readonly string[]
 }
 
@@ -137,7 +137,7 @@ class HttpFacade implements Facade {
 
 const LOOPBACK_URL = /^https?:\/\/(127\.|\[::1\])/
 
-/** IPv4 comes first, because an invite holds only a few URLs and one interface's IPv6 addresses could fill them all. */
+/** Sort order of URLs: IPv4, IPv6, loopback. An invite holds only a few URLs, and one interface's IPv6 addresses could crowd out the rest. */
 const rankOf = (url: string): number => (LOOPBACK_URL.test(url) ? 2 : Number(url.includes('[')))
 
 async function stop({ server, listener }: Running): Promise<void> {

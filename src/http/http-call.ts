@@ -9,7 +9,7 @@ import { rateLimitKeyOf } from './rate-limit.ts'
 import { Refused } from './reply.ts'
 import { readBody } from './request-body.ts'
 
-/** The client has disconnected, so no answer is sent. */
+/** Thrown when the client disconnects during a request. No response is sent. */
 export class ClientGone extends Error {}
 
 export interface HttpCallParts {
@@ -82,8 +82,7 @@ export class HttpCall implements EndpointRequest {
   /**
    * Releases the request's share of the memory budget.
    *
-   * @returns whether the connection must be closed because the client was never asked for its body. It may still send the body, which
-   * would be read as the next request.
+   * @returns true if the connection must be closed: `100 Continue` was never sent, and a late body would be parsed as the next request.
    */
   end(): boolean {
     this.parts.budget.giveBack(this.heldBytes)

@@ -32,7 +32,7 @@ async function jsonOf(call: EndpointRequest, max: number): Promise<unknown> {
   try {
     return JSON.parse(decodeStrictUtf8(body) ?? '')
   } catch {
-    // The error of `JSON.parse` quotes the body, so it is not passed on.
+    // Discard the `JSON.parse` error, because its message quotes the request body.
     throw new CodedError('wire.malformed', { what: 'request body', reason: 'not JSON' })
   }
 }

@@ -85,7 +85,7 @@ class JsonReader {
   private readonly text: string
   private at = 0
   private depth = 0
-  /** Names of the known fields that lead to the current value. */
+  /** The field path of the value being parsed, for error messages. */
   private readonly path: string[] = []
 
   constructor(text: string) {
@@ -100,10 +100,7 @@ class JsonReader {
     return value
   }
 
-  /**
-   * @param shape `undefined` for an unknown field. @returns `null` for a `null`, which the caller has to accept or
-   *   refuse.
-   */
+  /** Parses one JSON value. @param shape `undefined` for an unknown field. @returns `null` for JSON `null`; the caller checks whether that is allowed. */
   private value(shape: Shape | undefined): unknown {
     const first = this.next()
     if (first === QUOTE) return this.fittingText(shape)
@@ -245,7 +242,7 @@ class JsonReader {
     } catch {
       throw new SyntaxFault('invalid escape', start)
     }
-    // Half a surrogate pair is not a character, and UTF-8 cannot store it.
+    // Reject lone surrogates, because UTF-8 cannot encode them.
     if (!value.isWellFormed()) throw new SyntaxFault('lone surrogate in an escape', start)
     return value
   }

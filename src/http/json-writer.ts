@@ -55,7 +55,7 @@ function writtenValue(shape: Shape, value: unknown): unknown {
   }
 }
 
-/** The shortest decimal form of the value as a 32-bit float, always with a fraction, so that no parser takes it for an integer. */
+/** Formats a value as the shortest decimal for its 32-bit float. Whole numbers get `.0`, so that no parser reads them as integers. */
 function singlePrecision(value: number): unknown {
   const single = Math.fround(value)
   const digits = [6, 7, 8].find((count) => Math.fround(Number(single.toPrecision(count))) === single) ?? 9

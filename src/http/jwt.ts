@@ -34,7 +34,7 @@ export async function authenticateJwt(
   const claims = payload === undefined ? undefined : readJson(claimsShape, payload)
   if (payload === undefined || claims === undefined || !('value' in claims)) return undefined
   const { exp, jti, role: givenRole } = claims.value
-  // A token with an audience is meant for another service. `null` names no audience.
+  // Reject a blank `jti`, and any non-null `aud`: a token with an audience is meant for another service.
   if (jti.trim() === '' || (JSON.parse(payload).aud ?? null) !== null) return undefined
   if (endOf(exp) + 999 < clock.wall()) return undefined
   // The token is marked as used before its role is checked, as in the old server, so that every token works at most
@@ -45,7 +45,7 @@ export async function authenticateJwt(
   return role !== 'nobody' && Object.hasOwn(CALLERS, role) ? CALLERS[role as keyof typeof CALLERS] : undefined
 }
 
-/** `jose` is loaded with the first token, because most nodes never see one. */
+/** Returns the JWT's payload if its signature is valid. `jose` is imported lazily, because most nodes never receive a JWT. */
 async function signedPayload(token: string, secret: string): Promise<string | undefined> {
   const { compactVerify, errors } = await import('jose')
   try {
@@ -59,7 +59,7 @@ async function signedPayload(token: string, secret: string): Promise<string | un
 
 const endOf = (expiresAtSeconds: number): number => (expiresAtSeconds + LEEWAY_SECONDS) * 1000
 
-/** The key under which the mesh remembers a used token, and until when. */
+/** Builds the replay-protection entry for a JWT: its key, and the time at which the mesh may forget it. */
 export function buildUsedTokenEntry(
   jti: string,
   expiresAtSeconds: number,

@@ -1,4 +1,4 @@
-/** Handlers for exec leases and for the orders of admins. */
+/** Legacy HTTP handlers for execution leases, quarantine and maintenance. */
 import { type Clock, LIMITS, type UnixMs, unixMs } from '../base/index.ts'
 import { ROUTE_REFUSALS } from '../contract/index.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
@@ -41,13 +41,13 @@ export function leaseHandlers(mesh: LegacyMesh, clock: Clock): Pick<LegacyHandle
   }
 }
 
-/** An end time in the past is treated as not given. */
+/** When maintenance ends: at `untilUnixMs` if that is in the future, otherwise after `forMs`. `undefined` means no end. */
 function endOf(now: UnixMs, untilUnixMs = 0, forMs = 0): UnixMs | undefined {
   if (untilUnixMs > now) return unixMs(untilUnixMs)
   return forMs > 0 ? unixMs(now + Math.min(forMs, MAINTENANCE_FOR_MS_MAX)) : undefined
 }
 
-/** The fields in the order of the contract. */
+/** Converts a lease to its legacy JSON form, with the field order that the API contract specifies. */
 const rowOf = ({ leaseId, scopeKey, holderNodeId, expiresUnixMs }: ExecLease) => ({
   lease_id: String(leaseId),
   scope_key: scopeKey,

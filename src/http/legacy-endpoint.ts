@@ -16,7 +16,7 @@ import { decodeStrictUtf8, isJsonType } from './request-body.ts'
 type Routes = typeof LEGACY_ROUTES
 type Body<Of, Without> = Of extends ObjectShape ? ValueOf<Of> : Without
 
-/** The handlers by the names of their routes. They throw errors as `Refused`, or as the `CodedError` of the mesh. */
+/** One handler per legacy route, keyed by route name. A handler fails by throwing `Refused` or a `CodedError`. */
 export type LegacyHandlers = {
   readonly [Name in keyof Routes]: (
     request: Body<Routes[Name]['request'], undefined>,
@@ -64,9 +64,7 @@ async function jsonBody(call: EndpointRequest, shape: ObjectShape, bytesMax: num
   throw new Refused(REFUSALS[read.fault.kind], read.fault.detail)
 }
 
-/**
- * @throws CodedError `operation.timeout` after `LIMITS.facadeHandlerMsMax`. The mesh may still carry out the request.
- */
+/** Limits a handler to `LIMITS.facadeHandlerMsMax`. The request may still take effect after the timeout. @throws CodedError `operation.timeout` */
 export function withHandlerTimeout<Value>(answer: Promise<Value>): Promise<Value> {
   return new Promise((resolve, reject) => {
     const ms = LIMITS.facadeHandlerMsMax
@@ -78,10 +76,10 @@ export function withHandlerTimeout<Value>(answer: Promise<Value>): Promise<Value
   })
 }
 
-/** Statuses of `CodedError`s that mean that the request can succeed later or at another node. */
+/** The HTTP statuses of transient `CodedError`s: the request may succeed later or on another node. */
 const NOT_NOW: ReadonlySet<number> = new Set([429, 499, 502, 503, 504])
 
-/** Maps a mesh error to a legacy response. An error that the route does not list never gets a status that a client would read as the loss of its lease or message. */
+/** Maps a mesh error to a legacy response. Errors not listed in `refusals` get a generic status that clients cannot mistake for a lost lease or message. */
 export function buildLegacyErrorReply(
   thrown: unknown,
   refusals: Readonly<Record<string, Refusal>>,

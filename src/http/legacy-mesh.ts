@@ -21,10 +21,7 @@ export interface NewMessage {
   readonly payload: string
   /** 0 to 255; the highest is claimed first. */
   readonly priority: number
-  /**
-   * Sender, receiver and the client's key, joined as the old server did. A second message with the same key is not
-   * stored.
-   */
+  /** The idempotency key: sender, receiver and the client's key, in the legacy server's format. A second message with the same key is not stored. */
   readonly dedupeKey?: string | undefined
   readonly privacyClass?: string | undefined
   readonly payloadBlake3Hex?: string | undefined
@@ -58,22 +55,16 @@ export interface QueueStats {
 }
 
 export interface LegacyMesh {
-  /**
-   * Every machine of the mesh and every node that joined over HTTP, with the orders of admins. Without a leader, this
-   * node's own copy is used.
-   */
+  /** Lists all mesh machines and all nodes that joined over HTTP, with admin orders applied. Without a leader, reads the local replica. */
   nodes(): Promise<readonly LegacyNodeRecord[]>
-  /** Messages that are neither acknowledged nor claimed. Without a leader, this node's own copy is used. */
+  /** Counts the messages that are neither acknowledged nor claimed. Without a leader, reads the local replica. */
   queueStats(): Promise<QueueStats>
 
-  /** Replaces the earlier record of the node, but keeps the orders of admins. @returns the stored record. */
+  /** Registers a node, replacing any earlier record. Admin orders, such as quarantine, are kept. @returns the stored record. */
   join(record: LegacyNodeRecord): Promise<LegacyNodeRecord>
-  /**
-   * Like `join` for an unknown node. For a known node it updates only the fields that the old server took from a
-   * heartbeat.
-   */
+  /** Updates a known node's record, but only the fields that the legacy server took from a heartbeat. An unknown node is registered as in `join`. */
   heartbeat(record: LegacyNodeRecord): Promise<LegacyNodeRecord>
-  /** @returns whether the node was known. Its leases are not released, they expire. */
+  /** Unregisters a node. Its leases are left to expire. @returns whether the node was known. */
   leave(id: string): Promise<boolean>
   /** Marks a node that joined over HTTP as degraded, because it sent a result that failed the signature check. */
   degrade(id: string): Promise<void>
@@ -87,8 +78,8 @@ export interface LegacyMesh {
     readonly beforeId: number | undefined
   }): Promise<readonly StoredMessage[]>
   /**
-   * Claims the next message for this claimer. The claim expires by itself. Returns `undefined` when there is no
-   * message, and when the node is quarantined or in maintenance.
+   * Claims the receiver's next message for a limited time. Returns `undefined` if there is none, or if `claimer` is quarantined or in
+   * maintenance.
    *
    * @throws CodedError `claimer.unknown`
    */
@@ -102,16 +93,16 @@ export interface LegacyMesh {
   grant(scopeKey: string, claimer: string): Promise<ExecLease>
   /** @throws CodedError `claimer.unknown`, `lease.holder_*`, `lease.unknown`, `lease.not_holder` */
   renew(leaseId: string, claimer: string): Promise<void>
-  /** Nodes that are quarantined or in maintenance may release too. @throws CodedError `claimer.unknown`, `lease.unknown`, `lease.not_holder` */
+  /** Releases a lease, even if its holder is quarantined or in maintenance. @throws CodedError `claimer.unknown`, `lease.unknown`, `lease.not_holder` */
   release(leaseId: string, claimer: string): Promise<void>
-  /** The leases in the order of their grants. */
+  /** Lists the leases in the order in which they were granted. */
   leases(): Promise<readonly ExecLease[]>
   /** A legacy client's lease ends immediately. A mesh node's lease ends once that node has stopped the work. @throws CodedError `lease.unknown` */
   revoke(leaseId: string): Promise<void>
 
-  /** Needs no leader. Resolves when every reachable node has the order. @throws CodedError `member.unknown` */
+  /** Sets or lifts a node's quarantine. Works without a leader, and resolves once all reachable nodes are informed. @throws CodedError `member.unknown` */
   quarantine(nodeId: string, on: boolean): Promise<void>
-  /** Like `quarantine`. @param untilUnixMs a time in the future; `undefined` until the order is lifted. */
+  /** Starts or ends a node's maintenance, with the same guarantees as `quarantine`. @param untilUnixMs a future end time, or `undefined` for no end. */
   maintenance(nodeId: string, on: boolean, untilUnixMs: UnixMs | undefined): Promise<void>
 
   /**

@@ -2,9 +2,8 @@ import { isIPv6 } from 'node:net'
 import { isLoopback, isWildcard } from '../base/values/index.ts'
 
 /**
- * URLs under which a server that listens on `host` can be reached, the best first. For an unspecified host (`0.0.0.0`,
- * `::`) there is one for each of `own`, the addresses of this machine. An address that the machine does not have any
- * more has no URL.
+ * Lists the URLs of a server listening on `host`, best first. A wildcard host (`0.0.0.0`, `::`) expands to `own`, this machine's
+ * addresses. Any other host must be loopback or still be in `own`.
  */
 export function listServerUrls(
   scheme: 'http' | 'https',

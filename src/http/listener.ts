@@ -31,7 +31,7 @@ export interface ListenerParts extends HttpCallParts {
 }
 
 const REQUEST_ID = 'x-request-id'
-/** The characters that Node can send in a header. A received request id may contain others, and is then not echoed. */
+/** Matches text that Node allows in a header value. A client's request id is echoed back only if it matches. */
 const HEADER_TEXT = /^[\t\x20-\x7e\x80-\xff]*$/
 /** Responses of at least this size count against the memory budget for bodies until the client has read them. */
 const LARGE_ANSWER_CHARS = 64 * 1024
@@ -61,7 +61,7 @@ export class Listener {
     if (reply === undefined) return
     const id = requestId(request)
     send(response, this.chargeToBudget(reply, response), id, isLast)
-    // Logs the path of the route, because the path of the request may contain anything.
+    // Log the route's path instead of the requested path, which is untrusted input.
     const { status } = reply
     this.parts.logger.debug({ requestId: id, path: endpoint?.path ?? 'unknown', status }, 'http request')
   }
@@ -99,7 +99,7 @@ export class Listener {
   /** Charges a large response to the memory budget until the client has read it. */
   private chargeToBudget(reply: Reply, response: ServerResponse): Reply {
     const chars = reply.body?.length ?? 0
-    // A closed response emits no further `close` event, so its share of the budget would never be released.
+    // Skip small responses and closed ones. A closed response never emits `close` again, so its reservation would leak.
     if (chars < LARGE_ANSWER_CHARS || response.closed) return reply
     if (!this.parts.budget.take(chars)) return refusalReply(REFUSALS.notNow)
     response.once('close', () => this.parts.budget.giveBack(chars))

@@ -10,7 +10,7 @@ import { requireText, trimUnicodeWhitespace } from './trimmed.ts'
 const PAGE_DEFAULT = 64
 const PAGE_MAX = 256
 
-/** Builds `NewMessage.dedupeKey`, which clients can see. @param key the sender's own key. */
+/** Builds `NewMessage.dedupeKey`, whose format is visible to clients. @param key the idempotency key that the sender supplied. */
 export const buildDedupeKey = (sender: string, receiver: string, key: string): string =>
   [sender, receiver, key].join('\u001f')
 
@@ -27,7 +27,7 @@ export function mailHandlers(
       try {
         await checkAttestation(request, verifyKey)
       } catch (refused) {
-        // A failure to mark the sender as degraded is ignored, so that the client gets the same refusal.
+        // Mark the sender as degraded. Ignore a failure to do so, because the client must get the original signature error.
         if (caller.signedAs !== undefined) await mesh.degrade(caller.signedAs).catch(() => undefined)
         throw refused
       }
@@ -78,7 +78,7 @@ function agentId(given: string, blank: Refusal, noDigits: Refusal): string {
   return id
 }
 
-/** The fields in the order of the contract. Unset fields are not written. */
+/** Converts a message to its legacy JSON form, with the field order that the API contract specifies. Unset fields are omitted. */
 const rowOf = (message: StoredMessage) => ({
   id: message.id,
   sender_agent_id: message.sender,

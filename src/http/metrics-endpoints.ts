@@ -36,7 +36,7 @@ export function metricsEndpoints(
   ): Endpoint => ({
     method,
     path,
-    // The route itself decides who needs a token.
+    // Skip the listener's authentication, because `admit` decides which callers need a token.
     open: true,
     failure: (thrown) => failure(thrown, logger),
     answer: async (call) => {
@@ -48,7 +48,7 @@ export function metricsEndpoints(
     endpoint(ROUTES.metrics, async ({ query }) => ({
       status: 200,
       type: 'text/plain; version=0.0.4; charset=utf-8',
-      // A Prometheus relabeling rule that matches nothing sends an empty name.
+      // Treat an empty `node` as absent: Prometheus sends one when a relabeling rule matches nothing.
       body: await handler.read(query.get('node') || undefined),
     })),
     endpoint(ROUTES.metricsTargets, ({ headers }) =>
@@ -57,7 +57,7 @@ export function metricsEndpoints(
   ]
 }
 
-/** The form of `http_sd_configs`. All machines are scraped at the address that Prometheus has just used. */
+/** Builds a scrape target for Prometheus's `http_sd_configs`. All nodes are scraped through the address that the discovery request used. */
 const targetOf = (node: string, address: string, scheme: string) => ({
   targets: [address],
   labels: { instance: node, __param_node: node, __scheme__: scheme },
@@ -88,7 +88,7 @@ async function admit(
     throw new Refused(REFUSALS.unauthorized, ': this needs the mesh, admin or worker token')
 }
 
-/** The body is plain text for humans, because Prometheus reads only the status. */
+/** Builds an error reply. The body is plain text for humans, because Prometheus reads only the status. */
 function failure(thrown: unknown, logger: Logger): Reply {
   const { code, message, hint, httpStatus } = toCodedError(thrown)
   const type = 'text/plain; charset=utf-8'

@@ -8,14 +8,11 @@ interface Bucket {
 
 export interface Rate {
   readonly perSecond: number
-  /** Requests that may arrive at once after a pause. */
+  /** The bucket size: how many requests a client may send at once after being idle. */
   readonly burst: number
 }
 
-/**
- * Limits the requests per address with token buckets: a client may send a burst and then keeps its rate. At
- * `addressesMax` the least recently used bucket is dropped, which is most likely full again.
- */
+/** A token-bucket rate limiter per address. Beyond `addressesMax` it evicts the least recently used bucket, which has most likely refilled. */
 export class RateLimit {
   private readonly clock: Clock
   private readonly rate: Rate

@@ -1,4 +1,4 @@
-/** Handlers for the list of nodes, and for nodes that join, report and leave over HTTP. */
+/** Legacy HTTP handlers for listing nodes, and for join, heartbeat and leave. */
 import type { Clock } from '../base/index.ts'
 import { LEGACY_ROUTES, ROUTE_REFUSALS, type ValueOf } from '../contract/index.ts'
 import { toLegacyJson } from './json-writer.ts'
@@ -9,7 +9,7 @@ import { Refused } from './reply.ts'
 const record = LEGACY_ROUTES.join.answer
 
 export interface RegistryOptions {
-  /** The scope name that nodes have to send, byte for byte; `undefined` accepts any. */
+  /** The exact `scope_id` that a node must send to register. `undefined` accepts any. */
   readonly scopeId: string | undefined
   /** Nodes that have not been seen for longer than this are not listed; 0 lists all. */
   readonly staleAfterMs: number
@@ -20,7 +20,7 @@ export function registryHandlers(
   { scopeId, staleAfterMs }: RegistryOptions,
   clock: Clock,
 ): Pick<LegacyHandlers, 'nodes' | 'join' | 'heartbeat' | 'leave' | 'queueStats'> {
-  /** The quarantine flag in a node's own record is ignored, because only admins set it. */
+  /** Checks the scope of a record that a node has sent, and strips its `quarantined` flag, which only admins may set. */
   const registration = (said: ValueOf<typeof record>): LegacyNodeRecord => {
     if (scopeId !== undefined && said.scope_id !== scopeId)
       throw new Refused(ROUTE_REFUSALS.registration.otherScope)

@@ -9,13 +9,13 @@ export interface Reply {
     | 'text/plain; version=0.0.4; charset=utf-8'
   /** When absent, the body is empty. */
   readonly body?: string
-  /** Alternating names and values. */
+  /** Extra headers as a flat list: name, value, name, value. */
   readonly headers?: readonly string[]
 }
 
 export const NO_CONTENT: Reply = { status: 204 }
 
-/** The legacy server sends no charset for JSON. */
+/** Builds a JSON response. The content type has no charset, to match the legacy server. */
 export const jsonReply = (value: unknown, status = 200): Reply => ({
   status,
   type: 'application/json',

@@ -10,7 +10,7 @@ import type { ByteBudget } from './byte-budget.ts'
 /** `too-long`: exceeds the route's limit; `over-budget`: the shared memory budget is exhausted; `gone`: the client has disconnected. */
 type Unread = 'too-long' | 'over-budget' | 'gone'
 
-/** Reads a body. The caller must return its bytes to `budget`. */
+/** Reads a request body and charges its size to `budget`. If a body is returned, the caller must release those bytes later. */
 export function readBody(
   request: IncomingMessage,
   bytesMax: number,

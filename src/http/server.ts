@@ -51,11 +51,11 @@ export function createServer(parts: {
   connections.watch(server)
   return (
     server
-      // This also disconnects clients that stop reading their response.
+      // The idle timeout also disconnects clients that stop reading their response.
       .setTimeout(LIMITS.facadeIdleMsMax)
       .on('request', handled(false))
       .on('checkContinue', handled(true))
-      // Other values of `Expect` are ignored.
+      // Ignore any `Expect` header other than `100-continue`, and handle the request normally.
       .on('checkExpectation', handled(false))
       .on('clientError', refuseBytes)
   )

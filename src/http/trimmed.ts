@@ -1,9 +1,7 @@
 import type { Refusal } from '../contract/index.ts'
 import { Refused } from './reply.ts'
 
-/**
- * White space of Unicode, which the old server trims. JavaScript's `trim` differs: it leaves U+0085 and removes U+FEFF.
- */
+/** Unicode whitespace, as the legacy server trims it. JavaScript's `trim` differs: it keeps U+0085 and removes U+FEFF. */
 const WHITE_SPACE = /\p{White_Space}/u
 
 /** Scans from both ends, because a pattern such as `\s+$` takes quadratic time on white space inside the text. */

@@ -20,7 +20,7 @@ export class WrongProofLimit {
     this.clock = clock
   }
 
-  /** Whether this address has sent too many wrong proofs for this invite. */
+  /** Whether `address` has reached the limit of attempts with a wrong secret for this invite. */
   exceeded(inviteId: string, address: string): boolean {
     const count = this.current(`${inviteId} ${address}`)
     return count !== undefined && count.wrong >= LIMITS.enrolWrongProofsMax

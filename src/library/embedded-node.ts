@@ -61,15 +61,15 @@ export interface NodeOptions {
   readonly dataDir: string
   /** Settings that are left out come from the environment, `populi.toml` or the default. */
   readonly settings?: NodeSettings
-  /** Registered as with `handle`, but before the node starts any work, so that tasks from before a restart find them. */
+  /** Functions to register, as with `handle`. They are registered before any work starts, so that tasks from before a restart can find them. */
   readonly functions?: Readonly<Record<string, FunctionHandler | URL>>
-  /** Replaces the JSON lines on standard error. `silentLogger` logs nothing. */
+  /** A custom logger. By default the node writes JSON lines to stderr; pass `silentLogger` to log nothing. */
   readonly logger?: Logger
 }
 
 /** Options of every task. */
 interface TaskOptions {
-  /** The name of the task in lists, also on other machines. The default is the name of its program or function. */
+  /** The task's display name, which other machines see too. Defaults to the name of the program or function. */
   readonly name?: string
   /** The name of the node that shall run the task. Without it the mesh chooses. */
   readonly on?: string
@@ -82,10 +82,7 @@ interface TaskOptions {
    * then needs no lease authority.
    */
   readonly fallback?: Fallback
-  /**
-   * `true` (default): the task ends with this program. `false`: the task continues without this program, under a lease
-   * of the authority alone, and can be found again by its id.
-   */
+  /** `true` (default): the task ends when this program exits. `false`: it keeps running under its lease, and can be looked up later by its id. */
   readonly attached?: boolean
   /** The task is ended after running for this long. */
   readonly timeoutMs?: number
@@ -106,13 +103,13 @@ export interface FunctionCall extends TaskOptions {
 export interface CommandCall extends TaskOptions {
   /** Program and arguments. */
   readonly command: readonly [string, ...string[]]
-  /** The default is the home folder of the account that runs the worker. */
+  /** The working directory. Defaults to the home directory of the user that runs the worker. */
   readonly cwd?: string
-  /** Added to the environment of commands on the worker. */
+  /** Extra environment variables for the command. */
   readonly env?: Readonly<Record<string, string>>
 }
 
-/** The role and the settings that an invited machine gets. */
+/** The role of an invited machine, and how long its membership lasts. */
 export interface InvitedMembership {
   /** The default is `admin`. */
   readonly role?: Role
@@ -150,13 +147,13 @@ export interface EmbeddedNode {
    */
   providers(name: string): readonly NodeId[]
   /**
-   * Resolves with the providers as soon as there are any. Right after its start a node knows no other node yet.
+   * Waits until some node provides the function, and returns the providers. A newly started node knows no peers yet.
    * @throws CodedError `operation.timeout`
    */
   whenProvided(name: string, timeoutMs: number): Promise<readonly NodeId[]>
   status(): Promise<StatusView>
   nodes(): Promise<readonly NodeView[]>
-  /** An overview of the whole mesh: machines, GPUs, tasks, what waits and why, and what is wrong. Each call asks the other machines. */
+  /** An overview of the whole mesh: machines, GPUs, tasks, queued work with its reasons, and problems. Each call queries the other machines. */
   overview(): Promise<OverviewView>
   /**
    * Makes an invite for another machine, whose program passes it to `joinNode`.
@@ -186,7 +183,7 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   return new RunningEmbeddedNode(running)
 }
 
-/** Node records spread within one heartbeat, and polling the local membership is cheap. */
+/** How often `whenProvided` polls. The interval is short, because node records spread within one heartbeat and the check is local and cheap. */
 const PROVIDERS_POLL_MS = 50
 
 class RunningEmbeddedNode implements EmbeddedNode {
@@ -339,7 +336,7 @@ const unusedOptions = new Map(
     .filter(([name]) => !CALL_OPTIONS.includes(name)),
 )
 
-/** Warns once for each name. An error would break programs that keep their own fields in a call. */
+/** Warns once per CLI option name that `submit` ignores. It does not throw, because programs may keep their own fields in the call object. */
 function warnOfUnused(call: object): void {
   for (const name of Object.keys(call)) {
     const field = unusedOptions.get(name)

@@ -3,7 +3,7 @@ import type { Submission } from '../node/index.ts'
 import type { OutputPiece, TaskChange, TaskRecord } from '../task/index.ts'
 import { TaskError } from './task-error.ts'
 
-/** A submitted task, for the program that submitted it. */
+/** The handle through which a program follows or cancels a task that it has submitted. */
 export interface MeshTask<Value> {
   readonly id: TaskId
   /**
@@ -11,14 +11,9 @@ export interface MeshTask<Value> {
    * `TaskError`, or with `node.stopping` when this node closes first. An unhandled rejection does not end the program.
    */
   readonly result: Promise<Value>
-  /**
-   * Cancels the task. Resolves when the task has ended, in whatever way, and nothing of it runs any more. @throws
-   * CodedError `node.stopping`
-   */
+  /** Cancels the task. Resolves once the task has reached any final state and has fully stopped running. @throws CodedError `node.stopping` */
   cancel(): Promise<void>
-  /**
-   * All states of the task from the first on, as they happen. Ends with the task. @throws CodedError `node.stopping`
-   */
+  /** Yields the task's past state changes, then new ones as they happen, until the task ends. @throws CodedError `node.stopping` */
   states(): AsyncIterable<TaskChange>
   /**
    * The output of the task, from the first byte that this node still keeps (`LIMITS.outputLogBytesMax`), as it arrives.
@@ -36,7 +31,7 @@ export interface CommandResult {
   readonly signal: string | undefined
 }
 
-/** The type of the value is known only to the author of the function, as with any parsed JSON. */
+/** The result is typed `never` so that this class fits any `MeshTask<Value>`: it is parsed JSON, whose type only the function's author knows. */
 export class SubmittedMeshTask implements MeshTask<never> {
   readonly result: Promise<never>
   private readonly submission: Submission
@@ -100,7 +95,7 @@ export class SubmittedMeshTask implements MeshTask<never> {
   }
 }
 
-/** A long history keeps only its first and newest changes. If `told` was dropped, reading resumes after the first. */
+/** The index in `history` after `told`, the last change yielded. Returns 1 if `told` was dropped: a long history keeps only its first and newest entries. */
 function placeAfter(told: TaskChange, history: readonly TaskChange[]): number {
   return Math.max(1, history.lastIndexOf(told) + 1)
 }

@@ -1,4 +1,4 @@
-/** The functions that make a data directory, and the settings that a program may give, for a node with all features. */
+/** The library's functions for creating a data directory, and the node settings that an embedding program may pass. */
 
 import type { CodedError } from '../base/index.ts'
 import type { Settings, SettingValues } from '../base/values/index.ts'
@@ -14,15 +14,15 @@ const noValuesOf = <Table extends Settings>(): {
 const NO_SETTINGS = noValuesOf<typeof SETTINGS & FeatureSettings>()
 
 /**
- * The settings of `docs/reference/configuration.md` by their names, as values instead of text. As with
- * `populi up`, the environment, `populi.toml` or the default fills in the rest.
+ * The settings listed in `docs/reference/configuration.md`, as typed values. As with `populi up`, omitted ones come from the environment,
+ * `populi.toml` or the default.
  */
 export type NodeSettings = typeof NO_SETTINGS
 
 interface NewFolder {
   dataDir: string
   nodeId?: string | undefined
-  /** Settings that are kept in `populi.toml`. */
+  /** Settings to write to the new `populi.toml`. */
   settings?: Readonly<Partial<Record<keyof NodeSettings, unknown>>>
 }
 
@@ -33,7 +33,7 @@ interface NewFolder {
 export const initNode = (options: NewFolder): Promise<MadeFolder> => core.initNode(options, FEATURES)
 
 /**
- * Joins the mesh of an invite. `onWait` is called once, with the mesh's answer, if this machine has to try again.
+ * Joins a mesh with an invite. If the attempt must be retried, `onWait` is called once with the reason.
  * @throws CodedError `enrol.*`, `store.exists`, `input.invalid`.
  */
 export const joinNode = (

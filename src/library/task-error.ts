@@ -19,7 +19,7 @@ export class TaskError extends CodedError {
   }
 }
 
-/** If the work itself failed, the record's `reason` describes only the placement, so it is not used. */
+/** The reason to report for a task without a result. If the function itself failed, `record.reason` is ignored: it only describes the placement. */
 function reasonOf({ state, outcome, reason }: TaskRecord): Reason {
   if (state === 'failed' && outcome?.cause === 'exited') return 'function_failed'
   return reason ?? (state === 'cancelled' ? 'cancelled_by_user' : 'no_eligible_node')

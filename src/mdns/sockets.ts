@@ -2,13 +2,13 @@ import type { MulticastDns } from 'multicast-dns'
 import type { Logger } from '../base/index.ts'
 import { isMacos } from '../os/index.ts'
 
-/** A socket bound to the group address receives only that multicast, which routers do not forward. macOS cannot send from such a socket. */
+/** The bind address. Binding to the mDNS group receives only link-local multicast, but macOS cannot send from such a socket. */
 const BOUND = isMacos() ? '0.0.0.0' : '224.0.0.251'
 
 /**
- * Opens one socket for each address of this machine, because `multicast-dns` sends on one interface only. `onOpen` is called for a socket when it can be used.
- * Before that, its messages would leave through another interface. Where a socket cannot be opened, the others still work.
- * @returns a function that closes all of them.
+ * Opens one mDNS socket per local address, because `multicast-dns` sends on a single interface. Do not send before `onOpen`, or packets
+ * leave through the wrong interface. A socket that fails does not affect the others.
+ * @returns a function that closes all the sockets.
  */
 export async function openSockets(
   addresses: readonly string[],

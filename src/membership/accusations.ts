@@ -1,6 +1,6 @@
 /**
- * Batches this node's accusations for `accusationBatchMs` into one message: when a network switch fails, 30 neighbours vanish within a
- * second. The first accusation is sent immediately. An accusation that was refuted in the meantime is dropped.
+ * Batches this node's accusations (reports that a member is suspect or dead) for `accusationBatchMs`, because a failed network switch can
+ * take out 30 neighbours within a second. The first is sent immediately, and those refuted while waiting are dropped.
  */
 import { type BootMs, bootMs, type Incarnation, LIMITS } from '../base/index.ts'
 import { Timer } from './agenda.ts'
@@ -15,9 +15,9 @@ interface Accusation {
 
 export class AccusationBatcher {
   private readonly context: Context
-  /** One accusation per member: `dead` replaces a suspicion. */
+  /** The reports waiting to be published, at most one per member. A `dead` report replaces a suspicion. */
   private waiting = new Map<Member, Accusation>()
-  /** This timer only wakes the core, because `flush` runs at the end of each call anyway. */
+  /** The callback is empty: the timer only has to trigger a tick, and every tick ends by calling `flush`. */
   private readonly timer = new Timer(() => undefined)
   private nextAt: BootMs = bootMs(0)
 

@@ -6,7 +6,7 @@ export interface AdminState {
   readonly isQuarantined: boolean
   readonly isRetired: boolean
   readonly hasFreezeOrder?: boolean
-  /** The maintenance that is in force and has not ended. */
+  /** The active maintenance order, if any. */
   readonly maintenance: MaintenanceStatement | undefined
 }
 
@@ -28,7 +28,7 @@ export function findNewWorkBlocker({
 export const isFrozen = ({ hasFreezeOrder }: AdminState, fleetRole: string | null | undefined): boolean =>
   hasFreezeOrder === true || fleetRole === 'legacy'
 
-/** The reason why running work must end with its present lease. `undefined` when it may continue. */
+/** Why the node's running tasks must stop when their current leases expire, or `undefined` if they may continue. */
 export function findRunningWorkBlocker(adminState: AdminState, now: UnixMs): AdminBlockReason | undefined {
   const { isQuarantined, isRetired } = adminState
   if (isQuarantined || isRetired) return findNewWorkBlocker(adminState)

@@ -13,7 +13,7 @@ const NOT_SET = -1
 const NEVER = bootMs(Number.POSITIVE_INFINITY)
 
 export class Timer {
-  /** Called once for each time that the timer was set. */
+  /** The callback to run when the timer is due. It fires once, unless the timer is set again. */
   readonly fire: () => void
   at: BootMs = NEVER
   /** Index in the heap. */
@@ -36,7 +36,7 @@ export class TimerHeap {
     return this.heap[0]?.at ?? NEVER
   }
 
-  /** Sets `timer`, or moves it. */
+  /** Schedules `timer` for `at`, or reschedules it if it is already set. */
   set(timer: Timer, at: BootMs): void {
     timer.at = at
     if (!timer.isSet) {

@@ -39,20 +39,20 @@ export class HeartbeatPublisher {
   private readonly table: MembershipTable
   private readonly sign: SignRecord
   private readonly timer = new Timer(() => this.beat())
-  /** This node's present record. The published one, with version and signature, is in this node's row of the table. */
+  /** This node's latest record, which may not be published yet. The signed, published version is `table.self.record`. */
   record: NodeRecord | undefined
   private sequence = 0
-  /** The present record has not been signed and published yet, or not in this generation. */
+  /** True if `record` still has to be signed and published, because it changed or a new generation began. */
   private isRecordNew = false
   /** A field other than a counter has changed, so the record is published with an early heartbeat. */
   private isRecordUrgent = false
   private isRefuting = false
   private greetingsLeft = 0
-  /** The earliest time for the heartbeats after a reconnect, because a new connection needs time to set up its gossip stream. */
+  /** After a reconnect, the extra heartbeats wait until this time, so that the new connection can set up its gossip stream. */
   private greetFrom: BootMs = bootMs(0)
   private introductionsLeft = INTRODUCTIONS
   private lastBeatAt: BootMs | undefined
-  /** The rate limit for early heartbeats: each one moves this time forward, and `plan` limits how far ahead it may be. */
+  /** The rate limiter's state for early heartbeats. Each one advances this time, and `plan` delays the next if it is too far in the future. */
   private usedUntil: BootMs = bootMs(0)
 
   constructor(context: Context, table: MembershipTable, generation: number, sign: SignRecord) {
@@ -72,20 +72,20 @@ export class HeartbeatPublisher {
     this.plan()
   }
 
-  /** Called when peers have just connected that may not know this node, or may miss its first gossip. */
+  /** Schedules a few early heartbeats with the full record, for newly connected peers that may not know this node or may miss its first gossip. */
   introduce(): void {
     this.introductionsLeft = INTRODUCTIONS
     this.plan()
   }
 
-  /** Called when a peer that was considered dead reconnects. That peer, and many others, may consider this node dead too. */
+  /** Schedules early heartbeats when a peer that was considered dead reconnects. That peer, and many others, may consider this node dead too. */
   reappear(): void {
     this.greetingsLeft = GREETINGS
     this.greetFrom = bootMs(this.context.now + this.context.options.probePeriodMs)
     this.plan()
   }
 
-  /** Another node reports that this node is suspect or dead at the incarnation `by`. */
+  /** Refutes another node's report that this node is suspect or dead at incarnation `by`. */
   accused(by: Incarnation): void {
     const own = this.table.self.incarnation
     if (by < own || !isPlausibleIncarnation(by)) return
@@ -93,7 +93,7 @@ export class HeartbeatPublisher {
     this.refute(by)
   }
 
-  /** Handles this node's row in the table of another node. */
+  /** Checks what a peer's member table says about this node, and refutes the entry if it is wrong. */
   listed(row: MemberStatusFact): void {
     const { self } = this.table
     const isRight = row.incarnation === self.incarnation && row.status === 'alive'

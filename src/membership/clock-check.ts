@@ -8,11 +8,11 @@
  */
 import { type BootMs, LIMITS, type PeerId } from '../base/index.ts'
 
-/** `behind`: the clock has stopped or is slow. `ahead`: it is fast. */
+/** A fault of this machine's boot clock. `behind`: it has stopped or runs slow. `ahead`: it runs fast. */
 type ClockFault = 'behind' | 'ahead'
 
 export interface ClockSample {
-  /** The witness's generation. Its boot clock may restart with the next generation. */
+  /** The peer's process generation. Samples from different generations are not compared, because the peer's boot clock may have been reset. */
   readonly life: number
   readonly clockMs: number
   /** Absent for nodes of version 0.1. */
@@ -25,7 +25,7 @@ export interface ClockSample {
 
 interface Verdict {
   readonly fault: ClockFault | undefined
-  /** The wall clock of this machine agrees with the witness. */
+  /** Whether this machine's own wall clock confirms the fault that the comparison with the peer found. */
   readonly isSeconded: boolean
 }
 
@@ -39,9 +39,9 @@ interface Witness {
 const SLACK_MS = 250
 
 export class ClockCheck {
-  /** Each of the two clocks may be off by the drift ratio. */
+  /** The allowed relative difference between two clocks: twice the drift ratio, because both may drift. */
   private readonly tolerance: number
-  /** At most one entry per machine in the roster. */
+  /** The latest clock sample and comparison result for each peer. At most one entry per machine in the roster. */
   private readonly witnesses = new Map<PeerId, Witness>()
   private found: { readonly fault: ClockFault; readonly at: BootMs } | undefined
 
@@ -55,7 +55,7 @@ export class ClockCheck {
     return found !== undefined && now - found.at < LIMITS.clockFaultKeptMs ? found.fault : undefined
   }
 
-  /** @param isWitness whether a peer is connected and its clock can be trusted. */
+  /** Records a clock sample from `peer`, and re-evaluates the local clock. @param isWitness whether a peer is connected and has a trusted clock. */
   take(peer: PeerId, sample: ClockSample, isWitness: (peer: PeerId) => boolean): void {
     const earlier = this.witnesses.get(peer)?.sample
     const isSameRun = earlier?.life === sample.life
@@ -66,7 +66,7 @@ export class ClockCheck {
     if (fault !== undefined) this.found = { fault, at: sample.answeredAt }
   }
 
-  /** Drops the verdict of a disconnected witness, because it says nothing about the time after the disconnect. */
+  /** Discards the clock comparison with a peer that has disconnected, because the result goes stale. */
   lose(peer: PeerId): void {
     const witness = this.witnesses.get(peer)
     if (witness !== undefined) witness.verdict = undefined
@@ -88,7 +88,7 @@ export class ClockCheck {
   }
 }
 
-/** When two machines disagree, the slower clock is blamed, because its leases last too long. The other clock may seem fast only because the slower machine slept. */
+/** Decides by majority if the local clock is faulty. Of two machines, the slower is blamed: its leases last too long, and it may have slept. */
 function faultOf(verdicts: readonly (Verdict | undefined)[]): ClockFault | undefined {
   const having = (fault: ClockFault): readonly (Verdict | undefined)[] =>
     verdicts.filter((verdict) => verdict?.fault === fault)

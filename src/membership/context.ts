@@ -14,7 +14,7 @@ import type { StreamMessage } from './stream-messages.ts'
 export interface ContextInit {
   readonly self: PeerId
   readonly options: MembershipOptions
-  /** The options for distant members. Defaults to `options`. */
+  /** The options for members whose round-trip time is longer than on a LAN. Defaults to `options`. */
   readonly farOptions?: MembershipOptions | undefined
   readonly random: Random
   readonly now: BootMs

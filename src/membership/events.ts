@@ -4,7 +4,7 @@ import type { GossipMessage } from './gossip.ts'
 import type { NodeRecord } from './node-record.ts'
 import type { StreamMessage } from './stream-messages.ts'
 
-/** The admitted peers and the node ids that their credentials bind, this node included. */
+/** Maps each admitted peer, including this node, to the node id in its credential. */
 export type MemberRoster = ReadonlyMap<PeerId, NodeId>
 
 /**
@@ -14,7 +14,7 @@ export type MemberRoster = ReadonlyMap<PeerId, NodeId>
 export type MemberStatus = 'unseen' | 'alive' | 'suspect' | 'dead' | 'left'
 
 export type MembershipInput =
-  /** `from` is the peer whose signature the transport has checked, not the peer that passed the message on. */
+  /** A gossip message. `from` is its author, whose signature the transport has verified, not the peer that relayed it. */
   | { readonly type: 'gossip'; readonly from: PeerId; readonly message: GossipMessage }
   /** A message on the stream of a connected peer. */
   | { readonly type: 'message'; readonly from: PeerId; readonly message: StreamMessage }
@@ -23,7 +23,7 @@ export type MembershipInput =
   /** The last connection to `peer` ended. `byPeer`: the peer or the network ended it, not this node. */
   | { readonly type: 'connection_closed'; readonly peer: PeerId; readonly byPeer: boolean }
   | { readonly type: 'roster'; readonly roster: MemberRoster }
-  /** This node's record changed. `canWait`: only counters changed, which go with the next regular heartbeat. */
+  /** This node's record changed. `canWait`: only counters changed, so publishing can wait for the next regular heartbeat. */
   | { readonly type: 'record'; readonly record: NodeRecord; readonly canWait?: boolean }
   /** This node leaves gracefully: it announces that, and then sends nothing more. */
   | { readonly type: 'leave' }
@@ -33,15 +33,15 @@ export type ChangeCause =
   | 'heartbeat'
   | 'refuted'
   | 'leave'
-  /** This node's own probes. */
+  /** Detected by this node's own probes. */
   | 'probe_failed'
   | 'connection_lost'
   | 'no_refutation'
-  /** Reports of other nodes. */
+  /** Learned from other nodes. */
   | 'told'
   | 'anti_entropy'
   | 'roster'
-  /** The member was dead or left for so long that it is no longer shown. */
+  /** The member has been `dead` or `left` for `tombstoneMs`, and is shown as `unseen` again. */
   | 'tombstone'
 
 /** The status of a member or its incarnation changed. */
@@ -49,9 +49,9 @@ export interface MemberChanged {
   readonly type: 'changed'
   readonly peer: PeerId
   readonly nodeId: NodeId
-  /** `undefined`: the member was not in the roster. */
+  /** The previous status, or `undefined` if the member was just added to the roster. */
   readonly from: MemberStatus | undefined
-  /** `undefined`: the member is no longer in the roster. */
+  /** The new status, or `undefined` if the member was removed from the roster. */
   readonly to: MemberStatus | undefined
   readonly cause: ChangeCause
   /** The other node that reported the change, if one did. */
@@ -72,7 +72,7 @@ export type LinkFault =
 interface LinkFaultChanged {
   readonly type: 'link_fault'
   readonly peer: PeerId
-  /** `undefined`: answers arrive directly again. */
+  /** `undefined` when the fault has cleared, and the peer answers direct probes again. */
   readonly fault: LinkFault | undefined
 }
 
@@ -92,17 +92,11 @@ export type MembershipEffect =
    * The peers to which this node should stay connected; all others are dialled on demand. Replaces the previous list.
    */
   | { readonly type: 'neighbours'; readonly peers: readonly PeerId[] }
-  /**
-   * Close the connection, because the peer is dead or silent, or the link works in one direction only. It is dialled
-   * again where it is needed.
-   */
+  /** Close the connection to a dead or unresponsive peer, or one whose link works in only one direction. It is redialled if still needed. */
   | { readonly type: 'hang_up'; readonly peer: PeerId; readonly why: 'dead' | LinkFault }
-  /** A new record arrived, which may name better addresses. */
+  /** A new node record for `peer` has arrived. It may contain better addresses to dial. */
   | { readonly type: 'record'; readonly peer: PeerId; readonly record: NodeRecord }
-  /**
-   * This node has moved to a new generation, because its disk had lost a generation that the mesh remembers. The driver must persist the
-   * new generation before it carries out any further effect.
-   */
+  /** This node has raised its generation, because peers remember a later one than its disk does. The driver must persist `life` before any further effect. */
   | { readonly type: 'life'; readonly life: number }
   | MemberChanged
   | LinkFaultChanged
@@ -115,7 +109,7 @@ export interface MemberView {
   /** 0 while `unseen`. */
   readonly incarnation: Incarnation
   readonly record: NodeRecord | undefined
-  /** When this node last had contact from the member; for this node itself, the time of the last call to the core. */
+  /** When the last message from the member arrived. For this node itself, the time of the last `step` or `tick`. */
   readonly lastSeen: BootMs | undefined
   /**
    * Smoothed round trip of this node's own probes, and its variation (RFC 6298); `undefined` before the first answer.
@@ -131,12 +125,12 @@ export interface MemberView {
 
 /** The number of messages since the start that changed nothing, by reason. */
 export interface IgnoredMessages {
-  /** From or about a peer outside the roster. */
+  /** Messages from or about a peer that is not in the roster. */
   readonly stranger: number
-  /** Duplicate, superseded, or about an impossible incarnation. */
+  /** Messages that are duplicates, are superseded, or carry an impossible incarnation number. */
   readonly stale: number
-  /** With a record that names another node or peer than its author, or with a wrong signature. */
+  /** Messages whose node record does not belong to its author, or has an invalid signature. */
   readonly foreignRecord: number
-  /** Sent under this node's own peer id. */
+  /** Messages that claim to come from this node. */
   readonly own: number
 }

@@ -25,7 +25,7 @@ export interface ExpulsionVerdict {
   readonly undecided: ReadonlySet<PeerId>
 }
 
-/** @param self the evaluating node, which ignores expulsions of itself by others. If absent, the verdict is that of a node that has expelled nobody. */
+/** Decides which machines are expelled. @param self the evaluating node, which ignores others' expulsions of itself. Omit it for a neutral view. */
 export function judgeExpulsions(expulsions: readonly Expulsion[], self?: PeerId): ExpulsionVerdict {
   const issuersOf = new Map<PeerId, PeerId[]>()
   const out = new Set<PeerId>()
@@ -63,8 +63,8 @@ function settle(open: Map<PeerId, readonly PeerId[]>, out: Set<PeerId>): void {
 }
 
 /**
- * Finds a group of machines that have expelled each other, and that no other unresolved machine has expelled. The smallest transitive set
- * of a machine's expellers is such a group.
+ * Finds a cycle of machines that expelled each other and were not expelled by any other undecided machine. It is the smallest of the sets
+ * of each machine's direct and indirect expellers.
  */
 function tiedIn(open: ReadonlyMap<PeerId, readonly PeerId[]>): ReadonlySet<PeerId> {
   const groups = [...open.keys()].map((peer) => {

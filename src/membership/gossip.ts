@@ -16,7 +16,7 @@ import {
   signatureSchema,
 } from './wire-fields.ts'
 
-/** A change of the record, for nodes that have the previous version. */
+/** A delta of a node record. Only receivers that have the previous version can apply it. */
 const recordChangeSchema = z.object({
   /** The version to which the change applies. The result is the next version. */
   from: z.number().int().min(1),
@@ -37,9 +37,9 @@ const heartbeatSchema = z.object({
    * Version of the sender's newest record; 0 while it has none. A node that lacks this version asks for it (`want`).
    */
   recordVersion: z.number().int().nonnegative(),
-  /** Present when the whole record is new, or when other nodes may not know it. */
+  /** The full record. Sent when it is entirely new, or when other nodes may not have it. */
   record: signedRecordSchema.optional(),
-  /** Present when the change is smaller than the record. */
+  /** A delta, sent instead of the full record when it is smaller. */
   change: recordChangeSchema.optional(),
 })
 
@@ -48,9 +48,7 @@ const accusedSchema = z.object({ peer: peerSchema, incarnation: incarnationSchem
 const evidenceSchema = z.enum(['silence', 'closed'])
 export type FailureEvidence = z.output<typeof evidenceSchema>
 
-/**
- * "These members do not answer me." Other nodes repeat it when they see the same. Each report counts once per sender.
- */
+/** Reports members that do not answer the sender's probes. Nodes that observe the same send their own report; each sender counts once. */
 const suspectSchema = z.object({
   type: z.literal('suspect'),
   members: z
@@ -67,13 +65,13 @@ const suspectSchema = z.object({
     .readonly(),
 })
 
-/** "These members are dead": the sender has probed them itself until their time to refute was over. */
+/** Declares members dead. The sender has probed them itself until their suspicion timeout expired. */
 const deadSchema = z.object({
   type: z.literal('dead'),
   members: z.array(accusedSchema).max(LIMITS.accusationsMax).readonly(),
 })
 
-/** "I am leaving on purpose." Ends the incarnation: later messages with this incarnation are ignored. */
+/** Announces the sender's graceful shutdown. Later messages with the same incarnation number are ignored. */
 const leaveSchema = z.object({ type: z.literal('leave'), incarnation: incarnationSchema })
 
 const SCHEMAS = {
@@ -91,7 +89,7 @@ type Suspect = Readonly<z.output<typeof suspectSchema>>
 type Dead = Readonly<z.output<typeof deadSchema>>
 /** The messages that change the member table. */
 export type GossipMessage = Heartbeat | Suspect | Dead | Leave
-/** All messages on the topic. Admin orders have a core of their own. */
+/** Any message on the gossip topic, including admin orders, which a separate state machine handles. */
 type AnyGossip = GossipMessage | OrdersGossip
 
 /** @throws CodedError `limit.exceeded` above `LIMITS.gossipMessageBytesMax`. */

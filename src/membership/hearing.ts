@@ -1,6 +1,6 @@
 /**
- * Handles updates about other members, from themselves (directly or by gossip) and from each other. It counts impossible
- * messages and passes the rest to the table, the records or the suspicions.
+ * Handles incoming status updates about other members, first-hand or reported by a third node. Invalid ones are counted and dropped; the
+ * rest update the member table, node records or suspicions.
  */
 import type { Incarnation, PeerId } from '../base/index.ts'
 import type { Context } from './context.ts'
@@ -25,7 +25,7 @@ export class MemberUpdateHandler {
     this.suspicions = suspicions
   }
 
-  /** `member` sent a message on a stream, so its process is running. @param incarnation the member's incarnation, if the message carries it. */
+  /** Records that `member` sent a direct message, which proves that it is running. @param incarnation its incarnation, if the message has one. */
   directly(member: Member, incarnation?: Incarnation): void {
     member.heardAt = this.context.now
     member.lastSeen = this.context.now
@@ -95,7 +95,7 @@ export class MemberUpdateHandler {
     return true
   }
 
-  /** Notifies the member of an accusation against it, which it may not know about. */
+  /** If the member is considered suspect or dead, informs it, because it may have missed the gossip. */
   private notifyOfAccusation(member: Member): void {
     if (member.isConnected || member.isNeighbour) this.suspicions.tell(member)
   }

@@ -11,7 +11,7 @@
 import { LIMITS } from '../base/index.ts'
 
 export interface HybridTime {
-  /** Milliseconds since 1970, by the clock that was furthest ahead. */
+  /** Unix time in ms: the highest wall-clock reading seen from any machine. */
   readonly wallMs: number
   /** Distinguishes times with the same `wallMs`. */
   readonly counter: number

@@ -1,6 +1,6 @@
 /**
- * SWIM's incarnation number. Only the member itself raises it, to refute what others report about it. It is higher in each new generation
- * than in all earlier ones. Only the generation is stored on disk; each generation allows a million refutations.
+ * SWIM incarnation numbers. A member raises its own number to refute a report that it is suspect or dead. The number is generation × 2^20
+ * + refutations, so only the generation has to be stored on disk.
  */
 import { type Incarnation, incarnation } from '../base/index.ts'
 
@@ -8,13 +8,13 @@ const REFUTATIONS_PER_GENERATION = 2 ** 20
 /** Keeps incarnations within the range of safe integers. */
 const GENERATIONS_MAX = 2 ** 32
 
-/** @param generation 1 or more, kept on disk. It may be as large as the seconds since 1970. */
+/** The lowest incarnation number of a generation. @param generation the counter stored on disk: at least 1, possibly as large as Unix seconds. */
 export const firstIncarnation = (generation: number): Incarnation =>
   incarnation(generation * REFUTATIONS_PER_GENERATION)
 
-/** 0 for a member that was never heard from. */
+/** The generation that an incarnation number belongs to; 0 for a member that has never been seen. */
 export const generationOf = (value: Incarnation): number => Math.floor(value / REFUTATIONS_PER_GENERATION)
 
-/** Whether a node can have had this incarnation and can still refute it. A correct node never sends any other. */
+/** Whether the incarnation number is in the valid range, with headroom to refute it. A correct node never sends one outside that range. */
 export const isPlausibleIncarnation = (value: Incarnation): boolean =>
   value >= REFUTATIONS_PER_GENERATION && generationOf(value) < GENERATIONS_MAX - 1

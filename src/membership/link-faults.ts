@@ -15,7 +15,7 @@ import type { LinkFault } from './events.ts'
 import type { Member } from './member.ts'
 import type { Probe } from './probe.ts'
 
-/** The member answered the probe directly. */
+/** Clears the member's link fault. Called when the member answers a probe directly. */
 export function clearLinkFault(context: Context, member: Member): void {
   setLinkFault(context, member, undefined)
 }
@@ -31,7 +31,7 @@ export function recordLinkFailure(context: Context, member: Member, probe: Probe
     context.emit({ type: 'hang_up', peer: member.peer, why: fault })
 }
 
-/** A message arrived directly from the member. */
+/** Downgrades a two-way link fault to `to_peer`, because a direct message from the member proves that the inbound direction works. */
 export function recordDirectMessage(context: Context, member: Member): void {
   if (member.linkFault === 'both') setLinkFault(context, member, 'to_peer')
 }

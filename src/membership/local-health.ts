@@ -25,7 +25,7 @@ export class LocalHealth {
     return this.value
   }
 
-  /** The factor for all waiting times of this node. */
+  /** The multiplier for this node's failure detection timeouts. */
   get factor(): number {
     return 1 + this.value
   }

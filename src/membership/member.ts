@@ -43,9 +43,9 @@ export function overrules(
 export class Member {
   readonly peer: PeerId
   readonly nodeId: NodeId
-  /** The position in the roster, by which the rings refer to the member. */
+  /** The member's index in the roster. The neighbour rings identify members by this index. */
   index = 0
-  /** Determines the member's place on the rings and its bucket. */
+  /** A hash of the peer id. It determines the member's position on the neighbour rings and its bucket in the table hash. */
   readonly hash: number
   status: MemberStatus = 'unseen'
   /** 0 before the first message. */
@@ -53,11 +53,11 @@ export class Member {
   record: SignedRecord | undefined
   /** The size of the encoded record, used to split replies into messages of the permitted size. */
   recordBytes = 0
-  /** The member was dead or left for so long that it is shown as never seen. */
+  /** True once the member has been `dead` or `left` for `tombstoneMs`. Views then show it as `unseen`. */
   isForgotten = false
   isConnected = false
   isNeighbour = false
-  /** The member or the network closed the connection, and nothing was heard from the member since. */
+  /** True if the connection was closed by the member or the network, not by this node, and no message has arrived since. */
   hasClosed = false
   /** When the member's last stream message arrived. */
   heardAt: BootMs | undefined
@@ -69,7 +69,7 @@ export class Member {
   sequence = 0
   /** The sequence number of the member's last ping to this node. */
   lastPing = 0
-  /** The member gets longer timeouts until this time, because it refuted a suspicion, or has just started and not yet answered this node. */
+  /** Until this time, the member gets longer timeouts. Set when it refutes a suspicion, or has just started and not answered a probe yet. */
   busyUntil: BootMs | undefined
   roundTrip: RoundTripEstimator | undefined
   probe: Probe | undefined

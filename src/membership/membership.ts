@@ -33,7 +33,7 @@ import { AntiEntropy } from './sync.ts'
 import { MembershipTable } from './table.ts'
 
 interface MembershipInit extends ContextInit {
-  /** Higher than in any earlier generation of this node; the driver keeps it on disk. At least 1. */
+  /** This node's generation: at least 1, and higher than any that it used before. The driver persists it. */
   readonly life: number
   /** Must include this node. */
   readonly roster: MemberRoster
@@ -43,7 +43,7 @@ interface MembershipInit extends ContextInit {
   readonly verifyRecord: VerifyRecord
 }
 
-/** With this number of connections, a newcomer's gossip reaches the whole mesh. */
+/** A node announces itself on each new connection, up to this many. By then its gossip reaches the whole mesh. */
 const INTRODUCED_CONNECTIONS = 3
 
 export class Membership {
@@ -85,13 +85,13 @@ export class Membership {
     return this.finish()
   }
 
-  /** To be called at `dueAt`. Earlier calls have no effect. */
+  /** Fires the due timers. Call it at `dueAt`; earlier calls have no effect. */
   tick(now: BootMs): readonly MembershipEffect[] {
     this.advance(now)
     return this.finish()
   }
 
-  /** When `tick` has something to do next. Infinite after `leave`. May change with each call. */
+  /** When `tick` must be called next; infinite after `leave`. Read it again after every `step` or `tick`. */
   get dueAt(): BootMs {
     return this.context.timers.dueAt
   }
@@ -271,10 +271,10 @@ export class Membership {
     member.isConnected = false
     this.connections -= 1
     if (!member.isNeighbour || !member.isLive) return
-    // A stall of this process breaks connections even to healthy peers.
+    // Do not blame the peer if this process has just stalled, because a stall also breaks connections to healthy peers.
     const isOurFault = this.context.now - this.lateAt < this.context.options.probePeriodMs
     member.hasClosed = byPeer && !isOurFault
-    // A ping that was under way is lost with the connection, so it is sent again.
+    // Start a new probe if the peer closed the connection, or if a ping was in flight and was lost with it.
     if (!member.hasClosed && member.probe?.isUnderWay !== true) return
     this.suspicions.prober.forget(member)
     this.suspicions.prober.start(member)

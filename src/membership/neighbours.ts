@@ -42,10 +42,7 @@ export class Rings {
     })
   }
 
-  /**
-   * Calls `found` with the nearest peers on both sides of `peer` on each ring, among those for which `isOn` holds. The
-   * same peer may be reported more than once.
-   */
+  /** Calls `found` for the nearest peer that passes `isOn` on each side of `peer`, on every ring. A peer may be reported more than once. */
   around(peer: number, isOn: (other: number) => boolean, found: (other: number) => void): void {
     for (const [ring, order] of this.order.entries()) {
       const place = present(this.places[ring]?.[peer], 'a place on each ring')

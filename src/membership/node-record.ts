@@ -19,10 +19,7 @@ const count = z.number().int().nonnegative().nullish()
 const amount = { cores: z.number().nonnegative(), memory_mib: z.number().nonnegative() }
 const addresses = list(z.string().max(LIMITS.addressBytesMax), LIMITS.addressesMax)
 
-/**
- * `TaskCapabilityHints`: labels and hints that the owner advertises. They never add a GPU that was not found by a
- * probe.
- */
+/** `TaskCapabilityHints`: the labels and hints that a node advertises. They cannot declare a GPU that the probe did not detect. */
 const capabilitiesSchema = z.looseObject({
   gpu_cuda: flag,
   gpu_metal: flag,
@@ -44,7 +41,7 @@ const capabilitiesSchema = z.looseObject({
   force_socrates_research: flag,
 })
 
-/** The contract has unsigned 8-bit numbers here, and its readers refuse larger ones. */
+/** For fields that the legacy API defines as unsigned 8-bit integers. Legacy clients reject larger values. */
 const byte = z.number().int().min(0).max(255)
 
 /**
@@ -104,11 +101,11 @@ const gpuSchema = z.looseObject({
   state: z
     .enum(['free', 'leased', 'shared', 'foreign', 'quarantined', 'probation', 'withheld'])
     .catch('withheld'),
-  /** A reason code; missing for `free`. */
+  /** The reason code that explains `state`. Absent if the GPU is `free`. */
   reason: text,
-  /** The user of the device, for display: a task id, or `4242 blender`. */
+  /** The GPU's current user, for display: a task id, or a PID and program name such as `4242 blender`. */
   held_by: text,
-  /** The holder is a program of the machine's owner whose GPU memory use is within the allowance for a desktop. */
+  /** True if `held_by` is a program outside the mesh that uses no more GPU memory than is allowed for a desktop. */
   small_holder: flag,
   /** Devices with the same number are connected by NVLink. */
   nvlink_group: count,
@@ -120,7 +117,7 @@ const gpuSchema = z.looseObject({
 
 export const nodeRecordSchema = z
   .looseObject({
-    /** The node id of the credential. A record with another id than its sender's is refused. */
+    /** The node id from the node's credential. A record whose id differs from its sender's is rejected. */
     id: z.string(),
     capabilities: capabilitiesSchema,
     listen_addr: text,
@@ -156,7 +153,7 @@ export const nodeRecordSchema = z
     ed25519_pub_key_b64: text,
     probe_failures: texts,
 
-    // Additive fields of this mesh.
+    // The fields below are extensions that the legacy API does not have.
     /** The node's libp2p identity; must match the sender's. */
     peer_id: text,
     /** Multiaddrs at which the node can be dialled, best first. */
@@ -167,13 +164,13 @@ export const nodeRecordSchema = z
     facade_urls: addresses,
     /** Whether the node accepts work from other nodes. Missing means no. */
     remote_execute: flag,
-    /** The node's system cannot run commands, so `remote_execute` is false. `lends`: the other effects of `populi lend on` are enabled. */
+    /** Present if the node's OS cannot run commands, which forces `remote_execute` to false. `lends`: `populi lend on` is otherwise in effect. */
     no_commands: z.looseObject({ lends: flag }).nullish(),
     /** How readily the owner lends the machine: `first`, `normal` or `last`. Missing means `normal`. */
     lending: text,
     /** The setting `node.role`: `production`, `workstation` or `legacy`. */
     fleet_role: text,
-    /** The number of executions under the node's guardian when the record was built. */
+    /** The number of tasks that were running on the node when the record was built. */
     running_tasks: count,
     /** `auto`, `always` or `never`: whether the node is willing to vote in the authority. Missing means `auto`. */
     voter_policy: text,
@@ -181,9 +178,9 @@ export const nodeRecordSchema = z
     voter_policy_set: flag,
     /** `older` or `lost`: the node's disk has lost Raft votes or entries, and the node must not vote until the group has readmitted it. */
     rejoining: text,
-    /** A copy of the node's data directory was started recently. Holds the copy's address, if it has one. */
+    /** Present if a duplicate of this node was recently started from a copied data directory. Holds the duplicate's address, if it has one. */
     copy_at: texts,
-    /** The switch `remote` is off, so the schedules of this machine may run only on itself. */
+    /** True if the node's `remote` kill switch is off. Schedules written on that node may then run only there. */
     remote_off: flag,
     /** The setting `lease.bind` is off, so the node runs tasks of other nodes only under a lease. */
     needs_leases: flag,
@@ -191,11 +188,11 @@ export const nodeRecordSchema = z
     unreliable_clock: text,
     /** The machine sleeps and travels, so its absence is normal. */
     laptop: flag,
-    /** Present if the node has rules. `hear` maps each event type that they subscribe to onto a task's minimum run time in ms. */
+    /** Present if the node has reaction rules. `hear` maps each subscribed event type to the minimum task run time, in ms, worth relaying. */
     rules: z.looseObject({ hear: z.record(z.string(), z.number()), muted: flag }).nullish(),
     /** The node votes, but never executes tasks. */
     witness: flag,
-    /** Names of the functions that an embedding program registered on the node, which runs no others. Missing means none. */
+    /** The functions that this node can run, as registered by its embedding program. Missing means none. */
     functions: list(z.string().max(LIMITS.functionNameCharsMax), LIMITS.functionsMax),
     /** The names in the node's `[paths]`. The paths themselves are not published. */
     path_names: list(z.string().max(LIMITS.pathNameCharsMax), LIMITS.pathsMax),
@@ -204,10 +201,7 @@ export const nodeRecordSchema = z
       z.looseObject({ uuid: z.string(), reason: z.string(), since_unix_ms: z.number().int() }),
       LIMITS.gpuDevicesMax,
     ),
-    /**
-     * The devices that a probe has found, in the order of their uuids, and whether a new task may use them. These facts
-     * seldom change; the free memory is in `gpu_free_mib`. A label never adds a device.
-     */
+    /** The detected GPUs, sorted by UUID, with their availability. Labels never add a GPU. Free memory changes more often, so it is in `gpu_free_mib`. */
     gpus: list(gpuSchema, LIMITS.gpuDevicesMax),
     /** The memory in MiB that a new task may use on each of `gpus`. It is rounded, so that it seldom changes. */
     gpu_free_mib: list(z.number().int().nonnegative(), LIMITS.gpuDevicesMax),
@@ -222,7 +216,7 @@ export const nodeRecordSchema = z
     container_engine: text,
     /** The last call to the container engine failed. */
     container_engine_down: flag,
-    /** Why the node cannot confine guests, and the peer id suffixes of the submitters that it trusts. Missing means that it accepts all submitters. */
+    /** Present if the node cannot sandbox guest tasks: the reason, and the peer id suffixes of the submitters it trusts. Missing means it accepts all. */
     no_guests: z
       .looseObject({
         reason: z.string(),
@@ -232,14 +226,14 @@ export const nodeRecordSchema = z
     /** The cores and memory that the node offers to tasks. */
     capacity: z.looseObject(amount).nullish(),
     /**
-     * The part of `capacity` that tasks have reserved. `by` is a suffix of the submitter's peer id. An entry without `by` covers the
-     * other submitters, and what is held back for waiting tasks. `tasks` counts the tasks that reserve cores.
+     * The reserved part of `capacity`, per submitter. `by` is a suffix of the submitter's peer id, and `tasks` counts its tasks that
+     * reserve cores. An entry without `by` covers all other submitters, plus capacity held for waiting tasks.
      */
     reserved: list(
       z.looseObject({ ...amount, by: text, tasks: z.int().nonnegative() }),
       LIMITS.recordedSubmittersMax + 1,
     ),
-    /** The cores and memory that are in use without a reservation, beyond one core for each task. Rounded, so that it seldom changes. */
+    /** The cores and memory in use outside any reservation, not counting one core per task. Rounded, so that the record seldom changes. */
     other_use: z.looseObject(amount).nullish(),
     on_battery: flag,
     /** Changes whenever the node's shared models change. Missing means that it shares none. */

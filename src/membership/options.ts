@@ -34,54 +34,37 @@ export interface MembershipOptions {
    * event loop from looking like a lost packet. If it equals `probeTimeoutMsMax`, the timeout is fixed.
    */
   readonly probeTimeoutMsMin: number
-  /**
-   * The maximum time to wait before other nodes are asked; also the timeout before the first answer. Must be below
-   * `probePeriodMs`.
-   */
+  /** The longest wait for a ping's answer before indirect probes begin; also used until the first answer arrives. Must be below `probePeriodMs`. */
   readonly probeTimeoutMsMax: number
   /**
    * SWIM's k: the number of neighbours that are asked to probe a member that did not answer. More of them prevent false
    * suspicions on lossy links, but cause more traffic. 0: none are asked.
    */
   readonly indirectProbes: number
-  /**
-   * The length of a probe after the member closed its connection, or its usual timeout if that is longer. Redialling a
-   * running process takes only a few round trips.
-   */
+  /** How long to probe a member that closed its connection (at least its usual timeout). Short, since redialling a live process takes few round trips. */
   readonly closedProbeMs: number
 
   /**
-   * The minimum time to refute: two probes plus a gossip round trip. It is multiplied by log10 N, because gossip takes log N hops. 0: no
-   * suspicion; a member is dead after the first failed probe.
+   * The minimum time that a suspect gets to refute: two probes plus a gossip round trip. It is multiplied by log10 N, because gossip
+   * takes log N hops. 0: a member is declared dead after the first failed probe.
    */
   readonly suspicionMs: number
-  /**
-   * The time to refute without confirmations, as a multiple of the minimum. 1: confirmations change nothing, as in
-   * SWIM.
-   */
+  /** The suspicion timeout when no other node confirms the suspicion, as a multiple of the minimum. 1: confirmations have no effect, as in SWIM. */
   readonly suspicionMaxTimes: number
-  /**
-   * Lifeguard's K: the number of confirmations that reduce the time to refute to its minimum. 0: always the minimum.
-   */
+  /** Lifeguard's K: how many confirmations by other nodes reduce the suspicion timeout to its minimum. 0: always use the minimum. */
   readonly confirmationsMax: number
-  /**
-   * The time to refute for a member that closed its connections to this node and to all that confirm. If it equals
-   * `suspicionMs`, closed connections have no influence.
-   */
+  /** The suspicion timeout for a member that closed its connections to this node and to all confirming nodes. Set it to `suspicionMs` to disable this. */
   readonly closedSuspicionMs: number
   /**
-   * When a node that knows of a suspicion only by gossip probes the member itself, as a multiple of the longest time to refute. If no
-   * verdict has arrived by then, all witnesses must have failed.
+   * How long a node that learned of a suspicion by gossip waits before probing the suspect itself, as a multiple of the maximum suspicion
+   * timeout. If no verdict has arrived by then, all the suspect's neighbours must have failed.
    */
   readonly fallbackTimes: number
-  /**
-   * A neighbour that was heard within this time is probed before an accusation by others is believed. 0: off, as in
-   * SWIM.
-   */
+  /** If a neighbour sent a message within this time, this node probes it before believing a report that it has failed. 0: off, as in SWIM. */
   readonly freshMs: number
   /**
-   * After refuting a suspicion, a member gets the timeouts of a distant member for this long, because it will probably be late again. So
-   * does a member that has just started, until its first answer. 0: off.
+   * How long a member gets the longer timeouts of distant members after refuting a suspicion, since it will probably be slow again. Also
+   * applies to a newly started member until its first answer. 0: off.
    */
   readonly busyMs: number
   /** After this many consecutive probes that were answered only indirectly, the link counts as faulty and is redialled. */
@@ -100,20 +83,14 @@ export interface MembershipOptions {
 
   /** Accusations within this time share one message. The first is sent at once. */
   readonly accusationBatchMs: number
-  /**
-   * The minimum time between two regular heartbeats, which is the interval of a small mesh. Heartbeats carry facts, not
-   * liveness.
-   */
+  /** The minimum interval between regular heartbeats, used as is in a small mesh. Heartbeats only carry data; probes detect failures. */
   readonly heartbeatIntervalMsMin: number
   /**
    * The interval in a larger mesh is the number of members times this value. So each node receives a constant number of
    * heartbeats per second, whatever the size of the mesh.
    */
   readonly heartbeatPerMemberMs: number
-  /**
-   * The interval at which a random neighbour is asked for its hash, times 1 + log2(N ÷ `fullMeshMax`). It limits how
-   * long an update that gossip lost stays unknown.
-   */
+  /** How often the member table's hash is compared with a random neighbour's, times 1 + log2(N ÷ `fullMeshMax`). Bounds how long lost gossip goes unnoticed. */
   readonly syncIntervalMs: number
   /**
    * How long dead members, and those that left, are shown with their record. After that they count as unseen, but their
@@ -136,7 +113,7 @@ const COMMON = {
 } as const
 
 export const MEMBERSHIP_PRESETS = {
-  /** One site. With 5 members a killed process is detected after 0.7 s and a silent one after 4.5 s; with 1000 members a silent one after 11 s. */
+  /** For a mesh on one LAN. With 5 members, a killed process is detected in 0.7 s and an unresponsive one in 4.5 s (11 s with 1000 members). */
   lan: {
     ...COMMON,
     probePeriodMs: 1000,
@@ -194,7 +171,7 @@ export const MEMBERSHIP_PRESETS = {
   },
 } as const satisfies Record<string, MembershipOptions>
 
-/** The options of a preset, and those for distant members: `wan` if the preset is `lan`, otherwise the same. */
+/** Resolves a preset to the options for nearby and for distant members. They are the same, except that `lan` uses `wan` for distant members. */
 export const membershipTimings = (
   preset: keyof typeof MEMBERSHIP_PRESETS,
 ): { readonly options: MembershipOptions; readonly farOptions: MembershipOptions } => ({
@@ -207,7 +184,7 @@ export function heartbeatIntervalMs(options: MembershipOptions, members: number)
   return Math.max(options.heartbeatIntervalMsMin, members * options.heartbeatPerMemberMs)
 }
 
-/** Time between two comparisons with a random neighbour. */
+/** The interval between anti-entropy rounds, which compare the member table with that of a random neighbour. */
 export function syncIntervalMs(options: MembershipOptions, members: number): number {
   return options.syncIntervalMs * (1 + Math.max(0, Math.log2(members / options.fullMeshMax)))
 }

@@ -33,7 +33,7 @@ import {
  */
 type Merged = 'new' | 'known' | 'outranked' | 'older' | 'full'
 
-/** One order in force, in the short form that two tables compare. */
+/** A summary of one active admin order. Nodes exchange these rows to find out which orders the other side lacks. */
 export interface OrderRow extends HybridTime {
   readonly subject: PeerId
   readonly field: OrderField
@@ -72,13 +72,13 @@ export class OrderTable {
     return this.clock.next(wallMs)
   }
 
-  /** Whether exactly this order is in force. This is a cheap check for orders that arrive repeatedly. */
+  /** Whether the table already contains exactly this order. A cheap check for skipping duplicates. */
   holds({ says, signed }: Order): boolean {
     const held = this.held.get(keyOf(says))
     return held !== undefined && isSame(orderId(held.signed), orderId(signed))
   }
 
-  /** Merges an order that the caller has found to be valid. */
+  /** Merges an admin order into the table. The caller must have validated the order. */
   merge(order: Order): Merged {
     this.clock.observe(order.says)
     const isExpulsion = order.says.field === 'expel'
@@ -100,7 +100,7 @@ export class OrderTable {
     return [...this.held.values()]
   }
 
-  /** Removes the orders about a subject that has left for good. No peer can restore these orders by a sync. */
+  /** Removes the orders about a machine that has left the mesh permanently. A later sync cannot bring them back. */
   forget(subject: PeerId): void {
     for (const field of ORDER_FIELDS) this.held.delete(keyOf({ subject, field }))
   }
@@ -115,7 +115,7 @@ export class OrderTable {
     return this.verdict.out
   }
 
-  /** All expulsions by known machines, including those that do not count. */
+  /** All expulsions issued by machines in the roster, including those without effect because their issuer is expelled. */
   expulsions(): readonly Expulsion[] {
     return this.list().flatMap(({ says }) =>
       says.field === 'expel' && this.isKnown(says.issuer) ? [says] : [],
@@ -138,7 +138,7 @@ export class OrderTable {
     }
   }
 
-  /** Equal for tables with the same orders, whatever the sequence in which they were merged. */
+  /** A hash of all orders in the table. It does not depend on the sequence in which they were merged. */
   digest(): Uint8Array {
     const digest = new Uint8Array(ORDER_ID_BYTES)
     for (const { signed } of this.held.values())
@@ -150,10 +150,7 @@ export class OrderTable {
     return this.list().map(rowOf)
   }
 
-  /**
-   * The orders that a table with these rows lacks. Orders of the same time are included, because only the other table's
-   * merge can decide between them.
-   */
+  /** The local orders that a peer with these `rows` is missing. Orders with equal timestamps are included, because only the peer's merge can break the tie. */
   lackedBy(rows: readonly OrderRow[]): readonly Order[] {
     const isMissing = missingFrom(rows)
     return this.list().filter((order) => isMissing(rowOf(order)))
@@ -178,7 +175,7 @@ export class OrderTable {
     return this.isKnown(issuer) && !this.isOut(issuer)
   }
 
-  /** The order in force about one field, even if it lifts another one. Its times are converted to this node's clock. */
+  /** The latest order for this machine and field, even one with `on: false`. Its maintenance deadlines are converted to this node's clock. */
   says(subject: PeerId, field: OrderField): OrderStatement | undefined {
     const says = this.held.get(keyOf({ subject, field }))?.says
     if (says?.field !== 'maintenance') return says
@@ -195,7 +192,7 @@ function rowOf({ says: { subject, field, wallMs, counter }, signed }: Order): Or
   return { subject, field, wallMs, counter, id: orderId(signed) }
 }
 
-/** Builds a test for whether a table with `rows` holds neither a given order nor a later one that replaces it. */
+/** Returns a predicate that is true for an order if `rows` contains neither that order nor a later replacement. */
 function missingFrom(rows: readonly OrderRow[]): (row: OrderRow) => boolean {
   const byKey = new Map(rows.map((row) => [rowKeyOf(row), row]))
   return (row) => {
@@ -211,7 +208,7 @@ type About = Pick<OrderRow, 'subject' | 'field'> & { readonly issuer?: PeerId }
 const keyOf = ({ subject, field, issuer }: About): string =>
   field === 'expel' ? `${subject}/${field}/${issuer}` : `${subject}/${field}`
 
-/** A row does not name the issuer. An issuer expels a machine only once, so the id of the order identifies both. */
+/** The key for matching rows. Expulsions are stored per issuer, which a row lacks, so the order id stands in: an issuer expels a machine only once. */
 const rowKeyOf = ({ subject, field, id }: OrderRow): string =>
   field === 'expel' ? `${subject}/${field}/${id.join('.')}` : `${subject}/${field}`
 

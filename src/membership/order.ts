@@ -20,7 +20,7 @@ export const ORDER_FIELDS = ['quarantine', 'maintenance', 'retire', 'expel', 'fr
 export type OrderField = (typeof ORDER_FIELDS)[number]
 export const isOrderField = (text: string): text is OrderField => ORDER_FIELDS.some((field) => field === text)
 
-/** The first 128 bits of the signature, which no two orders share. */
+/** The length of an order's id, which is the first 128 bits of its signature and therefore unique. */
 export const ORDER_ID_BYTES = 16
 
 const peer = z.string().transform((text): PeerId => peerId(text))
@@ -49,7 +49,7 @@ const quarantine = z.object({ field: z.literal('quarantine'), ...about })
 const maintenance = z.object({
   field: z.literal('maintenance'),
   ...about,
-  /** The maintenance ends by itself at this time, by the wall clock of the node that evaluates the order. */
+  /** When the maintenance ends automatically. Each node checks this against its own wall clock. */
   untilUnixMs: unixMs.optional(),
   /** Running work is terminated at this time, with its usual grace period. */
   drainDeadlineUnixMs: unixMs.optional(),
@@ -68,7 +68,7 @@ export const signedOrderSchema = z.object({
 })
 export type SignedOrder = Readonly<z.output<typeof signedOrderSchema>>
 
-/** A decoded order. The caller, which knows keys and roles, decides whether it is valid. */
+/** A decoded admin order with its signed bytes. Decoding does not validate it: the caller checks the signature and the issuer's role. */
 export interface Order {
   readonly says: OrderStatement
   readonly signed: SignedOrder
@@ -84,7 +84,7 @@ export function decodeAdminOrder(signed: SignedOrder): Order {
   return { says: decode(statementSchema, signed.statement, 'admin order'), signed }
 }
 
-/** A signature belongs to one statement of one issuer, so its beginning identifies the order. */
+/** An order's id: a prefix of its signature, which is unique to the statement and its issuer. */
 export const orderId = ({ signature }: SignedOrder): Uint8Array => signature.subarray(0, ORDER_ID_BYTES)
 
 /**
@@ -102,7 +102,7 @@ export function compareOrders(left: Order, right: Order): number {
   )
 }
 
-/** On is stricter than off, longer is stricter than shorter, and an early end of running work is stricter than a late one. */
+/** A sort key for how strict an order is. On beats off, then longer maintenance beats shorter, then an earlier drain deadline beats a later one. */
 function strictness(says: OrderStatement): readonly number[] {
   if (!says.on || says.field !== 'maintenance') return [Number(says.on), 0, 0]
   const never = LIMITS.orderTimeUnixMsMax + 1

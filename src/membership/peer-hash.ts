@@ -1,6 +1,6 @@
 /**
- * Small hashes for places on rings and for comparing tables. They must be the same on every node and evenly spread.
- * They need not resist attacks, because only admitted peers are hashed.
+ * Non-cryptographic hashes for ring positions and table comparison. They must be identical on every node and evenly distributed. They
+ * need not resist attacks, because only admitted peers are hashed.
  */
 import type { PeerId } from '../base/index.ts'
 

@@ -1,7 +1,4 @@
-/**
- * The present or last probe of one member. It is kept with the member's row, so that a probe allocates nothing but its
- * message.
- */
+/** The state of a member's current or last probe. The object is reused, so that a probe allocates only its message. */
 import type { BootMs } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 
@@ -12,7 +9,7 @@ export class Probe {
   number = 0
   sentAt = 0 as BootMs
   endsAt = 0 as BootMs
-  /** The factor of local health with which `endsAt` was set. */
+  /** The local health multiplier that was used to compute `endsAt`. */
   factor = 1
   /** Whether this is the regular round-robin probe of its period. */
   isInTurn = false
@@ -20,11 +17,11 @@ export class Probe {
   isPostponed = false
   /** Indirect probes have already been requested. */
   isIndirect = false
-  /** The member had closed its connection when the probe began, so redialling must succeed soon. */
+  /** True if the member had closed its connection when the probe began. The probe then uses the shorter `closedProbeMs`. */
   isHurried = false
-  /** The ping carried an accusation, which the member's ack should refute. */
+  /** True if the ping informed the member that it is considered suspect or dead. Its ack should then refute that. */
   isAccusing = false
-  /** `nacksDue`: the nodes that were asked to probe and can reply in time. `nacks`: those that reported no answer. */
+  /** `nacksDue`: how many helpers of the indirect probe are expected to reply in time. `nacks`: how many have reported no answer. */
   nacksDue = 0
   nacks = 0
   /** Set if the member answered an indirect probe. `true` if it had also received this node's direct ping. */

@@ -21,7 +21,7 @@ import { RoundTripEstimator } from './rtt.ts'
 import type { Ack, Ping, PingReq, Relayed } from './stream-messages.ts'
 import type { MembershipTable } from './table.ts'
 
-/** The fraction of a probe's remaining time after which a nack is sent. The rest allows for the nack's delivery. */
+/** The share of a probe's remaining time that a helper waits before sending a nack. The rest leaves time for the nack to arrive. */
 const NACK_PART = 0.8
 /** The direct ping's timeout is at most this fraction of a probe, which leaves time for indirect probes. */
 const DIRECT_PART = 0.5
@@ -29,7 +29,7 @@ const DIRECT_PART = 0.5
 export interface ProbeOutcomes {
   /** The member answered this node directly, and the probe has ended. */
   answered(member: Member, probe: Probe): void
-  /** The member answered only other nodes, and the probe has ended. */
+  /** Called when a probe ends in which the member answered only indirectly, through other nodes. */
   answeredOthers(member: Member, probe: Probe): void
   failed(member: Member, probe: Probe): void
 }
@@ -107,7 +107,7 @@ export class Prober {
     return lengthMs
   }
 
-  /** The neighbours changed. New ones get a random place in the rest of this round. */
+  /** Updates the round-robin probe order. New neighbours are inserted at random positions in the rest of the current round. */
   setNeighbours(neighbours: readonly Member[]): void {
     const left = this.rotation.slice(this.next).filter((member) => member.isNeighbour)
     const known = new Set(this.rotation)
@@ -121,7 +121,7 @@ export class Prober {
   acked(member: Member, ack: Ack): void {
     const { probe } = member
     if (probe === undefined) return
-    // Even a late ack proves that the link works in both directions, so redialling would only add load.
+    // Reset the link fault count even for a late ack: it proves that the link works both ways, so redialling would only add load.
     probe.faults = 0
     if (!probe.isUnderWay || probe.number !== ack.number) return
     if (!probe.isPostponed) this.measure(member, probe)
@@ -129,7 +129,7 @@ export class Prober {
     this.outcomes.answered(member, probe)
   }
 
-  /** Queueing delay in an ack signals overload before any probe fails. It raises the health score so that probes last four times that delay. */
+  /** Records an ack's round-trip time. Queueing delay is an early sign of overload, so it worsens local health until probes last four times that delay. */
   private measure(member: Member, { sentAt, isInTurn }: Probe): void {
     const { context } = this
     const sampleMs = context.now - sentAt
@@ -142,7 +142,7 @@ export class Prober {
     else if (isInTurn) context.health.improve()
   }
 
-  /** @returns the member that the answer is about, if a probe of it is under way. */
+  /** Records a successful indirect probe. @returns the probed member, or `undefined` if the probe has already ended. */
   relayed({ number, heardDirectly }: Relayed): Member | undefined {
     const member = this.underWay.get(number)
     // Keep waiting for the direct ack, which may only be slow. Ending the probe now would count as a link fault.
@@ -176,7 +176,7 @@ export class Prober {
     if (member.probe?.isUnderWay === true) this.end(member.probe)
   }
 
-  /** A distant member shares its probe period with a nearby one, so that nearby members are not probed less often. */
+  /** Probes the next neighbour in the round robin. After a distant one, a nearby one is probed in the same period, so that it does not have to wait. */
   private takeTurn(): void {
     const { context } = this
     context.after(this.turn, context.options.probePeriodMs * context.health.factor)
@@ -226,8 +226,8 @@ export class Prober {
   }
 
   /**
-   * Lifeguard §IV.A: a missing nack is a sign that this node itself is slow. If there was no other node to ask, the failed probe
-   * itself is that sign. Counts once per suspicion.
+   * Worsens local health for each missing nack, a sign that this node is slow (Lifeguard §IV.A). With no helpers, the failed probe counts
+   * as one. Applied once per suspicion.
    */
   private countMissingNacks({ suspicion }: Member, { nacksDue, nacks }: Probe): void {
     if (suspicion?.evidence !== undefined) return
@@ -245,7 +245,7 @@ export class Prober {
       ...(probe.isAccusing ? { accused: member.incarnation } : {}),
     }
     for (const { peer, isFar } of this.chooseRelays(member)) {
-      // The probe of a nearby member may end before a distant node's nack can arrive, so that nack is not expected.
+      // Do not expect a nack from a distant helper about a nearby member: the probe may end before the nack can arrive.
       if (member.isFar || !isFar) probe.nacksDue += 1
       context.send(peer, message)
     }
@@ -258,7 +258,7 @@ export class Prober {
       (member) => member !== target && member.status === 'alive' && member.isConnected,
     )
     const chosen: Member[] = []
-    // A suspected member is probed by all of its witnesses in each period, so one indirect probe each is enough.
+    // Use at most one helper for a member that is already suspected, because all nodes that saw it fail probe it in every period.
     const count =
       target.suspicion?.evidence === undefined ? options.indirectProbes : Math.min(1, options.indirectProbes)
     while (chosen.length < count && able.length > 0) {

@@ -15,7 +15,7 @@ import { type NodeRecord, nodeRecordSchema } from './node-record.ts'
 
 type FieldChanges = Pick<RecordChange, 'set' | 'unset'>
 
-/** @returns `undefined` when the whole `next` is not larger than its change, or when the change exceeds its limits. */
+/** Computes the delta from `old` to `next`. @returns `undefined` if the delta is not smaller than `next`, or exceeds its limits. */
 export function diffNodeRecords(old: NodeRecord, next: NodeRecord): FieldChanges | undefined {
   const before = new Map(fieldsOf(old))
   const after = new Map(fieldsOf(next))

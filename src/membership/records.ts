@@ -50,10 +50,10 @@ export class NodeRecordExchange {
     this.context.emit({ type: 'record', peer, record })
   }
 
-  /** Applies a change to the record that this node has. */
+  /** Applies a delta to the local copy of the member's record. */
   change(member: Member, { from, set, unset, signature }: RecordChange): void {
     const { record: known } = member
-    // A node without the previous version asks for the whole record (`MemberUpdateHandler.heartbeat`).
+    // Skip the delta if its base version is missing. `MemberUpdateHandler.heartbeat` then requests the full record.
     if (known === undefined || known.version !== from) return
     try {
       const record = applyRecordChange(known.record, { set, unset })
@@ -64,7 +64,7 @@ export class NodeRecordExchange {
     }
   }
 
-  /** Asks for the records of `peers`, because their announced versions are missing here. */
+  /** Requests the latest records of `peers` from the node `whom`. */
   ask(whom: PeerId, peers: readonly PeerId[]): void {
     this.context.send(whom, { type: 'want', peers })
   }

@@ -70,7 +70,7 @@ export class ProbeRelays {
     this.context.send(peer, ping, timeoutMs)
   }
 
-  /** Passes an answer on to the node that asked for it. */
+  /** Forwards the target's ack to the node that requested the indirect probe. */
   acked(from: Member, { number, incarnation, heardDirectly }: Ack): void {
     const relay = this.underWay.get(number)
     if (relay === undefined || relay.target !== from) return
@@ -84,7 +84,7 @@ export class ProbeRelays {
     })
   }
 
-  /** Drops all relays after this process was suspended, because the requesting nodes have timed out by now. */
+  /** Drops all indirect probes that run on behalf of other nodes. Called after a suspend, by which time the requesters have timed out. */
   clear(): void {
     for (const { timer } of this.underWay.values()) this.context.timers.cancel(timer)
     this.underWay.clear()

@@ -32,7 +32,7 @@ export class RoundTripEstimator {
     this.smoothedMs += ALPHA * (sampleMs - this.smoothedMs)
   }
 
-  /** The minimum of the recent round trips, as an estimate of the path's latency. A busy nearby machine is often late, but rarely every time. */
+  /** The path's latency, estimated as the shortest recent round trip. The minimum filters out the delays of a nearby but busy machine. */
   get leastMs(): number {
     return Math.min(...this.recentMs)
   }

@@ -21,10 +21,7 @@ export const signedRecordSchema = z.object({
 
 export type SignedRecord = Readonly<z.output<typeof signedRecordSchema>>
 
-/**
- * The bytes that are signed. To check a signature, a node creates them again from the decoded record; version 0.1 does
- * so too.
- */
+/** Encodes the bytes that a record's signature covers. Verifiers, including version 0.1, rebuild them from the decoded record. */
 export function encodeRecordForSigning(
   peer: PeerId,
   generation: number,

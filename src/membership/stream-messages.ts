@@ -15,9 +15,7 @@ import { decode, encode, LIMITS } from '../base/index.ts'
 import { signedRecordSchema } from './signed-record.ts'
 import { decodeMessageType, incarnationSchema, peerSchema } from './wire-fields.ts'
 
-/**
- * The number of parts of the table whose hashes are compared (`table-hash.ts`). All members must use the same number.
- */
+/** The number of buckets into which the member table is split for hash comparison (`table-hash.ts`). It must be the same on all nodes. */
 export const BUCKETS = 64
 
 /** Matches a reply to its request. Chosen by the requester, and meaningless to other nodes. */
@@ -33,16 +31,16 @@ const pingSchema = z.object({
    * has to refute it.
    */
   accused: incarnationSchema.optional(),
-  /** Present when the probe is made for another member, whose own ping had this number. */
+  /** Set for an indirect probe: the node that requested it, and the sequence number of that node's own direct ping. */
   onBehalfOf: z.object({ peer: peerSchema, number: numberSchema }).optional(),
 })
 
 const ackSchema = z.object({
   type: z.literal('ack'),
   number: numberSchema,
-  /** The incarnation of the sender, after the refutation that the ping may have caused. */
+  /** The sender's incarnation number, already raised if the ping accused the sender. */
   incarnation: incarnationSchema,
-  /** Reply to `onBehalfOf`: whether that member's direct ping also arrived. This shows which direction of the link is broken. */
+  /** Set in reply to an indirect probe: whether the requester's direct ping arrived too. This shows which direction of the link is broken. */
   heardDirectly: z.boolean().optional(),
 })
 

@@ -16,25 +16,25 @@ import type { ChangeCause } from './events.ts'
 import type { FailureEvidence } from './gossip.ts'
 import type { MembershipOptions } from './options.ts'
 
-/** Larger than any sensible `confirmationsMax`, so further accusers could not shorten the suspicion timeout. */
+/** The most accusers tracked per suspicion. It exceeds any sensible `confirmationsMax`, so more could not shorten the timeout. */
 const ACCUSERS_KEPT = 16
 
 export class Suspicion {
-  /** Fires when the member is to be declared dead or, if this node is not a witness, when it should probe the member itself. */
+  /** Fires when it is time to declare the member dead. If this node has no failed probe of its own, it fires when it is time to probe instead. */
   readonly timer: Timer
-  /** Fires when this node should report its finding, unless enough other nodes have done so. */
+  /** Fires when it is time to gossip this node's failed probe. The report is skipped if enough other nodes have already sent one. */
   readonly reportTimer: Timer
   /** Other members that reported the suspicion, with the strongest evidence of each. */
   readonly accusers = new Map<PeerId, FailureEvidence>()
-  /** The result of this node's own probes; absent while it only knows the reports of others. */
+  /** How this node's own probe of the member failed. `undefined` if the suspicion rests only on other nodes' reports. */
   evidence: FailureEvidence | undefined
   /** When the suspicion timeout started on this node. */
   since: BootMs
-  /** The number of other members that could confirm. */
+  /** How many other nodes monitor the suspect, and so could confirm the suspicion. */
   witnesses = 0
   /** Jitter between 0 and 1, which keeps nodes from acting at the same time. */
   readonly jitter: number
-  /** Another node has declared the member dead, and this node is checking that by a probe. */
+  /** Set while this node runs a probe to verify another node's claim that the member is dead. */
   verdict: { readonly by: PeerId; readonly cause: ChangeCause } | undefined
 
   constructor(since: BootMs, jitter: number, timer: Timer, reportTimer: Timer) {
@@ -73,8 +73,8 @@ export class Suspicion {
 
   /**
    * How long the member has to refute, counted from `since`.
-   * @param leastMs the timeout once all confirmations have arrived.
-   * @param isHeard the member has sent a message meanwhile, so it is running and has probably not read the accusation yet.
+   * @param leastMs the timeout with all confirmations.
+   * @param isHeard whether the member has sent a message since then. If so, it is running and has probably not seen the accusation yet.
    */
   timeoutMs(options: MembershipOptions, leastMs: number, isHeard = false): number {
     const needed = this.needed(options)

@@ -31,9 +31,9 @@ import type { MembershipTable } from './table.ts'
 
 /** The maximum number of simultaneous probes of members that are not neighbours. Each needs a connection of its own. */
 const NON_NEIGHBOUR_PROBES_MAX = 8
-/** Jitter of a witness's verdict, as a fraction of the suspicion timeout. One verdict is enough, so they are staggered. */
+/** The jitter before declaring a member dead, as a fraction of the suspicion timeout. It staggers the nodes, since one declaration is enough. */
 const VERDICT_SPREAD = 0.1
-/** Jitter of a witness's report, as a fraction of the minimum suspicion timeout. Applies when there are more witnesses than needed. */
+/** The jitter before reporting a suspicion, as a fraction of the minimum suspicion timeout. Used when more nodes could confirm it than are needed. */
 const REPORT_SPREAD = 0.25
 
 export class Suspicions implements ProbeOutcomes {
@@ -51,7 +51,7 @@ export class Suspicions implements ProbeOutcomes {
 
   answered(member: Member, probe: Probe): void {
     clearLinkFault(this.context, member)
-    // The accusation came after the ping had been sent, so the member may not know of it.
+    // If the member became suspected after this ping was sent, probe again so that it learns of the suspicion.
     if (!probe.isAccusing) this.tell(member)
   }
 
@@ -70,7 +70,7 @@ export class Suspicions implements ProbeOutcomes {
   failed(member: Member): void {
     const verdict = member.suspicion?.verdict
     if (verdict !== undefined) this.markDead(member, member.incarnation, verdict.cause, verdict.by)
-    // A non-neighbour that is not suspected was only probed because it connected. Its own neighbours will notice the failure.
+    // Ignore the failure of an unsuspected non-neighbour: it was probed only because it connected, and its own neighbours monitor it.
     if (!member.isLive || (!member.isNeighbour && member.suspicion === undefined)) return
     this.witness(member)
     // A suspected member is probed in each period until the suspicion ends, with the accusation in the ping.
@@ -107,7 +107,7 @@ export class Suspicions implements ProbeOutcomes {
     else this.markDead(member, incarnation, 'anti_entropy', by.peer)
   }
 
-  /** The member is connected again. The closed connection no longer counts, and the member gets the full time to refute. */
+  /** Probes a member that has reconnected. A suspicion based on its closed connection is downgraded to `silence`, and the timeout restarts. */
   reconnected(member: Member): void {
     const { suspicion } = member
     if (suspicion?.evidence === 'closed') {
@@ -239,7 +239,7 @@ export class Suspicions implements ProbeOutcomes {
     else timers.set(suspicion.timer, bootMs(suspicion.since + this.pollMs(member, suspicion)))
   }
 
-  /** How long a node that is not a witness waits before it probes the member itself. */
+  /** How long this node waits before probing a member that only other nodes have reported as failed. */
   private pollMs(member: Member, suspicion: Suspicion): number {
     const { fallbackTimes, suspicionMaxTimes, suspicionMs } = this.context.timeoutsFor(member)
     // Stagger the probes: a live member refutes at the first one, and the refutation then reaches the other nodes.
@@ -272,5 +272,5 @@ function isObsolete(member: Member, incarnation: Incarnation): boolean {
   return member.status === 'dead' || member.status === 'left'
 }
 
-/** Only a witness declares a member dead (ADR 0010): a neighbour whose own probes failed. */
+/** Whether this node may declare the member dead. It may only if its own probe of the member has failed (ADR 0010). */
 const mayDeclare = ({ evidence }: Suspicion): boolean => evidence !== undefined

@@ -127,7 +127,7 @@ export class AntiEntropy {
       this.table.learn(member, { incarnation, status }, 'anti_entropy', from.peer)
       return
     }
-    // Accept the row's incarnation but not its second-hand suspicion, which the member's neighbours verify by a probe.
+    // Accept the row's incarnation number but not its second-hand suspicion. If the member is a neighbour, verify with a probe.
     this.table.learn(member, { incarnation, status: 'alive' }, 'anti_entropy', from.peer)
     if (member.isNeighbour && member.isLive && member.incarnation === incarnation)
       this.suspicions.prober.start(member)
@@ -160,7 +160,7 @@ export class AntiEntropy {
 
 function rowOf(member: Member): Row {
   const { peer, incarnation, status, isLive, recordVersion } = member
-  // An `unseen` member has incarnation 0 and no row.
+  // The `unseen` case below only satisfies the type: such a member has incarnation 0, and no row is sent for it.
   return {
     peer,
     incarnation,

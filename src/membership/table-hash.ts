@@ -19,7 +19,7 @@ export class TableHash {
   private readonly high = new Uint32Array(BUCKETS)
   private readonly low = new Uint32Array(BUCKETS)
 
-  /** To be called after each change of `member`. */
+  /** Recomputes the member's contribution to the table hash. Call it after every change to `member`. */
   update(member: Member): void {
     const bucket = bucketOf(member)
     this.add(bucket, -member.digestHigh, -member.digestLow)
@@ -60,7 +60,7 @@ export function bucketOf(member: Member): number {
   return member.hash % BUCKETS
 }
 
-/** 0 for a member that was never seen, so that hashes still match when one node has a newer roster. */
+/** Hashes one member's row. A member that was never seen hashes to 0, so that table hashes still match when one node has a newer roster. */
 function digest(member: Member, salt: number): number {
   const { incarnation } = member
   if (incarnation === 0) return 0

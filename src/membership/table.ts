@@ -15,7 +15,7 @@ import { TableHash } from './table-hash.ts'
 
 export class MembershipTable {
   readonly hash = new TableHash()
-  /** In the order of the roster. */
+  /** All members, in roster order. */
   members: readonly Member[] = []
   /** This node's own row. */
   readonly self: Member
@@ -35,7 +35,7 @@ export class MembershipTable {
     this.setRoster(roster)
   }
 
-  /** Like `find`, but counts a peer that is not in the roster in `ignored.stranger`. */
+  /** Looks up a peer that a message names. Unlike `find`, it increments `ignored.stranger` if the peer is not in the roster. */
   other(peer: PeerId): Member | undefined {
     const member = this.rows.get(peer)
     if (member === undefined) this.context.ignored.stranger += 1
@@ -74,7 +74,7 @@ export class MembershipTable {
     this.hash.update(member)
   }
 
-  /** @returns the members that are no longer in the roster. */
+  /** Adds and removes members to match `roster`. @returns the removed members. */
   setRoster(roster: MemberRoster): readonly Member[] {
     const gone = this.members.filter(
       (member) => member !== this.self && roster.get(member.peer) !== member.nodeId,
@@ -82,7 +82,7 @@ export class MembershipTable {
     for (const member of gone) this.remove(member)
     const members: Member[] = []
     for (const [peer, nodeId] of roster) members.push(this.rows.get(peer) ?? this.add(peer, nodeId))
-    // A node whose credential was revoked keeps its own row until its driver stops it.
+    // Keep this node's own row even if its credential was revoked, because the table needs it until the node stops.
     if (!roster.has(this.context.self)) members.push(this.self)
     for (const [index, member] of members.entries()) member.index = index
     this.members = members
@@ -101,9 +101,8 @@ export class MembershipTable {
   }
 
   /**
-   * The number of alive or suspect neighbours of `member`, which can act as witnesses. For a nearby member, distant machines are not
-   * counted, because their timeouts are much longer. They do count if fewer than two are nearby, because a single witness's own links may
-   * be at fault.
+   * Counts the live neighbours of `member` that could confirm its failure. For a nearby member, distant neighbours are left out because
+   * their timeouts are much longer. They count if fewer than two are nearby, since a single observer's own links may be at fault.
    */
   witnessesOf(member: Member): number {
     const live =

@@ -46,7 +46,7 @@ export class AbuseLedger {
     return now < (this.accounts.get(peer)?.barredUntilMs ?? 0)
   }
 
-  /** Forgets peers that are no longer admitted. So the roster bounds the number of accounts. */
+  /** Drops the records of peers that are no longer admitted, so that the map never outgrows the roster. */
   keepOnly(isAdmitted: (peer: PeerId) => boolean): void {
     for (const peer of this.accounts.keys()) if (!isAdmitted(peer)) this.accounts.delete(peer)
   }

@@ -18,7 +18,7 @@ export class ActiveStreams {
     this.lastData.delete(stream)
   }
 
-  /** The largest window that each stream may have now. */
+  /** The current limit on each stream's receive window, in bytes: an equal share of the connection's budget. */
   get windowMax(): number {
     const since = performance.now() - ACTIVE_MS
     let active = 0

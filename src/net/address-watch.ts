@@ -1,7 +1,4 @@
-/**
- * Notices changes of the node's own addresses, for example when an interface comes up or a laptop moves to another
- * network. libp2p reads them from the interfaces when asked but reports no change, so this class asks at intervals.
- */
+/** Polls for changes to this node's addresses, such as when an interface comes up or a laptop changes networks. libp2p emits no event for them. */
 import type { Counters } from './counters.ts'
 
 interface AddressWatchInit {

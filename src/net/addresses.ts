@@ -31,10 +31,7 @@ export function parsePeerAddress(peer: PeerId, text: string): Multiaddr | undefi
   return named === peer ? address : undefined
 }
 
-/**
- * Selects the addresses to announce. A node that listens on every interface also has loopback and link-local addresses,
- * which from another machine lead nowhere or to another node. They are announced only if there are no others.
- */
+/** Drops loopback and link-local addresses, unless there are no others. Dialled from another machine, they lead nowhere or to the wrong node. */
 export function preferReachableAddresses(addresses: Multiaddr[]): Multiaddr[] {
   const reachable = addresses.filter(leadsHere)
   return reachable.length > 0 ? reachable : addresses
@@ -44,8 +41,8 @@ export function preferReachableAddresses(addresses: Multiaddr[]): Multiaddr[] {
 const leadsHere = (address: Multiaddr): boolean => !isLoopback(address) && !isLinkLocal(address)
 
 /**
- * Selects the addresses to announce from `all`. The configured `further` addresses are all kept, because they may belong to a router, and
- * come first, because other nodes read only a limited number of addresses.
+ * Selects the addresses to announce from `all`. The configured ones (`further`) are always kept, because they may belong to a router.
+ * They come first, because peers read only a limited number of addresses.
  */
 export function selectAnnouncedAddresses(
   further: readonly string[],
@@ -73,7 +70,7 @@ export function parseTcpEndpoint(text: string): { readonly host: string; readonl
   return { host, port }
 }
 
-/** @param host an IP address or a name. */
+/** Builds a TCP multiaddr. @param host an IP address or a DNS name. */
 export const tcpAddress = (host: string, port: number): string =>
   `/${{ 4: 'ip4', 6: 'ip6' }[isIP(host)] ?? 'dns'}/${host}/tcp/${port}`
 
@@ -88,9 +85,9 @@ export function isOnOtherMachine(addresses: readonly string[]): boolean {
 }
 
 /**
- * Removes addresses that no interface has any more, and those of container bridges, at which another machine would reach itself.
- * Otherwise a node that listens on one address would keep announcing it after a VPN has assigned another. Loopback addresses are kept,
- * because the whole range works on every machine, whatever the interface lists.
+ * Removes addresses that no interface has any more, such as a former VPN address that the node still listens on. Also removes container
+ * bridge addresses, at which another machine would reach itself. Loopback addresses are kept, because the whole range works even if no
+ * interface lists it.
  */
 export function dropStaleAddresses(
   addresses: Multiaddr[],

@@ -14,7 +14,7 @@ import type { PeerId } from '../base/index.ts'
 export const isConnectionChooser = (self: PeerId, peer: PeerId): boolean => self < peer
 
 interface Candidate {
-  /** The side that dialled, seen from the chooser. */
+  /** The connection's direction, as seen by the peer with the lower id, which chooses between duplicate connections. */
   readonly direction: 'inbound' | 'outbound'
   /** False when the connection is known to be closing or closed, or has become silent. */
   readonly isOpen: boolean

@@ -53,7 +53,7 @@ export class ByteStream extends Duplex implements Writer {
   private otherHasEnded = false
   private waiting: Write | undefined
 
-  /** @param shares the caller has reserved the minimum window in its `pool`. The stream releases its window when it is destroyed. */
+  /** @param shares the connection's shared state. The caller must have reserved the minimum window in `shares.pool`; destroying the stream releases it. */
   constructor(stream: Stream, shares: SharedStreamState) {
     super({ readableHighWaterMark: UNREAD_BYTES, writableHighWaterMark: LIMITS.streamWindowBytesMin })
     this.stream = stream
@@ -66,7 +66,7 @@ export class ByteStream extends Duplex implements Writer {
     if (stream.status !== 'open') this.onClosed()
   }
 
-  /** Node calls this before it removes the read data from the buffer, so the free space is known only afterwards. */
+  /** Grants credit in a microtask, because Node calls `_read` before it removes the consumed data from the buffer. */
   override _read(): void {
     queueMicrotask(() => this.grant())
   }
@@ -151,8 +151,8 @@ export class ByteStream extends Duplex implements Writer {
   }
 
   /**
-   * Up to doubles the window each time a full window has arrived, because a high-latency link needs more data in flight. Shrinks it when
-   * other streams on the connection are active, but never below the credit already granted.
+   * Adjusts the receive window. It grows (at most doubling) after each full window received, because high-latency links need more data in
+   * flight. It shrinks when other streams on the connection are active, but never below the credit already granted.
    */
   private resize(held: number): void {
     const { pool, active } = this.shares
@@ -186,7 +186,7 @@ export class ByteStream extends Duplex implements Writer {
     return hasSpace ? bytes : 0
   }
 
-  /** @returns whether libp2p accepts more. */
+  /** Sends one frame. @returns false if libp2p signals backpressure, or the stream has ended. */
   private sendFrame(kind: keyof typeof KINDS, value: number, data: readonly Uint8Array[] = []): boolean {
     const header = Buffer.allocUnsafe(HEADER_BYTES)
     header.writeUInt32BE(value, header.writeUInt8(KINDS[kind]))

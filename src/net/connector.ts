@@ -21,7 +21,7 @@ import { describeLibp2pError } from './failure.ts'
 import type { LastLink } from './link-table.ts'
 import type { NetSettings } from './settings.ts'
 
-/** Limits the back-off of a peer that becomes wanted (100 ms, doubling), so that it is dialled about once a second. */
+/** Caps a peer's failure count when `want` requests a connection to it, so that the backoff (100 ms, doubling) drops to about a second. */
 const WANTED_FAILURES_MAX = 4
 const PAUSE_MS_PER_MISSING_PEER = 1000
 
@@ -34,9 +34,9 @@ interface ConnectorInit {
   readonly logger: Logger
   /** Whether there is any connection to the peer, confirmed or not. */
   readonly hasConnection: (peer: PeerId) => boolean
-  /** Each address ends with the id of its peer. */
+  /** Dials one peer. Every address ends with that peer's id. */
   readonly dial: (addresses: readonly string[], signal: AbortSignal) => Promise<void>
-  /** Does not reject. */
+  /** Looks up the peer's addresses in the Kad-DHT. Never rejects. */
   readonly findAddresses: (peer: PeerId, signal: AbortSignal) => Promise<string[]>
 }
 
@@ -56,9 +56,9 @@ interface Target {
 export class Connector {
   private readonly init: ConnectorInit
   private readonly targets = new Map<PeerId, Target>()
-  /** `undefined` means that all targets are neighbours. */
+  /** The peers to stay connected to permanently. `undefined` means all known peers. */
   private neighbours: ReadonlySet<PeerId> | undefined
-  /** For each peer, the time until which this node keeps or dials a connection to it. */
+  /** The connections requested with `want`: each peer with the time at which the request expires. */
   private readonly wanted = new Map<PeerId, BootMs>()
   private isRunning = false
 
@@ -116,9 +116,9 @@ export class Connector {
   }
 
   /**
-   * Keeps a connection to the peer, or makes one, for the next `forMs`.
+   * Connects to `peer` if necessary, and keeps the connection open for the next `forMs`.
    *
-   * @returns false when the peer is not known, or too many peers are wanted already.
+   * @returns false if the peer is unknown, or `wantedPeersMax` is reached.
    */
   want(peer: PeerId, forMs: number): boolean {
     const target = this.targets.get(peer)
@@ -143,7 +143,7 @@ export class Connector {
     for (const target of this.targets.values()) this.resetBackoff(target)
   }
 
-  /** The neighbours and wanted peers that are not connected and whose dials are failing. */
+  /** The peers that this node should be connected to, but is failing to dial. */
   missing(): PeerId[] {
     return [...this.targets.values()].flatMap(({ peer, failures }) =>
       failures > 0 && this.keeps(peer) && !this.init.hasConnection(peer) ? peer : [],
@@ -163,7 +163,7 @@ export class Connector {
       target.learned = this.usable(peer, addresses.slice(0, LIMITS.addressesMax))
   }
 
-  /** The last connection to the peer has ended. */
+  /** Schedules a redial after the last connection to `peer` has closed. */
   onGone(peer: PeerId, { livedMs, byPeer }: LastLink): void {
     const target = this.targets.get(peer)
     if (target === undefined) return
@@ -225,7 +225,7 @@ export class Connector {
     return graceMs + backoffMs(random, target.failures, settings.redialMsMin, maxMs)
   }
 
-  /** Each side picks its delay from its own half of the range, so that the two do not redial each other simultaneously. */
+  /** The short delay before redialling a peer that closed the connection. Each side uses its own half of the range, to avoid simultaneous dials. */
   private quickPauseMs({ peer }: Target): number {
     const { self, random, settings } = this.init
     const halfMs = settings.quickRedialMsMax / 2
@@ -273,9 +273,9 @@ export class Connector {
   }
 
   /**
-   * A neighbour is looked up late, and again each time its failure count doubles. All its neighbours lose it at once, usually because it
-   * is off or still starting, and each lookup involves up to twenty peers. A running neighbour dials this node itself, and its record
-   * contains its addresses.
+   * Whether to look the peer up in the DHT. A neighbour is looked up late, then each time its failure count doubles: all its neighbours
+   * lose it at once, usually because it is off or starting, and each lookup involves up to twenty peers. Once running, it dials this node
+   * and publishes its addresses anyway.
    */
   private isLookupDue({ peer, given, learned, failures }: Target): boolean {
     const { lookupAfterFailures, neighbourLookupAfterFailures } = this.init.settings

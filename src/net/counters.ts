@@ -2,9 +2,9 @@ import { PROTOCOLS, type Protocol } from './protocols.ts'
 
 /** Monotonic event counters. `telemetry` shows them, and tests check them. */
 const NAMES = [
-  /** Connections that the gate refused, in both directions. */
+  /** Inbound and outbound connections that the connection gate rejected. */
   'connectionsRefused',
-  /** Connections closed because the pair had another one. */
+  /** Connections closed as duplicates of another connection to the same peer. */
   'duplicatesClosed',
   /** Connections closed because the other side did not confirm them in time. */
   'linksUnconfirmed',
@@ -16,19 +16,19 @@ const NAMES = [
   'linksHungUp',
   /** Connections closed because neither side used them any more. */
   'linksIdledOut',
-  /** Connections closed because too many were open to peers that are neither neighbours nor wanted. */
+  /** Connections evicted because more than `spareLinksMax` were open to peers that this node does not need. */
   'linksEvicted',
-  /** Requests for a connection on demand that were refused because too many peers were wanted. */
+  /** On-demand connection requests rejected because `wantedPeersMax` was reached. */
   'demandRefused',
   /** Changes of the node's own addresses that were announced to its peers. */
   'addressChanges',
-  /** Connections closed after repeated broken frames. */
+  /** Peers temporarily banned and disconnected for repeatedly sending invalid frames. */
   'peersBarred',
   /** Streams opened again after a reset. */
   'streamsReopened',
   /** Frames that were empty, too long or cut off, and invalid credit words. The stream was reset. */
   'malformedFrames',
-  /** Frames for which the sender had no credit. The stream was reset. */
+  /** Frames that exceeded the sender's flow-control credit. The stream was reset. */
   'creditViolations',
   /** Messages refused by `send` because the queue was full. */
   'queueFull',
@@ -48,9 +48,9 @@ const NAMES = [
   'gossipReceived',
   /** Gossip messages of authors that are not admitted, or above the size limit. */
   'gossipRefused',
-  /** Times that gossip had silently stopped on a link and identify was rerun to reopen the gossip streams. */
+  /** How often libp2p's identify protocol was rerun to reopen gossip streams that had silently stopped. */
   'gossipHeals',
-  /** Connections replaced because running identify again did not help. */
+  /** Connections replaced because gossip stayed broken even after rerunning libp2p's identify protocol. */
   'gossipHangUps',
 ] as const
 
@@ -73,7 +73,7 @@ export class Counters {
     Protocol,
     Traffic
   >
-  /** Forwarded connections and files. */
+  /** The traffic of byte streams, which carry forwarded connections and files. */
   readonly byteStreams = nothing()
 
   constructor() {

@@ -12,11 +12,11 @@ import type { InterfaceTable } from './interfaces/index.ts'
 import { sharesNetwork } from './link-path.ts'
 
 export interface VpnDetour {
-  /** The interface through which messages leave. */
+  /** The VPN interface that the traffic actually uses. */
   readonly through: string
-  /** The interface whose network contains the address. */
+  /** The LAN interface that the traffic should use, because its subnet contains the destination. */
   readonly insteadOf: string
-  /** The address of this machine in that network. */
+  /** This machine's address on the LAN interface. */
   readonly ownHost: string
 }
 
@@ -39,7 +39,7 @@ export async function detectVpnDetour(
   return ownHost === undefined ? undefined : { through, insteadOf, ownHost }
 }
 
-/** Connecting a UDP socket only asks the kernel for the route. */
+/** The local address that the kernel would use to reach `host`. Connecting a UDP socket looks up the route without sending anything. */
 async function localAddressTowards(host: string): Promise<string | undefined> {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4')
   try {

@@ -64,8 +64,7 @@ export class Dialler {
             listProxyRoutes(getNetConfig(address).host, this.proxy).map((route) => ({ address, route })),
           ),
           async ({ address, ...proxied }, signal, answers) => {
-            // A socket is destroyed whenever the signal that it was opened with aborts, even later. So the timer is
-            // cleared after the dial.
+            // Use a timer that can be cleared after the dial: aborting the signal destroys the socket even once it is connected.
             const timeout = new AbortController()
             let timer = setTimeout(() => timeout.abort(), this.timeouts.addressDialTimeoutMs)
             let isReached = false
@@ -74,7 +73,7 @@ export class Dialler {
                 ...init,
                 ...proxied,
                 signal: AbortSignal.any([signal, timeout.signal]),
-                // The first upgrader event shows that TCP has connected. No further address is tried, because they are in order of preference.
+                // The first upgrader event means that TCP has connected. Start no more attempts, because the remaining addresses are less preferred.
                 onProgress: ({ type }) => {
                   if (isReached || !type.startsWith('upgrader:')) return
                   isReached = true

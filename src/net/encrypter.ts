@@ -31,7 +31,7 @@ export function createNoiseEncrypter(...components: Parameters<typeof makeNoise>
   return inner
 }
 
-/** The field in which `@libp2p/tcp` keeps its socket, and the method that writes to it. `test/net/encrypter.test.ts` checks both. */
+/** Private members of a `@libp2p/tcp` connection: its socket and its write method. `test/net/encrypter.test.ts` checks that they exist. */
 interface WithSocket {
   socket?: Socket
   sendData(data: Sized & Iterable<Uint8Array>): { sentBytes: number; canSendMore: boolean }
@@ -47,7 +47,7 @@ function inOnePiece<Connection extends MessageStream>(connection: Connection): C
     socket.uncork()
     return { sentBytes: data.byteLength, canSendMore: socket.writableLength < socket.writableHighWaterMark }
   }
-  // A large corked write emits `drain` even if the kernel accepted it at once, and libp2p would forward that to every stream.
+  // Forward `drain` only after real backpressure. A large corked write emits it even if the kernel took all data, and libp2p would notify every stream.
   socket.removeAllListeners('drain').on('drain', () => {
     if (connection.writableNeedsDrain) connection.dispatchEvent(new Event('drain'))
   })
@@ -60,9 +60,7 @@ const LENGTH_BYTES = 2
 const readLength = (bytes: Sized & { getUint16(at: number): number }): number =>
   bytes.byteLength < LENGTH_BYTES ? 1 : bytes.getUint16(0)
 
-/**
- * The fields in which the package keeps its decoder and cipher. `test/net/encrypter.test.ts` fails if a later version changes that.
- */
+/** Private members of a `@libp2p/noise` connection: its decoder and cipher. `test/net/encrypter.test.ts` fails if an upgrade changes them. */
 interface WithDecoder {
   decoder?: { lengthDecoder: typeof readLength }
   handshake?: { decrypt(record: unknown): unknown }
@@ -77,17 +75,14 @@ function withCheapReads<Secured extends { readonly connection: object }>(secured
   return secured
 }
 
-/** The package uses `node:crypto` for messages of at least this length. For shorter ones it needs the raw key bytes. */
+/** `@libp2p/noise` uses `node:crypto` for messages of at least this length. For shorter ones it needs the raw key bytes. */
 const NATIVE_BYTES_MIN = 1200
 
 type Key = Uint8Array | KeyObject
 type Cipher = (text: Sized, nonce: Uint8Array, data: Uint8Array, key: Key, into?: Uint8Array) => unknown
 type Sized = { readonly byteLength: number }
 
-/**
- * The field in which the package keeps its functions. `test/net/encrypter.test.ts` fails if a later version changes
- * that.
- */
+/** The private field that holds the cipher functions of `@libp2p/noise`. `test/net/encrypter.test.ts` fails if an upgrade changes it. */
 interface WithCrypto {
   crypto?: { encrypt: Cipher; decrypt: Cipher }
 }
@@ -100,7 +95,7 @@ function useKeyObjects(noise: object): void {
 }
 
 function withKeyObject(cipher: Cipher): Cipher {
-  // The bytes of a key live as long as its connection, and never change.
+  // Cache one `KeyObject` per key buffer. This is safe because the buffer never changes, and lives as long as its connection.
   const keys = new WeakMap<Uint8Array, KeyObject>()
   return (text, nonce, data, key, into) => {
     if (text.byteLength < NATIVE_BYTES_MIN || !(key instanceof Uint8Array))

@@ -39,7 +39,7 @@ export type FrameViolation = 'zero_length' | 'too_long' | 'no_credit'
 interface Parsed {
   /** Complete messages, in order, each in its own buffer. */
   readonly messages: readonly Uint8Array[]
-  /** Set when the bytes after `messages` break the rules. Nothing may be pushed after that. */
+  /** Set if the bytes after `messages` violate the framing protocol. `push` must not be called again. */
   readonly violation?: FrameViolation
 }
 
@@ -61,7 +61,7 @@ export class FrameParser {
     return this.creditLeft
   }
 
-  /** Cost of the frame that is being received; 0 between frames. */
+  /** The flow-control credit used by the partially received frame; 0 between frames. */
   get underWay(): number {
     return this.body === undefined ? 0 : frameCost(this.body.byteLength)
   }
@@ -131,7 +131,7 @@ export function encodeCredit(bytes: number): Uint8Array {
 
 export type CreditViolation = 'zero_credit' | 'too_much_credit'
 
-/** The sender's side of the credit: reads credit words and pays for frames. */
+/** Tracks the sender's flow-control credit: adds the receiver's grants, and deducts the cost of each frame sent. */
 export class CreditAccount {
   private readonly creditBytesMax: number
   private readonly word = new Uint8Array(CREDIT_WORD_BYTES)

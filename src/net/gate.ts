@@ -1,7 +1,6 @@
 /**
- * The connection gate. Right after Noise, before a muxer exists, it checks whether the peer is admitted. So a stranger
- * gets no stream, no identify, no gossip and no address. The check is repeated at later stages and before each dial,
- * because the roster may change during a handshake.
+ * Rejects peers that are not admitted, right after the Noise handshake and before any stream exists, so that they get no identify, gossip
+ * or addresses. The check is repeated at later stages and before each dial, because the roster may change during a handshake.
  */
 import type { ConnectionGater, PeerId as Libp2pPeerId } from '@libp2p/interface'
 import type { PeerId } from '../base/index.ts'
@@ -26,13 +25,13 @@ export function connectionGate({ self, mayConnect, onRefused }: GateInit): Conne
   }
   return {
     denyDialPeer: isStranger,
-    // The default of js-libp2p refuses private addresses in browsers only. Most addresses here are private.
+    // Allow all addresses, because most mesh addresses are private. js-libp2p's default refuses private ones, though only in browsers.
     denyDialMultiaddr: () => false,
     denyInboundEncryptedConnection: denies('inbound'),
     denyOutboundEncryptedConnection: denies('outbound'),
     denyInboundUpgradedConnection: denies('inbound'),
     denyOutboundUpgradedConnection: denies('outbound'),
-    // The peer store also passes this node's own addresses through this filter.
+    // Allow this node too, because libp2p's peer store runs the node's own addresses through this filter.
     filterMultiaddrForPeer: (remote) => remote.toString() === self || !isStranger(remote),
   }
 }

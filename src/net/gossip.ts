@@ -27,7 +27,7 @@ interface GossipInit {
   readonly counters: Counters
   readonly isAdmitted: (peer: PeerId) => boolean
   readonly links: () => readonly Link[]
-  /** Never throws. */
+  /** Passes a received gossip message to the node's handlers. Never throws. */
   readonly deliver: (from: PeerId, message: Uint8Array) => void
   /** Runs identify, which makes gossipsub check the connection again. Does not reject. */
   readonly identify: (link: Link) => Promise<void>
@@ -74,7 +74,7 @@ export class Gossip {
     this.init.counters.count('gossipPublished')
   }
 
-  /** The author's signature was already verified (strict signing), and the relaying peer has passed the gate. */
+  /** Checks that a message's author is admitted and its size is allowed. The signature and the relaying peer have already been verified. */
   private validate(message: Message): TopicValidatorResult {
     const author = authorOf(message)
     // This node's roster may not contain the author yet, so ignore the message without penalising the relaying peer.
@@ -121,7 +121,7 @@ export class Gossip {
   }
 }
 
-/** Returns what gossip lacks on this connection, or `undefined`. */
+/** Names the first gossip prerequisite that the connection lacks (a stream or the subscription), or returns `undefined`. */
 function missingPart(connection: Connection, isSubscriber: boolean): string | undefined {
   const streams = connection.streams.filter(
     ({ protocol, status }) => protocol.startsWith(GOSSIPSUB_PREFIX) && status === 'open',

@@ -51,7 +51,7 @@ export function createHost(init: HostInit): Promise<Host> {
       appendAnnounce: [...init.announce],
       announceFilter: (all) => selectAnnouncedAddresses(init.announce, all),
     },
-    // By default a socket without traffic for two minutes is closed. Here `link-monitor.ts` closes idle connections.
+    // Disable the default two-minute inactivity timeout, because `link-monitor.ts` closes idle connections.
     transports: [
       init.dialler.transport({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0 }),
     ],
@@ -64,15 +64,13 @@ export function createHost(init: HostInit): Promise<Host> {
       // The default of 5 per second and address is too low for a household behind one NAT, or many nodes on loopback.
       inboundConnectionThreshold: LIMITS.inboundConnectionsPerSecondMax,
       maxIncomingPendingConnections: LIMITS.pendingConnectionsMax,
-      // libp2p sees one address, which stands for all addresses of the peer. The dialler limits the time for each of
-      // them.
+      // Use the whole dial timeout, because libp2p's single address stands for all of the peer's addresses. `Dialler` times out each one itself.
       addressDialTimeout: init.settings.dialTimeoutMs,
       dialTimeout: init.settings.dialTimeoutMs,
-      // Kad-DHT marks its closest peers to be kept alive, but only the connector may reconnect peers.
+      // Disable libp2p's reconnects, which Kad-DHT would trigger for its closest peers. Only `connector.ts` may reconnect peers.
       maxParallelReconnects: 0,
     },
-    // The monitor pings at most every 5 s and closes busy connections (3463, 3504). The `membership` module detects
-    // failures instead.
+    // Disabled because libp2p's monitor pings at most every 5 s and closes busy connections (issues 3463, 3504). `membership` detects failures instead.
     connectionMonitor: { enabled: false },
     services: services(init),
   })
@@ -82,8 +80,7 @@ function services({ scopeId, settings }: HostInit) {
   const protocolPrefix = servicePrefix(scopeId)
   return {
     listeners: (components: ConstructorParameters<typeof Listeners>[0]) => new Listeners(components),
-    // Identify makes gossip and Kad-DHT open their streams. It is run explicitly on confirmed links: on a duplicate
-    // connection that is about to close, those streams would be lost silently.
+    // Identify is run manually on confirmed links only. It makes gossip and Kad-DHT open streams, which would be lost silently on a duplicate connection.
     identify: identify({ protocolPrefix, runOnConnectionOpen: false }),
     identifyPush: identifyPush({ protocolPrefix }),
     ping: ping({ protocolPrefix }),
@@ -91,12 +88,10 @@ function services({ scopeId, settings }: HostInit) {
       globalSignaturePolicy: 'StrictSign',
       allowedTopics: [gossipTopic(scopeId)],
       fallbackToFloodsub: false,
-      // Without this function the signature of every duplicate is verified, because the cache behind it is filled only
-      // after verification.
+      // Drops duplicates before their signature is verified. gossipsub's regular duplicate cache is filled only after verification.
       fastMsgIdFn: ({ from, seqno }) =>
         `${Buffer.from(from ?? []).toString('base64')}.${Buffer.from(seqno ?? []).toString('base64')}`,
-      // With the default, more than 10 peers behind one address (a household, one test machine) would silently get
-      // nothing.
+      // Disable the shared-IP penalty. By default, more than 10 peers behind one address (a household, a test machine) silently get no gossip.
       scoreParams: { IPColocationFactorWeight: 0 },
       // The first node of a mesh has no peer to publish to, which is not an error.
       allowPublishToZeroTopicPeers: true,
@@ -109,7 +104,7 @@ function services({ scopeId, settings }: HostInit) {
       Dhi: 4,
       Dout: 1,
       Dscore: 2,
-      // Anti-entropy recovers lost messages. Announcing past messages to a quarter of all peers each second would make up a third of an idle node's traffic.
+      // Minimise announcements of past messages, since anti-entropy recovers losses. The default (25 % of peers each second) is a third of idle traffic.
       Dlazy: 1,
       gossipFactor: 0,
       doPX: false,

@@ -25,7 +25,7 @@ interface InboundStreamInit {
   readonly messageBytesMax: number
   /** Called once per message. Its promise must not reject. */
   readonly deliver: (message: Uint8Array) => void | Promise<void>
-  /** The sender broke the rules, and the stream was reset. */
+  /** Called after the stream was reset because the sender violated the framing protocol. */
   readonly onViolation: (violation: InboundViolation) => void
 }
 

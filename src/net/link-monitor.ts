@@ -14,7 +14,7 @@ import type { Link } from './link.ts'
 import type { LinkTable } from './link-table.ts'
 import type { NetSettings } from './settings.ts'
 
-/** Checks per idle timeout. An idle connection is therefore closed at most a quarter of the timeout late. */
+/** How many times links are checked per idle timeout. With 4, an idle connection closes at most a quarter of the timeout late. */
 const POLLS = 4
 
 interface LinkMonitorInit {
@@ -55,7 +55,7 @@ export class LinkMonitor {
     }
   }
 
-  /** Links to peers that are neither neighbours nor wanted, oldest first. */
+  /** The links that may be closed, oldest first: those to peers that are not neighbours and were not requested on demand. */
   private spare(): Link[] {
     return this.init.links.connected().filter(({ peer }) => !this.init.keeps(peer))
   }

@@ -1,7 +1,6 @@
 /**
- * Classifies the path of a connection. This is known for the first hop only, from the addresses at both ends and the
- * names of this machine's interfaces. A Tailscale path that goes through a Tailscale relay looks like any other
- * Tailscale path here; only its round trip differs.
+ * Classifies a connection as loopback, LAN, overlay, internet or relayed, from the addresses at both ends and the local interface names.
+ * Only the first hop is visible, so a path through a Tailscale relay differs from a direct Tailscale path only in its round-trip time.
  */
 
 import { BlockList, isIP, isIPv6 } from 'node:net'
@@ -20,7 +19,6 @@ export const isWorsePath = (path: LinkPath, before: LinkPath): boolean =>
   LINK_PATHS.indexOf(path) > LINK_PATHS.indexOf(before)
 
 export interface LinkEnds {
-  /** IP address of the peer. */
   readonly remote: string
   /** Own IP address; `undefined` when the system did not report it. */
   readonly local: string | undefined
@@ -28,9 +26,9 @@ export interface LinkEnds {
 }
 
 const LOOPBACK = blockList(['127.0.0.0', 8], ['::1', 128])
-/** RFC 6598, which Tailscale uses, and Tailscale's own range within RFC 4193. */
+/** The address ranges of overlay networks: CGNAT (RFC 6598), which Tailscale uses, and Tailscale's IPv6 range within RFC 4193. */
 const OVERLAY = blockList(['100.64.0.0', 10], ['fd7a:115c:a1e0::', 48])
-/** RFC 1918, 3927, 4193 and 4291. */
+/** The private and link-local address ranges (RFC 1918, 3927, 4193 and 4291). */
 const PRIVATE = blockList(
   ['10.0.0.0', 8],
   ['172.16.0.0', 12],
@@ -73,7 +71,7 @@ export const sharesNetwork = (remote: string, interfaces: InterfaceTable): boole
 const isOwn = (remote: string, interfaces: InterfaceTable): boolean =>
   Object.values(interfaces).some((addresses) => addresses?.some(({ address }) => plain(address) === remote))
 
-/** The interface with the local address or, if that is unknown, one whose network contains the remote address. */
+/** Finds a connection's interface by its local address. If that is unknown, picks an interface whose subnet contains `remote`. */
 function interfaceOf(
   remote: string,
   local: string | undefined,

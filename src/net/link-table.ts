@@ -24,7 +24,7 @@ interface LinkTableInit
   readonly onConnected: (link: Link) => void
   /** `byPeer` is true when the other side or the network ended the connection. */
   readonly onDisconnected: (peer: PeerId, byPeer: boolean) => void
-  /** The last connection to `peer` has ended, confirmed or not. */
+  /** Called when the last connection to `peer` has closed, even if the peer never confirmed it. */
   readonly onGone: (peer: PeerId, last: LastLink) => void
 }
 
@@ -40,7 +40,7 @@ interface Entry {
   connectedAt: BootMs | undefined
 }
 
-/** An open connection that waits for the peer with the lower id to select it (`arbitration.ts`). */
+/** An open but unused connection. This node waits for the remote peer, which has the lower id, to select it (`arbitration.ts`). */
 interface Waiting {
   readonly connection: Connection
   readonly timer: NodeJS.Timeout
@@ -50,7 +50,7 @@ export class LinkTable {
   readonly abuse: AbuseLedger
   private readonly init: LinkTableInit
   private readonly entries = new Map<PeerId, Entry>()
-  /** New links, each of which replaces its peer's current link once it is confirmed. */
+  /** Pending replacement links. Each takes over from the peer's current link once both sides have confirmed it. */
   private readonly successors = new Map<PeerId, Entry>()
   private readonly waiting = new Map<PeerId, Waiting[]>()
   private readonly windows = new Map<string, ReceiveWindow>()
@@ -74,7 +74,7 @@ export class LinkTable {
     return connectedAt === undefined ? 0 : this.init.clock.now() - connectedAt
   }
 
-  /** Whether there is any connection, confirmed or not. */
+  /** Whether any connection to `peer` is open, including one that the peer has not confirmed yet. */
   has(peer: PeerId): boolean {
     return this.entries.has(peer) || this.waiting.has(peer)
   }
@@ -98,8 +98,8 @@ export class LinkTable {
     const entry = this.entries.get(peer)
     const successor = this.successors.get(peer)
     if (successor?.link.connection === connection) this.dropSuccessor(peer, 'it closed')
-    // A connection that this node ends itself is removed from the table before it closes. libp2p's own "local" flag
-    // does not help, because a reset by the other side counts as local there.
+    // If the connection is still in the table, this node did not close it: a local close removes the entry first. libp2p's "local" flag
+    // is no help, because it is also set when the peer resets the connection.
     if (entry?.link.connection === connection) this.end(entry, 'it closed', true)
     else if (wasAwaited && !this.has(peer)) this.init.onGone(peer, { livedMs: 0, byPeer: true })
   }
@@ -132,7 +132,7 @@ export class LinkTable {
     return links.find((link) => link?.connection === connection)
   }
 
-  /** Closes the link and counts the reason. The connector then dials again. */
+  /** Closes a link and increments the counter `why`. The connector then redials the peer. */
   hangUp(link: Link, why: CounterName, reason: string): void {
     const entry = this.entries.get(link.peer)
     const isSuccessor = this.successors.get(link.peer)?.link === link
@@ -198,8 +198,8 @@ export class LinkTable {
   }
 
   /**
-   * Uses `connection` for the peer, and closes the waiting ones. A link that works is closed when the new one is
-   * confirmed, so that the peer stays reachable.
+   * Makes `connection` the peer's link, and closes other pending connections. A working old link stays up until the new one is confirmed,
+   * so the peer stays reachable.
    */
   private use(peer: PeerId, connection: Connection): void {
     const former = this.entries.get(peer)
@@ -269,7 +269,7 @@ export class LinkTable {
     if (this.abuse.record(link.peer, clock.now())) this.hangUp(link, 'peersBarred', 'repeated broken frames')
   }
 
-  /** Ends the link in use. Its successor, if any, takes over even though it is not confirmed yet. */
+  /** Closes a peer's current link. A pending replacement takes over immediately, even though it is not confirmed yet. */
   private end(entry: Entry, reason: string, byPeer: boolean): void {
     const { peer } = entry.link
     const successor = this.successors.get(peer)

@@ -26,7 +26,7 @@ export interface LinkDeps {
   readonly counters: Counters
   readonly logger: Logger
   readonly windowOf: (peer: PeerId, protocol: Protocol) => ReceiveWindow
-  /** Never throws, and its promise never rejects. */
+  /** Passes a received message to its protocol's handler. Never throws or rejects. */
   readonly deliver: (peer: PeerId, protocol: Protocol, message: Uint8Array) => void | Promise<void>
   readonly onConnected: (link: Link) => void
   readonly onViolation: (link: Link, protocol: Protocol, violation: Violation) => void
@@ -38,7 +38,7 @@ export class Link {
   readonly peer: PeerId
   readonly connection: Connection
   readonly turns = new WriteScheduler()
-  /** The number of `LinkMonitor` checks since the last message of our protocols in either direction. */
+  /** How many idle checks (`link-monitor.ts`) have run since the link last carried a mesh message in either direction. */
   idlePolls = 0
   /** True if no message has arrived since the failure detector began to suspect the peer. */
   isSilent = false
@@ -74,7 +74,7 @@ export class Link {
     return present(this.outbound.get(protocol), 'an outbound stream per protocol').send(message)
   }
 
-  /** The peer has opened its stream for `protocol`, which replaces an earlier one. */
+  /** Accepts the peer's inbound stream for `protocol`, closing any earlier one. */
   accept(protocol: Protocol, stream: Stream): void {
     this.inbound.get(protocol)?.close()
     const inbound = new InboundStream({

@@ -33,7 +33,7 @@ export class Listeners {
     try {
       await this.transports.listen([parseListenAddress(address, 'listen address')])
     } catch (thrown) {
-      // The transport manager keeps a failed listener until that listener emits `close`.
+      // Emit `close` on the failed listener, because libp2p's transport manager would otherwise keep it.
       added()?.dispatchEvent(new Event('close'))
       throw toNetworkStartError(thrown)
     }
@@ -41,7 +41,7 @@ export class Listeners {
     if (listener !== undefined) this.open.set(address, listener)
   }
 
-  /** Also ends the connections that were accepted on the address. */
+  /** Stops listening on `address`, and closes the connections that were accepted there. */
   async remove(address: string): Promise<void> {
     const listener = this.open.get(address)
     this.open.delete(address)

@@ -4,7 +4,7 @@ import { type KadDHT, type KadDHTComponents, type KadDHTInit, kadDHT } from '@li
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { PeerId } from '../base/index.ts'
 
-/** The parts of Kad-DHT that send queries by themselves. Its options cannot turn them off. */
+/** The Kad-DHT internals that send background queries. They are patched, because no option turns them off. */
 interface Upkeep {
   readonly querySelf: { start(): void }
   readonly routingTableRefresh: { afterStart(): void }
@@ -14,17 +14,17 @@ interface Upkeep {
 type Host = Libp2p<{ kad: KadDHT }>
 
 /**
- * A Kad-DHT that sends a query only for `locate`. By default it fills its routing table with queries at the start and
- * every five minutes. Each of them asks up to twenty peers, which read twenty records from their peer store for the
- * answer. That was nearly half of the CPU time of a growing mesh. The table gets every connected peer without them.
+ * Creates a Kad-DHT without background queries. By default it refreshes its routing table at startup and every five minutes; each query
+ * asks up to twenty peers, and each of those reads twenty peer records. That costs nearly half the CPU time of a growing mesh, and
+ * connected peers are added to the table anyway.
  */
 export const kadOnDemand =
   (init: KadDHTInit) =>
   (components: KadDHTComponents): KadDHT => {
     const kad = kadDHT(init)(components)
     const { querySelf, routingTableRefresh, queryManager } = kad as unknown as Upkeep
-    // Otherwise every query would wait for the initial self-query. `allowQueryWithZeroPeers` also skips that wait, but then a query right
-    // after the first connection finds an empty routing table and returns nothing.
+    // Stop queries from waiting for the initial self-query, which never runs. `allowQueryWithZeroPeers` would do that too, but then a
+    // query right after the first connection finds an empty routing table and returns nothing.
     queryManager.initialQuerySelfHasRun = undefined
     querySelf.start = () => undefined
     routingTableRefresh.afterStart = () => undefined

@@ -1,7 +1,4 @@
-/**
- * The network as the node sees it: connected peers, messages to and from them, and gossip. It decides nothing: the node tells it which
- * peers are admitted and which to connect to. See `index.ts` for its promises.
- */
+/** The node's API for peer connections, messages and gossip. The node decides which peers to admit and connect to. `index.ts` lists the guarantees. */
 
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Clock, Random, ScopeId } from '../base/index.ts'
@@ -75,7 +72,7 @@ export class MeshNetwork {
     this.addressWatch = new AddressWatch({
       everyMs: settings.addressCheckMs,
       counters: this.stats,
-      // Watch interface addresses too: a node that does not listen also loses its connections when they change.
+      // Also watch the interface addresses: when they change, connections break even on a node that has no listeners.
       addresses: () => [...this.addresses(), ...reachableAddresses()],
       onChanged: () => {
         void this.running?.host.services.identifyPush.push()
@@ -141,11 +138,7 @@ export class MeshNetwork {
     this.addressWatch.start()
   }
 
-  /**
-   * Listens on one more address, while the network is started.
-   * @param address a TCP multiaddr.
-   * @throws CodedError as `start`
-   */
+  /** Adds a listen address to the running network. @param address a TCP multiaddr. @throws CodedError with the same codes as `start` */
   async listen(address: string): Promise<void> {
     await present(this.running, 'a running host').host.services.listeners.add(address)
   }
@@ -155,7 +148,7 @@ export class MeshNetwork {
     await this.running?.host.services.listeners.remove(address)
   }
 
-  /** Ends every link, with its `disconnected` event, and then the host. Does not throw. */
+  /** Closes every link, emitting its `disconnected` event, and then stops the libp2p host. Never throws. */
   async stop(): Promise<void> {
     const { running } = this
     if (running === undefined) return
@@ -187,8 +180,8 @@ export class MeshNetwork {
   }
 
   /**
-   * Keeps a connection to a peer, or makes one, for the next `forMs`, whether or not it is a neighbour. `send` does this by itself.
-   * @returns false when the peer is not known, or too many peers are wanted.
+   * Connects to `peer` if necessary, and keeps the connection open for `forMs`. `send` calls this automatically.
+   * @returns false if the peer is unknown, or `wantedPeersMax` is reached.
    */
   want(peer: PeerId, forMs: number): boolean {
     return this.connector.want(peer, forMs)
@@ -214,10 +207,7 @@ export class MeshNetwork {
     this.connector.startOver()
   }
 
-  /**
-   * Ends the connection to a peer that does not answer, which is then dialled again at once. After a power failure, a broken cable or a
-   * change of address, a connection would otherwise look alive until TCP gives up, which takes minutes.
-   */
+  /** Closes and immediately redials the connection to an unresponsive peer. After a power cut, cable fault or address change, TCP would take minutes to notice. */
   hangUp(peer: PeerId): void {
     this.links.giveUp(peer)
   }
@@ -232,7 +222,7 @@ export class MeshNetwork {
     return this.dialler.proxyFault && this.missingPeers().length > 0 ? this.dialler.proxyFault : undefined
   }
 
-  /** The disconnected peers that this node has dialled without success. */
+  /** The peers that this node should be connected to, but is failing to dial. */
   missingPeers(): PeerId[] {
     return this.connector.missing()
   }
@@ -281,7 +271,7 @@ export class MeshNetwork {
     await this.running.gossip.publish(message)
   }
 
-  /** `from` is the admitted author, whose signature was verified, and not the peer that relayed the message. */
+  /** Registers a gossip handler. Its `from` argument is the message's verified, admitted author, not the peer that relayed it. */
   onGossip(handler: GossipHandler): void {
     this.handlers.onGossip(handler)
   }
@@ -378,7 +368,7 @@ export class MeshNetwork {
       )
   }
 
-  /** Events of a host that is stopping are ignored, because its links have ended. */
+  /** Runs `action` only if `host` is still running. A stopping host's events are ignored, because its links are already closed. */
   private ifRunning(host: Host, action: () => void): void {
     if (this.running?.host === host) action()
   }
@@ -402,14 +392,14 @@ export class MeshNetwork {
     this.handlers.tellPeer({ type: 'connected', peer: link.peer })
   }
 
-  /** Makes gossip and Kad-DHT use the connection, and learns where the peer listens. */
+  /** Runs libp2p's identify protocol, which returns the peer's listen addresses and makes gossip and Kad-DHT use the connection. */
   private async identify({ peer, connection }: Link): Promise<void> {
     const { host } = present(this.running, 'a running host')
     try {
       const { listenAddrs } = await host.services.identify.identify(connection)
       this.connector.learn(peer, listenAddrs.map(String))
     } catch (failure) {
-      // No retry is needed: without identify gossip has no streams, and its watchdog repairs that.
+      // No retry here: a failed identify leaves gossip without streams, so the gossip watchdog runs it again.
       this.stats.count('identifyFailures')
       this.logger.debug({ peer, reason: describeLibp2pError(failure) }, 'identify failed')
     }
@@ -424,9 +414,9 @@ export interface MeshNetworkInit {
   readonly listen: readonly string[]
   /** Addresses to announce besides those listened on. */
   readonly announce?: readonly string[]
-  /** The URL of a SOCKS5 proxy, through which peers are dialled as well. */
+  /** The URL of a SOCKS5 proxy. Peers are dialled both directly and through the proxy. */
   readonly proxy?: string | undefined
-  /** Called for each connection in both directions, right after Noise. Must not throw. */
+  /** Whether `peer` belongs to the mesh. Called after the Noise handshake of every inbound and outbound connection. Must not throw. */
   readonly isAdmitted: (peer: PeerId) => boolean
   readonly logger: Logger
   readonly random: Random

@@ -15,7 +15,7 @@ import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/int
 import { yamux } from '@libp2p/yamux'
 import { LIMITS } from '../base/index.ts'
 
-/** This type has a name so that the type declarations of a build need not refer to the package's internals. */
+/** A named alias, so that the generated type declarations do not refer to the internals of `@libp2p/yamux`. */
 type MakeFactory = ReturnType<typeof yamux>
 
 const makeFactory: MakeFactory = yamux({
@@ -42,7 +42,7 @@ function withSendErrorsIgnored(connection: MessageStream): MessageStream {
   return connection
 }
 
-/** Private parts of the package. `test/net/muxer.test.ts` fails if a later version changes them. */
+/** Private members of the `@libp2p/yamux` muxer. `test/net/muxer.test.ts` fails if an upgrade changes them. */
 interface WithNewStream {
   _newStream(...args: unknown[]): {
     recvWindow: number

@@ -10,10 +10,10 @@ import { readArpTable } from '../os/index.ts'
 import type { InterfaceTable } from './interfaces/index.ts'
 import { isOverlayAddress } from './link-path.ts'
 
-/** The MAC address reported for tunnel interfaces, which connect machines directly and have none. */
+/** The placeholder MAC address of tunnel interfaces, which connect machines directly and have no real one. */
 const NO_HARDWARE = '00:00:00:00:00:00'
 
-/** Call this after sending to `host`, which fills the ARP table. @param neighbours the addresses with a known MAC address. */
+/** Whether `host` is on a network of this machine. Send to `host` first, to fill the ARP table. @param neighbours returns the ARP table's addresses. */
 export function isOnSameNetwork(
   host: string,
   interfaces: InterfaceTable,

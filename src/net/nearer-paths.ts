@@ -14,11 +14,11 @@ import { describeLibp2pError } from './failure.ts'
 import type { Link } from './link.ts'
 import { isLostConnectionRank } from './nearness.ts'
 
-/** Delay before a new connection is first checked, because the choice among duplicate connections may not be final yet. */
+/** How long to wait before seeking a better path for a new connection, because it may still be replaced as a duplicate. */
 const FIRST_POLL_MS = 5000
-/** Delay before a silent connection's own address is redialled: long enough for a busy peer to answer or a router to reconnect. */
+/** How long to wait before redialling an unresponsive peer at its current address. Long enough for a busy peer to answer or a router to reconnect. */
 const SILENT_MS = 7000
-/** Other addresses of a silent peer are dialled sooner. A machine that has left its Wi-Fi keeps the old address for a while. */
+/** How long to wait before dialling an unresponsive peer's other addresses. Short, since a machine that left its Wi-Fi keeps the old address for a while. */
 const OTHER_PATHS_MS = 1500
 const PAUSE_MS = { min: 15_000, max: 3_600_000 } as const
 /** Back-off for a dead or silent connection. An overlay needs a few seconds to find a machine that has changed networks. */
@@ -30,7 +30,7 @@ interface NearerPathsInit {
   readonly logger: Logger
   readonly links: () => readonly Link[]
   readonly addressesOf: (peer: PeerId) => readonly string[]
-  /** Whether the link has open byte streams. They would end with the connection, so it is not replaced just for a better path. */
+  /** Whether the link has open byte streams. Such a link is not replaced just for a better path, because that would break the streams. */
   readonly isBusy: (link: Link) => boolean
   /** The address of the peer on this connection. */
   readonly hostOf: (link: Link) => string | undefined
@@ -62,7 +62,7 @@ export class PathUpgrader {
     for (const link of this.init.links()) this.tries.set(link, { count: 0, nextAt: this.init.clock.now() })
   }
 
-  /** The peer is suspected. Unless a message arrives soon, all its addresses are dialled. */
+  /** Marks the link of a suspected peer as silent. Unless a message arrives soon, all of the peer's addresses are dialled. */
   doubt(link: Link | undefined): void {
     if (link === undefined || link.isSilent) return
     link.isSilent = true
@@ -74,7 +74,7 @@ export class PathUpgrader {
     })
   }
 
-  /** Called every few seconds. */
+  /** Tries a better path for each link whose backoff has expired. Called every few seconds. */
   poll(): void {
     const now = this.init.clock.now()
     for (const link of this.init.links()) {

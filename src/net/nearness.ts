@@ -1,6 +1,6 @@
 /**
- * Ranks addresses and connections from near to far. An address can only be judged by the networks to which this machine is attached: a
- * private address outside them may be behind a local router, or unreachable.
+ * Ranks addresses and connections by how direct their network path is; lower is better. A private address outside this machine's subnets
+ * ranks worse than one inside, because it may be behind a router or unreachable.
  */
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
@@ -23,15 +23,15 @@ export function rankOfAddress(address: Multiaddr, interfaces: InterfaceTable = n
   return sharesNetwork(host, interfaces) ? RANKS.sameNetwork : RANKS.private
 }
 
-/** Sorts near addresses first. */
+/** A comparator that puts the most direct addresses first: loopback, same subnet, private, overlay, internet, relayed. */
 export function nearestFirst(a: { multiaddr: Multiaddr }, b: { multiaddr: Multiaddr }): -1 | 0 | 1 {
   const difference = rankOfAddress(a.multiaddr) - rankOfAddress(b.multiaddr)
   return difference === 0 ? 0 : difference < 0 ? -1 : 1
 }
 
 /**
- * Per path in use: only addresses ranked below this value are worth dialling. An overlay is not given up for a private address on another
- * network, because that address often leads to an unrelated machine.
+ * For each kind of current path, the rank that an address must beat to be worth dialling. An overlay is not given up for a private
+ * address on another subnet, which often leads to an unrelated machine.
  */
 const BETTER_THAN: Readonly<Record<LinkPath, number>> = {
   loopback: RANKS.loopback,
@@ -41,7 +41,7 @@ const BETTER_THAN: Readonly<Record<LinkPath, number>> = {
   relayed: RANKS.relayed,
 }
 
-/** Returns `LOST`, which ranks worse than any address, if the connection is dead because its local address no longer exists. */
+/** Ranks a connection's path; lower is better. Returns `LOST`, the worst rank, if the connection's local address no longer exists. */
 export function rankOfConnection(
   connection: Connection,
   interfaces: InterfaceTable = networkInterfaces(),

@@ -33,7 +33,7 @@ interface OutboundStreamInit {
   readonly onReady: () => void
   /** Called after the receiver sent an invalid credit word and the stream was reset. */
   readonly onViolation: (violation: CreditViolation) => void
-  /** The stream could not be opened `reopenAttemptsMax` times in a row. */
+  /** Called after `reopenAttemptsMax` consecutive failures to open the stream. */
   readonly onHopeless: (reason: string) => void
 }
 
@@ -41,7 +41,7 @@ export class OutboundStream implements Writer {
   private readonly init: OutboundStreamInit
   private readonly queue: Uint8Array[] = []
   private queuedBytes = 0
-  /** The remainder of partly written frames, whose credit has already been deducted. */
+  /** The unsent remainder of a partial write. Its flow-control credit has already been deducted. */
   private unwritten: Uint8ArrayList | undefined
   private stream: Stream | undefined
   private account: CreditAccount
@@ -149,10 +149,7 @@ export class OutboundStream implements Writer {
     this.flushSoon()
   }
 
-  /**
-   * Failures are forgotten only after the stream has lived for a while. So a peer that resets every stream loses its
-   * connection.
-   */
+  /** Resets the failure count once the stream has lasted `stableMs`. The delay ensures that a peer that resets every stream is disconnected. */
   private onStable(): void {
     this.failures = 0
   }
@@ -193,10 +190,7 @@ export class OutboundStream implements Writer {
     }
   }
 
-  /**
-   * Takes messages from the queue, as many as fit into one write and the credit. A single message may need
-   * several writes.
-   */
+  /** Dequeues as many messages as one write and the flow-control credit allow. A single large message may take several writes. */
   private takeAffordable(): readonly Uint8Array[] {
     let count = 0
     let bytes = 0

@@ -1,7 +1,7 @@
 import { Uint8ArrayList } from 'uint8arraylist'
 import { KiB } from '../base/index.ts'
 
-/** Each buffer in a list is encrypted and written by a separate call, which costs as much as copying this many bytes. */
+/** Buffers smaller than this on average are copied into one. Encrypting and writing a separate buffer costs as much as copying this many bytes. */
 const PART_BYTES_MIN = 16 * KiB
 
 /** Combines buffers into one libp2p write. Small parts are copied. Large ones are not, so they must not change afterwards. */

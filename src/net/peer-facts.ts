@@ -10,10 +10,9 @@ export type PeerEvent =
 /** `dialling`: the message was not queued. There is no connection yet, but the peer is being dialled. */
 export type SendResult = 'queued' | 'full' | 'disconnected' | 'dialling'
 
-/** Facts about the connection to a peer, derived from the addresses at its ends. */
+/** How a peer is connected: the kind of network path, and the addresses at both ends. */
 export interface LinkFacts {
   readonly path: LinkPath
-  /** IP address of the peer. */
   readonly remoteAddress: string
   /** This machine's end of the connection, if the system has reported it. */
   readonly local?: { readonly address: string; readonly interfaceName: string } | undefined

@@ -18,10 +18,7 @@ export interface PeerProbeResult extends AddressProbeResult {
   readonly mac?: string | undefined
 }
 
-/**
- * Whether large messages reach the peer at the address of the current connection. `undefined` if the peer does not announce that address
- * (a router is in between) or does not answer there.
- */
+/** Tests whether large messages reach the peer's current address. Returns `undefined` if the peer does not answer there or does not announce it (NAT). */
 export async function probeLargeMessages(
   peer: PeerId,
   addresses: readonly string[],

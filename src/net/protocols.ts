@@ -1,7 +1,7 @@
 /** Protocol names. Each contains the scope, so that two meshes on one machine cannot mix, and a version. */
 import type { ScopeId } from '../base/index.ts'
 
-/** There is one long-lived stream per peer, protocol and direction. */
+/** The mesh's message protocols. Each has one long-lived stream per peer and direction. */
 export const PROTOCOLS = ['raft', 'snapshot', 'rpc', 'task', 'membership'] as const
 export type Protocol = (typeof PROTOCOLS)[number]
 

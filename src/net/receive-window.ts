@@ -29,7 +29,7 @@ export class ReceiveWindow {
     this.listener?.()
   }
 
-  /** Sets the function that returns credit to the sender. There is one stream at a time. */
+  /** Sets the callback that returns freed credit to the sender. It replaces the previous one, because only one stream uses the window at a time. */
   onRelease(listener: () => void): void {
     this.listener = listener
   }

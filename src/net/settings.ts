@@ -10,21 +10,21 @@ export interface NetSettings {
   readonly gossipBytesMax: number
   /** TCP connect timeout for one address. */
   readonly addressDialTimeoutMs: number
-  /** Handshake timeout after TCP has connected. A starting node handshakes with all neighbours at once, and must repeat any that time out. */
+  /** The handshake timeout after TCP has connected. It must allow for a starting node, which handshakes with all its neighbours at once. */
   readonly handshakeTimeoutMs: number
   /** Overall timeout for dialling all addresses of a peer. */
   readonly dialTimeoutMs: number
-  /** A connection is closed if the peer does not confirm it within this time. Such a peer has refused this node, or hangs. */
+  /** How long a peer has to confirm a new connection before it is closed. A peer that does not confirm has rejected this node, or is hung. */
   readonly confirmTimeoutMs: number
   /** Two connections between the same peers that open within this time count as a simultaneous dial. */
   readonly simultaneousMs: number
-  /** The peer with the higher id waits this long before it dials, so that as a rule only the lower one does. */
+  /** How long the peer with the higher id waits before dialling, so that usually only the peer with the lower id dials. */
   readonly dialGraceMs: number
   /** First pause between two attempts to reach a peer. It doubles, with jitter. */
   readonly redialMsMin: number
-  /** Maximum redial delay while few peers are unreachable. A returning machine that cannot dial this one is found within this time. */
+  /** The maximum redial delay when few peers are unreachable. It bounds the time to reconnect to a returning machine that cannot dial this node. */
   readonly redialMsUsual: number
-  /** Maximum redial delay while many peers are unreachable. Below it, the delay scales to keep the node at about one dial per second. */
+  /** The absolute maximum redial delay. The delay grows with the number of unreachable peers up to this value, for about one dial per second. */
   readonly redialMsMax: number
   /**
    * Longest pause before the first new dial after the other side or the network has ended a connection. It is short,
@@ -32,13 +32,13 @@ export interface NetSettings {
    * first half of this time.
    */
   readonly quickRedialMsMax: number
-  /** How long a peer without a connection is dialled after something was sent to it. */
+  /** How long to keep dialling a disconnected peer after an attempt to send it a message. */
   readonly demandMs: number
-  /** A connection to a peer that is neither a neighbour nor wanted is closed after this long without a message of our protocols. */
+  /** How long a spare connection (not to a neighbour, and not requested on demand) may go without a mesh message before it is closed. */
   readonly idleCloseMs: number
-  /** Largest number of wanted peers, in addition to the neighbours. */
+  /** The maximum number of peers with an on-demand connection request, in addition to the neighbours. */
   readonly wantedPeersMax: number
-  /** Maximum number of connections to peers that are neither neighbours nor wanted. */
+  /** The maximum number of spare connections: those that are not to a neighbour and were not requested on demand. */
   readonly spareLinksMax: number
   /** Interval at which the node's own addresses are checked. */
   readonly addressCheckMs: number
@@ -57,16 +57,16 @@ export interface NetSettings {
   /** Interval at which gossip's streams are checked. */
   readonly gossipCheckMs: number
   /**
-   * Identify is rerun when gossip with a connected peer has been down for this long, and then at each doubling of that time. A new
-   * connection needs a few round trips to start gossip.
+   * How long gossip with a connected peer may be down before libp2p's identify is rerun; it is repeated each time the outage doubles.
+   * Must exceed the few round trips that a new connection needs to start gossip.
    */
   readonly gossipRenewMs: number
   /** The connection is replaced when gossip with the peer has been down for this long. A busy peer needs many seconds to answer. */
   readonly gossipHangUpMs: number
-  /** A peer is barred after this many broken frames within `abuseWindowMs`. */
+  /** A peer is temporarily banned after this many invalid frames within `abuseWindowMs`. */
   readonly violationsMax: number
   readonly abuseWindowMs: number
-  /** How long a peer is barred the first time. It doubles each time, up to `barredMsMax`. */
+  /** The length of a peer's first ban. It doubles with each further ban, up to `barredMsMax`. */
   readonly barredMsMin: number
   readonly barredMsMax: number
 }

@@ -35,7 +35,7 @@ const HELLO = '/multistream/1.0.0'
 const NO = 'na'
 /** The longest protocol name that multistream-select accepts: 1024 bytes including the line feed. */
 const PROPOSAL = `/populi/doctor/${'-'.repeat(1008)}`
-/** This many proposals fill at least two packets at any common MTU, however TCP segments them. */
+/** How many long messages the probe sends: enough to fill at least two packets at any common MTU, however TCP segments them. */
 const PROPOSALS = 4
 
 const FAILURES: Readonly<Record<string, Outcome>> = {
@@ -69,12 +69,12 @@ interface Target {
 async function tryRoute(target: Target, stepMs: number): Promise<AddressProbeResult> {
   const trial = await converse(target, PROPOSALS, stepMs)
   if (trial.outcome !== 'long_lost') return trial
-  // A busy node may also be silent for a while. Report the long messages as lost only if it still answers short ones.
+  // Probe again with only a short message, because a busy node is silent too. Report `long_lost` only if the short probe succeeds.
   const { outcome } = await converse(target, 0, stepMs)
   return outcome === 'works' ? trial : { ...trial, outcome }
 }
 
-/** @param proposals the number of long messages. */
+/** Runs one multistream-select exchange. @param proposals how many long messages to send after the greeting. */
 async function converse(
   { host, port, route }: Target,
   proposals: number,

@@ -1,6 +1,6 @@
 /**
- * Finds out which peers are running, from outside their mesh. A peer proves its key in the Noise handshake before its gate refuses the
- * unknown caller. So its connections are not disturbed, and another machine at its address is not mistaken for it.
+ * Checks which peers are running, without joining their mesh. A peer proves its identity in the Noise handshake before it rejects the
+ * unknown caller. So the check cannot mistake another machine for the peer, and does not disturb the peer's connections.
  */
 import { randomBytes } from 'node:crypto'
 import type { PeerId, ScopeId } from '../base/index.ts'

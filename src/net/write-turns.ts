@@ -27,7 +27,7 @@ export class WriteScheduler {
   goOn(): void {
     if (this.isDue) return
     this.isDue = true
-    // Wait two microtasks, so that streams outside this scheduler, which write in the first one, go first.
+    // Defer by two microtasks, so that non-bulk streams, which flush after one, write first.
     queueMicrotask(() => queueMicrotask(() => this.run()))
   }
 

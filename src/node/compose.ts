@@ -1,4 +1,4 @@
-/** Connects the core with the adapters of a real machine, and the features with the core. It starts nothing. */
+/** The composition root: wires the node core to the real network, disk and OS adapters, and to the features. It starts nothing. */
 
 import { CodedError, LIMITS, PROTOCOL_FEATURES } from '../base/index.ts'
 import { sizeOfRanges } from '../base/values/index.ts'
@@ -221,7 +221,7 @@ function ownRecord(
     addresses: network.addresses().slice(0, LIMITS.addressesMax),
     ...(unused.length > 0 && { unused_addresses: unused }),
     facade_urls: facadeUrls().slice(0, LIMITS.addressesMax),
-    // Released versions read only this field, and send no tasks to a node on which it is false.
+    // Must be false if this node cannot run commands: released versions ignore `no_commands`, and decide by this field whether to send tasks.
     remote_execute: config.remote.lends && !config.runsNoCommands,
     ...(config.runsNoCommands && { no_commands: { lends: config.remote.lends } }),
     ...(!config.remote.remoteExecute && { remote_off: true }),
@@ -311,7 +311,7 @@ export function createKeepAwake(
 const sleepWarning = (node: string): string =>
   `populi: ${node} may suspend during this task, because polkit refuses its sleep lock; \`populi doctor\` on ${node} prints the command that allows it`
 
-/** An array stays `queued` until its last array member ends, but needs this node only until all array members have been created. */
+/** Whether a task still needs this node in order to start. A task array stays `queued` to the end, so it counts only until all its members are created. */
 function hasYetToStart(record: TaskRecord): boolean {
   const { state, array } = record
   return array !== undefined && isArrayRunning(record)

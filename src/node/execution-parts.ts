@@ -1,4 +1,4 @@
-/** Builds the components that execute commands on a real machine: the guardian, wrapped by the check that a finished task has released its GPUs. */
+/** Builds the components that run commands on a real machine: the guardian process, and the check that a finished task has released its GPUs. */
 
 import { GPU_KINDS, toCodedError } from '../base/index.ts'
 import {
@@ -23,16 +23,16 @@ import type { MachineMeter } from './worker/reservations.ts'
 import type { ContainerImages } from './worker/worker-context.ts'
 import { TERMINATION_PROOF_MS } from './worker/worker-context.ts'
 
-/** Long enough to start the probe process and wake a GPU. On timeout, a task offer is decided from the driver's last answer. */
+/** The timeout for refreshing GPU data: enough to start the probe process and wake a GPU. After it, a task offer is decided from the previous data. */
 const DRIVER_TIMEOUT_MS = 2000
 
 export interface ExecutionParts {
   readonly guardian: GuardianClient
-  /** `undefined` when the owner has set `PATH` for all commands. */
+  /** Provides the login shell's `PATH` for commands. `undefined` if the owner has configured a `PATH` for all commands. */
   readonly loginPath: LoginPath | undefined
   readonly devices: DeviceWatches
   readonly gpus: GpuManager
-  /** The machine's fields in this node's record. */
+  /** Builds the hardware and capability fields of this node's record. */
   readonly machineFields: () => ReturnType<MachineRecordBuilder['fields']>
   readonly executor: GpuReleaseExecutor
   readonly containers: Containers

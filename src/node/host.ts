@@ -26,7 +26,7 @@ export interface Host extends OpenedNode, ExecutionParts {
   readonly networks: AllowedNetworks
   readonly awake: Pick<KeepAwake, 'during' | 'hasBeenDenied'>
   readonly switchControl: SwitchControl
-  /** Makes control calls under a name that the audit log records. */
+  /** Makes in-process control calls, which the audit log records under the given caller name. */
   readonly control: Omit<Control, 'add'>
   /** Direct calls for the node's own work, which bypass the audit log. */
   readonly core: Pick<
@@ -35,20 +35,20 @@ export interface Host extends OpenedNode, ExecutionParts {
   >
   readonly features: readonly NodeFeature[]
   readonly taskOptions: readonly TaskOption[]
-  /** All URLs that the node announces for the façade. With `listening`, only those on which it actually listens. */
+  /** The URLs that the node announces for its HTTP server. Pass `listening` to get only those on which it actually listens. */
   readonly facadeUrls: (which?: 'listening') => readonly string[]
   /** Loads the configuration again, as at the start. */
   readonly readConfig: () => WholeConfig
-  /** Registers a shutdown step. Steps run in reverse order: those added by a hook before the core stops, those added in `create` after. */
+  /** Registers a shutdown step. Steps run in reverse order, so one registered in a hook runs before the core stops, and one registered in `create` runs after. */
   readonly onStop: (step: () => void | Promise<void>) => void
-  /** The service of another feature; `undefined` while `create` runs, and in a node without that feature. */
+  /** Returns another feature's service. Returns `undefined` while `create` is running, or if the node lacks that feature. */
   readonly use: <Service>(feature: NodeFeature<Calls, Service>) => Service | undefined
 }
 
 /** The result of a feature's `create`. */
 export type FeatureParts<Of extends Calls = Record<never, never>, Service = unknown> = Hooks & {
   readonly handlers: Handlers<Of>
-  /** The API that other features get through `Host.use`. */
+  /** The API that this feature offers to other features, which get it with `host.use(feature)`. */
   readonly service?: Service | undefined
 }
 
@@ -63,7 +63,7 @@ export interface NodeFeature<Of extends Calls = Calls, Service = unknown>
   }>
 }
 
-/** The parts that a feature needs to serve other machines under the access rules. */
+/** Collects the dependencies that a feature needs to serve requests from other machines and check their access. */
 export const buildPeerContext = ({
   node,
   network,

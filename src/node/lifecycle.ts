@@ -1,7 +1,7 @@
 import { type CodedError, toCodedError } from '../base/index.ts'
 import type { NodeConfig } from './config/index.ts'
 
-/** Keeps the steps that run when the node stops, and reports whether they succeeded. */
+/** Collects cleanup steps, runs them in reverse order when the node stops, and reports the outcome through `stopped`. */
 export class Lifecycle {
   readonly stopped: Promise<void>
   readonly stopTimeout: () => Promise<void>
@@ -24,7 +24,7 @@ export class Lifecycle {
     this.undo.push(undo)
   }
 
-  /** Each step runs even if an earlier one failed. @returns the first failure. */
+  /** Runs the cleanup steps in reverse order, continuing after failures. @returns the first failure. */
   async unwind(): Promise<CodedError | undefined> {
     let failure: CodedError | undefined
     for (const undo of this.undo.splice(0).reverse())

@@ -23,7 +23,7 @@ export interface AddressListener {
   readonly isForPeers?: boolean
 }
 
-/** Whether the owner keeps this machine out of the mesh, with the switch `mesh` or an absence. */
+/** Reports whether the owner has disconnected this machine from the mesh, by turning off the `mesh` switch or declaring an absence. */
 export interface Isolation {
   isCut(): boolean
   warnings(): readonly CodedError[]
@@ -39,7 +39,7 @@ interface ListeningInit {
 
 /** The longest delay between an address change and the opening or closing of listeners. */
 const POLL_MS = 2000
-/** How long a listener outlives its address: longer than a router or a tunnel needs to reconnect. */
+/** How long a listener stays open after its address disappears. Longer than a router or tunnel needs to reconnect. */
 const KEPT_MS = 30_000
 
 export class ListenerManager {
@@ -52,7 +52,7 @@ export class ListenerManager {
   }[] = []
   /** The addresses of the allowed interfaces, each with the number of polls for which it has been missing. */
   private readonly missedPolls = new Map<string, number>()
-  /** For each existing address on which listening failed, the error. */
+  /** Listen errors by address. An address that the machine does not currently have is not counted as an error. */
   private readonly failures = new Map<string, CodedError>()
   private readonly watchers: ((hosts: readonly string[]) => void)[] = []
   private stopPolling: StopTimer = () => undefined

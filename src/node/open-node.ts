@@ -22,7 +22,7 @@ import { HookSet } from './mesh/hooks.ts'
 import { Switches } from './policy/switches.ts'
 import { type Scheduler, SystemScheduler } from './transport/ports.ts'
 
-/** The opened parts, from which everything else is built. */
+/** The configuration, identity, stores and basic services from which the rest of the node is built. */
 export interface OpenedNode {
   readonly dataDir: string
   readonly config: WholeConfig
@@ -37,7 +37,7 @@ export interface OpenedNode {
   readonly stores: NodeStores
   readonly events: EventLog
   readonly audit: Audit
-  /** See `nextGeneration`. */
+  /** This node's generation: a counter that increases with every start (see `nextGeneration`). */
   readonly life: number
   readonly registry: MemberRegistry
   readonly traits: TraitTable

@@ -33,7 +33,7 @@ import { VERSION } from './version.ts'
 
 /** The parts that an embedding program supplies. */
 interface Program {
-  /** Registered before the node takes any work. */
+  /** Function handlers by name. They are registered before the node accepts any work. */
   readonly functions: Readonly<Record<string, FunctionHandler | URL>>
   /** Replaces the node's own log. */
   readonly logger: Logger | undefined
@@ -42,7 +42,7 @@ interface Program {
 /** A running node, with the parts that only a program in the same process can use. */
 export interface EmbeddableNode {
   readonly control: Pick<Control, 'as'>
-  /** The status at the moment when everything was running. */
+  /** A snapshot of the node's status, taken when startup finished. */
   readonly ready: StatusView
   /** Resolves after `stop`; rejects with the `CodedError` if the node stopped on a fatal error. */
   readonly stopped: Promise<void>
@@ -156,7 +156,7 @@ async function startGuardian(
   lifecycle: Lifecycle,
 ): Promise<readonly LeftoverExecution[]> {
   lifecycle.onStop(() => loginPath?.stop())
-  // Only a lending machine runs the login profile at startup. Others run it when their owner runs a command locally.
+  // Run the login profile at startup only if this machine accepts remote tasks. Otherwise it runs when the owner first runs a local command.
   if (config.remote.lends) void loginPath?.refresh()
   lifecycle.onStop(() => guardian.stop(lifecycle.keepsTasks).then(() => containers.stop()))
   return containers.start(await guardian.start())

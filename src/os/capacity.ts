@@ -10,7 +10,7 @@ function limits(): OwnCgroupLimits {
   return known
 }
 
-/** Whole cores, and at least one. A cpuset limit is included, because `availableParallelism` reads the CPU affinity. */
+/** The number of whole cores that this process can use, at least 1. Respects cgroup quotas and, through `availableParallelism`, cpusets. */
 export const usableCores = (): number =>
   Math.max(1, Math.min(availableParallelism(), Math.floor(limits().cores)))
 

@@ -15,11 +15,11 @@ import {
 } from '../base/index.ts'
 import type { Candidate, Capacity, PlacementTask } from './plan.ts'
 
-/** The amount that further tasks can reserve. */
+/** The cores and memory that are still available for new reservations. */
 const unreserved = ({ total, otherUse, reserved }: Capacity): ResourceAmount =>
   subtractAmounts({ cores: total.cores, memoryMib: total.memoryMib - otherUse.memoryMib }, reserved)
 
-/** Negative for a machine that has more work than cores. */
+/** The number of cores that are neither used nor reserved. Negative if the machine is overloaded. */
 export const idleCores = ({ total, otherUse, reserved, overbooked, plainTasks }: Capacity): number =>
   total.cores - otherUse.cores - reserved.cores - overbooked.cores - plainTasks
 
@@ -38,7 +38,7 @@ export function capacityObjection(task: PlacementTask, candidate: Candidate): Re
   const need = reservationOf(task.resources)
   if (need === undefined) return undefined
   const { capacity } = candidate
-  // An array member without a reservation (`isFiller`) only counts as one core, which this node can track for an older worker.
+  // An array member that only takes the default core (`isFiller`) may run on an older worker without reservations: this node counts the cores itself.
   const mayBeUncounted = task.isFiller === true && need.memoryMib === 0
   if (capacity === undefined || !(capacity.isCounted || mayBeUncounted)) return 'reservations_missing'
   const missing = findShortResource(need, capacity.total)
@@ -52,8 +52,8 @@ export function capacityObjection(task: PlacementTask, candidate: Candidate): Re
 }
 
 /**
- * The amount that one task books: its reservation divided by `overbooking`. The full reservation is booked on an older worker, which
- * would start all array members at once, and on a worker where other submitters would queue behind them.
+ * The resources to count for one task: its reservation divided by `overbooking`. No overbooking on older workers, which would start all
+ * array members at once, or where other submitters would have to queue behind them.
  */
 function shareOf(
   { overbooking = 1 }: PlacementTask,
@@ -78,7 +78,7 @@ export function withReservation(capacity: Capacity, task: PlacementTask, times =
 
 const coresText = (cores: number): string => `${Number(cores.toFixed(2))} ${cores === 1 ? 'core' : 'cores'}`
 
-/** For each reason about cores and memory, what would have to change. */
+/** Maps each kind of core or memory shortage to a message that compares the task's needs with the machine. */
 export function capacityConditions(
   { resources }: PlacementTask,
   { nodeId: node, capacity, machine }: Candidate,

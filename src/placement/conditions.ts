@@ -30,7 +30,7 @@ export function describeRequiredChanges(
     : conditions
 }
 
-/** Conditions that compare the needs of the task with the machine. */
+/** Maps rejection reasons to messages that compare this task's requirements with the machine. */
 function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Record<Reason, string>> {
   const { resources } = task
   const { nodeId: node, machine, reservedFor, sleep } = candidate
@@ -67,7 +67,7 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
-/** Conditions that do not depend on the task. */
+/** Maps the task-independent rejection reasons to messages that say how to fix them. */
 const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
   not_requested_node: 'the task must be submitted without `--on`',
   typed_there: `the task must be submitted with \`--keeper here\` or \`--on ${node}\`, because ${node} may sleep`,
@@ -126,7 +126,7 @@ function describeGpusToFree({ resources }: PlacementTask, gpus: readonly Device[
   return conditions
 }
 
-/** How hard it is to free a device: ending a program is easier for a person than ending a quarantine. */
+/** Ranks GPU states by the effort to free the GPU, lowest first. For example, ending a program is easier than lifting a quarantine. */
 const EFFORT = {
   free: 0,
   probation: 0,

@@ -11,7 +11,7 @@ import { isTransientReason } from './passing.ts'
 export interface Device {
   readonly uuid: string
   readonly name: string
-  /** Missing means `nvidia`. */
+  /** The GPU's vendor. Defaults to `nvidia`. */
   readonly kind?: GpuKind | undefined
   readonly isSystemMemory?: boolean
   readonly memoryMib: number
@@ -20,7 +20,7 @@ export interface Device {
   readonly state: 'free' | 'probation' | 'leased' | 'shared' | 'foreign' | 'quarantined' | 'withheld'
   /** The reason why the GPU is withheld, or `gpu_serving` when a model holds it. */
   readonly reason: Reason | undefined
-  /** The id of a task, or a process such as `4242 blender`. */
+  /** The holder of the GPU: a task id, or a pid and program name such as `4242 blender`. */
   readonly heldBy: string | undefined
   /** GPUs with the same number are connected by NVLink. */
   readonly nvlinkGroup: number | undefined
@@ -51,7 +51,7 @@ export function chooseGpusForTask(resources: Resources, gpus: readonly Device[])
   return { devices: best.toSorted(compareDevices).slice(0, count), left: usable.length - count }
 }
 
-/** All reasons against the GPUs of a machine; empty when the task can have its GPUs now. This runs for every task and node, so cheap checks come first. */
+/** Lists why these GPUs cannot serve the task right now; empty if they can. Cheap checks come first, as this runs for every task and node. */
 export function findGpuObjections(resources: Resources, gpus: readonly Device[]): readonly Reason[] {
   const { gpus: count = 0 } = resources
   if (count === 0) return []
@@ -110,7 +110,7 @@ function whyNot(device: Device, { min_vram_mib: vram = 0, share_gpu }: Resources
   return device.freeMib < vram ? 'gpu_memory_taken' : undefined
 }
 
-/** Groups of GPUs that are connected by NVLink if the task needs that, otherwise the GPUs of each kind. */
+/** Splits the GPUs into sets that a task can use together: by NVLink group if the task requires NVLink, otherwise by vendor. */
 function linkedSets(gpus: readonly Device[], resources: Resources): readonly (readonly Device[])[] {
   const { gpus: count = 0, same_nvlink } = resources
   if (resources.gpu_kind === 'any' && same_nvlink !== true)
@@ -121,7 +121,7 @@ function linkedSets(gpus: readonly Device[], resources: Resources): readonly (re
   return [...groups.values()]
 }
 
-/** An AMD APU is several times slower than a discrete GPU. NVIDIA's unified-memory devices are built for compute and do not count. */
+/** Whether the device is an AMD APU, which is several times slower than a discrete GPU. NVIDIA's unified-memory compute devices do not count. */
 export const isApu = (device: Device): boolean =>
   device.isSystemMemory === true && readGpuKind(device) === 'amd'
 

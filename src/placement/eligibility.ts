@@ -24,7 +24,7 @@ export function findObjections(
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)
   const isNamed = (task.on ?? task.group?.on) !== undefined
   if (candidate.nodeId === task.typedOn && !isNamed) found.push('typed_there')
-  // A keeper gets no local exemptions for tasks that it places on behalf of other machines.
+  // This node counts as local only for its own tasks, not for tasks that it places on behalf of another machine.
   const isAtHome = candidate.self && policy.author === undefined && task.typedOn === undefined
   if (candidate.onlyByName !== undefined && !isNamed && !isAtHome) found.push(candidate.onlyByName)
   if (candidate.isSubmitter) found.push('worker_is_submitter')
@@ -110,7 +110,7 @@ function objectToMachine(found: Reason[], task: PlacementTask, candidate: Candid
   if (hasLimits(resources)) found.push(...findLimitBlockers(resources, machine.limitBlockers))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return
-  // The GPUs are unknown while their driver has a problem, so the task can wait until that is solved.
+  // A driver problem hides the machine's GPUs. Report the problem instead of missing GPUs, so that the task can wait for a fix.
   const problem =
     (acceptsGpuKind(resources, 'nvidia') ? machine.gpuProblem : undefined) ??
     (acceptsGpuKind(resources, 'amd') ? machine.amdProblem : undefined)

@@ -4,10 +4,7 @@ import { isReservationShortage, type NodeId, type PeerId, type Reason, reservati
 import { findObjections } from './eligibility.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
 
-/**
- * Short-lived objections. `worker_suspect` is short-lived because a machine that has just woken or lost a connection briefly suspects
- * its peers.
- */
+/** Rejection reasons that usually clear quickly. Includes `worker_suspect`: a node briefly suspects its peers after waking or losing a connection. */
 const BRIEF: ReadonlySet<Reason> = new Set<Reason>([
   'cores_taken',
   'memory_taken',
@@ -19,7 +16,7 @@ const BRIEF: ReadonlySet<Reason> = new Set<Reason>([
 
 const isOnlyBusy = (against: readonly Reason[]): boolean => against.every((reason) => BRIEF.has(reason))
 
-/** A task that reserves cores or memory runs on its submitter only if the submitter accepts remote work or no other node could run it. */
+/** Adjusts the policy to keep a task that reserves cores or memory off this node, unless this node accepts remote work or no other could run it. */
 export function withLocalNodeSpared(
   task: PlacementTask,
   candidates: readonly Candidate[],
@@ -34,7 +31,7 @@ export function withLocalNodeSpared(
 export const reservesWithoutGpus = ({ resources, group }: PlacementTask): boolean =>
   group === undefined && (resources.gpus ?? 0) === 0 && reservationOf(resources) !== undefined
 
-/** The cores of all machines that could run the task now, if they were idle. */
+/** Counts the cores, busy or not, of all machines that are eligible to run the task. */
 export function countEligibleCores(
   task: PlacementTask,
   candidates: readonly Candidate[],
@@ -47,8 +44,9 @@ export function countEligibleCores(
 }
 
 /**
- * The workers at which a waiting task queues: those that lack only free cores or memory. An array member without a reservation
- * (`isFiller`) does not queue behind only this node's tasks: no task is smaller, and this node sees its own tasks end.
+ * Lists the workers whose reservation queue a waiting task should join: those that lack only free cores or memory. A one-core array
+ * member (`isFiller`) skips workers that run only this node's tasks: no smaller task can overtake it, and this node sees when its own
+ * tasks end.
  */
 export function findWorkersToQueueAt(
   task: PlacementTask,

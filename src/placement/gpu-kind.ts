@@ -3,7 +3,7 @@ import { GPU_KINDS, type GpuKind, needsNvidia } from '../base/index.ts'
 import { chooseGroup } from './group-choice.ts'
 import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
 
-/** @returns `undefined` when the requirements of the task stay as they are. */
+/** @returns the GPU kind to set on the task, or `undefined` to leave its requirements unchanged. */
 export function resolveGpuKind(
   task: PlacementTask,
   candidates: readonly Candidate[],
@@ -21,7 +21,7 @@ export function resolveGpuKind(
   return (now ?? choices.find(({ reason }) => reason !== 'too_few_machines'))?.kind ?? 'nvidia'
 }
 
-/** A worker that has never reported its hardware counts as NVIDIA, because it may have the GPU that the task was written for. */
+/** Whether the mesh has AMD GPUs and no NVIDIA ones. A worker that has never reported its hardware is assumed to have NVIDIA, as it might. */
 function hasOnlyAmd(candidates: readonly Candidate[]): boolean {
   const workers = candidates.filter(({ isSubmitter, barredBy }) => !isSubmitter && barredBy !== 'retired')
   const kinds = new Set(

@@ -5,13 +5,13 @@
 import type { Reason } from '../base/index.ts'
 import type { Candidate, PlacementPolicy } from './plan.ts'
 
-/** One model of one server. */
+/** A model on a specific server, as a candidate for handling a request. */
 export interface ModelCandidate {
   readonly node: Pick<
     Candidate,
     'nodeId' | 'self' | 'status' | 'connected' | 'sleep' | 'barredBy' | 'surface' | 'rttMs' | 'lending'
   >
-  /** The model's position in the alias's list; 0 without an alias. */
+  /** If the request uses an alias, the model's index in that alias's list (lower is preferred). Otherwise 0. */
   readonly preference: number
   /** The server's model may differ from the reference model of the same name (`model-variants.ts`). */
   readonly isOtherVariant: boolean
@@ -19,10 +19,10 @@ export interface ModelCandidate {
   readonly isNamed: boolean
   /** Why the server's machine currently blocks requests to this model. */
   readonly objection: Reason | undefined
-  /** The server would disturb the owner of its machine. */
+  /** True if using this server would disturb the machine's owner, so other servers are preferred. */
   readonly isLastResort: boolean
   readonly fitsGpu: boolean
-  /** 0 for a model that is loaded. */
+  /** The expected time to load the model, or 0 if it is already loaded. */
   readonly loadMs: number
   readonly openRequests: number
   readonly hasFailed: boolean
@@ -32,7 +32,7 @@ export interface ModelCandidate {
 
 export interface ModelVerdict<Of> {
   readonly candidate: Of
-  /** Empty when the server can be asked. */
+  /** The reasons why this server cannot take the request. Empty if it can. */
   readonly objections: readonly Reason[]
 }
 
@@ -40,7 +40,7 @@ type Switches = Pick<PlacementPolicy, 'remoteExecuteEnabled' | 'leaseGatingEnabl
 
 const OPEN_REQUEST_MS = 2000
 const NEW_CONVERSATION_MS = 3000
-/** Greater than `LOAD_MS_MAX`, so that a GPU server wins even if a CPU server already has the model loaded. */
+/** The penalty for running without a GPU. Exceeds `LOAD_MS_MAX`, so a GPU server wins even if a CPU server already has the model loaded. */
 const WITHOUT_GPU_MS = 60_000
 const LOAD_MS_MAX = 30_000
 
@@ -96,7 +96,7 @@ function waitMs({ node, fitsGpu, loadMs, openRequests, knowsConversation }: Mode
   )
 }
 
-/** A request does not wait for a machine that is off and cannot be woken, because its sender would wait for hours. */
+/** The objections that a model request waits out. Excludes a machine that is off and cannot be woken, since the client could wait for hours. */
 const WORTH_WAITING: ReadonlySet<Reason> = new Set<Reason>([
   'worker_suspect',
   'worker_asleep',

@@ -7,7 +7,7 @@ export interface VariantFacts {
   readonly sizeBytes: number | undefined
 }
 
-/** `unknown`: there is no evidence either way. */
+/** The result of comparing two models. `unknown` means that neither their hashes nor their sizes decide it. */
 type Sameness = 'same' | 'different' | 'unknown'
 
 const SIZE_TOLERANCE = 0.1
@@ -27,7 +27,7 @@ interface Holder {
   readonly node: { readonly lending?: string | undefined }
 }
 
-/** Picks the server whose model is the reference for a name. Load and the requesting machine are ignored, so the choice is stable. */
+/** Picks the server whose copy of a model defines what its name means. Ignores load and the requester, so that the choice is stable. */
 export function pickReferenceServer<Of extends Holder>(holders: readonly Of[]): Of | undefined {
   const isLast = ({ node }: Of): number => Number(node.lending === 'last')
   return holders.toSorted(

@@ -136,13 +136,13 @@ function verdictOn(
   return { peer, nodeId, eligible: true, reasons, conditions: [], score }
 }
 
-/** A node that could run the task if all reasons against it went away by themselves. */
+/** A node that cannot run the task at the moment, but only for transient reasons. */
 interface BlockedCandidate {
   readonly candidate: Candidate
   readonly against: readonly Reason[]
 }
 
-/** The node with the fewest reasons against it is the nearest. */
+/** Sorts blocked nodes by how close they are to being eligible: fewest objections first, then by name. */
 function compareDistance(one: BlockedCandidate, other: BlockedCandidate): number {
   return one.against.length - other.against.length || (one.candidate.nodeId < other.candidate.nodeId ? -1 : 1)
 }
@@ -164,7 +164,7 @@ function whyChosen(
   return lacksMemory ? 'local_queue_fallback_insufficient_vram' : 'local_queue_default'
 }
 
-/** If a node has only these reasons against it, it would be eligible with more GPU memory. */
+/** The objections that count as "not enough GPU memory" when explaining why a task fell back to this node. */
 const ABOUT_MEMORY: ReadonlySet<Reason> = new Set<Reason>([
   'gpu_missing',
   'gpu_kind_missing',
@@ -172,7 +172,7 @@ const ABOUT_MEMORY: ReadonlySet<Reason> = new Set<Reason>([
   'gpu_memory_taken',
 ])
 
-/** The parts of the score in which the chosen node is better. With equal points, the tie-break decided. */
+/** Explains why an eligible node lost: the score components in which the chosen node is better, or a tie-break. */
 function whyNotChosen(
   task: PlacementTask,
   candidate: Candidate,
@@ -186,7 +186,7 @@ function whyNotChosen(
   return WORSE_SCORE_REASONS.flatMap(([part, reason]) => (own[part] > best[part] ? [reason] : []))
 }
 
-/** The reason against the requested node, or the general reason if none was requested. */
+/** The reason to report for a task that can never be placed: the requested node's permanent objection, or else `no_eligible_node`. */
 function whyNever(task: PlacementTask, candidates: readonly Candidate[], policy: PlacementPolicy): Reason {
   if (task.on === undefined) return 'no_eligible_node'
   const requested = candidates.find(({ nodeId }) => nodeId === task.on)

@@ -13,7 +13,7 @@ import type { ConnectionKind } from './work-types.ts'
 
 /** The properties of a task that placement uses. */
 export interface PlacementTask {
-  /** The machine on which the user submitted the task, if it handed the task to this node as its keeper. */
+  /** The machine on which the user submitted the task. Set only if that machine handed the task over to this node. */
   readonly typedOn?: NodeId | undefined
   readonly id: TaskId
   /** The requested node; `undefined` when any node may run the task. */
@@ -24,15 +24,15 @@ export interface PlacementTask {
   readonly function: string | undefined
   readonly workType: WorkType
   readonly resources: Resources
-  /** An array member that counts as one core although the user reserved none. */
+  /** True for an array member that reserves one core by default, because the user did not ask for any. */
   readonly isFiller?: boolean | undefined
-  /** For short array members: how many may be offered for the same cores and queue at the worker. */
+  /** How many short array members may be offered per reserved core. The extra ones queue at the worker. */
   readonly overbooking?: number | undefined
   /** Size of the command as JSON; 0 for a function call, whose size every node accepts. */
   readonly commandBytes: number
   /** Whether the command gets a terminal, or runs inside another task. */
   readonly isForNow: boolean
-  /** A rollout is under way, and its stage does not include the task. */
+  /** True if a staged rollout of remote execution is in progress and does not include this task yet. */
   readonly isOutsideCanary?: boolean
   /** The task may restart on another machine when its worker is lost. `unless-bound`: not if the attempt is bound (`task/binding.ts`). */
   readonly moves?: 'always' | 'unless-bound' | undefined
@@ -55,7 +55,7 @@ export interface Machine {
   readonly labels: readonly string[]
   /** The names in the `[paths]` section of the machine's settings. */
   readonly paths?: readonly string[] | undefined
-  /** The reasons why the NVIDIA and the AMD GPUs of the machine are unknown. */
+  /** Why the machine's NVIDIA GPUs cannot be listed, if so. `amdProblem` is the same for AMD GPUs. */
   readonly gpuProblem?: Reason | undefined
   readonly amdProblem?: Reason | undefined
   /** The kinds of the machine's GPUs, including GPUs whose driver has a problem. */
@@ -63,7 +63,7 @@ export interface Machine {
   /** The container engine: `podman` or `docker`. */
   readonly engine?: string | undefined
   readonly isEngineDown?: boolean
-  /** See `findLimitBlockers`. */
+  /** The reasons why the machine cannot enforce CPU or memory limits (see `findLimitBlockers`). */
   readonly limitBlockers?: readonly string[] | undefined
 }
 
@@ -72,17 +72,17 @@ export interface Capacity {
   /** Whether the worker tracks reservations of cores and memory itself. Older versions report only their core count. */
   readonly isCounted: boolean
   readonly total: ResourceAmount
-  /** Usage without a reservation, mostly by the owner's programs. These cores can still be reserved; this memory cannot. */
+  /** Cores and memory used without a reservation, mostly by the owner's programs. Only the memory is subtracted from what tasks can reserve. */
   readonly otherUse: ResourceAmount
   readonly reserved: ResourceAmount
-  /** The share taken by short array members, several of which are offered for the same core. */
+  /** The resources counted for overbooked array members. Each counts only a fraction, because several are offered for one core. */
   readonly overbooked: ResourceAmount
   /** The number of tasks with reserved cores. `plainTasks` counts the tasks without. */
   readonly reservingTasks: number
   readonly plainTasks: number
   /** Other submitters' tasks run on the worker, or its reservation queue is not empty. */
   readonly isContested: boolean
-  /** The worker has just refused a task for this reason, which its record does not show yet. */
+  /** The resource shortage for which the worker has just refused a task. Its node record does not show the shortage yet. */
   readonly shortage?: Reason | undefined
   /** Waiting tasks that have reached the front of the worker's reservation queue. */
   readonly heldFor?: readonly TaskId[] | undefined
@@ -92,7 +92,7 @@ export interface Capacity {
 /** The state of an offline machine that may be woken. */
 export interface MachineSleepState {
   readonly state: 'asleep' | 'waking' | 'not_woken'
-  /** For people, such as `desk is asleep; woken 20 s ago`. */
+  /** A status message for the user, such as `desk is asleep; woken 20 s ago`. */
   readonly notice: string
 }
 
@@ -108,7 +108,7 @@ export interface Candidate {
   readonly sleep?: MachineSleepState | undefined
   /** The admin order that keeps new tasks from the node; `undefined` when there is none. */
   readonly barredBy: 'quarantined' | 'retired' | 'maintenance' | undefined
-  /** Why the node takes a task of another submitter only if the task requests the node by name. */
+  /** If set, the node runs other machines' tasks only when they request it by name. The value is the reason. */
   readonly onlyByName?: 'frozen' | 'workstation' | undefined
   /** Whether the node's version is too old for the mesh, so that it gets no leases. */
   readonly isOutdated: boolean
@@ -118,7 +118,7 @@ export interface Candidate {
   readonly hasWorkerRole?: boolean
   /** The node's operating system is not supported for running commands, even local ones. */
   readonly runsNoCommands?: boolean
-  /** Why the candidate cannot sandbox the task, if the placing node is a guest on it. */
+  /** Set if the submitter's tasks need a sandbox on this candidate and none is available. The value is the reason. */
   readonly noSandbox?: Reason | undefined
   /** Whether the node accepts tasks from other nodes, according to its record. */
   readonly remoteExecute: boolean
@@ -129,11 +129,11 @@ export interface Candidate {
   readonly commandBytesMax: number
   /** Whether the node can run a command in a pseudo-terminal. */
   readonly hasTerminals: boolean
-  /** Whether the node can be one of several machines of a task. */
+  /** Whether the node supports group tasks, which run on several machines at once. */
   readonly joinsGroups?: boolean
-  /** The node's leases may last longer than other nodes assume. */
+  /** True if the node's clock is unreliable, so it may keep using a lease that other nodes consider expired. */
   readonly hasUnreliableClock?: boolean
-  /** The node's setting `lease.bind` is off. */
+  /** True if the node refuses bound tasks and always requires a lease (its setting `lease.bind` is off). */
   readonly needsLeases?: boolean
   readonly knowsImages?: boolean
   readonly takesSecrets?: boolean
@@ -146,11 +146,11 @@ export interface Candidate {
   readonly surface: ConnectionKind
   /** Round-trip time of probes; `undefined` when it was not measured. */
   readonly rttMs: number | undefined
-  /** The setting `remote.lending` of the node, according to its record. */
+  /** Whether the node's owner wants it used before or after other machines (its setting `remote.lending`). */
   readonly lending: 'first' | 'normal' | 'last'
   /** The waiting task for which the node is reserved; `undefined` when it is not reserved. */
   readonly reservedFor: TaskId | undefined
-  /** `undefined` while the number of its cores is unknown. */
+  /** The node's total, used and reserved cores and memory. `undefined` while its core count is unknown. */
   readonly capacity?: Capacity | undefined
   /** The candidate's GPU kinds as known before the placing node restarted. Used while `machine` is unknown. */
   readonly lastGpuKinds?: readonly GpuKind[] | undefined
@@ -159,11 +159,11 @@ export interface Candidate {
 }
 
 export interface PlacementPolicy {
-  /** The task's owner, if this node places it on another's behalf (default: this node). Only the owner need not accept remote work. */
+  /** The machine that owns the task (default: this node). The task may run there even if that machine does not accept remote work. */
   readonly author?: PeerId
-  /** This node is eligible only if it accepts remote work (`filling.ts`). */
+  /** If true, the task may run on this node only if this node accepts remote work (see `filling.ts`). */
   readonly sparesHome?: boolean
-  /** The only machine that could run the task, which therefore cannot move elsewhere. */
+  /** Set if only this machine could run the task. The task then cannot move, so an unreliable clock on that machine is acceptable. */
   readonly onlyMachine?: PeerId
   /** The setting `remote.execute` of this node. */
   readonly remoteExecuteEnabled: boolean
@@ -177,9 +177,9 @@ export interface PlacementPolicy {
   readonly exclude: ReadonlySet<PeerId>
 }
 
-/** The points of a node. Fewer are better. */
+/** A node's placement score, as penalty points per component. The lowest total wins. */
 export interface Score {
-  /** One point less for each idle core. For a task with GPUs: one point for each running task. */
+  /** Minus one point per idle core. For a GPU task, plus one point per running task instead. */
   readonly load: number
   /** Points for the kind of connection and its round-trip time. */
   readonly link: number
@@ -189,7 +189,7 @@ export interface Score {
   readonly owner: number
 }
 
-/** The result for one candidate. */
+/** Whether one candidate node may run the task, and why it was or was not chosen. */
 export interface Verdict {
   readonly peer: PeerId
   readonly nodeId: NodeId
@@ -204,7 +204,7 @@ export interface Verdict {
 
 type Machines = readonly Pick<Candidate, 'peer' | 'nodeId'>[]
 
-/** A decision without the verdicts. */
+/** The result of placement: the chosen node, or the reason why there is none. `PlacementPlan` adds per-node details. */
 export type PlacementChoice =
   | {
       readonly surface: ConnectionKind
@@ -218,13 +218,13 @@ export type PlacementChoice =
   | {
       readonly surface: 'none'
       readonly reason: Reason
-      /** The node that is closest to being eligible, if all reasons against it can go away by themselves. Then the task can wait. */
+      /** The node closest to eligible among those with only transient objections. If set, the task can wait. */
       readonly nearest: { readonly nodeId: NodeId; readonly reasons: readonly Reason[] } | undefined
       /** For a task that needs several machines, the machines that it waits for. */
       readonly group?: Machines
     }
 
-/** A decision with its verdicts. */
+/** A placement decision, together with an explanation for every candidate node. */
 export type PlacementPlan = PlacementChoice & {
   /** One verdict for each candidate, in the order of their node ids. */
   readonly verdicts: readonly Verdict[]

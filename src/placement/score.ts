@@ -22,7 +22,7 @@ export interface RankedCandidate {
   readonly points: number
 }
 
-/** The reason reported when a node scores worse in each part, the most important first. */
+/** Maps each score component to the reason shown when a node loses on that component, most important first. */
 export const WORSE_SCORE_REASONS: readonly (readonly [part: keyof Score, reason: Reason])[] = [
   ['owner', 'lent_less_gladly'],
   ['fit', 'larger_than_needed'],
@@ -35,16 +35,16 @@ const LINK_POINTS = { local: 0, lan: 0, overlay: 2, cloud: 8 } as const
 const RTT_STEP_MS = 20
 const RTT_POINTS_MAX = 8
 const OWNER_POINTS = { first: -8, normal: 0, last: 1000 } as const
-/** A machine with `remote.lending` set to `first` beats larger machines while it has an idle core. */
+/** The bonus for a machine with `remote.lending` set to `first` and an idle core. Large enough to beat bigger machines. */
 const FIRST_AND_IDLE_POINTS = -500
 const BATTERY_POINTS = 2000
 /** Points for each GPU that would stay unused, because a task that needs several GPUs could use them. */
 const SPARE_GPU_POINTS = 4
-/** The step between common sizes of GPU memory: 8, 16, 24, 32, 48 and 80 GiB. */
+/** Each step of this much spare GPU memory costs one point. It matches the common sizes: 8, 16, 24, 32, 48 and 80 GiB. */
 const SPARE_MEMORY_STEP_MIB = 8 * 1024
 /** The penalty for an APU. It exceeds the points that a free discrete GPU gets for spare memory or an overlay network. */
 const APU_POINTS = 20
-/** The GPU had errors recently, so any other GPU is preferred. */
+/** The penalty for a GPU that had errors recently. Large enough that any other GPU is preferred. */
 const PROBATION_POINTS = 100
 
 export function scoreCandidate(
@@ -53,7 +53,7 @@ export function scoreCandidate(
   { isScored }: PlacementPolicy,
 ): Score {
   if (!isScored) return { load: runningTasks, link: 0, fit: 0, owner: 0 }
-  // A task with GPUs goes to the smallest machine that is enough, however many cores the others have.
+  // Ignore idle cores for a GPU task, so that it goes to the smallest sufficient machine and not the one with the most cores.
   const idle = capacity === undefined || (resources.gpus ?? 0) > 0 ? -runningTasks : idleCores(capacity)
   const owner = lending === 'first' && idle >= 1 ? FIRST_AND_IDLE_POINTS : OWNER_POINTS[lending]
   return {
@@ -94,7 +94,7 @@ export function comparePreference(
   )
 }
 
-/** FNV-1a over both ids, followed by the finalizer of murmur3, because FNV alone mixes the last characters poorly. */
+/** Hashes task and peer for tie-breaking. Uses FNV-1a plus the murmur3 finalizer, because FNV alone mixes the last characters poorly. */
 function spread(taskId: TaskId, peer: PeerId): number {
   let hash = 0x811c9dc5
   for (const character of `${taskId}/${peer}`) hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193)

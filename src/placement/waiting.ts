@@ -80,7 +80,7 @@ export function placeWaitingTasks(
   return { turns, reserved }
 }
 
-/** The nodes that a task gets or waits for, with their positions. */
+/** Returns the nodes that a task was placed on or waits for, each with its index in `nodes`. */
 function nodesOf(
   choice: PlacementChoice,
   nodes: readonly Candidate[],

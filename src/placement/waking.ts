@@ -4,7 +4,7 @@ import { choosePlacement } from './place.ts'
 import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
 import { withTaskPlaced } from './waiting.ts'
 
-/** A machine that is already waking is filled first, so that one task never wakes a second machine. */
+/** Chooses the sleeping machines to wake. Machines that are already waking are used first, so that one task never wakes a second machine. */
 export function machinesToWake(
   unplaced: readonly PlacementTask[],
   candidates: readonly Candidate[],

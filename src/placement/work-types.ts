@@ -13,7 +13,7 @@ export const CONNECTION_KINDS = {
 } as const
 export type ConnectionKind = keyof typeof CONNECTION_KINDS
 
-/** The meaning of each cell, and the reason against a node that does not satisfy it. Without lease gating, no task runs on another node at all. */
+/** Defines each rule used in `WORK_TYPE_MATRIX`: its description, and the reason reported if a node fails it. All remote rules require lease gating. */
 export const WORK_TYPE_RULES = {
   allowed: { means: 'may run there, with or without the lease authority', otherwise: undefined },
   lease_gated: { means: 'may run there under a lease', otherwise: undefined },

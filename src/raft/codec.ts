@@ -45,9 +45,8 @@ const FRAME_BYTES = 256
 const MESSAGE_BYTES = 64
 
 /**
- * Encodes messages of one server to another, at least one, as frames in their order. The result is one frame, unless
- * that would exceed the limit of the transport (`LIMITS.peerMessageBytesMax`). A single message above the limit, which
- * can only be a snapshot, becomes a frame above the limit.
+ * Encodes a non-empty list of messages to one peer, in order. Produces one frame, or several if `LIMITS.peerMessageBytesMax` requires it.
+ * A single oversized message, which can only be a snapshot, yields an oversized frame.
  */
 export function encodeMessages(messages: readonly RaftMessage[]): readonly Uint8Array[] {
   const { from, to } = present(messages[0], 'a message to encode')

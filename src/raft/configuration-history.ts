@@ -7,12 +7,12 @@ interface Placed {
 }
 
 /**
- * Every configuration of the log, beginning with the one at its base. The newest one is in effect. The earlier ones are
- * needed when the entry of the newest is replaced, and when the log is cut, or a snapshot is made, at an earlier index.
+ * Tracks every cluster configuration in the log, from its base on. The newest is in effect. Earlier ones are needed if the newest entry
+ * is overwritten, or for a compaction or snapshot at an earlier index.
  */
 export class ConfigurationHistory {
   private list: Placed[]
-  /** Position of the newest configuration that is known to be committed. */
+  /** The position in `list` of the newest configuration known to be committed. */
   private committed = 0
 
   /** @param base the configuration at the base of the log, which is committed. */
@@ -65,15 +65,15 @@ export class ConfigurationHistory {
     this.committed -= first
   }
 
-  /** A snapshot replaces the whole log. */
+  /** Discards the history and starts from a snapshot's configuration. Called when a snapshot replaces the log. */
   reset(index: LogIndex, configuration: Configuration): void {
     this.list = [{ index, configuration }]
     this.committed = 0
   }
 
   /**
-   * Whether this server may campaign. Until its removal is committed it still does, because it may be the only server with that entry
-   * (thesis §4.2.2). Its own vote counts only if the newest configuration names it.
+   * Whether this server may start an election. A voter may until its removal is committed, because it may be the only server with that
+   * entry (thesis §4.2.2). Its own vote counts only if it is in the newest configuration.
    */
   mayCampaign(self: PeerId): boolean {
     return this.live.some((placed) => isVoter(placed.configuration, self))

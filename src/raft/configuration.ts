@@ -24,23 +24,23 @@
 import { LIMITS, type PeerId } from '../base/index.ts'
 
 export interface Configuration {
-  /** Sorted, without repetition. Empty only on a server that has received no configuration yet. */
+  /** The voting servers, sorted and unique. Empty only on a server that has not received a configuration yet. */
   readonly voters: readonly PeerId[]
   /** The old voters during a joint configuration; otherwise empty. */
   readonly votersOutgoing: readonly PeerId[]
-  /** Sorted; none of them is in `voters`. */
+  /** The servers that receive the log without voting. Sorted, and disjoint from `voters`. */
   readonly learners: readonly PeerId[]
-  /** How a joint configuration ends; always `auto` in a non-joint one. */
+  /** Whether the leader leaves the joint configuration automatically or on request. Always `auto` in a non-joint configuration. */
   readonly leave: Leave
 }
 
 type Leave = 'auto' | 'explicit'
 
-/** A requested configuration, as a whole. Order and repetition do not matter. */
+/** The complete target of a membership change. The lists may be unsorted and contain duplicates. */
 export interface WantedConfiguration {
   readonly voters: readonly PeerId[]
   readonly learners: readonly PeerId[]
-  /** Default `auto`. Has no effect when only learners change. */
+  /** How the joint configuration is left. Defaults to `auto`, and has no effect if only learners change. */
   readonly leave?: Leave
 }
 
@@ -65,14 +65,11 @@ export function allVoters(configuration: Configuration): ReadonlySet<PeerId> {
   return new Set([...configuration.voters, ...configuration.votersOutgoing])
 }
 
-/** All peers that get the log. */
 export function votersAndLearners(configuration: Configuration): ReadonlySet<PeerId> {
   return new Set([...configuration.voters, ...configuration.votersOutgoing, ...configuration.learners])
 }
 
-/**
- * The next configuration on the way to the wanted one, or the reason why there is none. `current` must not be joint.
- */
+/** Computes the next configuration to append in order to reach `wanted`, or the reason why there is none. `current` must not be joint. */
 export function planNextConfiguration(
   current: Configuration,
   wanted: WantedConfiguration,
@@ -88,7 +85,7 @@ export function planNextConfiguration(
   return { voters, votersOutgoing: [], learners, leave: 'auto' }
 }
 
-/** C_new alone. */
+/** Returns the configuration that ends joint consensus: only the new voters (C_new), without the outgoing ones. */
 export function leaveJoint(current: Configuration): Configuration {
   return { voters: current.voters, votersOutgoing: [], learners: current.learners, leave: 'auto' }
 }

@@ -73,12 +73,9 @@ interface RaftCoreInit {
   /** The result of `LogStore.load()`. */
   readonly saved: SavedLog
   readonly options: RaftOptions
-  /** For election timeouts. The stream must belong to this server alone. */
+  /** The source of randomised election timeouts. Must not be shared with anything else. */
   readonly random: Random
-  /**
-   * The last index whose effects the driver's state machine already has, not before the base of the log. `committedEntries` begins after
-   * it. Default: the base.
-   */
+  /** The last index that the state machine has already applied; `committedEntries` starts after it. At least the log's base, which is the default. */
   readonly appliedIndex?: LogIndex
 }
 
@@ -126,10 +123,7 @@ export class RaftCore {
     takeOver(this.state, takeover)
   }
 
-  /**
-   * The number of ticks up to and including the first that may have an effect; at least 1. The driver may hold back the ticks before it and
-   * pass all of them at once. Any other input may change the number.
-   */
+  /** Ticks until `tick` can next have an effect; at least 1. The driver may sleep and then deliver them all at once. Other input may change the value. */
   get ticksUntilDue(): number {
     const { state, leadership } = this
     const untilVerdict = this.ticksUntilVerdict
@@ -137,7 +131,7 @@ export class RaftCore {
     return state.isAlone ? 1 : untilVerdict
   }
 
-  /** Like `ticksUntilDue`, but only for timeouts on a peer or on this server's disk. */
+  /** Ticks until the next timeout on a peer or on this server's disk. Unlike `ticksUntilDue`, ignores heartbeats and other sends. */
   get ticksUntilVerdict(): number {
     const { state, writes, leadership } = this
     if (leadership === undefined) return Math.max(1, state.ticksUntilTimeout)
@@ -152,7 +146,7 @@ export class RaftCore {
     this.state.slowness = factor
   }
 
-  /** One tick of time, the unit of the times in `RaftOptions`. */
+  /** Advances the logical clock by one tick, the unit of all times in `RaftOptions`. */
   tick(): void {
     const { state, writes } = this
     writes.tick()
@@ -169,7 +163,7 @@ export class RaftCore {
       state.becomeFollower(state.term, undefined)
       state.restartElectionTimer()
     } else if (!writes.isUnderWay) {
-      // While its disk is busy or hangs, a server does not campaign, because it could not persist a new term now.
+      // Start an election only when no disk write is pending, because the server could not persist a new term otherwise.
       startPreVote(state)
     }
   }
@@ -233,7 +227,7 @@ export class RaftCore {
     return this.state.log.slice(logIndex(index + 1), Number.POSITIVE_INFINITY)
   }
 
-  /** Asks for an index at which the state machine answers linearizably. The answer comes in `Ready.reads`. */
+  /** Starts a linearizable read (ReadIndex). The index that the state machine must reach is delivered later in `Ready.reads`. */
   readIndex(): ReadResult {
     const { leadership } = this
     return leadership === undefined ? this.notLeader() : requestRead(this.state, leadership)
@@ -299,7 +293,7 @@ export class RaftCore {
     return ready
   }
 
-  /** The outstanding write is durable. If it contained a snapshot, the state machine has loaded it. */
+  /** Reports that the pending write is on disk. If it contained a snapshot, the state machine must have loaded it already. */
   writeDone(): void {
     const { state } = this
     const { hardState } = this.writes.done()
@@ -307,7 +301,7 @@ export class RaftCore {
     if (state.role.role === 'leader') advanceCommit(state, state.role.leadership)
   }
 
-  /** The state machine has applied the entries that it was handed, up to `index`, and the store has accepted its changes. */
+  /** Reports that entries up to `index` are applied and that the store has accepted the changes. May trigger a log compaction. */
   applied(index: LogIndex): void {
     const { state } = this
     const { log, options } = state

@@ -1,9 +1,9 @@
-/** The terms of the entries in a log on disk: enough to decide whether the disk still holds a pledge. */
+/** Summarises the terms of the log on disk, to check that the disk still has what this server once acknowledged (see `pledges.ts`). */
 import type { Term } from '../base/index.ts'
 import type { SavedLog } from './log-store.ts'
 import type { Pledge } from './pledges.ts'
 
-/** The entries of one term are contiguous, so the first index of each term is enough. */
+/** A run of log entries with the same term, starting at index `from`. It ends where the next span starts. */
 interface TermSpan {
   readonly from: number
   readonly term: Term
@@ -13,7 +13,7 @@ export class PersistedLogSummary {
   private readonly term: number
   private readonly baseIndex: number
   private readonly lastIndex: number
-  /** In ascending order. */
+  /** One span per term in the log, by ascending index. */
   private readonly spans: readonly TermSpan[]
 
   constructor({ hardState, base, entries }: SavedLog) {
@@ -25,7 +25,7 @@ export class PersistedLogSummary {
     this.spans = spans
   }
 
-  /** Whether this disk is consistent with the pledge. */
+  /** Whether the disk still has the term and entry that this server once acknowledged. False means that the disk was rolled back. */
   keeps({ term, index, entryTerm }: Pledge): boolean {
     if (term !== this.term) return term < this.term
     // Compacted entries were committed, so they are the same on every server.

@@ -34,9 +34,9 @@ export function startPreVote(state: RaftState): void {
 }
 
 /**
- * "On conversion to candidate". The requests wait until term and vote are written. If they left earlier, a candidate
- * could crash before the write, campaign again in the same term after a leader has changed its log, and win with votes
- * that were given for the old log.
+ * Becomes a candidate and requests votes ("On conversion to candidate"). The requests are sent only once term and vote are on disk.
+ * Otherwise the candidate could crash, have its log changed by a leader, campaign again in the same term, and win with votes given for
+ * the old log.
  */
 function startElection(state: RaftState, isTransfer: boolean): void {
   state.term = term(state.term + 1)
@@ -54,7 +54,7 @@ function startElection(state: RaftState, isTransfer: boolean): void {
   }
 }
 
-/** Called when a write with `vote` for `votedTerm` has reached the disk. */
+/** Counts a candidate's vote for itself, once the write with that vote and term is on disk. */
 export function countOwnVote(state: RaftState, votedTerm: number, vote: PeerId | undefined): void {
   if (state.role.role !== 'candidate' || votedTerm !== state.term || vote !== state.self) return
   state.role.ballot.set(state.self, true)
@@ -69,7 +69,7 @@ export function onTimeoutNow(state: RaftState, message: TimeoutNow): StepResult 
   return HANDLED
 }
 
-/** The request's term is the current one: requests of older terms were answered before, and newer terms adopted. */
+/** Answers a pre-vote request of the current term. The caller has already rejected older terms and adopted newer ones. */
 export function onPreVoteRequest(state: RaftState, request: PreVoteRequest): StepResult {
   const granted = state.mayVote && state.log.isUpToDate(request.lastIndex, request.lastTerm)
   state.messagesAfterPersist.push({ type: 'pre-vote-response', ...state.envelopeTo(request.from), granted })

@@ -11,10 +11,10 @@ import { HANDLED, type RaftState } from './state.ts'
 
 type LeaderRequest = AppendRequest | HeartbeatRequest | InstallSnapshot
 
-/** The caller has made sure that `request.term` equals `state.term`. */
+/** Handles an AppendEntries request from the leader. Requires `request.term` to equal `state.term`. */
 export function onAppendRequest(state: RaftState, request: AppendRequest): StepResult {
   const { log } = state
-  // After two concurrent takeovers, the later one has the longer log and wins.
+  // Step down for a rival leader with a longer log. This happens after two concurrent takeovers, of which the later one wins.
   if (leadsAlone(state) && request.prevIndex > log.lastIndex) state.becomeFollower(state.term, undefined)
   if (isSecondLeader(state, request)) return { outcome: 'refused', reason: 'second-leader' }
   if (state.pendingSnapshot !== undefined) {
@@ -55,10 +55,10 @@ function contradicts(log: RaftLog, entries: readonly Entry[]): boolean {
   return last.term > present(log.termAt(log.commitIndex), 'term of what is committed')
 }
 
-/** The caller has made sure that `request.term` equals `state.term`. */
+/** Handles a heartbeat from the leader. Requires `request.term` to equal `state.term`. */
 export function onHeartbeatRequest(state: RaftState, request: HeartbeatRequest): StepResult {
   if (isSecondLeader(state, request)) {
-    // A heartbeat does not show whose log is longer. Move to the next term, where the leader's first message will show it.
+    // Two takeovers have produced rival leaders, and a heartbeat does not reveal whose log is longer. Move to the next term, whose first message does.
     if (leadsAlone(state)) state.becomeFollower(term(state.term + 1), undefined)
     return { outcome: 'refused', reason: 'second-leader' }
   }
@@ -76,10 +76,9 @@ export function onHeartbeatRequest(state: RaftState, request: HeartbeatRequest):
 }
 
 /**
- * The caller has made sure that `request.term` equals `state.term`. If everything in the snapshot is committed here, it is not needed.
- * If the log has the snapshot's last entry, all entries before it are the same too (Log Matching), and only the commit index is new.
- * Otherwise the whole log is dropped before the snapshot is stored (figure 13, 7), because it conflicts with the leader's log or ends
- * before that begins.
+ * Handles a snapshot from the leader. Requires `request.term` to equal `state.term`. A snapshot of entries already committed here is
+ * skipped. If the log has its last entry, the earlier entries match too (Log Matching), so only the commit index advances. Otherwise the
+ * log conflicts or is too short, and is dropped before the snapshot is stored (figure 13, 7).
  */
 export function onInstallSnapshot(state: RaftState, request: InstallSnapshot): StepResult {
   if (isSecondLeader(state, request)) return { outcome: 'refused', reason: 'second-leader' }
@@ -101,10 +100,7 @@ function leadsAlone({ role, configuration, self }: RaftState): boolean {
   return role.role === 'leader' && isSoleVoter(configuration, self)
 }
 
-/**
- * There is one leader per term (§5.2, Election Safety). A message of a second one comes from a broken or malicious
- * server.
- */
+/** Whether the request is from a different leader of this term. That violates Election Safety (§5.2), so the sender is broken or malicious. */
 function isSecondLeader(state: RaftState, request: LeaderRequest): boolean {
   return state.leader !== undefined && state.leader !== request.from
 }
@@ -114,10 +110,7 @@ function follow(state: RaftState, request: LeaderRequest, pace = 1): void {
   state.delayElection(pace)
 }
 
-/**
- * If several answers wait for the same write, only the one with the highest index is sent: within a term a leader's log
- * only grows.
- */
+/** Queues an `append-accepted` response. Responses waiting for the same write merge into the highest index, as a leader's log only grows in its term. */
 function acceptUpTo(state: RaftState, request: LeaderRequest, matchIndex: LogIndex): StepResult {
   const { messagesAfterPersist: waiting, self, term } = state
   const last = waiting.at(-1)
@@ -133,7 +126,7 @@ function acceptUpTo(state: RaftState, request: LeaderRequest, matchIndex: LogInd
   return HANDLED
 }
 
-/** The answer contains a hint that skips a whole term of conflicting entries at a time (§5.3, last paragraphs). */
+/** Queues an `append-rejected` response, with a hint that lets the leader skip a whole term of conflicting entries (§5.3, last paragraphs). */
 function reject(state: RaftState, request: AppendRequest): StepResult {
   const hintIndex = state.log.lastNotAfter(request.prevIndex, request.prevTerm)
   state.messagesAfterPersist.push({

@@ -21,9 +21,8 @@ export class Leadership {
   /** The replication progress of every other member. */
   readonly progress = new Map<PeerId, FollowerProgress>()
   /**
-   * No configuration is proposed before this index is committed. It is the index of the last proposed configuration,
-   * and at first that of the first entry of the term. So only one change is under way at a time, and none begins before
-   * the leader has committed an entry of its own term.
+   * The index that must be committed before the next configuration change: initially the term's first entry, then the last proposed
+   * configuration. This allows one change at a time, and none before the leader has committed an entry of its own term.
    */
   configurationBarrier: LogIndex
   heartbeatElapsed = 0
@@ -32,15 +31,15 @@ export class Leadership {
   /** The index of the last entry when the idle time began. */
   idleIndex = logIndex(0)
   learnerHeartbeatElapsed = 0
-  /** The value of `heartbeatPaceOf` at the last tick. */
+  /** The heartbeat slowdown factor as of the last tick. Above 1 only while the leader is idle. */
   pace = 1
-  /** The pace that voters and learners expect: that of the last heartbeat, or 1 after any other message. */
+  /** The heartbeat slowdown factor last announced to voters and to learners. Any message other than a heartbeat resets it to 1. */
   toldPace = { voters: 1, learners: 1 }
   /** Heartbeats are sent with the next `Ready`. A flag is used so that heartbeats do not pile up while the `Ready` is delayed. */
   isHeartbeatDue = false
   /** The newest heartbeat round that was started. */
   heartbeatRound = 0
-  /** In the order of their rounds. */
+  /** Linearizable reads that wait for a quorum of heartbeat responses, ordered by heartbeat round. */
   reads: WaitingRead[] = []
   transfer: Transfer | undefined
 

@@ -56,17 +56,14 @@ export function tickLeader(state: RaftState, leadership: Leadership): void {
   if (leadership.heartbeatElapsed >= heartbeatInterval(state, leadership)) leadership.isHeartbeatDue = true
 }
 
-/**
- * Ticks since the last check of the quorum. An idle leader sends heartbeats rarely, so when the idle time ends, the
- * followers get a whole timeout to answer.
- */
+/** Ticks since the last CheckQuorum. Resets to 0 when an idle period ends, so that followers get a full timeout after the rare idle heartbeats. */
 function quorumElapsed(state: RaftState, leadership: Leadership): number {
   return heartbeatPaceOf(state, leadership) < leadership.pace ? 0 : state.electionElapsed
 }
 
 function countIdleness(state: RaftState, leadership: Leadership): void {
   const { progress } = leadership
-  // A silent follower may be switched off for the night, so the leader does not wait for it.
+  // Only responsive followers that lag keep the leader from going idle. An unresponsive one may be switched off for the night.
   const isSomeoneBehind = [...progress.values()].some((each) => each.active && !each.isCaughtUp(state.log))
   if (hasLeaderWork(state, leadership) || isSomeoneBehind) {
     leadership.idleElapsed = 0
@@ -108,7 +105,7 @@ export function proposeChange(
   return propose(state, leadership, () => planNextConfiguration(state.configuration, wanted))
 }
 
-/** Ends a joint configuration that does not end by itself. */
+/** Proposes leaving a joint configuration that was entered with `leave: 'explicit'`. */
 export function proposeLeaveJoint(state: RaftState, leadership: Leadership): ProposeResult {
   const { configuration } = state
   return propose(state, leadership, () =>
@@ -144,7 +141,7 @@ export function advanceCommit(state: RaftState, leadership: Leadership): void {
     log.commitTo(quorum)
     const hasAdvanced = state.configurations.commitTo(quorum)
     if (isJoint(state.configuration)) {
-      // The second entry of a change is proposed automatically, also by a leader that inherited the first.
+      // Once the joint configuration is committed, append the final one automatically, even if an earlier leader began the change.
       if (state.configuration.leave === 'auto' && quorum >= leadership.configurationBarrier)
         appendConfiguration(state, leadership, leaveJoint(state.configuration))
       // Removed learners stop receiving the log as soon as the joint configuration is committed.
@@ -155,10 +152,9 @@ export function advanceCommit(state: RaftState, leadership: Leadership): void {
   }
 }
 
-/** Called when C_new is committed. */
+/** Finishes a membership change once the final configuration (C_new) is committed. */
 function endChange(state: RaftState, leadership: Leadership): void {
-  // Removed servers, perhaps including this leader, exchange no messages with the group after this, so all members are
-  // told now that the change is committed.
+  // Send the commit index to all servers right away. This is the last contact with removed servers, which may include this leader.
   for (const progress of leadership.progress.values()) progress.tellCommit()
   sendAppends(state, leadership)
   trackEverybody(state, leadership, logIndex(state.log.lastIndex + 1), true)
@@ -170,7 +166,7 @@ function appendEntry(state: RaftState, kind: EntryKind, data: Uint8Array): Entry
   return state.log.append(state.term, kind, data)
 }
 
-/** The configuration takes effect at once, as at every server that appends it to its log. */
+/** Appends a configuration entry. As on every server, it takes effect immediately, before it is committed. */
 function appendConfiguration(state: RaftState, leadership: Leadership, next: Configuration): LogIndex {
   const { index } = appendEntry(state, 'configuration', encodeConfiguration(next))
   state.configurations.append(index, next)

@@ -5,7 +5,7 @@ import { type LogIndex, logIndex, type Term, term } from '../base/index.ts'
  * records. The log keeps only the term, for the consistency check, and the configuration in effect at `index`.
  */
 export interface LogBase {
-  /** 0 when the log was never compacted. */
+  /** The index of the last compacted entry, or 0 if the log was never compacted. */
   readonly index: LogIndex
   readonly term: Term
   /** An encoded `Configuration`; empty at index 0. */

@@ -11,12 +11,10 @@ export interface SavedLog {
   readonly entries: readonly Entry[]
 }
 
-/** One durable step of consensus, written completely or not at all. */
+/** An atomic, durable write of Raft's hard state and log entries. */
 export interface LogWrite {
   readonly hardState: HardState | undefined
-  /**
-   * Contiguous. When the first index is at or below the last stored one, the stored entries from there on are replaced.
-   */
+  /** Consecutive entries to append. If they overlap the stored log, all stored entries from their first index on are replaced. */
   readonly entries: readonly Entry[]
 }
 

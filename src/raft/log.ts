@@ -28,7 +28,7 @@ export class RaftLog {
   private writing: number
   private handedOut: number
   private applied: number
-  /** Bytes of the entries up to `applied`, and of those after it. */
+  /** The total size of the retained entries up to `applied`. `laterBytes` is the size of the entries after that index. */
   private appliedBytes = 0
   private laterBytes = 0
 
@@ -83,7 +83,7 @@ export class RaftLog {
     return this.laterBytes
   }
 
-  /** `undefined` when the log has no entry at `index`, except for its base. */
+  /** The term of the entry at `index`, or `undefined` if the log does not have it. Also works for the base index. */
   termAt(index: number): Term | undefined {
     return index === this.base.index ? this.base.term : this.entries[index - this.base.index - 1]?.term
   }
@@ -109,7 +109,7 @@ export class RaftLog {
     return this.page(first, this.lastIndex, bytesMax)
   }
 
-  /** The leader's entries, beginning with the first that this log lacks or holds differently. */
+  /** Drops the leading `entries` that this log already has, and returns the rest, from the first missing or conflicting one. */
   missing(entries: readonly Entry[]): readonly Entry[] {
     const at = entries.findIndex((entry) => this.termAt(entry.index) !== entry.term)
     return at === -1 ? [] : entries.slice(at)
@@ -126,16 +126,14 @@ export class RaftLog {
     while (this.lastIndex > keep)
       this.laterBytes -= entryBytes(present(this.entries.pop(), 'last entry').data)
     for (const entry of entries) this.push(entry)
-    // From here on, the entries on the disk or in the write under way no longer belong to this log. That holds even if
-    // an entry of the same index and term comes back later (the ABA case).
+    // Entries after `keep` no longer count as persisted or being written, even if one with the same index and term returns later (the ABA case).
     this.persisted = Math.min(this.persisted, keep)
     this.writing = Math.min(this.writing, keep)
   }
 
   /**
-   * The largest index up to `index` whose term is at most `otherTerm`; above it, the two logs cannot agree. Terms never
-   * fall along a log, so this is a binary search. An index before the base is returned as it is, because those terms
-   * are unknown.
+   * Finds the last index up to `index` whose term is at most `otherTerm`; beyond it, the two logs cannot match. Uses binary search, since
+   * terms never decrease. An index before the base is returned unchanged, as those terms are unknown.
    */
   lastNotAfter(index: LogIndex, otherTerm: Term): LogIndex {
     let low: number = this.base.index
@@ -166,7 +164,7 @@ export class RaftLog {
     return this.entries.slice(from)
   }
 
-  /** The write is on the disk. All of its entries are persisted, except those that were replaced since it began. */
+  /** Marks the entries of the completed write as persisted, except those that were overwritten while it ran. */
   finishWrite(): void {
     this.persisted = this.writing
   }
@@ -192,7 +190,7 @@ export class RaftLog {
     return page
   }
 
-  /** The driver has applied the entries that it was handed, up to `index`. */
+  /** Records that the driver has applied the committed entries up to `index`. */
   applyTo(index: LogIndex): void {
     assert(index > this.applied && index <= this.handedOut, 'only what was handed out can be applied, once')
     // A snapshot may have replaced entries that were being applied.
@@ -215,7 +213,7 @@ export class RaftLog {
     return logIndex(index)
   }
 
-  /** Drops every entry up to the new base, which is applied. */
+  /** Compacts the log by dropping all entries up to `base.index`. They must already be applied. */
   cutTo(base: LogBase): void {
     assert(base.index > this.base.index && base.index <= this.applied, 'only what is applied is cut off')
     for (const { data } of this.entries.splice(0, base.index - this.base.index))
@@ -223,7 +221,7 @@ export class RaftLog {
     this.base = base
   }
 
-  /** A snapshot replaces the whole log. No entries are handed out until `installed()`. */
+  /** Discards the whole log for a snapshot. No committed entries are returned to the driver until `installed()` is called. */
   reset(base: LogBase): void {
     assert(base.index > this.commit, 'a snapshot of what is committed here is of no use')
     this.entries.length = 0

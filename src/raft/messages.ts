@@ -51,13 +51,13 @@ export interface AppendRequest extends Envelope {
   readonly entries: readonly Entry[]
 }
 
-/** "My log equals yours up to `matchIndex`, and is on disk that far." */
+/** A follower's confirmation that its log matches the leader's up to `matchIndex` and is on disk that far. */
 export interface AppendAccepted extends Envelope {
   readonly type: 'append-accepted'
   readonly matchIndex: LogIndex
 }
 
-/** "I have no entry like the one at `rejectedIndex`; we may agree at `hintIndex`, where mine is of `hintTerm`." */
+/** A follower's report that its log does not match at `rejectedIndex`. The logs may match at `hintIndex`, where its entry has `hintTerm`. */
 export interface AppendRejected extends Envelope {
   readonly type: 'append-rejected'
   /** `prevIndex` of the refused request. */
@@ -70,10 +70,7 @@ export interface HeartbeatRequest extends Envelope {
   readonly type: 'heartbeat-request'
   /** The leader's commit index, capped at this follower's match index. */
   readonly commitIndex: LogIndex
-  /**
-   * Rises within a term. An answer proves that the follower still followed this leader after the leader had sent the
-   * round.
-   */
+  /** The heartbeat's sequence number within the term. A response proves that the follower still accepted this leader after the round was sent. */
   readonly round: number
   /** The slowdown factor for the next heartbeats: `RaftOptions.idlePace`, or 1. */
   readonly pace: number
@@ -90,7 +87,7 @@ export interface InstallSnapshot extends Envelope {
   readonly snapshot: Snapshot
 }
 
-/** "Campaign at once: your log is as long as mine, and I am ready to step down." */
+/** Tells the target of a leadership transfer to start an election immediately. Sent once its log has caught up with the leader's. */
 export interface TimeoutNow extends Envelope {
   readonly type: 'timeout-now'
 }
@@ -136,7 +133,7 @@ type IgnoreReason =
   | 'installing-snapshot'
 
 export type RefuseReason =
-  /** Not addressed to this server, or from its own id. */
+  /** The message is addressed to another server, or claims to come from this one. */
   | 'misaddressed'
   /** Entries with gaps, terms that fall or are newer than the leader's, or a configuration that cannot be read. */
   | 'malformed-entries'

@@ -31,7 +31,7 @@ export interface RaftOptions {
    * smaller one detects a silent leader sooner (a closed connection is always noticed at once). 1 turns this off.
    */
   readonly idlePace: number
-  /** `heartbeatTicks` of an idle leader. At most a third of the stretched `electionTicks`. */
+  /** Ticks between heartbeats while the leader is idle. At most a third of `electionTicks` × `idlePace`. */
   readonly idleHeartbeatTicks: number
   readonly idleAfterTicks: number
   /**
@@ -47,10 +47,7 @@ export interface RaftOptions {
    * filling the leader's memory. At least `maxEntryBytes`.
    */
   readonly maxUncommittedBytes: number
-  /**
-   * Append messages on their way to one follower without an answer. Small ones are sent as fast as proposals come, so
-   * this is about `round trip · messages per second`.
-   */
+  /** The maximum of unacknowledged append messages per follower. Small ones are sent per proposal, so use about `round trip · messages per second`. */
   readonly maxInflightAppends: number
   /**
    * Bytes of entries on their way to one follower without an answer. This limits memory, where `maxInflightAppends`
@@ -58,17 +55,15 @@ export interface RaftOptions {
    */
   readonly maxInflightBytes: number
   /**
-   * When followers learn of a commit that no append with entries carries to them. `at-once`: they apply it one message
-   * later, and every commit costs a message to each follower and its answer. `each-tick`: they learn it with the next
-   * tick at the latest, and under load with the next entries. This delays no request, because a node that waits for a
-   * commit has asked the leader, which knows it.
+   * When followers are told the commit index if no new entries carry it. `at-once`: immediately, at the cost of a message and response
+   * per follower and commit. `each-tick`: with the next entries or the next tick. Neither delays a request, because a node that waits for
+   * a commit asks the leader.
    */
   readonly commitUpdate: 'at-once' | 'each-tick'
   /**
-   * Which followers get a heartbeat. `always`: all of them. `when-silent`: those that acknowledged no entries since the
-   * last round, and all of them when a read waits for answers. A follower that acknowledges entries proves as much as
-   * with a heartbeat, and each heartbeat to a busy follower also causes an append that asks for entries which are still
-   * on their way.
+   * Which followers get heartbeats. `always`: all. `when-silent`: those that acknowledged no entries since the last round, or all while a
+   * read is pending. An acknowledgement proves as much as a heartbeat response, and a heartbeat to a busy follower triggers a needless
+   * append about entries still in flight.
    */
   readonly heartbeats: 'always' | 'when-silent'
   /**
@@ -77,9 +72,7 @@ export interface RaftOptions {
    * and a longer restart.
    */
   readonly compactEntriesMax: number
-  /**
-   * Bytes of applied entries that stay in the log. A snapshot is worth its cost when it is smaller than these entries.
-   */
+  /** The size of applied entries above which the log is compacted. Sending a snapshot pays off once it is smaller than these entries. */
   readonly compactBytesMax: number
 }
 

@@ -11,7 +11,10 @@ import type { RaftMessage } from './messages.ts'
 
 /** An upper bound on the entries and terms that a group can use up per millisecond. */
 const INDEXES_PER_MS = 256
-/** About one second's worth of indexes. Without a takeover, a term gets this far ahead of the log only after 262,144 failed elections, which take more than a day. */
+/**
+ * A term this far above the last log index indicates a takeover. Equals about one second of indexes; reaching it otherwise takes 262,144
+ * failed elections, which is more than a day.
+ */
 const GAP = 2 ** 18
 
 interface LogEnd {

@@ -10,10 +10,7 @@
 import { type LogIndex, logIndex, type PeerId, type Term, term } from '../base/index.ts'
 import type { RaftMessage } from './messages.ts'
 
-/**
- * "I am in this term, and my disk has the entry at `index`, which is of `entryTerm`." At index 0 only the term is
- * pledged.
- */
+/** The state that a server has reported as persisted: its term, and the log entry at `index` with `entryTerm`. Index 0 means the term only. */
 export interface Pledge {
   readonly term: Term
   readonly index: LogIndex
@@ -30,7 +27,7 @@ export function laterPledge(one: Pledge, other: Pledge): Pledge {
 
 export class Pledges {
   private readonly heard = new Map<PeerId, Pledge>()
-  /** Rises with each change. */
+  /** A counter that is incremented whenever a pledge is recorded or removed. */
   version = 0
 
   of(peer: PeerId): Pledge {
@@ -41,7 +38,7 @@ export class Pledges {
     return this.heard.keys()
   }
 
-  /** A pre-vote request is sent without waiting for the disk, so its term proves nothing about the disk. */
+  /** Records the message's term as persisted by its sender. Skips pre-vote requests, which are sent without waiting for the disk. */
   hear({ type, from, term: spoken }: RaftMessage): void {
     if (type !== 'pre-vote-request') this.track(from, { ...NO_PLEDGE, term: spoken })
   }

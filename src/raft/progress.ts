@@ -19,11 +19,11 @@ export interface ProgressView {
   /** The next entry to send. */
   readonly nextIndex: LogIndex
   /**
-   * `probe`: one message at a time until the logs are known to meet. `replicate`: a pipeline of messages. `snapshot`:
-   * the follower gets a snapshot, and no entries until it is done.
+   * `probe`: one message at a time, until the leader finds where the logs match. `replicate`: pipelined appends. `snapshot`: no entries
+   * until the follower has received a snapshot.
    */
   readonly mode: 'probe' | 'replicate' | 'snapshot'
-  /** Whether the follower was heard from since the last check of the quorum. */
+  /** Whether the follower has responded since the last CheckQuorum. */
   readonly active: boolean
   /** The number of unacknowledged append messages. */
   readonly inflight: number
@@ -39,7 +39,7 @@ interface LogMarks {
   readonly commitIndex: LogIndex
 }
 
-/** The options that limit sending. */
+/** The Raft options that control the flow of append messages to a follower. */
 export type SendingRules = Pick<RaftOptions, 'maxInflightAppends' | 'maxInflightBytes' | 'commitUpdate'>
 
 interface LogEnd {
@@ -65,13 +65,13 @@ export class FollowerProgress implements ProgressView {
   private inflightBytes = 0
   /** In `probe` mode: a probe is in flight. */
   private waiting = false
-  /** The last entries, or the snapshot, were not acknowledged in time. An empty append asks whether they arrived. */
+  /** True if the latest entries or snapshot were not acknowledged in time. The leader then sends an empty append to check whether they arrived. */
   private isAckOverdue = false
   /** In `snapshot` mode: the last index and term of the in-flight snapshot; absent until the driver provides one. */
   private snapshotEnd: LogEnd | undefined
-  /** The newest commit index in an append that the follower may have received. */
+  /** The highest commit index sent to the follower in an append. Reset when in-flight messages count as lost. */
   private commitSent = logIndex(0)
-  /** The follower is to be told the commit index even if there is nothing else to send. */
+  /** True if the commit index must be sent to the follower even without new entries. */
   private isCommitUpdateDue = false
   /** The follower acknowledged entries since the last round of heartbeats. */
   private isInTouch = false
@@ -94,7 +94,7 @@ export class FollowerProgress implements ProgressView {
     return this.mode === 'snapshot' ? this.snapshotEnd : undefined
   }
 
-  /** Chooses the next message. A snapshot is expensive, so none is made for a silent follower. */
+  /** Decides what to send to the follower next. An unresponsive follower gets no snapshot, because snapshots are expensive. */
   next({ baseIndex, lastIndex, commitIndex }: LogMarks): NextMessage {
     if (this.mode === 'snapshot') return this.isAckOverdue && !this.wantsSnapshot ? 'append' : 'nothing'
     if (this.mode === 'probe' && this.waiting) return 'nothing'
@@ -110,7 +110,7 @@ export class FollowerProgress implements ProgressView {
     return this.mode === 'replicate' && this.matchIndex === lastIndex && this.commitSent >= commitIndex
   }
 
-  /** Whether `tellCommit` would cause a message. */
+  /** Whether the follower is in `replicate` mode and has not been sent the current commit index yet. */
   awaitsCommitUpdate({ commitIndex }: LogMarks): boolean {
     return this.mode === 'replicate' && this.commitSent < commitIndex
   }
@@ -120,7 +120,7 @@ export class FollowerProgress implements ProgressView {
     this.isCommitUpdateDue = true
   }
 
-  /** Whether an append may contain entries. */
+  /** Whether there are unsent entries and the in-flight limits allow sending more. */
   mayCarryEntries(lastIndex: LogIndex): boolean {
     const { maxInflightAppends, maxInflightBytes } = this.rules
     return (
@@ -131,7 +131,7 @@ export class FollowerProgress implements ProgressView {
     )
   }
 
-  /** Records that an append was sent. @param bytes of its entries. */
+  /** Records that an append was sent. @param bytes the total size of its entries. */
   sent(entryCount: number, bytes: number, commitIndex: LogIndex): void {
     this.commitSent = commitIndex
     this.isCommitUpdateDue = false
@@ -146,7 +146,7 @@ export class FollowerProgress implements ProgressView {
     this.inflightBytes += bytes
   }
 
-  /** The follower needs a snapshot, and the driver is asked for it. */
+  /** Switches the follower to `snapshot` mode. The caller then requests the snapshot from the driver. */
   askForSnapshot(): void {
     this.forgetInflight()
     this.mode = 'snapshot'
@@ -160,8 +160,8 @@ export class FollowerProgress implements ProgressView {
   }
 
   /**
-   * The snapshot failed, or the connection was closed and the messages on their way are lost. The next answered
-   * heartbeat starts a probe. If a snapshot was sent, the probe begins at its end, because it may have arrived.
+   * Returns to `probe` mode after a failed snapshot or a closed connection. The next heartbeat response triggers the probe. If a snapshot
+   * was sent, probing starts after its last index, because it may have arrived.
    */
   startOver(): void {
     if (this.mode === 'replicate') this.becomeProbe(logIndex(this.matchIndex + 1))
@@ -174,7 +174,7 @@ export class FollowerProgress implements ProgressView {
     if (this.mode === 'probe') this.nextIndex = logIndex(Math.max(this.nextIndex, baseIndex + 1))
   }
 
-  /** The follower has everything up to `matchIndex`. Returns whether the match index has advanced. */
+  /** Records the follower's acknowledgement of all entries up to `matchIndex`. Returns whether the match index advanced. */
   accepted(matchIndex: LogIndex, baseIndex: LogIndex): boolean {
     const hasAdvanced = matchIndex > this.matchIndex
     if (this.mode !== 'replicate' && matchIndex >= this.matchIndex) {
@@ -215,7 +215,7 @@ export class FollowerProgress implements ProgressView {
     return isInTouch ? 'in-touch' : 'silent'
   }
 
-  /** The follower answered a heartbeat. Entries that it has not acknowledged by now may be lost. */
+  /** Records a heartbeat response. Entries that are still unacknowledged at this point are treated as possibly lost. */
   answeredHeartbeat(lastIndex: LogIndex, round: number): void {
     this.answeredRound = Math.max(this.answeredRound, round)
     this.waiting = false

@@ -3,7 +3,7 @@ import type { LogIndex, PeerId, Term } from '../base/index.ts'
 export interface NotLeader {
   readonly accepted: false
   readonly reason: 'not-leader'
-  /** The server to ask instead, as far as this one knows. */
+  /** The current leader, to which the request should go instead. `undefined` if unknown. */
   readonly leader: PeerId | undefined
 }
 
@@ -17,7 +17,7 @@ export type ProposeResult =
   | { readonly accepted: false; readonly reason: ProposalRefusal }
 
 export type ProposalRefusal =
-  /** Larger than an entry may be (`maxEntryBytes`, including some bytes of overhead). */
+  /** The entry, including its overhead, exceeds `maxEntryBytes`. */
   | 'too-large'
   /** Would exceed `maxUncommittedBytes`. Try again after entries were committed and applied. */
   | 'too-many-uncommitted'
@@ -27,7 +27,7 @@ export type ProposalRefusal =
   | 'configuration-pending'
   /** The group already has this configuration. */
   | 'nothing-to-change'
-  /** No voter, more than `LIMITS.raftVotersMax`, too many learners, or one peer in both lists. */
+  /** The configuration has no voters, more than `LIMITS.raftVotersMax`, too many learners, or a peer that is both voter and learner. */
   | 'invalid-change'
 
 /** `accepted`: the transfer has begun. A role change in a later `Ready` shows that the target has taken over. */
@@ -38,8 +38,8 @@ export type TransferResult =
   | { readonly accepted: false; readonly reason: 'not-a-voter' | 'transferring' }
 
 /**
- * An accepted read comes out of `Ready.reads` under its id, or is lost with the leadership: when a `Ready` reports
- * another role or term, all accepted reads that were not confirmed by then are lost.
+ * The result of requesting a linearizable read. An accepted read later appears in `Ready.reads` with its id. If a `Ready` reports a new
+ * role or term first, the read is lost.
  */
 export type ReadResult =
   | { readonly accepted: true; readonly id: ReadId }
@@ -50,7 +50,7 @@ export type ReadResult =
    */
   | { readonly accepted: false; readonly reason: 'nothing-committed-in-term' | 'too-many-reads' }
 
-/** Increases with each read; starts over when the core restarts. */
+/** Identifies a linearizable read. The counter increases with each read and resets when the core restarts. */
 export type ReadId = number
 
 /** The state machine may answer the read once it has applied `index`. */

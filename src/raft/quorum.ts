@@ -23,10 +23,10 @@ export function hasQuorum(configuration: Configuration, isCounted: (peer: PeerId
   return halves(configuration).every((voters) => voters.filter(isCounted).length >= majority(voters))
 }
 
-/** The answers so far: `true` granted, `false` denied, absent when there is no answer yet. */
+/** The votes received in an election: `true` if granted, `false` if denied. Peers that have not answered are absent. */
 export type Ballot = Map<PeerId, boolean>
 
-/** `lost` as soon as the missing answers cannot complete a quorum any more. */
+/** Tallies an election. It is `lost` as soon as the outstanding votes could no longer complete a quorum. */
 export function ballotOutcome(
   configuration: Configuration,
   ballot: ReadonlyMap<PeerId, boolean>,

@@ -29,12 +29,12 @@ export function requestRead(state: RaftState, leadership: Leadership): ReadResul
   return { accepted: true, id }
 }
 
-/** Called when a follower has answered a heartbeat. */
+/** Confirms the pending reads whose heartbeat round a quorum has answered. Called on each heartbeat response. */
 export function confirmReads(state: RaftState, leadership: Leadership): void {
   const { reads } = leadership
   let confirmed = 0
   for (const { id, index, round } of reads) {
-    // Reads of the same round as the last confirmed one are confirmed with it.
+    // Skip the quorum check if the previous read belongs to the same heartbeat round.
     const isSameRound = confirmed > 0 && reads[confirmed - 1]?.round === round
     if (!isSameRound && !hasAnswered(state, leadership, round)) break
     state.confirmedReads.push({ id, index })

@@ -32,15 +32,13 @@ export interface RoleChange {
 }
 
 /**
- * `hardState` is present when term or vote changed, with a snapshot, and when entries are written and the commit index
- * has moved since the last write. A moved commit index alone causes no write, because it is found again after a
- * restart, from the leader or by an election.
+ * A write that the driver must persist. It has `hardState` if term or vote changed, with a snapshot, or with entries if the commit index
+ * has moved. A new commit index alone causes no write, because after a restart it is relearned from the leader or an election.
  */
 export interface ReadyWrite extends LogWrite {
   /**
-   * In one atomic step with `hardState`, the snapshot replaces the whole log (whose base becomes that of the snapshot)
-   * and all records of the state machine. There are then no entries, and no apply is under way. When `writeDone()` is
-   * called, the state machine has loaded the snapshot.
+   * A snapshot to install atomically with `hardState`, replacing the whole log and all state machine records. If set, `entries` is empty
+   * and no apply is running. The state machine must load it before `writeDone()` is called.
    */
   readonly snapshot: Snapshot | undefined
 }
@@ -56,12 +54,12 @@ export interface Ready {
   readonly committedEntries: readonly Entry[]
   /** The new base of the log. The store may drop the entries up to it. */
   readonly compaction: LogBase | undefined
-  /** Followers that lack entries which this leader has compacted. */
+  /** The followers that need a snapshot, because the entries that they lack have been compacted. */
   readonly snapshotsWanted: readonly PeerId[]
   /** Reads that are confirmed: no other leader had been elected when they were accepted. See `ReadResult`. */
   readonly reads: readonly ConfirmedRead[]
   /** Present when role, term or leader have changed since the last report. */
   readonly roleChange: RoleChange | undefined
-  /** Present when another configuration took effect (`configuration.ts` says when). The core itself already uses it. */
+  /** Set when a new cluster configuration has taken effect (see `configuration.ts`). The core is already using it. */
   readonly configuration: Configuration | undefined
 }

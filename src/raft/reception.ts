@@ -8,7 +8,7 @@ import type { AppendRequest, InstallSnapshot, RaftMessage, RefuseReason, StepRes
 import { isFromOutdatedLeader } from './outdated-log.ts'
 import type { RaftState } from './state.ts'
 
-/** The reason why no correct server would send this message here; `undefined` if one might. */
+/** Returns the reason if the message could not have come from a correct server, otherwise `undefined`. */
 export function findProtocolViolation(state: RaftState, message: RaftMessage): RefuseReason | undefined {
   if (message.to !== state.self || message.from === state.self) return 'misaddressed'
   if (message.type === 'append-request' && !isWellFormed(message)) return 'malformed-entries'

@@ -41,7 +41,7 @@ export function hasMessagesToSend(state: RaftState, leadership: Leadership): boo
   return false
 }
 
-/** Adds to the messages of the next `Ready` everything that each follower lacks and may receive now. */
+/** Queues the due heartbeats and appends for all followers, to be sent with the next `Ready`. */
 export function sendMessages(state: RaftState, leadership: Leadership): void {
   if (leadership.isHeartbeatDue) sendHeartbeats(state, leadership)
   sendAppends(state, leadership)
@@ -63,9 +63,8 @@ export function sendAppends(state: RaftState, leadership: Leadership): void {
 }
 
 /**
- * A learner with the whole log gets heartbeats only rarely. Elections, the check of the quorum, commits and reads count
- * only voters, so a learner's answers decide nothing. It learns of new entries, and of a new leader, from the entries
- * themselves.
+ * Sends a round of heartbeats. Caught-up learners get them rarely: only voters count for elections, CheckQuorum, commits and reads, and
+ * learners find out about new entries and leaders from appends.
  */
 function sendHeartbeats(state: RaftState, leadership: Leadership): void {
   const pace = heartbeatPaceOf(state, leadership)

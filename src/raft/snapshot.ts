@@ -6,6 +6,6 @@ export interface Snapshot {
   readonly term: Term
   /** The encoded `Configuration` in effect at `index`. */
   readonly configuration: Uint8Array
-  /** Opaque to consensus. */
+  /** The serialised state machine. The Raft core does not interpret it. */
   readonly data: Uint8Array
 }

@@ -41,13 +41,13 @@ export class RaftState {
   readonly options: RaftOptions
   readonly log: RaftLog
   private readonly random: Random
-  /** Never decreases. A new term is persisted before any message that carries it is sent. */
+  /** The current term, which never decreases. A new term is persisted before any message that carries it is sent. */
   term: Term
   /** The server that got this server's vote in `term`. */
   vote: PeerId | undefined
   role: RoleState = { role: 'follower', leader: undefined }
   readonly configurations: ConfigurationHistory
-  /** See `HardState`. */
+  /** After losing its store, this server may not vote until its log reaches this index (see `HardState`). */
   private readonly votesFrom: LogIndex | undefined
   /**
    * Ticks since the last message of the leader, the last vote given or the start of the last campaign. At a leader:
@@ -55,9 +55,9 @@ export class RaftState {
    */
   electionElapsed = 0
   private electionTimeout = 0
-  /** The pace that the leader announced in its last heartbeat (`HeartbeatRequest.pace`). */
+  /** The heartbeat slowdown factor from the leader's last heartbeat. The election timeout is multiplied by it. */
   private pace = 1
-  /** See `RaftCore.setSlowness`. */
+  /** A multiplier for peer and disk timeouts while servers are slow (see `RaftCore.setSlowness`). */
   slowness = 1
   /** A received snapshot that has already replaced the log but is not durable yet. */
   pendingSnapshot: Snapshot | undefined
@@ -65,7 +65,7 @@ export class RaftState {
   messages: RaftMessage[] = []
   /** Messages that may be sent only after the current term, vote and log are on disk. */
   messagesAfterPersist: RaftMessage[] = []
-  /** For the next `Ready`. */
+  /** The followers that need a snapshot, to be reported in the next `Ready`. */
   snapshotsWanted: PeerId[] = []
   confirmedReads: ConfirmedRead[] = []
   private lastReadId: ReadId = 0
@@ -117,14 +117,14 @@ export class RaftState {
     return isReady && this.configurations.mayCampaign(this.self) && !this.isOutdated
   }
 
-  /** Whether another server has taken the group over since the end of this log. */
+  /** Whether this log is obsolete, because another server has started a new one in a takeover. */
   get isOutdated(): boolean {
     return isLogOutdated({ term: this.term, lastIndex: this.log.lastIndex })
   }
 
   /**
-   * Whether this server, as the sole voter, may campaign without waiting. A sole voter can still be following a leader that changed the
-   * configuration, or that took the group over and is about to send its log.
+   * Whether this server is the sole voter and may elect itself at once. Not while it follows a leader whose entries of this term it still
+   * lacks, as after a configuration change or takeover.
    */
   get isAlone(): boolean {
     const { role, configuration, self, log, term } = this
@@ -137,10 +137,7 @@ export class RaftState {
     return this.log.commitIndex > 0 && this.log.termAt(this.log.commitIndex) === this.term
   }
 
-  /**
-   * Zero or negative when the leader has been silent for too long. A learner gets heartbeats more rarely, and tolerates
-   * the loss of two of them.
-   */
+  /** Ticks until the leader counts as lost; zero or less once it does. A learner waits for three of its longer heartbeat intervals. */
   get ticksUntilTimeout(): number {
     const isLearner = !this.configurations.mayCampaign(this.self)
     const timeout = isLearner ? 3 * this.options.learnerHeartbeatTicks : this.electionTimeout
@@ -158,7 +155,7 @@ export class RaftState {
     )
   }
 
-  /** A timeout of `ticks`, made longer for an idle leader or for slow servers. */
+  /** Scales a timeout by the idle leader's `pace` or by `slowness`, whichever is larger. */
   stretched(ticks: number, pace = 1): number {
     return ticks * Math.max(pace, this.slowness)
   }
@@ -175,12 +172,9 @@ export class RaftState {
     this.electionTimeout = this.random.integer(electionTicks, 2 * electionTicks - 1)
   }
 
-  /**
-   * Postpones the next campaign, because the leader was heard or a vote was given. @param pace of the leader's next
-   * messages.
-   */
+  /** Resets the election timer after a message from the leader or a granted vote. @param pace the leader's heartbeat slowdown factor. */
   delayElection(pace = 1): void {
-    // If the timer was shortened, it gets its full length again.
+    // Restore the full election timeout if `leaderLost` has shortened it.
     if (this.electionTimeout < this.options.electionTicks) this.restartElectionTimer()
     else this.electionElapsed = 0
     this.pace = pace
@@ -223,7 +217,7 @@ export class RaftState {
     this.role = { role: 'follower', leader }
   }
 
-  /** Replaces a follower's log by the leader's entries, from the first of them on. */
+  /** Writes the leader's entries into a follower's log, overwriting everything from their first index on. */
   replaceFrom(entries: readonly Entry[]): void {
     this.log.replaceFrom(entries)
     this.configurations.dropFrom(present(entries[0], 'first entry').index)
@@ -246,7 +240,7 @@ export class RaftState {
     this.log.installed()
   }
 
-  /** A follower learns that everything up to `index` is committed. */
+  /** Advances a follower's commit index to `index`, unless it is already that far. */
   learnCommit(index: LogIndex): void {
     if (index <= this.log.commitIndex) return
     this.log.commitTo(index)

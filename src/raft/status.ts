@@ -5,7 +5,7 @@ import type { ProgressView } from './progress.ts'
 import type { Role } from './ready.ts'
 import type { RaftState } from './state.ts'
 
-/** The state at this moment. It is cheap to create and out of date after the next call into the core. */
+/** A point-in-time view of the Raft core. Cheap to create, and stale after the next call into the core. */
 export interface RaftStatus {
   readonly self: PeerId
   readonly role: Role
@@ -33,13 +33,13 @@ export interface RaftStatus {
    * were committed before its term (§8), so it must not answer from its state machine.
    */
   readonly appliedInTerm: boolean
-  /** Another server has taken the group over, and this one waits for its log. */
+  /** True if another server has forced a takeover of the group, and this server is waiting for the new log. */
   readonly isOutdated: boolean
   /** A snapshot is being written, which then replaces the whole log. */
   readonly isInstalling: boolean
   /** The server to which this leader is handing over leadership. */
   readonly transferTo: PeerId | undefined
-  /** The other members' progress at the leader; otherwise empty. */
+  /** On the leader, the replication progress of every other server. Empty on other servers. */
   readonly progress: ReadonlyMap<PeerId, ProgressView>
 }
 

@@ -10,14 +10,14 @@ import type { Snapshot } from './snapshot.ts'
 import type { RaftState } from './state.ts'
 
 export interface Takeover {
-  /** The result of `takeoverIndex`. */
+  /** The first index of the new log, which is also its first term (see `outdated-log.ts`). */
   readonly index: LogIndex
   readonly learners: readonly PeerId[]
   /** A snapshot of the state machine with all of this server's log applied, including uncommitted entries. */
   readonly data: Uint8Array
 }
 
-/** The beginning of the new log. */
+/** Builds the base of the new log in a takeover, with this server as the only voter. */
 export function takeoverBase(
   self: PeerId,
   index: LogIndex,
@@ -28,11 +28,11 @@ export function takeoverBase(
   return { index, term: term(index), configuration }
 }
 
-/** The new log takes effect once it is on disk. This server then elects itself on its next tick. */
+/** Replaces the log with a new one in which this server is the only voter. Once that is on disk, the server elects itself on its next tick. */
 export function takeOver(state: RaftState, { index, learners, data }: Takeover): void {
   assert(state.pendingSnapshot === undefined, 'no snapshot is being installed')
   state.becomeFollower(term(index), undefined)
-  // Answers to leaders and candidates of the old group have no meaning any more.
+  // Drop pending responses: they are addressed to leaders and candidates of the old group.
   state.messagesAfterPersist = []
   state.takeSnapshot({ ...takeoverBase(state.self, index, learners), data })
 }

@@ -17,7 +17,7 @@ export function startTransfer(state: RaftState, leadership: Leadership, to: Peer
   return { accepted: true }
 }
 
-/** Called when the transfer target may have caught up with the leader's log. */
+/** Sends `timeout-now` to the target of a leadership transfer, if its log has caught up with the leader's. */
 export function continueTransfer(state: RaftState, leadership: Leadership): void {
   const { transfer } = leadership
   if (transfer === undefined || transfer.isAsked) return

@@ -47,7 +47,7 @@ export class RaftWriteTracker {
       : Number.POSITIVE_INFINITY
   }
 
-  /** Whether a write should begin, or waiting messages can leave without one. */
+  /** Whether `begin` has work to do: starting a write, or releasing messages that need none. */
   get hasUpdate(): boolean {
     return this.isFree && (this.isDue || this.state.messagesAfterPersist.length > 0)
   }
@@ -68,7 +68,7 @@ export class RaftWriteTracker {
     return write
   }
 
-  /** The write under way is durable, so the messages that waited for it may leave. Returns its contents. */
+  /** Completes the pending write once it is on disk, and releases the messages that waited for it. Returns that write. */
   done(): ReadyWrite {
     assert(this.underWay !== undefined, 'writeDone() comes after a Ready with a write')
     const { write, messages } = this.underWay

@@ -20,8 +20,8 @@ import { type Fingerprint, type Ledger, sealLedger } from './ledger.ts'
 export interface Change {
   readonly operations: readonly Operation[]
   /**
-   * Called at once when the change is accepted, in the order of acceptance. Returns the fingerprints of its sections
-   * with the change included. It is not called when the change is refused, so a store updates its own state here.
+   * Called synchronously when the change is queued, and never if it is refused, so a store updates its in-memory state here. Returns the
+   * new fingerprints of the affected sections.
    */
   readonly accept: () => Partial<Readonly<Record<Section, Fingerprint>>>
   /** Called when the change is on the disk. */
@@ -31,7 +31,7 @@ export interface Change {
 interface Waiting {
   readonly operations: readonly Operation[]
   readonly fingerprints: Partial<Readonly<Record<Section, Fingerprint>>>
-  /** Absent for a deferred change. */
+  /** Settles the promise returned by `write`. `undefined` for a deferred change, which no caller awaits. */
   readonly settle: PromiseWithResolvers<void> | undefined
   readonly written: (() => void) | undefined
 }

@@ -8,7 +8,7 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
 
 function crc32c(bytes: Uint8Array): number {
   let value = -1
-  // At start every byte of the store passes through this loop, and an index is three times as fast as an iterator.
+  // Use an indexed loop, which is three times as fast as an iterator. At startup the whole store passes through here.
   for (let at = 0; at < bytes.length; at += 1)
     value = (value >>> 8) ^ (TABLE[(value ^ (bytes[at] ?? 0)) & 0xff] ?? 0)
   return (value ^ -1) >>> 0

@@ -7,14 +7,14 @@ import { statfs } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CodedError, LIMITS } from '../base/index.ts'
 
-/** In bytes. */
+/** The free and total space of a disk, in bytes. */
 export interface DiskSpace {
   readonly free: number
   readonly total: number
 }
 
 interface DiskBudgetInit {
-  /** Names the disk in errors. */
+  /** The path that identifies the disk in error messages. */
   readonly path: string
   readonly measure: () => Promise<DiskSpace>
   /** Waits between two polls of a full disk. */
@@ -29,7 +29,7 @@ interface DiskBudgetInit {
  */
 type RemoveOldest = () => Promise<number>
 
-/** Caps the reserve at this fraction of the disk, since a small disk holds only a small database. */
+/** The free-space reserve is at most this fraction of the disk, since a small disk holds only a small database. */
 const RESERVE_PART = 1 / 4
 /** The fraction of the reserve that must be free before the database retries a write. */
 const RETRY_PART = 1 / 8
@@ -37,7 +37,7 @@ const POLL_MS = 1000
 
 export class DiskBudget {
   private readonly init: DiskBudgetInit
-  /** In eviction order. */
+  /** The callbacks that delete old task output, in the order in which they are tried. */
   private readonly removers: RemoveOldest[] = []
   private making: Promise<Made> | undefined
   private madeAt = Number.NEGATIVE_INFINITY
@@ -56,15 +56,12 @@ export class DiskBudget {
     this.removers.push(removeOldest)
   }
 
-  /**
-   * Removes old output until the reserve is free.
-   * @returns whether the reserve is free. Only then may more output be written.
-   */
+  /** Deletes old task output until the disk has its free-space reserve. @returns whether that succeeded; only then may more output be written. */
   async make(): Promise<boolean> {
     return (await this.makeOnce()).isThere
   }
 
-  /** Called before a database is opened, because opening writes to several files. @throws CodedError `store.full` without `onFull`, or after `stopWaiting` */
+  /** Waits for enough free space to open the database, which writes several files. @throws CodedError `store.full` without `onFull`, or after `stopWaiting` */
   async ready(): Promise<void> {
     await this.make()
     await this.untilWritten(async () => {
@@ -72,10 +69,7 @@ export class DiskBudget {
     })
   }
 
-  /**
-   * Called before each write of the database. Checks the disk at most once a second, because other programs fill it
-   * too.
-   */
+  /** Restores the free-space reserve, which other programs may use up. Called before each database write, but checks at most once a second. */
   async keep(): Promise<void> {
     if (performance.now() - this.madeAt > POLL_MS) await this.make()
   }
@@ -124,10 +118,7 @@ export class DiskBudget {
     return { isThere: free + freed >= reserve, freed }
   }
 
-  /**
-   * Waits until there seems to be space. A quota does not show in the free space of the file system, so under a quota
-   * the write is simply tried again.
-   */
+  /** Polls until the file system reports enough free space. Quotas do not show there, so with a full quota the write is simply retried. */
   private async someSpace(): Promise<void> {
     do await (this.init.pause?.() ?? sleep(POLL_MS))
     while (!this.isClosing && !(await this.hasSome()))
@@ -137,9 +128,7 @@ export class DiskBudget {
     return isEnough(await this.space())
   }
 
-  /**
-   * When the free space is unknown, it counts as unlimited, and the writes themselves show whether the disk is full.
-   */
+  /** Measures the disk. If that fails, assumes unlimited space and relies on write errors to detect a full disk. */
   private async space(): Promise<DiskSpace> {
     return await this.init.measure().catch(() => ({ free: Number.POSITIVE_INFINITY, total: 0 }))
   }
@@ -162,7 +151,7 @@ const isEnough = ({ free, total }: DiskSpace): boolean => free >= reserveOf(tota
 
 const reserveOf = (total: number): number => Math.min(LIMITS.diskReserveBytesMax, total * RESERVE_PART)
 
-/** LevelDB reports a full disk only in the text of its errors. */
+/** Whether the error means a full disk or quota. Matches the message text, because LevelDB has no error code for that. */
 function isFull(thrown: unknown): boolean {
   if (!(thrown instanceof Error)) return false
   if (thrown instanceof CodedError && thrown.code === 'store.full') return true

@@ -25,7 +25,7 @@ export interface Engine extends RecordSource {
   close(): Promise<void>
 }
 
-/** The reading half of an engine. */
+/** The read-only part of a storage engine. */
 export interface RecordSource {
   /** The location shown in error messages. */
   readonly path: string
@@ -41,10 +41,7 @@ export interface RecordSource {
  * together with their ledgers looks like an older one; the mark shows that batches are missing.
  */
 export interface HighWaterMark {
-  /**
-   * The number that was found at open; `undefined` when there is no mark. A damaged mark is refused before the engine
-   * opens.
-   */
+  /** The batch number read from the mark when the store was opened; `undefined` if there was no mark. A corrupt mark fails the open instead. */
   readonly found: number | undefined
   /** Set when writing the mark has failed. From then on no batch may be acknowledged. */
   readonly failure: CodedError | undefined

@@ -18,7 +18,7 @@ import { decodeCheckedRecord, decodePayload, encodeCheckedRecord, type SealedRec
 
 export interface Fingerprint {
   readonly count: number
-  /** Depends on every record of the section; 0 for an empty one. */
+  /** A checksum over all records of the section; 0 if the section is empty. */
   readonly digest: number
 }
 

@@ -144,8 +144,8 @@ class LevelEngine implements Engine {
 }
 
 /**
- * LevelDB calls `fsync`, after which macOS leaves the data in the drive's cache. Node.js uses `F_FULLFSYNC`, which empties that cache,
- * whichever file it names (fcntl(2) of macOS).
+ * Flushes the drive's write cache on macOS, where LevelDB's `fsync` does not. Node.js syncs with `F_FULLFSYNC`, which flushes the whole
+ * cache whichever file it is given (fcntl(2) of macOS).
  */
 async function flushDrive(database: string): Promise<void> {
   const file = await open(join(database, 'CURRENT'), 'r')
@@ -166,9 +166,8 @@ async function openLevel(
 }
 
 /**
- * Checks that no other process has the database open; a folder that another process writes to looks damaged. LevelDB
- * takes its lock first of all. So this opens the database with `errorIfExists`, which must fail because the database
- * exists: the error shows whether the lock was free, and nothing is changed.
+ * Throws if another process has the database open, since a folder that is being written looks corrupt. Opens it with `errorIfExists`,
+ * which always fails and changes nothing. LevelDB takes its lock first, so the error shows whether the lock was free.
  */
 export async function requireDatabaseUnlocked(path: string): Promise<void> {
   try {

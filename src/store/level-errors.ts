@@ -4,10 +4,7 @@ import { CodedError } from '../base/index.ts'
 import { hasErrorCode, readErrorMessage } from './file-errors.ts'
 import { corruptStoreError } from './record.ts'
 
-/**
- * `level` reports every failure to lock as `LEVEL_LOCKED`. These texts mean that another process holds the lock
- * (`EAGAIN`, and `EACCES` in POSIX), or that this process does.
- */
+/** Matches lock errors that mean the lock is held by another process (`EAGAIN`, `EACCES`) or this one. `level` calls every lock failure `LEVEL_LOCKED`. */
 const HELD = /temporarily unavailable|Permission denied|already held by process|being used by another process/
 
 export function translateLevelOpenError(path: string, thrown: unknown): CodedError {
@@ -17,8 +14,7 @@ export function translateLevelOpenError(path: string, thrown: unknown): CodedErr
     return HELD.test(reason)
       ? new CodedError('store.in_use', { path }, { cause: thrown })
       : new CodedError('store.no_locks', { path, reason }, { cause: thrown })
-  // If a file is missing that CURRENT or the manifest names, the store is damaged, however LevelDB classifies the
-  // error.
+  // A missing file that CURRENT or the manifest refers to means corruption, even if LevelDB reports another kind of error.
   const damaged = hasErrorCode(cause, 'LEVEL_CORRUPTION') || /No such file/.test(reason)
   if (damaged) return corruptStoreError(path, reason, thrown)
   return new CodedError('store.write_failed', { path, reason }, { cause: thrown })

@@ -19,21 +19,19 @@ const LOG_NAME = /^(\d{6,})\.log$/
 export async function hasDatabase(path: string): Promise<boolean> {
   const names = await namesIn(path)
   if (names.includes('CURRENT')) return true
-  // LevelDB would treat the folder as a new database and delete the tables in it.
+  // Data files without CURRENT mean corruption. LevelDB would instead create a new database here and delete the tables.
   if (names.some((name) => /\.(ldb|sst|log)$/.test(name)))
     throw corruptStoreError(path, 'the file CURRENT is missing')
   return false
 }
 
-/** Removes a database and its mark, as if there had never been one. No process may have it open. */
+/** Deletes a database folder and its high-water mark file. No process may have the database open. */
 export async function removeStores(path: string): Promise<void> {
   await rm(path, { recursive: true, force: true })
   await rm(highWaterMarkPath(path), { force: true })
 }
 
-/**
- * Receives the contents of a folder part by part. Their order does not matter, because LevelDB numbers every change.
- */
+/** Receives each table block and log batch of a LevelDB folder. Their order is irrelevant, because every change has a sequence number. */
 interface FolderVisitor {
   readonly block: (block: Buffer) => void
   readonly batch: (batch: Buffer) => void

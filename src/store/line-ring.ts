@@ -27,7 +27,7 @@ const FILE_MODE = 0o600
 const FOLDER_MODE = 0o700
 
 interface LineRingInit {
-  /** The folder of all rings of this kind; created when it is absent. */
+  /** The folder that holds the log files. Created if missing. */
   readonly folder: string
   readonly name: string
   /** The minimum number of lines that are kept. */
@@ -40,14 +40,14 @@ interface Found {
   readonly lines: readonly string[]
   /** The number of lines in the file, damaged ones included. */
   readonly count: number
-  /** The file ends within a line. */
+  /** True if the file's last line is incomplete, as after an interrupted write. */
   readonly isTorn: boolean
 }
 
 const NOTHING: Found = { lines: [], count: 0, isTorn: false }
 
 export class LineRing {
-  /** The lines that were there at open, oldest first: at most the `linesMax` newest ones. */
+  /** The lines read from disk when the ring was opened, oldest first. Limited to the newest `linesMax`. */
   readonly found: readonly string[]
   private readonly current: string
   private readonly old: string
@@ -65,7 +65,7 @@ export class LineRing {
     this.isTorn = current.isTorn
   }
 
-  /** Never fails: parts that cannot be read are reported and left out. */
+  /** Opens the ring and reads its lines. Never throws: unreadable parts are reported to `onDamage` and skipped. */
   static async open({ folder, name, linesMax, onDamage }: LineRingInit): Promise<LineRing> {
     try {
       await mkdir(folder, { recursive: true, mode: FOLDER_MODE })
@@ -78,8 +78,8 @@ export class LineRing {
   }
 
   /**
-   * Hands the lines to the operating system. They must not contain line feeds. Only one call at a time.
-   * @throws CodedError `store.write_failed`; then some of the lines may be kept, and the next call tries again.
+   * Appends lines without syncing. They must not contain line feeds, and calls must not overlap.
+   * @throws CodedError `store.write_failed`; some lines may have been written, and the next call tries the file again.
    */
   async append(lines: readonly string[]): Promise<void> {
     const text = lines.map((line) => `${checkOf(line)} ${line}\n`).join('')

@@ -21,7 +21,7 @@ const FIRST = 2
 const LAST = 4
 
 interface LogContents {
-  /** The data of the batches before the damage or the end, without an unfinished one. */
+  /** The complete write batches, up to the first corruption or the end of the file. */
   readonly batches: readonly Buffer[]
   readonly damage: string | undefined
 }

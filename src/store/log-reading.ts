@@ -46,12 +46,12 @@ export interface EntryRun {
 
 interface LogReading {
   readonly base: StoredBase
-  /** The fingerprint in the ledger: the last index, and the checksum of the last run. */
+  /** The expected end of the log according to the ledger: the last index, and the checksum of the last run of entries. */
   readonly expected: Fingerprint | undefined
-  /** Called before the entries of a run. */
+  /** Called for each stored run of entries, before `visit` is called for its entries. */
   readonly visitRun?: (run: EntryRun) => void
   readonly visit: (entry: Entry) => void
-  /** Called with the first index of each run that is still on the disk and holds no entry after the base. */
+  /** Called with the first index of each run that has been compacted away but is not deleted from disk yet. */
   readonly visitObsolete?: (first: LogIndex) => void
   readonly onDamage: OnDamage
 }
@@ -93,7 +93,7 @@ class LogWalk {
     this.link = reading.base.check
   }
 
-  /** @param end the index before the next run; `undefined` when there is none. */
+  /** Validates one stored run and visits its entries. @param end the last index before the next run; `undefined` for the final run. */
   pass(run: RawRun, end: number | undefined): void {
     const { base, expected, onDamage, visitObsolete } = this.reading
     const { first } = run
@@ -109,7 +109,7 @@ class LogWalk {
       this.show(run, spanOf(first, until), previous, end)
       isSound = true
     })
-    // The length of a damaged run is unknown. The error that was reported covers every entry up to the next run.
+    // Skip ahead to the next run. The damaged run's length is unknown, and the reported error already covers that whole range.
     if (!isSound) this.last = until
   }
 
@@ -130,7 +130,7 @@ class LogWalk {
     const record = decodeCheckedRecord(path, what, key, value)
     const { previous, entries } = decodeEntryRun(path, what, record)
     if (first + entries.length <= base.index + 1) {
-      // The run was compacted, and the run that should follow it is missing.
+      // All entries of this run are compacted, so it is obsolete. Reaching this point means that the run after it is missing.
       this.link = link
       return visitObsolete?.(first)
     }

@@ -24,7 +24,7 @@ import {
 
 type EntryKind = Entry['kind']
 
-/** `check` is the checksum that the first run after the base links to; 0 when a snapshot has replaced the log. */
+/** The log base as stored on disk. `check` is the checksum that the first run after it links to, or 0 after a snapshot replaced the log. */
 export interface StoredBase extends LogBase {
   readonly check: number
 }
@@ -62,7 +62,7 @@ const baseSchema = z.strictObject({
 })
 
 const KINDS = ['empty', 'command', 'configuration'] as const satisfies readonly EntryKind[]
-/** A run begins with the checksum of the previous run. */
+/** The size of the previous run's checksum, with which each run of entries starts. */
 const CHECK_BYTES = 4
 /** The size of an entry's term (8) and kind (1). */
 const FIELDS_BYTES = 9

@@ -23,7 +23,7 @@ import { hasErrorCode, writeFailedError } from './file-errors.ts'
 import { corruptStoreError, throwIfPermissionDenied } from './record.ts'
 
 const SLOTS = 3
-/** The largest unit that a disk writes, and so the largest part that a crash can tear. */
+/** The size of one slot in the mark file. Equals the largest disk block, so that a torn write damages only one slot. */
 const SLOT_BYTES = 4096
 const MAGIC = Buffer.from('populi~1')
 /** magic (8) · number (8) · CRC-32 of both (4) · 12 unused */
@@ -31,9 +31,9 @@ const COPY_BYTES = 32
 const COPIES = 2
 
 interface MarkContents {
-  /** The highest number in the slots; `undefined` when none can be read. */
+  /** The highest batch number in any slot, or `undefined` if no slot is readable. */
   readonly count: number | undefined
-  /** The copies that cannot be read. A crash can leave one slot in this state. */
+  /** Describes each unreadable copy of the batch number. A crash alone can leave one slot unreadable. */
   readonly damage: readonly string[]
 }
 
@@ -78,7 +78,7 @@ export class MarkFile implements HighWaterMark {
   failure: CodedError | undefined
   private readonly path: string
   private file: FileHandle | undefined
-  /** The slot into which acknowledgements are written now. */
+  /** The slot that new batch numbers are written to. Rotates with every sync. */
   private slot = 0
   private newest = 0
   private written = 0
@@ -95,10 +95,7 @@ export class MarkFile implements HighWaterMark {
     this.found = found
   }
 
-  /**
-   * Writes all slots to a new file and renames it, so that after a crash either the new mark or the old one is there as
-   * a whole.
-   */
+  /** Creates the mark file with `batch` in every slot. Writes a new file and renames it, so a crash leaves either the old or the new mark intact. */
   async start(batch: number): Promise<void> {
     const fresh = `${this.path}.new`
     const slot = Buffer.alloc(SLOT_BYTES)
@@ -144,7 +141,7 @@ export class MarkFile implements HighWaterMark {
     await file?.close()
   }
 
-  /** Starts a write or a sync when it is due. At most one of each is under way, never in the same slot. */
+  /** Starts the next write or sync of the mark, if due. At most one of each runs at a time, and never on the same slot. */
   private proceed(): void {
     const { file } = this
     if (file === undefined || this.failure !== undefined) return

@@ -3,7 +3,7 @@ import type { RecordSet } from './record-set.ts'
 
 /** Small named values of this node, such as its incarnation number and its address table. All are held in memory. */
 export interface MetaStore {
-  /** The value of the last `put` that resolved. */
+  /** Returns the stored value. A `put` becomes visible only once it has resolved. */
   get(key: string): Uint8Array | undefined
   /** Resolves when the value has reached the disk. @throws CodedError `store.write_failed` */
   put(key: string, value: Uint8Array): Promise<void>

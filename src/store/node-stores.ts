@@ -29,9 +29,7 @@ export interface NodeStores {
   readonly state: StateStore
   readonly submitterJournal: JournalStore
   readonly workerJournal: JournalStore
-  /**
-   * Files beside the database. They have their own size limits, and damage in them does not keep a node from starting.
-   */
+  /** Task output logs, kept as files outside the database. They have their own size limits, and corruption in them does not prevent startup. */
   readonly outputs: { readonly submitter: OutputLogs; readonly worker: OutputLogs }
   readonly meta: ListedMetaStore
   readonly rejoin: Rejoin
@@ -53,14 +51,13 @@ interface SnapshotWrite {
   readonly records: ReadonlyMap<string, Uint8Array>
 }
 
-/** The rejoin of a node whose store has lost votes or entries. While it is pending, nothing can be appended to the log. */
+/** Tracks whether the node must rejoin the Raft group because its store lost votes or entries. Log appends are forbidden until it has. */
 interface Rejoin {
-  /** `undefined` when nothing is pending. */
+  /** Why the node must rejoin, or `undefined` if it need not. */
   readonly reason: RejoinReason | undefined
   readonly isPending: boolean
   /**
-   * Records that this store is older than what its peers remember of the node. Must not run while an append is under
-   * way.
+   * Marks a rejoin as pending because peers have shown that this store was rolled back. Must not run during an append.
    * @throws CodedError `store.write_failed`
    */
   begin(): Promise<void>
@@ -118,13 +115,13 @@ export async function openOutputs(
 
 type Ends<Value> = { readonly [End in 'submitter' | 'worker']: Value }
 
-/** Reads only the names and sizes of the files. */
+/** Opens the submitter's and the worker's output logs. Reads only file names and sizes, not contents. */
 export async function openOutputLogs(
   files: Ends<OutputFiles>,
   space: DiskBudget,
   onProblem: OpenOptions['onProblem'],
 ): Promise<Ends<SegmentedLogs>> {
-  // The submitter's output is kept only for later reading, so it is evicted first. The worker's output still has to be sent.
+  // Open the submitter's logs first, so that a full disk evicts them first. They are only for later reading; the worker's still have to be sent.
   const submitter = await SegmentedLogs.open({ files: files.submitter, space, onProblem })
   const worker = await SegmentedLogs.open({ files: files.worker, space, onProblem })
   return { submitter, worker }

@@ -13,13 +13,13 @@ export interface OutputFile {
   readonly bytes: number
 }
 
-/** Writing calls throw CodedError `store.write_failed`, reading ones `store.unreadable`. */
+/** File access for output logs. Methods that write throw CodedError `store.write_failed`; those that read throw `store.unreadable`. */
 export interface OutputFiles {
   /** The location shown in error messages. */
   readonly path: string
-  /** Sorted by the time of the last write, the newest last. */
+  /** Lists the files, least recently written first. */
   list(): Promise<readonly OutputFile[]>
-  /** Creates an empty file, or empties an existing one. The name is durable with the first write. */
+  /** Creates an empty file or truncates an existing one. The directory entry is synced with the first `write`. */
   create(name: string): Promise<void>
   /**
    * Resolves when the bytes and the file's name are durable. After a failure the contents after `position` are unknown.
@@ -29,7 +29,7 @@ export interface OutputFiles {
   read(name: string, position: number, bytesMax: number): Promise<Buffer>
   /** Cuts the file to its first `bytes`. Durable with the next write. */
   truncate(name: string, bytes: number): Promise<void>
-  /** Has no effect when there is no such file. After a crash the file may be there again. */
+  /** Deletes the file if it exists. The deletion is not synced, so the file may reappear after a crash. */
   remove(name: string): Promise<void>
   close(): Promise<void>
 }
@@ -44,12 +44,12 @@ interface Handle {
   isRemoved: boolean
 }
 
-/** The folder is created with its first file. The `LIMITS.outputOpenFilesMax` most recently used files stay open. */
+/** Stores output files in a folder, which is created with the first file. Keeps the `LIMITS.outputOpenFilesMax` most recently used files open. */
 export class OutputFolder implements OutputFiles {
   readonly path: string
-  /** Least recently used first. */
+  /** The open file handles by name, least recently used first. */
   private readonly handles = new Map<string, Handle>()
-  /** New files whose names may be lost in a crash, because the folder was not synced since. */
+  /** New files whose directory entries have not been synced yet, and could be lost in a crash. */
   private readonly unnamed = new Set<string>()
   private made: Promise<void> | undefined
   private syncing: Promise<void> = Promise.resolve()
@@ -154,7 +154,7 @@ export class OutputFolder implements OutputFiles {
     try {
       return await work(await handle.file)
     } catch (cause) {
-      // A file that could not be opened or used is opened again by the next call.
+      // Drop the cached handle after any error, so that the next call reopens the file.
       if (this.handles.get(name) === handle) this.handles.delete(name)
       handle.isRemoved = true
       throw cause
@@ -174,7 +174,7 @@ export class OutputFolder implements OutputFiles {
     }
   }
 
-  /** Creates the folder and makes its name durable, together with the parent folders that may be new. */
+  /** Creates the folder and syncs its parent folders, which may be new too, so that the path survives a crash. */
   private make(): Promise<void> {
     this.made ??= (async () => {
       await mkdir(this.path, { recursive: true, mode: FOLDER_MODE })
@@ -223,6 +223,6 @@ async function writeAll(file: FileHandle, position: number, parts: readonly Uint
 }
 
 async function closeIgnoringErrors({ file }: Handle): Promise<void> {
-  // All written data was synced, and a file that could not be opened need not be closed.
+  // Errors are safe to ignore: all data is already synced, and a file that failed to open needs no closing.
   await file.then((opened) => opened.close()).catch(() => undefined)
 }

@@ -20,7 +20,7 @@ import { type Segment, SegmentReader } from './segment-reader.ts'
 export interface OutputBounds {
   /** How many of the newest bytes each log keeps. */
   readonly logBytesMax: number
-  /** The size of the files of all logs together. */
+  /** The limit on the combined file size of all logs. */
   readonly logsBytesMax: number
   /** A new segment is started when the current one reaches this size. */
   readonly segmentBytes: number
@@ -30,11 +30,11 @@ interface SegmentedLogInit {
   readonly files: OutputFiles
   readonly bounds: OutputBounds
   readonly nameOf: (begin: number) => string
-  /** Oldest first. */
+  /** The log's existing segment files, oldest first. */
   readonly found: Segment[]
   /** Called when the files of this log have grown by this many bytes (negative: shrunk). */
   readonly grown: (bytes: number) => void
-  /** Called before each write. @returns whether there is space for it */
+  /** Frees disk space before each write. @returns whether there is enough space to write. */
   readonly makeSpace: () => Promise<boolean>
   /** Receives an error when a file could not be read, written or removed. */
   readonly onProblem: (error: unknown) => void
@@ -48,11 +48,11 @@ type Waiting = Next & { readonly settle: PromiseWithResolvers<boolean> }
 export class SegmentedLog implements OutputLog {
   private readonly init: SegmentedLogInit
   private readonly reader: SegmentReader
-  /** Oldest first; empty before the first append. */
+  /** The log's segment files, oldest first. Empty before the first append. */
   private readonly segments: Segment[]
   /** Offset of the next byte. */
   private next = 0
-  /** Where the newest segment ends. The bytes between this and `next` are missing. */
+  /** The output offset at which the newest segment ends. If it is below `next`, the bytes in between were dropped. */
   private written = 0
   private readonly waiting: Waiting[] = []
   private waitingBytes = 0
@@ -61,7 +61,7 @@ export class SegmentedLog implements OutputLog {
   private isTorn = false
   private isFailing = false
   private isRemoved = false
-  /** Runs writes, and everything that must not run during a write, one after the other. */
+  /** A promise chain used as a mutex. It serialises writes and the operations that must not overlap a write. */
   private turn: Promise<void> = Promise.resolve()
   private opened: Promise<void> | undefined
 
@@ -75,7 +75,7 @@ export class SegmentedLog implements OutputLog {
     return this.segments[0]?.begin ?? this.next
   }
 
-  /** Does not count appends that are under way. */
+  /** The offset after the last byte of output. Appends still in progress are not counted. */
   get end(): number {
     return this.next
   }
@@ -92,7 +92,7 @@ export class SegmentedLog implements OutputLog {
 
   append(stream: OutputPiece['stream'], chunk: Uint8Array): Promise<boolean> {
     const bytes = this.waitingBytes + chunk.length
-    // When a command prints much faster than the disk writes, this output is lost, as on a full disk.
+    // Drop the chunk and record a gap if the write queue is full, because the command prints much faster than the disk can write.
     if (bytes > LIMITS.storeQueueBytesMax) return this.skip(chunk.length).then(() => false)
     this.waitingBytes = bytes
     return this.enqueue({ stream, chunk })
@@ -109,7 +109,7 @@ export class SegmentedLog implements OutputLog {
     while (space > 0 && at < this.written) {
       const next = this.segments.findIndex(({ begin }) => begin > at)
       const segment = this.segments.at(next === -1 ? -1 : next - 1)
-      // The segments up to `at` were removed during the read.
+      // The segment containing `at` was evicted during this read, so skip to the new start of the log.
       if (segment === undefined || segment.begin > at) {
         at = Math.max(at, this.begin)
         continue
@@ -144,7 +144,7 @@ export class SegmentedLog implements OutputLog {
     await this.ready()
     return await this.exclusively(async () => {
       if (this.segments.length !== 1 || this.segments[0]?.bytes === 0) return 0
-      // If the disk is too full even for an empty file, freeing space matters more than preserving the offset.
+      // Add an empty segment to preserve the end offset. Ignore failure: on a completely full disk, freeing space matters more.
       await this.addSegment()
         .then(({ name }) => this.init.files.write(name, 0, []))
         .catch(() => undefined)
@@ -178,7 +178,7 @@ export class SegmentedLog implements OutputLog {
   }
 
   private async drain(): Promise<void> {
-    // Chunks that are appended in the same turn of the event loop go into the same write.
+    // Yield once, so that chunks appended in the same event loop iteration share one write.
     await Promise.resolve()
     while (this.waiting.length > 0) {
       // Must run outside `exclusively`: freeing space may evict output of this log, which takes the same lock.
@@ -217,7 +217,7 @@ export class SegmentedLog implements OutputLog {
     return group
   }
 
-  /** @returns whether the disk accepted the output. A failure is reported once, until a write succeeds again. */
+  /** Writes the chunks, reporting only the first of consecutive failures. @returns whether the write succeeded. */
   private async keep(group: readonly StreamChunk[]): Promise<boolean> {
     try {
       await this.write(group)
@@ -242,7 +242,7 @@ export class SegmentedLog implements OutputLog {
     try {
       await files.write(segment.name, segment.bytes, parts)
     } catch (thrown) {
-      // A partial write would occupy space that no limit counts, and would be read as output after a restart.
+      // Truncate the partial write. It would otherwise use space that no limit counts, and be read as output after a restart.
       await files.truncate(segment.name, segment.bytes).catch(() => undefined)
       throw thrown
     }
@@ -253,10 +253,7 @@ export class SegmentedLog implements OutputLog {
     while (this.segments.length > LIMITS.outputLogSegmentsMax) await this.dropOldest()
   }
 
-  /**
-   * Begins a new segment. It replaces an empty one that a failed write left behind. Its file is durable with the first
-   * write.
-   */
+  /** Starts a new segment file, replacing an empty one left by a failed write. The file becomes durable with its first write. */
   private async addSegment(): Promise<Segment> {
     const segment: Segment = { name: this.init.nameOf(this.next), begin: this.next, bytes: 0 }
     await this.init.files.create(segment.name)
@@ -300,7 +297,7 @@ export class SegmentedLog implements OutputLog {
       this.next += outputBytes
       this.isTorn = true
     } catch (thrown) {
-      // The file stays on the disk for a later start that may be able to read it.
+      // Skip the unreadable segment but keep its file, in case it can be read after the next restart.
       this.segments.pop()
       this.init.onProblem(thrown)
     }

@@ -17,7 +17,7 @@ import type { Segment } from './segment-reader.ts'
 interface OutputLogsInit {
   readonly files: OutputFiles
   readonly bounds?: Partial<OutputBounds>
-  /** The space on the disk of `files`, which the database uses as well. */
+  /** Manages the free space of the disk that holds `files`, which is shared with the database. */
   readonly space?: DiskBudget
   /** Receives an error when a file could not be read, written or removed. */
   readonly onProblem?: ((error: unknown) => void) | undefined
@@ -28,9 +28,9 @@ const BOUNDS: OutputBounds = {
   logsBytesMax: LIMITS.outputLogsBytesMax,
   segmentBytes: LIMITS.outputSegmentBytesMax,
 }
-/** File systems accept names of 255 characters; the rest is for the offset. */
+/** The maximum length of an escaped log key. Leaves space for the offset suffix within the file name limit of 255 characters. */
 const NAME_CHARS_MAX = 220
-/** Digits of the largest offset, so that names sort like numbers. */
+/** Offsets in file names are zero-padded to this many digits, so that the names sort numerically. */
 const OFFSET_DIGITS = 16
 const NAME = /^(.+)\.(\d{16})\.out$/
 
@@ -39,7 +39,7 @@ export class SegmentedLogs implements OutputLogs {
   private readonly bounds: OutputBounds
   private readonly space: DiskBudget | undefined
   private readonly onProblem: (error: unknown) => void
-  /** Sorted by the last write, the oldest first. */
+  /** The logs by key, least recently written first, which is the eviction order. */
   private readonly logs = new Map<string, SegmentedLog>()
   private readonly removing = new Map<string, Promise<void>>()
   private bytes = 0
@@ -61,7 +61,7 @@ export class SegmentedLogs implements OutputLogs {
   }
 
   async open(key: string): Promise<OutputLog> {
-    // A new log of this key uses the same file names, so the removal of the old one has to end first.
+    // Wait for a pending removal of this key, because the new log would reuse the same file names.
     await this.removing.get(key)
     const log = this.logs.get(key) ?? this.add(key, [])
     await log.ready()
@@ -96,7 +96,7 @@ export class SegmentedLogs implements OutputLogs {
       const key = unescaped(fileName)
       const segments = found.get(key) ?? []
       segments.push({ name, begin: Number(offset), bytes })
-      // The files are sorted by their last write, so this log moves to the end.
+      // Re-insert the key, so that the logs end up ordered by their last write, like the file listing.
       found.delete(key)
       found.set(key, segments)
       this.bytes += bytes
@@ -132,7 +132,7 @@ export class SegmentedLogs implements OutputLogs {
     if (this.logs.get(key) !== log) return
     this.logs.delete(key)
     this.logs.set(key, log)
-    // This runs in the background, because it changes other logs, and an append to this one need not wait for it.
+    // Evict old output in the background. That affects other logs, so the current append need not wait for it.
     if (this.bytes > this.bounds.logsBytesMax)
       this.reclaiming ??= this.reclaim()
         .catch(this.onProblem)
@@ -155,7 +155,7 @@ export class SegmentedLogs implements OutputLogs {
   }
 }
 
-/** Upper-case letters are escaped as well, because some file systems do not distinguish them from lower case. */
+/** Percent-encodes a log key for use as a file name. Encodes upper-case letters too, because some file systems ignore case. */
 function escaped(key: string): string {
   return Array.from(Buffer.from(key), (byte) => {
     const character = String.fromCharCode(byte)

@@ -53,10 +53,10 @@ export class RaftLog implements LogStore {
   private readonly bases: RecordSet
   private hardState: HardState | undefined
   private base: StoredBase = NEVER_COMPACTED
-  /** The runs that hold entries after the base. The first one may begin before it. */
+  /** The stored runs (records of consecutive entries) that are not fully compacted. The first may start before the log's base. */
   private readonly runs: EntryRun[] = []
   private last = 0
-  /** The lowest index under which a run may still be stored. */
+  /** The lowest index at which a run may still exist on disk. Background deletion of compacted runs starts here. */
   private lowest = 1
   /** The entries read by `open`, cached until the first `load` or change. */
   private opened: Entry[] | undefined = []
@@ -95,7 +95,7 @@ export class RaftLog implements LogStore {
     if (base.index <= this.base.index) return
     assert(base.index <= this.init.appliedIndex(), 'the state machine has what the log drops')
     assert(base.index <= this.last, 'only what the log has is dropped')
-    // The run that holds the next entry stays, if there is one.
+    // Count the runs to drop: all before the one that holds the first entry after the new base, or all if there is no such entry.
     const dropped = base.index === this.last ? this.runs.length : this.runsBefore(base.index + 2) - 1
     const next = this.runs[dropped]
     const check = next?.previous ?? present(this.runs.at(-1), 'the last run').check
@@ -112,11 +112,11 @@ export class RaftLog implements LogStore {
     })
   }
 
-  /** Replaces the whole log by `base`, the position of a snapshot. */
+  /** Builds the store change that discards the whole log and restarts it at `base`, the position of a snapshot. */
   restart(hardState: HardState, base: LogBase): Change {
     assert(base.index >= this.base.index, 'a snapshot does not go back behind a compaction')
     const moved = this.moveBase({ ...base, check: EMPTY_FINGERPRINT.digest })
-    // Runs that end before the base are removed in the background instead.
+    // Delete only the runs that reach past the new base in this batch. Earlier runs are deleted in the background.
     const removed = this.runs
       .slice(Math.max(0, this.runsBefore(base.index + 2) - 1))
       .map(({ first }) => removal(first))

@@ -23,11 +23,11 @@ import type { NamedSection } from './section-reader.ts'
 import { checkStores, readIntactRecords, type StoreReport, tryReadStoreHead } from './store-check.ts'
 
 export interface RebuildReport {
-  /** Where the old store lies now; `undefined` when there was none. */
+  /** The path to which the damaged store was moved, or `undefined` if there was no store. */
   readonly movedTo: string | undefined
-  /** The new store. */
+  /** The result of checking the rebuilt store. */
   readonly store: StoreReport
-  /** Every part that should have been kept but could not be read, as text. */
+  /** One message for each part of the old store that could not be salvaged. */
   readonly lost: readonly string[]
 }
 
@@ -99,10 +99,7 @@ async function fill(journal: JournalStore, records: ReadonlyMap<string, Uint8Arr
     await journal.write(writes.slice(at, at + CHUNK_RECORDS))
 }
 
-/**
- * Moves the mark first. If a crash separates the two, both halves are refused: a database without its mark, and a mark
- * without its database.
- */
+/** Renames the damaged store aside, its high-water mark first. A crash in between is safe: neither half can be opened without the other. */
 async function moveAway(path: string): Promise<string | undefined> {
   let number = 1
   while ((await exists(damaged(path, number))) || (await exists(highWaterMarkPath(damaged(path, number)))))

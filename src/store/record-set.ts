@@ -13,7 +13,7 @@ import type { Fingerprint, Ledger } from './ledger.ts'
 import { encodeCheckedRecord, throwOnDamage } from './record.ts'
 import { mixBits, type NamedSection, readSection } from './section-reader.ts'
 
-/** `value: undefined` removes the record. */
+/** A write to one named record. An `undefined` value deletes the record. */
 export interface NamedChange {
   readonly name: string
   readonly value: Uint8Array | undefined

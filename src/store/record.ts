@@ -31,7 +31,7 @@ export interface SealedRecord {
   readonly check: number
 }
 
-/** A record under construction. The key goes to the front, the payload to `payloadAt`. */
+/** A buffer for building a checksummed record. Write the key at offset 0 and the payload at `payloadAt`, then call `seal`. */
 export class RecordDraft {
   readonly bytes: Buffer
   readonly payloadAt: number
@@ -74,7 +74,7 @@ export function decodeCheckedRecord(
   const view = new DataView(value.buffer, value.byteOffset)
   const version = view.getUint8(0)
   const check = view.getUint32(1)
-  // The payload is a plain `Uint8Array`, because `slice` of a Buffer, which LevelDB returns, does not copy.
+  // Return a plain `Uint8Array`, not LevelDB's Buffer, so that `slice` on the payload makes a copy as callers expect.
   const payload = new Uint8Array(value.buffer, value.byteOffset + HEADER_BYTES, value.length - HEADER_BYTES)
   if (check !== crc32(payload, crc32(Uint8Array.of(version), crc32(key)))) throw corruptStoreError(path, what)
   if (version !== 1 && version !== 2 && version !== 3)
@@ -103,7 +103,7 @@ export const throwOnDamage: OnDamage = (damage) => {
   throw damage
 }
 
-/** Runs `read` and passes its operating error to `onDamage`. @throws every other error */
+/** Runs `read` and passes any `CodedError` to `onDamage`. @throws every other error */
 export function catchStoreDamage(onDamage: OnDamage, read: () => void): void {
   try {
     read()
@@ -113,10 +113,7 @@ export function catchStoreDamage(onDamage: OnDamage, read: () => void): void {
   }
 }
 
-/**
- * A missing permission says nothing about the contents of a file, so it is not reported as damage. @throws CodedError
- * `store.unreadable`
- */
+/** Reports a permission error as such, so that it is not mistaken for corruption. @throws CodedError `store.unreadable` */
 export function throwIfPermissionDenied(path: string, cause: unknown): void {
   const code = cause instanceof Error && 'code' in cause ? cause.code : undefined
   if (code === 'EACCES' || code === 'EPERM')

@@ -11,10 +11,7 @@ export type RejoinReason = 'lost' | 'older'
 
 const OLDER = new TextEncoder().encode('older' satisfies RejoinReason)
 
-/**
- * Records on the disk that this store has forgotten votes or entries. The node may not take part until the group has
- * removed it from its configuration, even after a restart.
- */
+/** A persisted flag that this store has lost votes or entries. Until the Raft group has removed the node, it may not take part, even after a restart. */
 export class RejoinMarker {
   private readonly records: RecordSet
   reason: RejoinReason | undefined
@@ -31,7 +28,7 @@ export class RejoinMarker {
     return new RejoinMarker(records, marker && (marker.length === 0 ? 'lost' : 'older'))
   }
 
-  /** `undefined` clears the marker. */
+  /** Builds the store change that sets the rejoin marker, or clears it if `reason` is `undefined`. */
   set(reason: RejoinReason | undefined): Change {
     const value = reason && (reason === 'older' ? OLDER : new Uint8Array())
     const change = this.records.change([{ name: '', value }])

@@ -40,7 +40,7 @@ export class StateRecords implements StateStore {
     return state
   }
 
-  /** Includes deferred commits that are not on the disk yet. */
+  /** The index of the last applied log entry, including deferred commits that are not on disk yet. */
   get appliedIndex(): LogIndex {
     return this.index
   }

@@ -15,7 +15,7 @@ import { type NamedSection, readSection } from './section-reader.ts'
 import { decodeApplied } from './state-records.ts'
 import { checkHighWaterMark, readStoreHead, type StoreHead } from './store-head.ts'
 
-/** Fields that cannot be read are absent. */
+/** The result of checking a store. Fields that could not be read are absent. */
 export interface StoreReport {
   readonly path: string
   /** The size of all files of the database. */
@@ -96,7 +96,7 @@ export async function readIntactRecords(
   return records
 }
 
-/** Returns `undefined` when the head cannot be read, which is reported as damage. */
+/** Reads the store's format version and ledger. If they are unreadable, reports that to `onDamage` and returns `undefined`. */
 export async function tryReadStoreHead(
   snapshot: LevelSnapshot,
   mark: number | undefined,
@@ -169,7 +169,7 @@ function configurationIn(bytes: Uint8Array | undefined): Partial<LogReport> {
   try {
     return bytes === undefined ? {} : { configuration: decodeConfiguration(bytes) }
   } catch (thrown) {
-    // The checksum is valid, so this is not store damage. The Raft core validates the contents when the node starts.
+    // Omit a configuration that cannot be decoded. Its checksum is valid, so it is not store corruption; the Raft core validates it at startup.
     if (thrown instanceof CodedError) return {}
     throw thrown
   }

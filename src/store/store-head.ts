@@ -23,7 +23,7 @@ export interface StoreHead {
   readonly ledger: Ledger
 }
 
-/** Returns `undefined` when the store is empty. @throws CodedError `store.version`, `store.corrupt` */
+/** Reads the store's format version and ledger; `undefined` if the store is empty. @throws CodedError `store.version`, `store.corrupt` */
 export async function readStoreHead(source: RecordSource): Promise<StoreHead | undefined> {
   const { path } = source
   let format: number | undefined
@@ -45,8 +45,8 @@ export async function readStoreHead(source: RecordSource): Promise<StoreHead | u
 }
 
 /**
- * A crash can leave the mark behind the ledger. A mark ahead of the ledger means that acknowledged batches are missing.
- * @param mark as it was found, `undefined` when there is none.
+ * Checks that no acknowledged batch is missing: the high-water mark may lag the ledger after a crash, but must never be ahead of it.
+ * @param mark the batch number in the mark file, if there is one.
  * @throws CodedError `store.lost_batches`, `store.corrupt`
  */
 export function checkHighWaterMark(

@@ -76,7 +76,7 @@ function isWhole(body: Buffer, { offset, size }: Handle): boolean {
   return body.readUInt32LE(crcAt) === maskedCrc32c(body.subarray(offset, crcAt))
 }
 
-/** The handles that a block holds as values; `undefined` if the block fails its checksum or cannot be parsed. */
+/** Reads the block locations listed in an index block. Returns `undefined` if that block fails its checksum or cannot be parsed. */
 function handlesIn(body: Buffer, block: Handle): readonly Handle[] | undefined {
   const entries = isWhole(body, block) ? readBlock(contentsOf(body, block)) : undefined
   const handles: Handle[] = []

@@ -1,7 +1,7 @@
 /** How the attempts of one task are told apart: in messages, in both journals, and in the names of executions and results. */
 import type { LeaseId } from '../base/index.ts'
 
-/** An attempt has a lease, a serial number, or neither: an attached task that is not bound may run once at its submitter without a lease. */
+/** Identifies an attempt by lease id or serial number. Both are absent for an attached, unbound task's single unleased run on its submitter. */
 export interface AttemptName {
   readonly leaseId?: LeaseId | undefined
   /** The number of a bound attempt that began without a lease. */

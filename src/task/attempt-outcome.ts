@@ -33,10 +33,7 @@ interface OutcomeParts {
 
 export class AttemptOutcome {
   private readonly parts: OutcomeParts
-  /**
-   * The submitter was restarted, so nothing reads the output of its attached tasks any more. An attached task that its worker stopped
-   * with `submitter-lost` is then not restarted.
-   */
+  /** True after a submitter restart, when attached tasks have lost their client. Such a task is not rerun after a `submitter-lost` stop. */
   private wasRestarted = false
 
   constructor(parts: OutcomeParts) {
@@ -47,7 +44,7 @@ export class AttemptOutcome {
     this.wasRestarted = true
   }
 
-  /** @returns whether the result counted. A result does not count when its attempt was given up before it arrived. */
+  /** Applies a worker's result to the task. @returns false if the result was ignored because its attempt had already been given up. */
   take(result: TaskResultMessage): boolean {
     const { recorder, attempt } = this.parts
     const { outcome } = result
@@ -73,7 +70,7 @@ export class AttemptOutcome {
     return true
   }
 
-  /** How long ago a late-reported attempt ended. The message may itself have been delayed by a sleep, so the recorded start is used too. */
+  /** How long ago the attempt ended, or `undefined` if just now. Also checks start plus run time, as a sleep may have delayed the message itself. */
   private ageOf({ ended_ago_ms: toldMs = 0, outcome: { ranMs } }: TaskResultMessage): number | undefined {
     const { recorder, attempt } = this.parts
     const start = attempt.current.started
@@ -141,7 +138,7 @@ export class AttemptOutcome {
     return hasEndlessAttempts(record) && isOwnEnd && quiet && !record.cancelRequested
   }
 
-  /** The worker considers the outcome final and does not release a lease that it never renewed, so this node takes the lease back. */
+  /** Places the task again and releases the old lease. The worker treats its outcome as final, and does not release a lease that it never renewed. */
   private placeAgain(outcome: Outcome, detail: string): void {
     const { recorder, attempt, place } = this.parts
     attempt.change({ outcome })
@@ -158,7 +155,7 @@ export class AttemptOutcome {
     if (isExemptFromAttemptLimit(recorder.record, outcome)) attempt.exemptFromLimit()
     const isAfterSleep = this.describeSleep(outcome) !== undefined
     recordMeshCausedStop(recorder, outcome, isAfterSleep)
-    // The task's files or image were still being transferred, so the command has not started.
+    // If the attempt stopped while its files or image were still being transferred, the command never ran and can simply be placed again.
     const { work, demand } = recorder.record
     const isUnbegun =
       (readUploadedFolder(work) ?? demand.resources?.image) !== undefined &&
@@ -175,14 +172,14 @@ export class AttemptOutcome {
   private recordHowItEnded({ cause, quiet }: Outcome): void {
     const { attempt } = this.parts
     const { started, bound } = attempt.current
-    // A restarted worker may have started the command without a trace in its journal.
+    // Mark the attempt as never started, except after a worker or guardian crash, which may have kept the start out of the journal.
     if (!started && quiet && cause !== 'worker-restarted' && cause !== 'guardian-lost')
       attempt.change({ isUnbegun: true })
-    // An attempt that was bound from its offer on can lose its lease only through revocation.
+    // A `named_node` attempt is bound from the start and ignores lease expiry, so `lease-lost` must mean that the lease was revoked.
     if (started && cause === 'lease-lost' && bound === 'named_node') attempt.change({ isRevoked: true })
   }
 
-  /** Ends the task: no lease expiry stops the leftover processes of a bound attempt, so another attempt could overlap with them. */
+  /** Ends a bound task whose processes may still be running. No lease expiry will stop them, so a new attempt could overlap with them. */
   private endsUnproven(outcome: Outcome): void {
     const { recorder, attempt } = this.parts
     recorder.update({ outcome })
@@ -192,7 +189,7 @@ export class AttemptOutcome {
     recorder.finish('failed', { reason: attempt.isAtHome ? 'local_execution_ended' : 'worker_lost', error })
   }
 
-  /** A detached task continues after its node restarted or had to stop the execution. */
+  /** Handles an attempt that was interrupted on the submitter itself, such as by a restart. A detached task is then placed again. */
   private onLocalEnd(outcome: Outcome): void {
     const { recorder, fallback, place } = this.parts
     const { attached } = recorder.record
@@ -226,7 +223,7 @@ export class AttemptOutcome {
   }
 }
 
-/** The reason for giving up an attempt at another node. */
+/** Maps the end cause of a remote attempt to the reason that is recorded when the attempt is given up. */
 function reasonOfEnd(cause: EndCause): Reason {
   if (cause === 'quarantined') return 'quarantined'
   if (cause === 'closed') return 'closed_by_worker'

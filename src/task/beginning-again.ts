@@ -41,7 +41,7 @@ export function mayStartNewAttempt(record: TaskRecord): boolean {
   return losses < LIMITS.taskAttemptsMax && stops.every((cause) => !isTooOften(stops, cause))
 }
 
-/** Whether a task that has not begun goes back to the queue when its machine stops or cannot be reached. */
+/** Whether the task waits in the queue for its requested machine if that machine stops or becomes unreachable before the task starts. */
 export const waitsForRequestedNode = ({ mayBind, attached, on, work }: TaskRecord): boolean =>
   mayBind === true && !attached && on !== undefined && !isInteractiveOrNested(work)
 
@@ -76,7 +76,7 @@ export const isExemptFromAttemptLimit = (record: TaskRecord, { cause, quiet, isY
 /** Counts an end that the mesh caused. A task with endless attempts pauses instead. @param isAfterSleep the worker or the submitter slept. */
 export function recordMeshCausedStop(recorder: TaskRecorder, outcome: Outcome, isAfterSleep: boolean): void {
   const { record } = recorder
-  // Not counted: an end without proof of termination, which may be reported twice, and a sleep, which may happen every night.
+  // Do not count an end without proof of termination, which may be reported twice, or one caused by sleep, which may happen every night.
   const counts = outcome.quiet && !isAfterSleep && BY_THE_MESH.has(outcome.cause)
   if (!hasEndlessAttempts(record)) {
     if (counts) recorder.update({ stops: [...record.stops, outcome.cause] })

@@ -4,7 +4,7 @@
  * no lease of the authority to start or to continue.
  */
 
-/** Why an attempt is bound. Each sentence follows "because". */
+/** The possible reasons for binding an attempt to its worker. Each text is shown to the user after "because". */
 export const BIND_CAUSES = {
   fallback_wait: 'it was submitted with `--fallback wait`',
   named_node: 'it names that machine',
@@ -33,12 +33,12 @@ interface BindFacts {
   readonly isAtHome: boolean
   readonly hasUnreliableClock?: boolean
   readonly hasLeader: boolean
-  /** Empty for a node that does not follow the log. */
+  /** The state of each Raft voter. Empty if this node does not replicate the log and so does not know the voters. */
   readonly voters: readonly VoterFacts[]
   readonly hasOtherNode: () => boolean
 }
 
-/** @returns `undefined` while the task is better off with a lease, which lets it move when its worker is lost. */
+/** Decides why the attempt should be bound to its worker. @returns `undefined` to stay leased, which lets the task move if the worker is lost. */
 export function decideBindCause(
   {
     fallback,
@@ -47,7 +47,7 @@ export function decideBindCause(
   }: { readonly fallback: string; readonly on?: string | undefined; readonly attached: boolean },
   { isAtHome, hasUnreliableClock, hasLeader, voters, hasOtherNode }: BindFacts,
 ): BindCause | undefined {
-  // This cause comes first, because it is the only one that keeps an attached task from moving.
+  // Check for an unreliable clock first: it is the only cause that also stops an attached task from moving to another machine.
   if (hasUnreliableClock && on === undefined && !isAtHome) return 'unreliable_clock'
   if (fallback === 'wait') return 'fallback_wait'
   if (on !== undefined) return 'named_node'

@@ -16,9 +16,9 @@ export class BoundAttempt {
   private readonly recorder: TaskRecorder
   private readonly attempt: NewestAttempt
   private readonly fallback: FallbackWait
-  /** When (boot clock) this node began to wait for the unreachable worker of an overdue task. Reset if this node sleeps. */
+  /** The boot-clock time since which the task has been past its deadline with its worker unreachable. Reset if this node sleeps. */
   private overdueSince: number | undefined
-  /** The number of the attempt whose worker could not renew its lease. The next review binds it. */
+  /** The number of the attempt whose worker reported that it cannot renew its lease. The next call of `review` binds that attempt. */
   private unrenewed: number | undefined
 
   constructor(recorder: TaskRecorder, attempt: NewestAttempt, fallback: FallbackWait) {
@@ -96,7 +96,7 @@ export class BoundAttempt {
     else this.abandon('failed', 'timed_out', why)
   }
 
-  /** A worker that learns of its expulsion stops within one lease TTL, so the task waits that long, like a leased task. */
+  /** Gives up the attempt of an expelled worker. The task first waits one lease TTL, within which a worker that learns of its expulsion stops. */
   private workerExpelled(): void {
     if (!this.attempt.needsReport) return
     this.attempt.awaitOneLease()

@@ -20,7 +20,7 @@ export function archiveAttempt(recorder: TaskRecorder): void {
   recorder.update({ earlier: [...earlier, kept].slice(-LIMITS.earlierAttemptsMax) })
 }
 
-/** Fencing: a message of another attempt, or one that arrives after the end, does not change the state of the task. */
+/** Handles a message from a superseded attempt, or one that arrives after the task has ended. It never changes the task's state (fencing). */
 export function takeLateMessage(recorder: TaskRecorder, from: PeerId, message: TaskMessage): void {
   const name = readAttemptName(message)
   const earlier = recorder.record.earlier?.find((one) => one.peer === from && isSameAttempt(one, name))

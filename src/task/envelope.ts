@@ -8,7 +8,7 @@ import { sharedFactsSchema } from './shared-facts.ts'
 import type { TaskTime } from './submitter-events.ts'
 import { workSchema } from './work.ts'
 
-/** `resources` is an additive field. A worker of a version that does not know it reserves no device for the task. */
+/** The JSON payload of a task offer. Older workers ignore `resources`, and so reserve no GPUs for the task. */
 const payloadSchema = z.object({
   task_description: z.string(),
   resources: resourcesSchema.optional(),

@@ -21,7 +21,7 @@ export class FallbackWait {
   private readonly attempt: NewestAttempt
   private readonly home: SubmitterNodeInfo
   private readonly placeAnew: () => void
-  /** Whether the authority was out of reach at the last request for a lease. */
+  /** True if the last lease request failed because the authority was unreachable. */
   private isAuthorityAway = false
   /** Whether a lease was requested since the task entered `fallback`. */
   private hasAsked = false
@@ -55,14 +55,14 @@ export class FallbackWait {
     this.goOn()
   }
 
-  /** Starts the wait, also after a restart of this node. */
+  /** Starts waiting until the abandoned attempt has certainly stopped. Also called to resume that wait after this node restarts. */
   goOn(): void {
     this.attempt.awaitSpan()
     this.hasAsked = !this.attempt.outlivesLease
     if (this.hasAsked) this.requestLease(false)
   }
 
-  /** The worker answered before the task could begin elsewhere, so the attempt continues. */
+  /** Leaves the `fallback` state and continues the attempt, because its worker responded before the task could start elsewhere. */
   resume(state: 'offered' | 'running', detail = `${this.attempt.current.nodeId} is back`): void {
     if (!this.isWaiting) return
     this.recorder.update({ error: undefined })
@@ -98,7 +98,7 @@ export class FallbackWait {
     this.requestLease(true)
   }
 
-  /** An admin order bars this node from getting a lease. The task fails as soon as no node executes it. */
+  /** Handles a lease refused because of an admin order on this node. The task fails once the old attempt has certainly stopped. */
   barred(why: TaskChangeReason): void {
     this.isAuthorityAway = false
     if (this.attempt.isTerminated)
@@ -107,15 +107,15 @@ export class FallbackWait {
     this.requestLease(true)
   }
 
-  /** No new request is needed here: the driver also sees the expiry and retries its lease request at once. */
+  /** Marks the attempt as terminated when its lease expires. Sends no lease request, because the driver sees the expiry too and retries at once. */
   leaseExpired(): void {
     this.attempt.markTerminated()
     this.endsOrIsPlacedAgain()
   }
 
   /**
-   * The lease that this node granted the worker has expired. A cancelled task may not be in `fallback` yet: its lease expires because
-   * this node stops answering renewals.
+   * Handles the expiry of the lease that this node granted to the worker. Also applies to a cancelled task that is not in `fallback`,
+   * whose renewals this node has stopped answering.
    */
   spanOver(): void {
     const isAwaited = this.isWaiting || this.recorder.record.cancelRequested
@@ -123,7 +123,7 @@ export class FallbackWait {
     this.attempt.markTerminated()
     if (this.endsOrIsPlacedAgain()) return
     if (!this.hasAsked) return this.goOn()
-    // As long as the authority answers, the task waits for its lease.
+    // Run without a lease only if the authority is unreachable. Otherwise keep waiting for the lease.
     if (this.isAuthorityAway) this.runWithoutLease('it does not answer')
   }
 
@@ -135,10 +135,7 @@ export class FallbackWait {
     this.attempt.offer({ detail: `without a lease, because no other node can run the task: ${detail}` })
   }
 
-  /**
-   * Called when no node executes the attempt.
-   * @returns `false` when the task is to run on this node; otherwise it has ended or is being placed again.
-   */
+  /** Once the attempt has certainly stopped, ends the task or places it again. @returns false if it should run on this node instead. */
   private endsOrIsPlacedAgain(): boolean {
     const { record } = this.recorder
     const { cancelRequested, fallback, refusedBy, reason, error, on } = record
@@ -152,13 +149,13 @@ export class FallbackWait {
     const { peer, nodeId, bound, outcome, isReportedLate } = this.attempt.current
     const isRestart = record.mayBind === true && wasEndedByWorkerRestart(record)
     const isBack = isRestart && (outcome?.cause === 'worker-restarted' || isReportedLate === true)
-    // The user of a bound task was told that the submitter may be switched off, so avoid moving the work to the submitter.
+    // Place a bound task again instead of running it locally: its user was told that the submitter may be switched off.
     const isPlaced =
       needsNewPlacement(record, this.home) || (isBack && bound !== undefined && !record.attached)
     if (mayGoOn && fallback === 'local' && !isPlaced) return false
     if (!mayGoOn) this.recorder.finish('failed', { reason, error })
     else {
-      // The task returns to this worker only after a wait in the queue, unless the worker is back from a restart.
+      // Exclude this worker from the next placement, unless it is back from a restart. It is eligible again after the task has waited in the queue.
       const returnsTo = isRestart && fallback === 'wait' && !record.attached ? nodeId : undefined
       this.recorder.update({ refusedBy: isBack ? refusedBy : [...refusedBy, peer], returnsTo })
       this.placeAnew()
@@ -166,7 +163,7 @@ export class FallbackWait {
     return true
   }
 
-  /** The expiry of the submitter's lease does not prove that an attached task has stopped if the worker's clock may have paused. */
+  /** Fails an attached task whose worker has an unreliable clock. That clock may have paused, so lease expiry does not prove that the task stopped. */
   private failsWithoutProof(): boolean {
     const { attached, reason, error } = this.recorder.record
     const { bound, outcome, isUnbegun, nodeId } = this.attempt.current

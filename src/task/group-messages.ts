@@ -9,7 +9,7 @@ export const groupRendezvousSchema = z.object({
 })
 export type GroupRendezvous = z.output<typeof groupRendezvousSchema>
 
-/** The submitter sets `meeting` once all ranks have agreed to start. */
+/** Polls the state of a rank. The submitter adds `meeting`, the rendezvous address, to start the rank once all ranks have agreed. */
 export const rankStatusRequestSchema = z.object({
   taskId: z.string().max(LIMITS.idBytesMax),
   meeting: groupRendezvousSchema.optional(),

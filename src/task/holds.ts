@@ -71,7 +71,7 @@ function endPauseIfDue(recorder: TaskRecorder): boolean {
   return true
 }
 
-/** @returns whether a hold has ended, so that the task is to be placed. */
+/** Handles a finished dependency or a check of the retry delay. @returns true if the hold is over and the task should be placed. */
 export function applyHoldEvent(
   recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: 'hold-checked' | 'dependency-ended' }>,

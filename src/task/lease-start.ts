@@ -6,8 +6,8 @@ import { z } from 'zod'
 import { type BootMs, bootMs, type LeaseId } from '../base/index.ts'
 
 /**
- * A reading is valid only for the worker incarnation that took it. A restarted worker refuses the offer: its clock may differ, and it may
- * have started the attempt before the restart.
+ * A reading of a worker's boot clock, valid until that worker restarts (`life`). A restarted worker refuses offers with an older reading:
+ * its clock may differ, and it may already have started the attempt.
  */
 export const clockReadingSchema = z.object({
   life: z.number().int().positive(),

@@ -19,12 +19,12 @@ import { leaseStartSchema } from './lease-start.ts'
 const count = z.number().int().nonnegative()
 const positive = z.number().int().positive()
 const key = z.string().min(1).max(LIMITS.idBytesMax)
-/** Absent for an attempt that began while the authority was out of reach. */
+/** The id of the attempt's lease. Absent if the attempt began while the authority was unreachable. */
 const lease = positive.transform((value) => value as LeaseId).optional()
 const attempt = {
   idempotency_key: key,
   exec_lease_id: lease,
-  /** Additive: names a bound attempt that has no lease. */
+  /** Identifies a bound attempt that has no lease. Not in the legacy contract. */
   attempt_serial: positive.optional(),
 }
 
@@ -34,11 +34,11 @@ const envelope = z.object({
   task_id: positive,
   repository_id: z.string(),
   capability_requirements_json: z.string(),
-  /** JSON text, as in the contract. This node writes `task_description` and the work into it. */
+  /** JSON text containing `task_description` and the command or function call. It is a string because the legacy contract says so. */
   payload: z.string().max(LIMITS.peerMessageBytesMax),
   populi_scope_id: z.string().optional(),
   submitted_unix_ms: z.number().int().optional(),
-  /** Additive: the TTL that the worker renews the lease with. */
+  /** The TTL that the worker requests when it renews the lease. Not in the legacy contract. */
   lease_ttl_ms: positive.optional(),
   /**
    * Additive: the start and initial TTL of the authority's lease. The submitter's lease counts from the same moment. A bound attempt must
@@ -50,25 +50,25 @@ const envelope = z.object({
    * for a detached task and for an execution at the submitter itself.
    */
   attached_ttl_ms: positive.optional(),
-  /** Additive: the attempt is bound, so it needs no lease of the authority (`binding.ts`). */
+  /** Set if the attempt is bound to this worker and so needs no lease from the authority (`binding.ts`). Not in the legacy contract. */
   bound: z.literal(true).optional(),
   /** Additive: W3C Trace Context, `00-<32 hex>-<16 hex>-<2 hex>`; the command finds it in `TRACEPARENT`. */
   traceparent: z.string().max(LIMITS.idBytesMax).optional(),
-  /** Additive: a time of the submitter's wall clock. The task does not begin after it, and is ended when it passes. */
+  /** The task's deadline on the submitter's wall clock. After it, the task does not start or is stopped. Not in the legacy contract. */
   deadline_unix_ms: positive.optional(),
   /**
    * Additive: the deadline relative to the time of sending. It takes precedence over `deadline_unix_ms`, because the wall clocks of two
    * machines can be hours apart.
    */
   deadline_in_ms: count.optional(),
-  /** Additive: the values of the secrets that the command in the payload names. */
+  /** The values of the secrets that the command uses, by name. Not in the legacy contract. */
   secrets: z.record(z.string(), z.string()).optional(),
 })
 
 const ack = z.object({
   type: z.literal('remote_task_ack'),
   ...attempt,
-  /** Always false: a worker confirms an offer with `started` or with the result. */
+  /** Always false, because this message is sent only to refuse an offer. A worker accepts by sending `remote_task_started` or the result. */
   accepted: z.boolean(),
   /** The reason code of the refusal. */
   detail: z.string().nullable(),
@@ -92,11 +92,11 @@ const started = z.object({
   type: z.literal('remote_task_started'),
   ...attempt,
   pid: z.number().int(),
-  /** Additive: the worker knows that the attempt is bound. */
+  /** Confirms that the worker knows the attempt is bound. Not in the legacy contract. */
   bound: z.literal(true).optional(),
   /** Additive: the worker cannot renew its lease, and asks the submitter to bind the attempt. */
   unrenewed: z.literal(true).optional(),
-  /** Additive: how long ago the command started, when the report is late. */
+  /** How long ago the command started. Set only if this message is sent late. Not in the legacy contract. */
   started_ago_ms: count.optional(),
 })
 
@@ -107,10 +107,7 @@ const output = z.object({
   type: z.literal('remote_task_output'),
   ...attempt,
   stream: z.enum(['stdout', 'stderr']),
-  /**
-   * The number of bytes that both streams together printed before this chunk. It shows which part of the output is a
-   * repetition after a reconnect.
-   */
+  /** The chunk's offset in the combined stdout and stderr. Lets the submitter skip output that is resent after a reconnect. */
   offset: count,
   chunk: bytesSchema,
 })
@@ -137,7 +134,7 @@ const terminalSize = z.object({
   rows: z.number().int().min(0).max(LIMITS.terminalSideMax),
 })
 
-/** The command has read this many bytes of its input in all. */
+/** Reports the total number of standard input bytes that the command has read. */
 const inputRead = z.object({ type: z.literal('remote_task_input_read'), ...attempt, bytes: positive })
 
 /** Progress of an image pull on the worker. `line` is the container engine's latest output line. */
@@ -196,11 +193,11 @@ export const outcomeSchema = z.object({
   cause: endCauseSchema,
   exitCode: z.number().int().optional(),
   signal: z.string().optional(),
-  /** Text for people. Set unless the command exited by itself and left nothing behind. */
+  /** A human-readable error message. Absent only if the command exited by itself and left nothing behind. */
   error: z.string().max(LIMITS.errorTextBytesMax).optional(),
-  /** Additive: the code of `error` in the registry of errors, when nothing could be started. */
+  /** The error registry code for `error`, if the command could not be started. Not in the legacy contract. */
   errorCode: z.string().max(LIMITS.idBytesMax).optional(),
-  /** Additive: an admin has cancelled the task at its worker, and the submitter does not know it yet. */
+  /** Set if an admin cancelled the task directly on its worker, without the submitter knowing. Not in the legacy contract. */
   isCancelledHere: z.literal(true).optional(),
   /** Additive: the command was stopped because the owner of the worker uses its GPU. */
   isYielded: z.literal(true).optional(),
@@ -224,7 +221,7 @@ export const outcomeSchema = z.object({
   ranMs: count.optional(),
   /** Additive: the command's CPU time and peak memory. A peak is missing when the command was too short to measure it. */
   usage: usageSchema.optional(),
-  /** Additive: how long the worker slept or stood still shortly before this end. */
+  /** How long the worker was suspended or frozen shortly before the execution ended. Not in the legacy contract. */
   sleptMs: positive.optional(),
   /** Additive: the files that the command created or changed in the uploaded folder. The worker keeps them for the submitter. */
   files: z
@@ -255,11 +252,11 @@ const result = z.object({
   success: z.boolean(),
   result: z.string().nullable(),
   error: z.string().nullable(),
-  /** Additive. */
+  /** The details of how the execution ended. Not in the legacy contract. */
   outcome: outcomeSchema,
   /** How many processes the worker started for this attempt: 0 or 1. */
   starts: count,
-  /** Additive: how long ago the execution ended, when the report is late. */
+  /** How long ago the execution ended. Set only if this message is sent late. Not in the legacy contract. */
   ended_ago_ms: count.optional(),
 })
 

@@ -25,7 +25,7 @@ export function buildAttemptStartNotice(
   return new TextEncoder().encode(`\n[populi: ${what}${why === undefined ? '' : `: ${oneLine(why)}`}]\n`)
 }
 
-/** A worker's error text may have several lines. */
+/** Collapses text to one line of limited length, because a worker's error message may span several lines. */
 function oneLine(text: string): string {
   return text.replaceAll(/\p{Cc}+/gu, ' ').slice(0, LIMITS.noticeCharsMax)
 }

@@ -44,7 +44,7 @@ import { commandOf, isGroupRankWork } from './work.ts'
 export interface SubmitterNodeInfo {
   readonly peer: PeerId
   readonly nodeId: NodeId
-  /** How long after this node's last answer the worker may still execute, by this node's clock: `T·(1+ρ)`. */
+  /** How long a worker may still run after this node last renewed its lease: the TTL plus clock drift, `T·(1+ρ)`, on this node's clock. */
   readonly spanMs: (ttlMs: number) => number
   /** This node cannot run tasks itself, because of its role or its operating system. */
   readonly runsNothing: boolean
@@ -70,7 +70,7 @@ export class NewestAttempt {
   /** The offer is to be repeated on the next contact, because this node restarted or the worker was unreachable. */
   private mustRepeatOffer = false
   private wasRepeated = false
-  /** The worker has the binding from the offer, or has confirmed it. */
+  /** True once the worker knows that the attempt is bound, either from the offer or because it has confirmed that. */
   private knowsBinding = false
   /** The attempt has started, but that is not journalled yet. */
   private isStartUnsaved = false
@@ -90,7 +90,7 @@ export class NewestAttempt {
     return present(this.value, 'the attempt of a task that was placed')
   }
 
-  /** The offer was repeated, so a worker that refuses it now may have accepted it before. */
+  /** Whether the offer was sent more than once. If so, a refusal does not prove that the worker never accepted an earlier copy. */
   get isOfferedAnew(): boolean {
     return this.wasRepeated
   }
@@ -108,7 +108,7 @@ export class NewestAttempt {
     return this.mayExecute && !this.recorder.record.cancelRequested && this.value?.isRevoked !== true
   }
 
-  /** Whether the attempt may be executing although its lease has ended. */
+  /** Whether the attempt is bound and possibly still running. The end of the authority's lease then does not prove that it has stopped. */
   get outlivesLease(): boolean {
     return this.mayExecute && this.value?.bound !== undefined
   }
@@ -180,7 +180,7 @@ export class NewestAttempt {
     this.isStartUnsaved = true
   }
 
-  /** Journals the start lazily: a short task saves the write, and a long task keeps its start time across a restart. */
+  /** Writes the attempt's start to the journal if it is unsaved. Deferred, so short tasks skip the write and long ones keep their start time. */
   saveStart(): void {
     if (this.isStartUnsaved) this.recorder.mustWrite()
     this.isStartUnsaved = false
@@ -214,7 +214,7 @@ export class NewestAttempt {
     this.recorder.do({ type: 'input-read', bytes })
   }
 
-  /** Answers a renewal. Only this core decides whether to answer, so the submitter's lease is extended here. */
+  /** Answers a worker's renewal request, which extends the lease that this node grants the worker by one TTL. */
   renew(message: TaskMessageOf<'remote_task_renew'>): void {
     this.beginSpan()
     this.send(renewedMessage(message))
@@ -249,7 +249,7 @@ export class NewestAttempt {
     this.recorder.do({ type: 'output', stream: message.stream, chunk, acknowledgement })
   }
 
-  /** The worker printed this many bytes and sends no more. The bytes that did not arrive are lost. */
+  /** Records the attempt's final output size as reported by the worker. Any bytes not received by now are marked as missing. */
   endOutput(outputBytes: number): void {
     const missing = countMissingOutputBytes(this.current, outputBytes)
     if (missing === 0) return
@@ -264,7 +264,7 @@ export class NewestAttempt {
   recover(outputEnd: number): void {
     if (this.value === undefined) return
     this.set(recoverOutput(this.value, outputEnd))
-    // The start of this incarnation is later than any answer of the previous one.
+    // Count the worker's lease from now. That is safe, because every renewal granted before the restart was earlier.
     this.beginSpan()
   }
 
@@ -282,10 +282,7 @@ export class NewestAttempt {
     this.mustRepeatOffer = false
   }
 
-  /**
-   * Repeats the message that the worker may have missed. A worker that knows the offer answers with the current state
-   * of the attempt.
-   */
+  /** Resends the cancel or offer that the worker may have missed. A worker that already has the offer replies with the attempt's state. */
   repeat(): void {
     if (!this.isWanted) this.sendCancel()
     else if (this.mustRepeatOffer) {
@@ -315,7 +312,7 @@ export class NewestAttempt {
   private sendEnvelope(): void {
     const { record, now } = this.recorder
     const { bound } = this.current
-    // A binding made after a restart is left out of the offer, so that a clone of this node cannot bind an attempt by repeating it.
+    // Do not mark the offer as bound if the binding only results from a restart. A clone of this node could otherwise bind the attempt by re-offering it.
     const terms = {
       isRemote: !this.isAtHome,
       isShared: this.home.sharesTasks === true || record.typedOn !== undefined,

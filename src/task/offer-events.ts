@@ -10,7 +10,7 @@ export type WorkerEvent =
   | { readonly type: 'started'; readonly pid: number; readonly agoMs?: number | undefined }
   /** The submitter has bound the attempt after its offer. */
   | { readonly type: 'bound' }
-  /** The authority does not renew the lease, so the execution will end unless the submitter binds it. */
+  /** The lease could not be renewed at the authority. The execution will be stopped unless the submitter binds the attempt. */
   | { readonly type: 'unrenewed' }
   | { readonly type: 'stop'; readonly cause: StopCause }
   /** A cancel that lets the command save its work first. */
@@ -20,7 +20,7 @@ export type WorkerEvent =
   | { readonly type: 'acknowledged' }
   /** The submitter can be reached (again), so messages that it may have missed are repeated. */
   | { readonly type: 'submitter-connected' }
-  /** Release the lease that was kept for the result's acknowledgement: the wait timed out, or the authority revoked the lease. */
+  /** Stop holding the lease for an unacknowledged result, because the wait has timed out or the lease was revoked. */
   | { readonly type: 'kept-long-enough' }
   /** This node was restarted. `quiet`: all processes of the attempt are proven to have terminated. */
   | ({ readonly type: 'recovered' } & Pick<Outcome, 'quiet' | 'outputBytes' | 'files'>)
@@ -29,7 +29,7 @@ export type TaskResultMessage = TaskMessageOf<'remote_task_result'>
 
 export type WorkerEffect =
   | { readonly type: 'journal' }
-  /** Like `journal`, but no other effect depends on when it is written. */
+  /** Write the record to the journal in the background. Unlike with `journal`, later effects do not wait for the write. */
   | { readonly type: 'journal-later' }
   | { readonly type: 'execute' }
   | { readonly type: 'end-execution' }
@@ -37,7 +37,7 @@ export type WorkerEffect =
   /** Keep the execution running even if the authority's lease expires. */
   | { readonly type: 'bind' }
   | { readonly type: 'release-lease'; readonly leaseId: LeaseId }
-  /** Nothing executes under the lease any more, but it is renewed until it is released. */
+  /** Keep renewing the lease after the execution has ended, until a `release-lease` effect. */
   | { readonly type: 'keep-lease' }
   | { readonly type: 'send'; readonly message: TaskMessage }
   /** Send the result after any buffered output. */

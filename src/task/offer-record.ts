@@ -21,20 +21,20 @@ const recordSchema = z.object({
     .number()
     .transform((value) => value as LeaseId)
     .optional(),
-  /** Names a bound attempt that has no lease. */
+  /** The attempt's serial number, which identifies a bound attempt that has no lease id. */
   serial: z.number().optional(),
-  /** The submitter begins no other attempt until this attempt's end is reported, so the attempt continues when its lease expires. */
+  /** If true, the attempt keeps running when its lease expires. That is safe because the submitter starts no other attempt until this one reports its end. */
   isBound: z.boolean().optional(),
   ttlMs: z.number().optional(),
   leaseStart: leaseStartSchema.optional(),
   /** TTL of the submitter's own lease. Absent for a detached task, which continues while its submitter is away. */
   attachedTtlMs: z.number().optional(),
-  /** Marks a detached task of this node itself, for which `attachedTtlMs` is always absent. */
+  /** True for a detached task that runs on its own submitter. Needed because `attachedTtlMs` is absent for all local tasks. */
   isDetachedAtHome: z.boolean().optional(),
   traceparent: z.string().optional(),
-  /** A boot clock reading. It need not stay valid across a reboot, which ends the attempt. */
+  /** The task's deadline on this machine's boot clock. It need not survive a reboot, since a reboot ends the attempt. */
   deadlineAt: z.number().transform(bootMs).optional(),
-  /** Absent when only the end is known: for a cancel that arrived before the offer, and for a finished attempt. */
+  /** The command or function call to run. Absent for a finished attempt, and for one whose cancel arrived before its offer. */
   work: workSchema.optional(),
   /** The resources of this machine that the task needs. */
   resources: resourcesSchema.optional(),
@@ -60,7 +60,7 @@ const recordSchema = z.object({
 /** The worker's record of one attempt. Once the submitter has acknowledged the result, only a tombstone remains. */
 export type OfferRecord = Readonly<z.output<typeof recordSchema>>
 
-/** The values of secrets stay off the disk. After a restart they come from the guardian. */
+/** Encodes the record for the journal without its secret values, which must stay off the disk. After a restart the guardian supplies them. */
 export const encodeOfferRecord = (record: OfferRecord): Uint8Array =>
   encodeRecord(
     record.work && hasSecrets(record.work) ? { ...record, work: withoutSecretValues(record.work) } : record,
@@ -73,7 +73,7 @@ const reattachSchema = z.object({
   record: recordSchema,
   startedAt: z.number().transform(bootMs),
   gpus: z.array(z.string()).readonly(),
-  /** The copy of the task's folder. */
+  /** The location and git state of the worker's copy of the task's folder. */
   copy: z
     .object({ folder: z.string(), git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional() })
     .optional(),
@@ -81,7 +81,7 @@ const reattachSchema = z.object({
   notices: z.string(),
 })
 
-/** The state that a worker leaves with its guardian. A newer version reads it after an upgrade, so it is a released format. */
+/** The state that the guardian keeps so that a restarted worker can reattach to a command. Must stay readable by newer versions after an upgrade. */
 export type ReattachState = Readonly<z.output<typeof reattachSchema>>
 
 export const encodeReattachState: (state: ReattachState) => Uint8Array = encodeRecord

@@ -54,7 +54,7 @@ export class OfferedTask {
   private readonly nextEnd: () => number
   private effects: WorkerEffect[] = []
   private now = 0 as UnixMs
-  /** When the event happened. That is before `now` for a start or an end that a restarted node learns of. */
+  /** When the current event happened. Earlier than `now` if a restarted node only just learned of a command's start or end. */
   private eventAt = 0 as UnixMs
   private isReleased = false
   private isInterrupted = false
@@ -127,7 +127,7 @@ export class OfferedTask {
   }
 
   private onStarted(pid: number): void {
-    // A restarted node learns of the start again.
+    // Ignore a duplicate start event, which arrives when a restarted node reattaches to the command.
     if (this.current.starts > 0) return
     if (this.current.state !== 'starting' && this.current.state !== 'ending') return
     this.current = { ...this.current, starts: 1, pid }
@@ -151,7 +151,7 @@ export class OfferedTask {
     else if (state === 'ended') this.report()
   }
 
-  /** The submitter repeats its interrupt, and a duplicate must not cut the grace period short. */
+  /** Interrupts the command and starts its grace period. Ignores duplicates, which the submitter sends and which must not shorten that period. */
   private onInterrupt(): void {
     if (this.isSaving) return
     const { state } = this.current
@@ -176,8 +176,7 @@ export class OfferedTask {
         this.effects.push({ type: 'end-execution' })
         return this.become('ending', 'journal-later')
       case 'ending':
-        // The execution is already ending and keeps its cause. The request is recorded all the same, so that the time
-        // until the cancel took effect is known.
+        // Keep the original stop cause, but still record the cancel request so that the cancel latency can be measured.
         if (isCancel && !this.has('cancel_requested')) this.enter('cancel_requested')
         if (this.isInterrupted) this.effects.push({ type: 'end-execution' })
         this.isInterrupted = false

@@ -29,7 +29,7 @@ export function receiveOutput(
 export const countMissingOutputBytes = ({ outputBytes }: Attempt, offset: number): number =>
   Math.max(0, offset - outputBytes)
 
-/** Restores `outputBytes` after a restart. `outputEnd` is where the log ends on disk; the attempt began there or earlier. */
+/** Recomputes how much of the attempt's output was received, after a restart. `outputEnd` is the end offset of the task's log on disk. */
 export function recoverOutput(attempt: Attempt, outputEnd: number): Attempt {
   return { ...attempt, outputBytes: outputEnd - attempt.outputBase }
 }

@@ -13,7 +13,7 @@ const BRACE = 0x7b
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
-/** @param record holds only values that JSON can represent. Fields that are `undefined` are left out. */
+/** Encodes a journal record as JSON. @param record must hold only JSON values; `undefined` fields are omitted. */
 export const encodeRecord = (record: object): Uint8Array => encoder.encode(JSON.stringify(record))
 
 /** @throws CodedError `wire.malformed` */

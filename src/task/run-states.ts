@@ -26,7 +26,7 @@ export function cancelLatencyMs(changes: readonly RunChange[]): number | undefin
   const asked = changes.find(({ state }) => state === 'cancel_requested')
   const ended = changes.find(({ state }) => state !== 'start' && state !== 'cancel_requested')
   if (asked === undefined || ended === undefined) return undefined
-  // The wall clock may have been set back in between.
+  // Clamp to 0, because the wall clock may have been set back between the two timestamps.
   return Math.max(0, ended.atUnixMs - asked.atUnixMs)
 }
 

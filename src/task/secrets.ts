@@ -57,8 +57,8 @@ const SECRET_NAME =
 const ORDINARY_WORD = /^([A-Z]?[a-z]{0,14}|[A-Z]{1,10})\d{0,5}[A-Za-z]?$/
 
 /**
- * The secrets that are masked in output. An env file also has settings such as `ENV=production`, and masking those would damage data in
- * a pipe. So a value of a file is left alone if neither its name nor its form suggests a credential.
+ * Lists the secrets to mask in output. Skips env file entries whose name and value do not look like a credential, such as
+ * `ENV=production`, because masking them would corrupt piped data.
  */
 export function secretsToMask(work: Work | undefined): readonly (readonly [string, string])[] {
   const { secrets = {} } = (work && commandOf(work)) ?? {}

@@ -1,4 +1,4 @@
-/** The queue modes: what a new task means for the unfinished tasks of its session, and which of them it has to wait for. */
+/** Implements the queue modes, which decide whether a new task replaces or waits for the unfinished tasks of its session. */
 import type { TaskId } from '../base/index.ts'
 import { isTaskOnHold } from './holds.ts'
 import type { TaskRecord } from './task-record.ts'

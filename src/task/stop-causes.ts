@@ -11,7 +11,7 @@ export const STOP_CAUSE_OUTCOMES = {
   'submitter-lost': { cause: 'submitter-lost', error: 'the submitter did not answer for too long' },
   /** The submitter reported that the attempt is no longer its newest, or that it does not know the task. */
   'given-up': { cause: 'submitter-lost', error: 'the submitter gave up this attempt' },
-  /** Like `given-up`, but the submitter still accepts the output. */
+  /** The submitter has given up the attempt but still accepts its remaining output, unlike with `given-up`. */
   superseded: { cause: 'submitter-lost', error: 'the submitter gave up this attempt' },
   /** Only found in journals of earlier versions. */
   'output-failed': { cause: 'output-failed', error: 'the worker could not write the output to its disk' },
@@ -19,7 +19,7 @@ export const STOP_CAUSE_OUTCOMES = {
   timeout: { cause: 'timeout', error: 'the command ran longer than its time limit' },
   deadline: { cause: 'timeout', error: 'the deadline of the task has passed' },
   quarantined: { cause: 'quarantined', error: 'an admin order stopped all work on the node' },
-  /** A terminal gives full interactive access, so it closes as soon as remote work is disallowed. Other tasks may finish. */
+  /** The node stopped accepting remote work. Only tasks with a terminal are stopped for this, since a terminal gives full interactive access. */
   'not-lent': { cause: 'closed', error: 'the node does not run tasks of other nodes any more' },
   'member-ended': { cause: 'cancelled', error: 'the task has ended on another of its machines' },
   'member-silent': { cause: 'cancelled', error: 'another machine of the task did not answer for too long' },
@@ -28,9 +28,9 @@ export const STOP_CAUSE_OUTCOMES = {
     cause: 'drain-deadline',
     error: 'the node was drained, and the deadline had passed',
   },
-  /** Reported as `drain-deadline`, which submitters of every version understand and answer by running the task elsewhere. */
+  /** Remote work was switched off. Reported as `drain-deadline`, which makes submitters of every version rerun the task elsewhere. */
   'switched-off': { cause: 'drain-deadline', error: 'remote work was switched off on the node' },
-  /** Reported as a drain of that one GPU, so that the task can run on another node. */
+  /** The machine's owner needs the task's GPU. Reported as `drain-deadline`, so that the task can rerun on another node. */
   'gpu-yielded': {
     cause: 'drain-deadline',
     error: 'the owner of the worker started to use the GPU of the task',

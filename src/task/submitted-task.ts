@@ -46,7 +46,7 @@ import { isGroupRankWork, readGroupRankInfo } from './work.ts'
 /** After this many refusals by workers, the task falls back to its submitter. */
 const PLACEMENTS_MAX = 3
 
-/** Refusals of a worker that is stopping, has restarted, or is busy. */
+/** The refusal reasons that are temporary: the worker is stopping, has just restarted, or is busy. */
 const TRANSIENT_REFUSALS: ReadonlySet<string> = new Set<Reason>([
   'worker_full',
   'lease_expired',
@@ -171,7 +171,7 @@ export class SubmittedTask {
     }
   }
 
-  /** A rank of a group is created with a fixed machine and skips placement. */
+  /** Queues a new task and starts placement. A rank of a group skips placement, because its machine is already chosen. */
   private onSubmitted(): void {
     this.recorder.enter('queued', {})
     const group = readGroupRankInfo(this.record.work)
@@ -212,7 +212,7 @@ export class SubmittedTask {
       this.recorder.finish('failed', { reason: 'cannot_start', error })
   }
 
-  /** The task returns to the queue. It never fails there for lack of capacity, because other nodes may have capacity later. */
+  /** Puts the task in the queue when no node can take it yet. Lack of capacity never fails a queued task, since capacity may free up later. */
   private onMustWait(reason: Reason, detail: string): void {
     const { state } = this.record
     const isNew = state === 'placing' || (state === 'queued' && reason !== this.record.reason)
@@ -222,7 +222,7 @@ export class SubmittedTask {
     this.recorder.enter('queued', { reason, detail })
   }
 
-  // Answers of the authority
+  // Responses from the lease authority
 
   private onLease(lease: EventOf<'lease-granted'>): void {
     if (this.fallback.isWaiting) return this.fallback.leaseGranted(lease, lease.binding)
@@ -233,8 +233,8 @@ export class SubmittedTask {
   }
 
   /**
-   * No node is executing the task: it was never offered, or every worker refused it. So a task that can be bound starts where it was
-   * placed. Otherwise an attached task runs on its submitter without a lease, and a detached task waits.
+   * Handles an unreachable authority while the task runs nowhere. A task that can be bound starts on its chosen worker anyway. Otherwise
+   * an attached task runs on its submitter without a lease, and a detached task waits.
    */
   private onLeaseUnavailable({ detail, unleased }: EventOf<'lease-unavailable'>): void {
     if (this.fallback.isWaiting) return this.fallback.authorityAway(detail, unleased)
@@ -256,7 +256,7 @@ export class SubmittedTask {
     this.attempt.offer({ reason, detail })
   }
 
-  /** The key is leased to an earlier request of this task whose answer was lost. */
+  /** Waits and retries when the task's lease is already held, such as after a grant whose response was lost. */
   private onLeaseHeld(why: string | undefined): void {
     if (this.fallback.isWaiting) return this.fallback.leaseHeld(why)
     if (this.record.state !== 'leasing' || this.recorder.endsAtDeadline()) return
@@ -269,7 +269,7 @@ export class SubmittedTask {
     if (this.record.state !== 'leasing') return
     if (reason !== 'worker_lost')
       return this.tryWithout(reason, `gets no lease for the task: ${detail}`, this.waitsAfter(reason))
-    // Retry, because the connection may be switching network paths. A task submitted a second later would wait for the new path too.
+    // Place the task again instead of failing: the connection may just be switching network paths, which a new task would wait for too.
     const { on, mayBind } = this.record
     if (on !== undefined && mayBind === true && ++this.unanswered <= PLACEMENTS_MAX)
       return this.place({ detail: `${this.attempt.current.nodeId} does not answer` })
@@ -284,7 +284,7 @@ export class SubmittedTask {
     this.lost('lease_expired', `the lease of ${nodeId} has ended`)
   }
 
-  /** The authority's revocation may never reach the worker of a bound attempt, so this node notifies the worker too. */
+  /** Records that a bound attempt's lease was revoked. The worker may never learn that from the authority, so this node cancels the attempt too. */
   private onLeaseRevoked({ leaseId, isForced }: EventOf<'lease-revoked'>): void {
     if (this.attempt.value?.leaseId !== leaseId || !this.attempt.outlivesLease) return
     this.attempt.change({ isRevoked: true })
@@ -298,7 +298,7 @@ export class SubmittedTask {
     this.recorder.do({ type: 'request-lease', holder: this.attempt.current.peer, again })
   }
 
-  // Messages of the worker
+  // Messages from the worker
 
   private onMessage(from: PeerId, message: TaskMessage): void {
     if (!this.isOfThisAttempt(from, message)) return takeLateMessage(this.recorder, from, message)
@@ -339,13 +339,13 @@ export class SubmittedTask {
     return wasOffered && attempt?.peer === from && isSameAttempt(attempt, readAttemptName(message))
   }
 
-  /** A worker refuses an offer only when it knows nothing of the attempt, so no process of the attempt runs on that worker. */
+  /** Handles a refused offer. A worker refuses only attempts that it does not know, so the refusal proves that nothing runs there. */
   private onRefused(detail: string): void {
     const { state, attached } = this.record
     if (!this.attempt.mayExecute) return
     const { nodeId, started, bound } = this.attempt.current
     const isFirst = state === 'offered' && !this.attempt.isOfferedAnew
-    // A worker journals an attempt that is bound by its offer before it starts the command.
+    // A detached attempt that was offered as bound is journalled before it starts. So if the worker does not know it, it never started.
     const isUnbegun = isFirst || (!started && !attached && bound === 'named_node')
     if (this.giveUpUnexecuted(isUnbegun)) return
     if (isUnbegun && isReservationShortage(detail)) return this.waitInLine(detail)
@@ -363,22 +363,19 @@ export class SubmittedTask {
 
   private waitsAfter(refusal: string): boolean {
     const { on, demand } = this.record
-    // The leader and the worker may learn that maintenance started or ended earlier or later than this node.
+    // Let a task for a named machine wait out a maintenance refusal. This node may see maintenance start or end at a different time than the others.
     if (refusal === 'maintenance') return on !== undefined && demand.noWait !== true
     return TRANSIENT_REFUSALS.has(refusal) && waitsForRequestedNode(this.record)
   }
 
-  /** Another task took the cores or memory first, so this refusal does not count against the attempt limit. */
+  /** Places the task again after another task took the cores or memory first. This refusal does not count against the attempt limit. */
   private waitInLine(reason: Shortage['reason']): void {
     const { peer, nodeId } = this.attempt.current
     this.attempt.exemptFromLimit()
     this.place({ detail: `${nodeId} refused: ${reason}`, short: { peer, reason } })
   }
 
-  /**
-   * No node executes the attempt or will begin it under this lease, so the lease is given back.
-   * @returns whether the task has ended, because it was cancelled.
-   */
+  /** Gives up an attempt that is not running and never will, and releases its lease. @returns true if that ends the task because it was cancelled. */
   private giveUpUnexecuted(isUnbegun: boolean): boolean {
     const { leaseId } = this.attempt.current
     if (isUnbegun) this.attempt.change({ isUnbegun })
@@ -388,7 +385,11 @@ export class SubmittedTask {
     return this.record.cancelRequested
   }
 
-  /** @param what what happened at the chosen node; shown after the node's name. @param waits requeue the task, because the node may accept it later. */
+  /**
+   * Excludes the chosen node, then places the task again, falls back or fails.
+   * @param what the message shown after the node's name.
+   * @param waits requeue the task, because the node may accept it later.
+   */
   private tryWithout(reason: Reason, what: string, waits = false): void {
     const { peer, nodeId } = this.attempt.current
     const refusedBy = [...this.record.refusedBy, peer]
@@ -406,7 +407,7 @@ export class SubmittedTask {
     this.attempt.started(message.started_ago_ms)
     if (message.unrenewed === true) this.bound.notRenewed()
     if (message.bound === true) {
-      // A clone of this node may have bound the attempt.
+      // Adopt the binding that the worker reports, even if it is not in the journal: a clone of this node may have made it.
       this.bound.bind('submitter_restarted')
       this.attempt.bindingConfirmed()
     }
@@ -447,7 +448,7 @@ export class SubmittedTask {
     this.fallback.begin(loss.reason, loss.detail)
   }
 
-  /** If the offer was sent more than once, an earlier copy may have reached the worker. */
+  /** Handles an offer that could not be sent. If it was a repeat, an earlier copy may have arrived, so the worker is treated as lost. */
   private onUnsent(of: AttemptName): void {
     const { attempt } = this.record
     if (attempt?.mayExecute !== true || !isSameAttempt(attempt, of)) return
@@ -507,7 +508,7 @@ export class SubmittedTask {
     } as const
     const isOffered = state === 'offered' || state === 'running'
     if (isOffered || state === 'fallback') this.recorder.addHistory(why)
-    // The journal may be a restored older copy that lacks a binding already sent to the worker.
+    // Bind the attempt to be safe: the journal may be an older, restored copy that lacks a binding already sent to the worker.
     if (this.attempt.mayExecute) this.bound.bind('submitter_restarted')
     if (state === 'fallback' && this.attempt.needsReport)
       this.fallback.resume(this.attempt.current.started ? 'running' : 'offered', why.detail)

@@ -8,7 +8,7 @@ import type { GrantedLease, LeaseTerms } from './lease-start.ts'
 import type { FilesProgress, ImagePullProgress, TaskMessage, TaskMessageOf, Usage } from './messages.ts'
 import type { Attempt, DownloadState, EarlierAttempt, TaskChange, TaskRecord } from './task-record.ts'
 
-/** The time of an event, by the wall clock for the history and by the boot clock for the span of a lease. */
+/** The time of an event on two clocks: the wall clock for the task's history, and the boot clock for lease expiry. */
 export interface TaskTime {
   readonly wall: UnixMs
   readonly boot: BootMs
@@ -25,31 +25,31 @@ export type SubmitterEvent =
       readonly reason: Reason
       /** All machines of a group, by rank. */
       readonly group?: readonly { readonly peer: PeerId; readonly nodeId: NodeId }[] | undefined
-      /** Additional text for people. */
+      /** A human-readable explanation of the placement. */
       readonly detail?: string | undefined
     }
   | { readonly type: 'unplaceable'; readonly reason: Reason; readonly detail: string }
-  /** Comes in place of a placement, because the value of a secret is missing. */
+  /** The task cannot be placed, because the value of one of its secrets is missing. */
   | { readonly type: 'secret-missing'; readonly detail: string }
   /** No node has capacity for the task now. The event `placed` follows when one has. Repeated while the task waits. */
   | { readonly type: 'must-wait'; readonly reason: Reason; readonly detail: string }
-  /** `binding` is absent when the attempt cannot be bound. */
+  /** The authority granted the lease. `binding` is absent if the attempt cannot be bound to its worker. */
   | ({ readonly type: 'lease-granted'; readonly binding?: Binding | undefined } & GrantedLease)
-  /** The authority cannot be reached or has no leader. With `unleased`, a bound attempt can begin all the same. */
+  /** The authority is unreachable or has no leader. If `unleased` is set, the task can still start as a bound attempt. */
   | {
       readonly type: 'lease-unavailable'
       readonly detail: string
       readonly unleased?: UnleasedAttemptTerms | undefined
     }
-  /** The intended holder gets no lease, because of an admin order or because it does not answer. */
+  /** The chosen worker cannot get a lease, because an admin order blocks it or it does not respond. */
   | { readonly type: 'holder-barred'; readonly reason: Reason; readonly detail: string }
-  /** The key is still leased to the attempt that was lost, or `detail` says why another attempt may be running. */
+  /** No lease can be granted yet: a lost attempt still holds it, or another attempt may be running for the reason in `detail`. */
   | { readonly type: 'lease-held'; readonly detail?: string }
   /** The authority has expired a lease of this task's key. The holder has stopped executing, whether or not it is reachable. */
   | { readonly type: 'lease-expired'; readonly leaseId: LeaseId }
   /** An admin has revoked a lease of this task's key. `isForced`: without waiting for its holder. */
   | { readonly type: 'lease-revoked'; readonly leaseId: LeaseId; readonly isForced: boolean }
-  /** Repeated while a worker has a detached task. */
+  /** A periodic check of whether to bind the attempt, sent while a worker has the detached task. */
   | ({ readonly type: 'reviewed' } & BindingReview)
   | { readonly type: 'message'; readonly from: PeerId; readonly message: TaskMessage }
   /** The peer is connected, so messages that it may have missed can be repeated. */
@@ -57,16 +57,16 @@ export type SubmitterEvent =
   | { readonly type: 'peer-lost'; readonly peer: PeerId }
   /** The offer of this attempt was not sent, and will not be. */
   | ({ readonly type: 'offer-unsent' } & AttemptName)
-  /** The time of a `wake-at` effect has come. */
+  /** The timer set by a `wake-at` effect has fired, so the lease that this node granted the worker may have expired. */
   | { readonly type: 'span-over' }
   | { readonly type: 'cancel-requested'; readonly replacedBy?: TaskRecord['taskId'] }
   /** Ctrl-C: a cancel that lets the command save its work first. It has no effect on a task that is cancelled already. */
   | { readonly type: 'interrupt-requested' }
   /** `cancel --force`: end a cancelled task without waiting for its worker. */
   | { readonly type: 'abandoned' }
-  /** Repeated while the task is held (`holds.ts`), because its pause or its deadline may have passed. */
+  /** A periodic check of a task that is on hold (`holds.ts`), to notice that its retry delay or deadline has passed. */
   | { readonly type: 'hold-checked' }
-  /** `failure` says why this task cannot start any more. */
+  /** A task that this one depends on has ended. If `failure` is set, it says why this task can no longer start. */
   | {
       readonly type: 'dependency-ended'
       readonly taskId: TaskRecord['taskId']
@@ -101,7 +101,7 @@ export type SubmitterEvent =
       readonly members: readonly TaskRecord[]
       readonly blocker: RoundBlocker | undefined
     }
-  /** The result files of the ended task (or of the earlier `attempt`) were downloaded, or `home` says why not. */
+  /** A download of result files has finished, failed or been skipped, as `home` says. `attempt` is set for an earlier attempt's files. */
   | { readonly type: 'files-home'; readonly home: DownloadState; readonly attempt?: number | undefined }
   /** The submitting node was restarted. `outputEnd`: where the log of the task ends on disk. */
   | { readonly type: 'recovered'; readonly outputEnd: number }
@@ -109,9 +109,9 @@ export type SubmitterEvent =
 /** Why the ranks of a group could not start together. */
 export interface RoundBlocker {
   readonly text: string
-  /** The machine that the next round avoids. */
+  /** The machine that caused the failure, and that the group's next placement avoids. */
   readonly peer?: PeerId | undefined
-  /** Another round would end in the same way. */
+  /** True if the failure is permanent, so that trying to start the group again is pointless. */
   readonly isLasting: boolean
 }
 
@@ -120,7 +120,7 @@ export interface UnleasedAttemptTerms extends LeaseTerms {
 }
 
 export interface BindingReview {
-  /** `there`: the worker is connected, and may be told of a binding. */
+  /** The worker's state. `there` means that it is connected and can be notified of a binding. */
   readonly worker: 'there' | 'unknown' | 'expelled'
   /** Why the attempt should be bound now. */
   readonly bindCause?: BindCause | undefined
@@ -136,27 +136,27 @@ export interface Shortage {
 
 /** Effects that may begin at once, without waiting for the disk. */
 type PromptEffect =
-  /** `patient`: this node has just started and has not discovered all nodes yet. */
+  /** Choose a node for the task. With `patient`, wait first, because this node has just started and has not discovered all nodes yet. */
   | {
       readonly type: 'place'
       readonly exclude: readonly PeerId[]
       readonly patient: boolean
       readonly short?: Shortage
     }
-  /** `again`: the last request failed. After a crash, a lease that belongs to no known task runs out by itself. */
+  /** Request a lease; `again` marks a retry. Needs no journal write first, since a lease orphaned by a crash simply expires. */
   | { readonly type: 'request-lease'; readonly holder: PeerId; readonly again: boolean }
   | { readonly type: 'take-back-lease'; readonly leaseId: LeaseId }
-  /** Ask for the event `span-over` at this time. */
+  /** Set a timer that delivers the `span-over` event at this boot-clock time. */
   | { readonly type: 'wake-at'; readonly at: BootMs }
-  /** Ask for the event `peer-connected`, or `peer-lost` when no connection is made in time. */
+  /** Connect to the peer, then deliver `peer-connected`, or `peer-lost` on timeout. */
   | { readonly type: 'reach'; readonly peer: PeerId }
 
 /** Effects that are carried out in order. A `journal` effect has to be on disk before the effects after it begin. */
 export type OrderedEffect =
-  /** At most one per event, and always the first effect. */
+  /** Write the task's record to the journal. An event causes at most one such effect, and it always comes first. */
   | { readonly type: 'journal'; readonly record: TaskRecord }
   | { readonly type: 'send'; readonly to: PeerId; readonly message: TaskMessage }
-  /** Keep the output and pass it on. After that, `acknowledgement` goes to the worker. */
+  /** Store the output and forward it to the client, then send `acknowledgement` to the worker. */
   | {
       readonly type: 'output'
       readonly stream: 'stdout' | 'stderr'
@@ -175,12 +175,12 @@ export type OrderedEffect =
   | { readonly type: 'give-input'; readonly to: Attempt }
   /** The command has read this many bytes of its input in all. */
   | { readonly type: 'input-read'; readonly bytes: number }
-  /** The files of the task are on their way to its worker. */
+  /** Report the progress of uploading the task's files to its worker. */
   | { readonly type: 'files-going'; readonly progress: FilesProgress }
   | { readonly type: 'pulling'; readonly pull: ImagePullProgress }
   /** The task entered a state, which is reported to the user. */
   | { readonly type: 'changed'; readonly change: TaskChange }
-  /** Only the history has changed. */
+  /** An entry was added to the task's history, without a change of state. */
   | { readonly type: 'history-added'; readonly change: TaskChange }
   /** The download state of the result files was recorded. `attempt` is set for the files of an earlier attempt. */
   | { readonly type: 'files-recorded'; readonly attempt?: number }

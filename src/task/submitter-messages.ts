@@ -45,7 +45,7 @@ export function envelopeMessage(
   }
 }
 
-/** Both `superseded` and `stale_lease` stop the attempt; with `superseded` the submitter still wants its output. */
+/** Builds a message that stops an attempt. With `superseded` the submitter still wants the attempt's output; with `stale_lease` it does not. */
 export function cancelMessage(
   task: TaskRecord,
   attempt: AttemptName,

@@ -12,7 +12,7 @@ import type { TaskRecorder } from './task-recorder.ts'
 
 type TaskArray = NonNullable<TaskRecord['array']>
 
-/** A longer list of scattered numbers would fill the screen. */
+/** The longest list of incomplete array indices to print in the retry hint. A longer one would fill the screen. */
 const RANGES_SHOWN_CHARS_MAX = 200
 
 export const newArray = (list: Omit<TaskArray, 'next' | 'open' | 'failed'>): TaskArray => ({
@@ -26,7 +26,7 @@ export const newArray = (list: Omit<TaskArray, 'next' | 'open' | 'failed'>): Tas
 export const isArrayRunning = ({ state, reason }: TaskRecord): boolean =>
   state === 'queued' && reason === 'array_at_work'
 
-/** Derived from the array's id, so that a restarted node finds an existing member instead of creating a duplicate. */
+/** Computes an array member's task id from the array's id, so that a restarted node finds the member instead of creating a duplicate. */
 export const deriveMemberTaskId = (array: TaskId, position: number): TaskId =>
   taskId(String(Number(array) + 1 + position))
 
@@ -89,8 +89,8 @@ export const hasMembersToCreate = (
   array !== undefined && array.next < sizeOf(array) && !cancelRequested && now < (deadlineUnixMs ?? now + 1)
 
 /**
- * The array's record is not written when a member is created, because a restarted node finds the member by its id. The record is
- * written when a member ends, and the member stays in the journal until that write.
+ * Updates an array when a member is created or ends. Creation needs no journal write, because a restarted node finds the member by its
+ * id. An end is written, and the member stays in the journal until then.
  */
 export function onArrayEvent(
   recorder: TaskRecorder,

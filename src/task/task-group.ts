@@ -22,7 +22,7 @@ type Place = (why: { readonly detail: string; readonly patient: boolean }) => vo
 export const hasActiveGroupRound = ({ group, state }: TaskRecord): boolean =>
   group !== undefined && (state === 'leasing' || state === 'running')
 
-/** The members of the present round, or of the last one of a group that has ended, by rank. */
+/** Lists the group's member tasks and their machines, ordered by rank. For a finished group, these are from its last round. */
 export const listGroupRanks = ({ group }: TaskRecord): readonly GroupMember[] => group?.members ?? []
 
 export const formatGroupMachines = (record: TaskRecord): string =>
@@ -55,7 +55,7 @@ export function onRoundEvent(
   if (event.type === 'round-ended') return endRound(recorder, event, place)
   recorder.update({ group: { ...groupOf(recorder), meeting: event.meeting } })
   recorder.addRunState('start')
-  // A restarted submitter must know that commands may have started.
+  // Persist this change, so that a restarted submitter knows that the commands may have started.
   recorder.mustWrite()
   const ranks = listGroupRanks(recorder.record).map(({ nodeId }, rank) => `rank ${rank} on ${nodeId}`)
   recorder.enter('running', { detail: ranks.join(', ') })
@@ -74,7 +74,7 @@ function endRound(recorder: TaskRecorder, { members, blocker }: RoundEnded, plac
   place({ detail: `all machines were given back: ${text}`, patient: peer === undefined })
 }
 
-/** Why a rank that has not started blocks its round; `undefined` while it may still agree to start. */
+/** Returns why an unstarted rank prevents its group from starting, or `undefined` if the rank may still become ready. */
 export function findRankBlocker(member: TaskRecord): RoundEnded['blocker'] {
   const { state, cancelRequested, outcome, stops, attempt, error, on } = member
   if (cancelRequested) return { text: `its member on ${on} was cancelled`, isLasting: true }
@@ -86,7 +86,7 @@ export function findRankBlocker(member: TaskRecord): RoundEnded['blocker'] {
 /** Failure reasons that the group inherits from a rank, because they are more specific than `member_failed`. */
 const PASSED_ON: readonly Reason[] = ['timed_out', 'cannot_start', 'out_of_memory']
 
-/** The group has the exit code of the member that failed first, because the others usually fail in consequence. */
+/** Ends the group with the combined results of its ranks. Uses the exit code of the first rank to fail, since the others usually fail as a result. */
 function conclude(recorder: TaskRecorder, members: readonly TaskRecord[]): void {
   const inOrder = members.toSorted((one, other) => (one.endedUnixMs ?? 0) - (other.endedUnixMs ?? 0))
   const failed = inOrder.find(({ state }) => state === 'failed')

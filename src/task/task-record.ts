@@ -41,14 +41,14 @@ const attemptSchema = z.object({
   /** The attempt's number within its task, from 1. Absent until the attempt is offered. */
   number: z.number().optional(),
   leaseId: leaseId.optional(),
-  /** Names a bound attempt that has no lease. */
+  /** The attempt's serial number, which identifies a bound attempt that has no lease id. */
   serial: z.number().optional(),
   ttlMs: z.number().optional(),
   leaseStart: leaseStartSchema.optional(),
   started: z.boolean(),
   /**
-   * Bytes of output received or missing, both streams together, as the worker counts them. The task's log ends at
-   * `outputBase + outputBytes`. The journalled value is out of date until the task has ended.
+   * The attempt's output size so far (stdout plus stderr), including lost bytes. The task's log ends at `outputBase + outputBytes`. The
+   * value in the journal is stale until the task ends.
    */
   outputBytes: z.number(),
   /** Where the first byte of this attempt's output lies in the task's log. */
@@ -58,11 +58,11 @@ const attemptSchema = z.object({
   /** The task and its worker allow binding (`binding.ts`). */
   canBind: z.boolean().optional(),
   bound: branded<BindCause>().optional(),
-  /** Set while the worker of a bound attempt is out of reach. */
+  /** When the worker of a bound attempt became unreachable. Cleared when it reconnects. */
   awaySinceUnixMs: unixMs.optional(),
   /** An admin has revoked the attempt's lease. */
   isRevoked: z.boolean().optional(),
-  /** It is certain that the command was never started. */
+  /** True if the command is known never to have started. */
   isUnbegun: z.boolean().optional(),
   /** The worker reported the end late, which shows that it has since restarted or reconnected. */
   isReportedLate: z.boolean().optional(),
@@ -81,7 +81,7 @@ const changeSchema = z.object({
 
 /** The download state of the files that a task created or changed. */
 const downloadStateSchema = z.object({
-  /** `home`: downloaded. `kept`: the files stay on the worker until a user fetches them. */
+  /** `home`: downloaded. `kept`: left on the worker until a user asks for the files. `waiting`: the download failed and will be retried. */
   state: z.enum(['home', 'kept', 'waiting']),
   files: z.number().default(0),
   bytes: z.number().default(0),
@@ -100,7 +100,7 @@ const downloadStateSchema = z.object({
     .default([]),
   /** Text files in which lines appended by several writers were merged. */
   merged: z.array(z.string()).optional(),
-  /** The number of conflicts that `beside` omits. */
+  /** The number of further conflicts that did not fit into the `beside` list. */
   moreBeside: z.number().optional(),
   /** Result files that were not allowed to be written to their destination. */
   refused: z.array(z.string()).optional(),
@@ -126,14 +126,14 @@ export type EarlierAttempt = Readonly<z.output<typeof earlierSchema>>
 /** The folder that is uploaded with a task. */
 const folderSchema = z.object({
   path: z.string(),
-  /** Whether files that the command deleted are deleted here as well. */
+  /** Whether files that the command deletes on the worker are also deleted from the local folder. */
   deletes: z.boolean(),
   /** Paths that are uploaded despite the ignore rules. Stored for later scans of the folder. */
   also: z.array(z.string()).readonly().optional(),
   keep: z.array(z.string()).readonly().optional(),
   /** Id ranges of the task's direct and indirect dependencies. Their result files are uploaded regardless of size. */
   after: z.array(rangeSchema).readonly().optional(),
-  /** The commit with which the folder was uploaded. */
+  /** The folder's git commit at the time of the upload, and whether it had uncommitted changes. */
   git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional(),
   /** The newest checkpoint that this node has fetched. `home` is set once its files are written into the folder. */
   checkpoint: z
@@ -145,11 +145,11 @@ const folderSchema = z.object({
   unfetched: z
     .object({ node: branded<NodeId>(), files: z.number(), bytes: z.number(), expected: z.number() })
     .optional(),
-  /** For a pool process: the id of the folder snapshot that it uses. */
+  /** The id of the folder snapshot to use. Set for a task that runs one process of a pool. */
   snapshot: branded<TaskId>().optional(),
-  /** The user explicitly asked for `followsChanges`, so `populi retry` keeps it. */
+  /** Set if the user passed `--follow-edits`. Unlike `followsChanges` alone, this carries over to `populi retry`. */
   followsEdits: z.boolean().optional(),
-  /** Each attempt and member uploads the folder's current state. Versions up to 0.3 set this for all tasks with retries, members or `--after`. */
+  /** If true, the folder is rescanned for each attempt and array member. Versions up to 0.3 set this for all tasks with retries, members or `--after`. */
   followsChanges: z.boolean().optional(),
   /** The download state of the result files. Absent until the download is first requested. */
   home: downloadStateSchema.optional(),
@@ -158,9 +158,9 @@ const folderSchema = z.object({
 /** The immutable part of an array. A long list is journalled separately from the task record (`array-list.ts`). */
 export const arrayListSchema = z.object({
   indices: z.array(rangeSchema).readonly(),
-  /** For each index from 1, the line of `--each`. */
+  /** The input lines of `--each`. The member with index `i` gets `lines[i - 1]`. */
   lines: z.array(z.string()).readonly().optional(),
-  /** For each index from 1, the machine of `--everywhere`. */
+  /** The machines of `--everywhere`. The member with index `i` runs on `machines[i - 1]`. */
   machines: z.array(branded<NodeId>()).readonly().optional(),
 })
 
@@ -170,9 +170,9 @@ const arraySchema = arrayListSchema.extend({
   /** `open`: the positions of the unfinished members. `next`: the position of the next member to create. */
   open: z.array(z.number()),
   next: z.number(),
-  /** The CPU time of all members that have ended, and the highest peaks among them. */
+  /** The total CPU time and the highest memory peaks of the array members that have ended. */
   usage: usageSchema.optional(),
-  /** The indices of the members that have ended without success. Version 0.2 wrote them one by one. */
+  /** The index ranges of the array members that ended unsuccessfully. Also accepts single indices, as written by version 0.2. */
   failed: z
     .array(z.union([z.number(), rangeSchema]))
     .transform(
@@ -189,13 +189,13 @@ const groupSchema = z.object({
   ray: z.literal(true).optional(),
   rounds: z.number(),
   members: groupMembersSchema,
-  /** Set when all ranks have agreed to start. */
+  /** The rendezvous address of rank 0. Set once all ranks have agreed to start. */
   meeting: groupRendezvousSchema.optional(),
 })
 
 const recordSchema = z.object({
   taskId: branded<TaskId>(),
-  /** Chosen once and kept over all attempts. */
+  /** Identifies the task in messages between nodes. The same for all of its attempts. */
   idempotencyKey: z.string(),
   scope: z.string(),
   work: workSchema,
@@ -203,26 +203,26 @@ const recordSchema = z.object({
   name: z.string().optional(),
   /** The array or group that this task belongs to. */
   partOf: branded<TaskId>().optional(),
-  /** An array member that counts as one core although the user reserved none. */
+  /** True for an array member that reserves one core by default, because the user did not ask for any. */
   isFiller: z.boolean().optional(),
-  /** The machine on which the user submitted the task, if it handed the task to this node as its keeper. */
+  /** The machine on which the user submitted the task. Set only if that machine handed the task over to this node. */
   typedOn: branded<NodeId>().optional(),
-  /** The user chose this machine as the task's keeper, which also applies to a retry. */
+  /** Set if the user chose to keep the task on this machine instead of handing it over. A retry inherits the choice. */
   keeper: z.literal('here').optional(),
-  /** The task is a run of this schedule, and gets a lease only while this machine owns that run. */
+  /** Set if the task is a run of a schedule. It then gets a lease only while that run is assigned to this machine. */
   schedule: z
     .object({
       name: z.string(),
       author: branded<PeerId>(),
       /** After this time, a run that was interrupted does not begin again. */
       lastChanceUnixMs: unixMs.optional(),
-      /** Set for a timed run of a schedule pinned to this machine. `isOwn`: the run began without a leader, so it gets no lease. */
+      /** Set for a timer-triggered run of a schedule pinned to this machine. `isOwn` means that it started without a leader, and so has no lease. */
       due: z.object({ version: z.number(), atUnixMs: unixMs, isOwn: z.boolean() }).optional(),
     })
     .optional(),
-  /** The node has started the task as the server or a helper of this model, and cancels it when it is not needed. */
+  /** Set if the node started this task to serve the named model, as its server or a helper. The node cancels it when it is no longer needed. */
   model: z.string().optional(),
-  /** Set for a task of the program that embeds the node. */
+  /** How the task was submitted. Set for tasks from a program that embeds the node. */
   channel: z.enum(['cli', 'program']).optional(),
   /** `failedOn`: the node of each failure so far. `atUnixMs`: when the current backoff ends, if there is one. */
   retries: z
@@ -239,7 +239,7 @@ const recordSchema = z.object({
   group: groupSchema.optional(),
   /** The node that the user asked for. */
   on: z.string().optional(),
-  /** With `--fallback wait`: the node that had to stop the task, and for which it waits. */
+  /** The node on which the task must resume after that node's restart interrupted it. Only with `--fallback wait`. */
   returnsTo: z.string().optional(),
   demand: taskRequirementsSchema.default({}),
   /**
@@ -252,7 +252,7 @@ const recordSchema = z.object({
    * node.
    */
   fallback: z.enum(FALLBACKS).default('local'),
-  /** The user has asked for neither `local` nor `none`, so attempts may be bound. */
+  /** Whether attempts may be bound to their worker. True unless the user chose `--fallback local` or `--fallback none`. */
   mayBind: z.boolean().optional(),
   /** W3C Trace Context. */
   traceparent: z.string().optional(),
@@ -273,7 +273,7 @@ const recordSchema = z.object({
   attempts: z.number().default(0),
   /** Attempts that do not count toward the attempt limit: refused offers after which the task kept waiting, yielded GPUs and shutdowns. */
   declined: z.number().optional(),
-  /** The causes for which the mesh itself ended attempts. */
+  /** The end cause of each attempt that the mesh itself stopped, such as a lost lease. Repeats of one cause prevent further restarts. */
   stops: z.array(endCauseSchema).default([]),
   /** Bytes of standard input that a command has read. Input cannot be replayed, so a task that has read any is not restarted. */
   inputRead: z.number().optional(),
@@ -285,14 +285,14 @@ const recordSchema = z.object({
   isEscalated: z.boolean().optional(),
   /** The newer task of the same session that caused this task to be cancelled. */
   replacedBy: branded<TaskId>().optional(),
-  /** The first change and the newest ones, `LIMITS.taskHistoryMax` in all. */
+  /** The task's state changes. Capped at `LIMITS.taskHistoryMax` by keeping the first entry and the newest ones. */
   history: z.array(changeSchema),
   runs: z.array(runChangeSchema).default([]),
   folder: folderSchema.optional(),
   outcome: outcomeSchema.optional(),
   /** Processes started for this task, as far as the submitter knows. */
   starts: z.number(),
-  /** 0 or 1: a task has exactly one final result. */
+  /** The number of final results recorded: 0 until the task ends, then exactly 1. */
   finalResults: z.number(),
   /** Results that were refused because their attempt was no longer the newest. */
   refusedResults: z.number(),
@@ -300,10 +300,10 @@ const recordSchema = z.object({
 
 /** Everything that the submitter knows of a task and keeps in its journal. */
 export type TaskRecord = Readonly<z.output<typeof recordSchema>>
-/** One lease for one worker. */
+/** The submitter's record of one attempt to run a task on one worker, normally under one lease. */
 export type Attempt = Readonly<z.output<typeof attemptSchema>>
 
-/** @param outputBase where the log of the task ends. */
+/** Creates an attempt that has not been offered yet. @param outputBase the current end offset of the task's log. */
 export function newAttempt(peer: PeerId, nodeId: NodeId, outputBase: number): Attempt {
   return {
     peer,
@@ -318,12 +318,12 @@ export function newAttempt(peer: PeerId, nodeId: NodeId, outputBase: number): At
   }
 }
 
-/** Where the output of all attempts ends, as far as it was received. */
+/** The end offset of the task's log: all output received so far, across all attempts. */
 export function outputEndOf({ attempt }: TaskRecord): number {
   return attempt === undefined ? 0 : attempt.outputBase + attempt.outputBytes
 }
 
-/** The offset that the journal guarantees: the log on disk ends there or later, unless the disk has lost data. */
+/** The minimum length of the task's log according to the journal. A shorter log on disk means that output was lost. */
 export function knownOutputEndOf(record: TaskRecord): number {
   return isFinal(record.state) ? outputEndOf(record) : (record.attempt?.outputBase ?? 0)
 }

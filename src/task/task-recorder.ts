@@ -14,7 +14,7 @@ import { isGroupRankWork } from './work.ts'
 
 export interface TaskChangeReason {
   readonly reason?: Reason | undefined
-  /** One sentence for people. */
+  /** A human-readable explanation, in one sentence. */
   readonly detail?: string | undefined
 }
 
@@ -87,14 +87,14 @@ export class TaskRecorder {
     this.effects.push({ type: 'history-added', change: this.inHistory(this.current.state, why) })
   }
 
-  /** Records what an attempt waits for, once per state and not at every try. */
+  /** Adds a history entry about what the task is waiting for, only once per state so that retries do not repeat it. */
   recordOnce(what: 'authority' | 'lease' | 'order', why: TaskChangeReason): void {
     if (this.said.has(what)) return
     this.said.add(what)
     this.addHistory(why)
   }
 
-  /** @param agoMs for a change that the worker reports late. */
+  /** Appends a timestamped run state. @param agoMs backdates the entry, for a change that the worker reported late. */
   addRunState(state: RunState, agoMs = 0): void {
     const { runs } = this.current
     this.update({ runs: [...withSpaceForOne(runs), { state, atUnixMs: this.timeAgo(agoMs) }] })
@@ -105,7 +105,7 @@ export class TaskRecorder {
     return agoMs === 0 ? wall : unixMs(Math.max(wall - agoMs, this.current.createdUnixMs))
   }
 
-  /** Records the one final result. */
+  /** Ends the task by moving it to a final state. Happens once per task. */
   finish(state: FinalState, why: Ending): void {
     const { finalResults } = this.current
     this.addRunState(RUN_ENDS[state], why.agoMs)
@@ -114,7 +114,7 @@ export class TaskRecorder {
     this.effects.push({ type: 'ended' })
   }
 
-  /** Ends the task as cancelled. Without `error`, the worker has proven that nothing is left. */
+  /** Ends the task as cancelled. Omitting `error` means that no process of the task is left. */
   cancelled(error?: string, agoMs?: number): void {
     this.finish('cancelled', { reason: this.cancelReason, error, agoMs })
   }
@@ -124,7 +124,7 @@ export class TaskRecorder {
     return this.current.replacedBy === undefined ? 'cancelled_by_user' : 'replaced'
   }
 
-  /** Fails a task whose deadline has passed. Called only when no node executes the task. */
+  /** Fails the task if its deadline has passed, and returns whether it did. Call only while no node is running the task. */
   endsAtDeadline(): boolean {
     const { deadlineUnixMs } = this.current
     if (deadlineUnixMs === undefined || this.now.wall < deadlineUnixMs) return false

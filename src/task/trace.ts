@@ -9,7 +9,7 @@ const TRACEPARENT =
 const TRACE_ID_WORDS = 4
 const SPAN_ID_WORDS = 2
 
-/** Returns `undefined` when the text is no valid traceparent, so there is no trace to continue. */
+/** Extracts the trace id from a W3C `traceparent`. Returns `undefined` if the text is missing or invalid. */
 export function parseTraceId(traceparent: string | undefined): string | undefined {
   return parseTraceparent(traceparent)?.traceId
 }
@@ -65,7 +65,7 @@ export function runTraceparent(attempt: {
 
 const hexOf = (word: number): string => (word >>> 0).toString(16).padStart(8, '0')
 
-/** An id of only zeros is invalid, so it is drawn again. */
+/** Generates a random hex id of `words` 32-bit words. Retries on all zeros, which is not a valid trace or span id. */
 function randomHex(words: number, random: Random): string {
   const text = Array.from({ length: words }, () => hexOf(random.nextUint32())).join('')
   return /^0+$/.test(text) ? randomHex(words, random) : text

@@ -6,9 +6,9 @@ const side = z.number().int().min(0).max(LIMITS.terminalSideMax)
 
 /** A folder of the submitter that is uploaded with the command. Files that the command makes or changes in it are downloaded. */
 const filesSchema = z.object({
-  /** The same for every command from the same folder, so that its copy at the worker is used again. */
+  /** A stable id of the submitter's folder, so that later commands from that folder reuse the worker's copy. */
   workspace: z.string().min(1).max(LIMITS.idBytesMax),
-  /** Set by a keeper: the machine that owns the folder. Commands from that machine and from its keepers share one copy. */
+  /** The machine that owns the folder, set when another machine (a keeper) submits on its behalf. Both then use the same copy on the worker. */
   owner: z
     .string()
     .regex(/^\w{1,128}$/)
@@ -18,13 +18,13 @@ const filesSchema = z.object({
   name: z.string().min(1).max(LIMITS.fileNameBytesMax),
   /** The total size of the folder's files, so that placement can choose a node with enough free space. */
   bytes: z.number().int().nonnegative().optional(),
-  /** Where in the folder the command starts. Absent: in the folder itself. */
+  /** The command's working directory, relative to the folder. Defaults to the folder itself. */
   inside: z.string().min(1).optional(),
   /** A command that prepares the copy, such as `uv sync`. It runs first whenever `run` or a file in `when` has changed. */
   setup: z.object({ run: z.string().min(1), when: z.array(z.string()) }).optional(),
-  /** Where in the folder the command keeps its checkpoints. The next attempt finds the newest ones there. */
+  /** The subfolder in which the command saves checkpoints. A later attempt starts with the newest ones there. */
   checkpoint: z.string().min(1).optional(),
-  /** Commands with the same value use one copy at the same time. */
+  /** A sharing key: commands with the same key run concurrently in a single copy of the folder. */
   shared: z.string().min(1).max(LIMITS.idBytesMax).optional(),
 })
 export type UploadedFolder = z.output<typeof filesSchema>
@@ -36,14 +36,14 @@ const id = <Id extends string>() =>
     .max(LIMITS.idBytesMax)
     .transform((value) => value as Id)
 
-/** By rank. */
+/** The member tasks of a group and their machines, ordered by rank. */
 export const groupMembersSchema = z
   .array(z.object({ taskId: id<TaskId>(), peer: id<PeerId>(), nodeId: id<NodeId>() }))
   .max(LIMITS.groupMachinesMax)
   .readonly()
 export type GroupMember = z.output<typeof groupMembersSchema>[number]
 
-/** `taskId` is that of the group. */
+/** A command's place in a multi-machine group. `taskId` is the id of the group task, not of this rank. */
 const membershipSchema = z.object({
   taskId: id<TaskId>(),
   rank: z.number().int().nonnegative(),
@@ -54,10 +54,7 @@ export type GroupRankInfo = z.output<typeof membershipSchema>
 const commandSchema = z.object({
   argv: z.tuple([z.string().min(1)], z.string()),
   cwd: z.string().min(1).optional(),
-  /**
-   * Without `cwd`, the command starts in the home folder of the worker's account. Version 0.1 does not write this, and
-   * its tasks start in the folder in which the worker was started, as they always did.
-   */
+  /** If set and there is no `cwd`, the command starts in the worker account's home folder. Version 0.1 omits it, so its tasks start in the worker's cwd. */
   at_home: z.boolean().optional(),
   env: z.record(z.string(), z.string()),
   /**
@@ -80,9 +77,9 @@ const commandSchema = z.object({
       streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1),
     })
     .optional(),
-  /** The enclosing execution. The command shares its folder, environment and GPUs, and ends when it ends. Never sent to older workers. */
+  /** The id of a running execution to run inside. The command shares its folder, environment and GPUs, and ends with it. Never sent to older workers. */
   inside: z.string().min(1).max(LIMITS.idBytesMax).optional(),
-  /** Never sent to older workers. */
+  /** The folder that is uploaded with the command. Never sent to older workers. */
   files: filesSchema.optional(),
 })
 export type Command = z.output<typeof commandSchema>
@@ -129,7 +126,7 @@ const DESCRIPTION_CHARS_MAX = 200
 /** A one-line summary for the legacy `task_description` field. The envelope also carries the full command. */
 export function describeWork(work: Work): string {
   if ('function' in work) return work.function.name
-  // The cut may split a surrogate pair, which could not be encoded as UTF-8.
+  // `toWellFormed` is needed because truncating may split a surrogate pair, which cannot be encoded as UTF-8.
   return work.command.argv.join(' ').slice(0, DESCRIPTION_CHARS_MAX).toWellFormed()
 }
 

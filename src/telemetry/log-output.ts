@@ -16,7 +16,7 @@ export class LogOutput {
   onLost: (lines: number) => void = () => undefined
   private readonly fd: number
   private waiting = ''
-  /** Bytes that were passed to the system and not written yet. */
+  /** The unwritten remainder of the buffer that is currently being written. */
   private rest = NOTHING
   private isWriting = false
   private pause: NodeJS.Timeout | undefined
@@ -73,7 +73,7 @@ export class LogOutput {
     if (this.waiting !== '') this.waiting = `\n${this.waiting}`
   }
 
-  /** Writes the rest when the process ends. It waits a little for a slow reader, and gives up at any other error. */
+  /** Synchronously writes buffered lines at process exit. Waits briefly for a slow reader, and gives up on any other error. */
   private flush(): void {
     let bytes = Buffer.concat([this.isWriting ? NOTHING : this.rest, Buffer.from(this.waiting)])
     for (let waitedMs = 0; bytes.length > 0 && waitedMs < LIMITS.logFlushMsMax; )

@@ -5,12 +5,9 @@
 import { CodedError } from '../base/index.ts'
 
 const REDACTED = '[redacted]'
-/** Deeper than any of our fields. Also ends circular structures. */
+/** The nesting depth at which logged values are cut off. Deeper than any real field, and stops recursion in circular structures. */
 const DEPTH_MAX = 8
-/**
- * Names are compared without case, hyphens and underscores. `token` is not listed, because the fencing token of a lease
- * is public.
- */
+/** The field names to redact, ignoring case, hyphens and underscores. Excludes `token`, because a lease's fencing token is public. */
 const SECRET_NAMES: ReadonlySet<string> = new Set([
   'authorization',
   'bearertoken',

@@ -23,7 +23,7 @@ export interface CpaceInputs {
   readonly password: string
   /** CI: the channel identifier, which names the purpose of the key. */
   readonly channel: Uint8Array
-  /** sid: random, and different for each exchange. */
+  /** The session id (`sid` in the CPace draft): random, and new for each exchange. */
   readonly session: Uint8Array
 }
 
@@ -61,7 +61,7 @@ export function deriveCpaceKey(
   )
 }
 
-/** `lv_cat` of the draft. */
+/** Concatenates the values, each preceded by its length (`lv_cat` in the CPace draft). */
 export const concatLengthPrefixed = (...values: readonly Uint8Array[]): Uint8Array =>
   concatByteArrays(...values.flatMap((value) => [lengthOf(value), value]))
 

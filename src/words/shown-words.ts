@@ -8,13 +8,13 @@ import {
 import { computeCpaceShare, deriveCpaceKey } from './cpace.ts'
 import type { Words } from './word-text.ts'
 
-/** The first message of a new machine. */
+/** The joining machine's first message: the session id and its public CPace share. */
 interface Opening {
   readonly session: Uint8Array
   readonly share: Uint8Array
 }
 
-/** The second message of a new machine. */
+/** The joining machine's second message, which adds its proof that it knows the words. */
 interface Confirmation extends Opening {
   readonly proof: Uint8Array
 }
@@ -40,7 +40,7 @@ export class WordExchangeResponder {
     this.words = words
   }
 
-  /** After too many guesses, even the correct words are rejected. */
+  /** Whether too many guesses have invalidated the words. Even the correct words are then rejected. */
   get isVoid(): boolean {
     return this.isSpoilt || this.wrongProofs >= LIMITS.wordsGuessesMax
   }

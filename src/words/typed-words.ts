@@ -7,7 +7,7 @@ import {
 import { computeCpaceShare, deriveCpaceKey } from './cpace.ts'
 import type { Words } from './word-text.ts'
 
-/** The initiator, on which the user entered the words. It is the first side to prove that it knows them. */
+/** The joining machine's side of the three-word key exchange. It proves that it knows the words before the inviting machine does. */
 export class WordExchangeInitiator {
   readonly session: Uint8Array
   readonly share: Uint8Array
@@ -20,7 +20,7 @@ export class WordExchangeInitiator {
     this.#scalar = scalar
   }
 
-  /** @param answer the share of the other side. @throws CodedError `wire.malformed` */
+  /** Computes this side's proof and the key that decrypts the invite. @param answer the responder's public share. @throws CodedError `wire.malformed` */
   confirm(answer: Uint8Array): { readonly proof: Uint8Array; readonly sealKey: Uint8Array } {
     const first = buildCpaceMessage(this.share)
     const key = deriveCpaceKey(

@@ -20,7 +20,7 @@ export function randomWords(random: (below: number) => number): Words {
   return Array.from({ length: COUNT }, () => ENGLISH[random(ENGLISH.length)]).join(' ') as Words
 }
 
-/** Whether a person probably meant words, and not an invite or the name of a file. */
+/** Whether the input looks like the three join words, as opposed to an invite string or a file name. */
 export function looksLikeWords(text: string): boolean {
   const typed = wordsOf(text)
   return typed.length > 1 && typed.length <= WORD_COUNT_MAX && typed.every((word) => /^\p{L}+$/u.test(word))

@@ -1,6 +1,6 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
-/** The part of the error registry about tasks of other machines, the history, and keepers. */
+/** Errors about tasks submitted on other machines, the task history, and handing a task over to a keeper. */
 export const SHARED_TASK_ERRORS = {
   'task.not_found': entry(
     'no task with the id or name {typed} was found{unasked}',

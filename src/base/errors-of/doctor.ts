@@ -1,6 +1,6 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
-/** The part of the error registry that only `populi doctor` reports: problems that cause no immediate failure. */
+/** Errors that only `populi doctor` reports, because these problems cause no immediate failure. */
 export const DOCTOR_ERRORS = {
   'net.interface_absent': entry(
     'the interface {interface} has no address, so other machines do not reach this one there',

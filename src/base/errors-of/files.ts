@@ -20,7 +20,7 @@ export const FILES_ERRORS = {
     2,
     '`--with {quoted}` uploads it',
   ),
-  // These three are transient like the other errors of `net`, so a retry can succeed.
+  // These three use the `net.` prefix because they are transient: a retry can succeed.
   'net.files_interrupted': entry(
     'the connection broke during a file transfer',
     503,

@@ -1,6 +1,6 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
-/** The part of the error registry about guests. */
+/** Errors about guests: untrusted submitters whose tasks run in a sandbox. */
 export const GUEST_ERRORS = {
   'guest.not_submitter': entry(
     '{node} has the role {role}, and only submitters are confined or trusted',

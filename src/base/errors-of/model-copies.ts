@@ -1,6 +1,6 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
-/** The part of the error registry about copies of models. */
+/** Errors about copying models between machines. */
 export const MODEL_COPIES_ERRORS = {
   'models.not_there': entry(
     '{node} has no model "{model}"',

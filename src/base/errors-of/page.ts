@@ -1,6 +1,6 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
-/** The part of the error registry about the page of `populi dashboard`. */
+/** Errors of the web page that `populi dashboard` serves. */
 export const PAGE_ERRORS = {
   'page.signed_out': entry(
     'this browser is not signed in',

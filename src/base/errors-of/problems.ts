@@ -1,6 +1,6 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
-/** The part of the error registry about persistent problems, shown by `doctor`, `status`, `top`, the dashboard and the metrics. */
+/** Persistent health problems, shown by `doctor`, `status`, `top`, the dashboard and the metrics. */
 export const PROBLEM_ERRORS = {
   'problem.quarantine': entry(
     'it is in quarantine, so it gets no tasks',

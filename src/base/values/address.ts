@@ -19,7 +19,7 @@ export const listenKind: ValueKind<string> = wordKind('an IPv4 or IPv6 address, 
   return new Refused(/^[a-z][\w.-]*$/i.test(host) ? 'host names are not looked up' : undefined)
 })
 
-/** All of 127.0.0.0/8 counts, whatever addresses the machine's interfaces list. */
+/** Whether the address is loopback. All of 127.0.0.0/8 counts, even addresses that no interface lists. */
 export const isLoopback = (address: string): boolean => /^(127\.|::1$|::ffff:127\.)/i.test(address)
 
 /** A wildcard address listens on every interface. */

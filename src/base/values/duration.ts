@@ -13,7 +13,7 @@ const UNITS: readonly (readonly [ms: number, names: RegExp])[] = [
 ]
 
 interface DurationBounds {
-  /** The default is 1, which excludes an empty duration. */
+  /** The shortest accepted duration. Defaults to 1 ms, so zero is rejected. */
   readonly minMs?: number
   readonly maxMs: number
   /** Accept a number without a unit as milliseconds. */
@@ -47,7 +47,7 @@ export function durationKind({
   })
 }
 
-/** Days, hours, minutes and seconds, as Slurm writes them. */
+/** Parses Slurm's duration format, `[days-]hours:minutes:seconds`, into milliseconds. */
 function clockSpanOf(text: string): number | undefined {
   const [, days = 0, hours, minutes, seconds] = /^(?:(\d+)-)?(\d+):([0-5]\d):([0-5]\d)$/.exec(text) ?? []
   if (hours === undefined) return undefined
@@ -74,7 +74,7 @@ function spanOf(text: string): number | Refused {
     if (count instanceof Refused) return count
     const unitMs = UNITS.find(([, names]) => names.test(name.toLowerCase()))?.[0]
     if (unitMs === undefined) return new Refused(`${name} is not one of the units ms, s, m, h, d and w`)
-    // `1m30m` is a mistake, and its meaning cannot be guessed.
+    // Reject repeated or out-of-order units: `1m30m` is a typo whose meaning cannot be guessed.
     if (unitMs >= largerMs) return new Refused('each unit may occur once, and larger units come first')
     sumMs += count * unitMs
     largerMs = unitMs

@@ -4,7 +4,7 @@ import { textKind } from './value.ts'
 
 const { labelsMax, labelCharsMax } = LIMITS
 
-/** A name that a person chooses. */
+/** Parses a user-chosen name, such as a label. */
 export const nameKind = textKind(`a name of 1 to ${labelCharsMax} characters`, labelCharsMax)
 
 export const labelsKind = listKind(nameKind, {

@@ -30,7 +30,7 @@ function partsOf(text: string | undefined, separator: RegExp): readonly string[]
     .split(separator)
     .map(stripQuotes)
     .filter((part) => part !== '')
-  // `"a, b", c` would otherwise become three values with unbalanced quotes.
+  // Reject a comma inside quotes. Otherwise `"a, b", c` would become three values with unbalanced quotes.
   return parts.some((part) => /^"[^"]*$/.test(part)) ? new Refused('a value cannot contain a comma') : parts
 }
 

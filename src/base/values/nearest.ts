@@ -1,7 +1,7 @@
 /** The word that is closest to a misspelt one; `undefined` when none is close. Case and separators are ignored. */
 export function findClosestWord(typed: string, words: Iterable<string>): string | undefined {
   const wanted = folded(typed)
-  // With this bound, `atic2` matches attic, and `nas` does not match wan.
+  // Allow edits to about 40% of the letters, at most 3. So `atic2` matches `attic`, but `nas` does not match `wan`.
   let least = Math.min(3, Math.round(wanted.length * 0.4)) + 1
   let found: string | undefined
   for (const word of words) {
@@ -19,7 +19,7 @@ const folded = (word: string): string =>
     .replace(/[-_. ]/g, '')
     .slice(0, WORD_CHARS_MAX)
 
-/** Longer than any name. The cost of the distance grows with the product of both lengths. */
+/** Words are cut to this length, because computing the edit distance is quadratic. No valid name is this long. */
 const WORD_CHARS_MAX = 64
 
 /** The number of letters to insert, delete, replace or swap with their neighbour (optimal string alignment). */

@@ -1,4 +1,4 @@
-/** Names such as `@photos`, for which each machine has a path of its own (docs/guides/mesh-file.md). */
+/** Parses the name of a named path, such as `@photos`. Each machine maps the name to its own local path (docs/guides/mesh-file.md). */
 import { LIMITS } from '../limits.ts'
 import { listKind } from './list.ts'
 import { Refused, wordKind } from './value.ts'
@@ -22,7 +22,7 @@ export const PATH_VARIABLE_PREFIX = 'POPULI_PATH_'
 export const pathVariableName = (name: string): string =>
   PATH_VARIABLE_PREFIX + name.toUpperCase().replaceAll('-', '_')
 
-/** As in `@photos`, `@photos/2026`, `--from=@photos` and Docker's `@photos:/data`. */
+/** Matches a named path in an argument: `@photos`, `@photos/2026`, `--from=@photos` or Docker's `@photos:/data`. */
 const REFERENCE = /^([\w.-]+=)?@([\w-]+)(?=$|[/:])/
 
 /** Extracts `photos` from an argument such as `@photos/2026`, whether or not the task has declared the path. */

@@ -1,4 +1,4 @@
-/** The placeholders for the line of `--each` in a command. They have the meanings of GNU parallel's. */
+/** Matches placeholders such as `{}` and `{.}`, which `--each` fills in from the input line. They work as in GNU parallel. */
 
 const PLACEHOLDER = /\{(|\.|\/|\/\/|\/\.|#)\}/g
 

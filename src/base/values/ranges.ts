@@ -19,7 +19,7 @@ export function collapseToRanges(numbers: readonly number[]): Ranges {
   return ranges
 }
 
-/** @param number must not be in the ranges yet. The search starts from the last range. */
+/** Adds a number and merges adjacent ranges, searching from the end. @param number must not be in the ranges yet. */
 export function addToRanges(ranges: Ranges, number: number): Ranges {
   const at = ranges.findLastIndex(([first]) => first < number)
   const [before, after] = [ranges[at], ranges[at + 1]]

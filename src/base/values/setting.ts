@@ -12,11 +12,11 @@ export interface Setting<Value> {
   /** Describes the default to users when it is not a plain value. */
   readonly defaultText?: string
   readonly doc: string
-  /** The setting's value in `populi.toml` is a table whose keys are not settings themselves. */
+  /** Set if the value is a TOML table with free-form keys, which must not be treated as settings. */
   readonly isTable?: true
   /** A number from the environment is clamped to this range instead of refused, as in the legacy server. Other sources are not clamped. */
   readonly environmentClamp?: readonly [min: number, max: number]
-  /** Parses only the `VOX_…` variables. Returns `undefined` for a value that the legacy server did not understand and so ignored. */
+  /** Parses a legacy `VOX_…` variable of this setting. Returns `undefined` for a value that the legacy server would have ignored. */
   readonly older?: (raw: string) => string | undefined
 }
 
@@ -37,7 +37,7 @@ export interface SettingsOwner {
 
 export const setting = <Value>(definition: Setting<Value>): Setting<Value> => definition
 
-/** The digits of a number below 2⁶⁴, without spaces around them. */
+/** Accepts only an unsigned 64-bit integer without surrounding spaces. Returns `undefined` for other text. */
 export const parseLegacyNumber = (raw: string): string | undefined =>
   /^\+?\d+$/.test(raw) && BigInt(raw) < 2n ** 64n ? raw : undefined
 
@@ -45,6 +45,6 @@ export const parseLegacyTrimmedNumber = (raw: string): string | undefined => par
 
 export const parseLegacyText = (raw: string): string => raw
 
-/** The legacy server had other defaults for some switches, so only an explicit 0 or false in their variables counts. */
+/** Maps `0` or `false` in a legacy variable to `off`. Other values are ignored, because some switches had other defaults in the legacy server. */
 export const parseLegacyOff = (raw: string): string | undefined =>
   /^(0|false)$/i.test(raw.trim()) ? 'off' : undefined

@@ -12,7 +12,7 @@ interface SizeBounds {
   readonly max?: number
   /** The unit of the result in bytes: 1 or `MiB`. The result is rounded up. */
   readonly unitBytes: number
-  /** If set, a bare number is accepted. The value names the implied unit in errors, such as `bytes`. */
+  /** The unit of a bare number, such as `bytes`, as shown in errors. If unset, a number without a unit is rejected. */
   readonly takes?: string
 }
 
@@ -40,7 +40,7 @@ function unitsOf(text: string, unitBytes: number): number | Refused {
   const bytes = bytesOf(unit.toLowerCase())
   if (bytes === undefined)
     return new Refused(`${unit} is not one of the units B, KiB, MiB, GiB, TiB, KB, MB, GB and TB`)
-  // Rounding errors of decimal fractions must not round the result up by one.
+  // Round to six decimals first, so that floating-point error cannot make `ceil` add one.
   return Math.ceil(Number(((count * bytes) / unitBytes).toFixed(6)))
 }
 

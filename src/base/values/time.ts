@@ -8,7 +8,7 @@ import { integerKind } from './number.ts'
 import { eitherKind, Refused, type ValueKind, wordKind } from './value.ts'
 
 interface TimeBounds {
-  /** The current time in milliseconds since 1970. Without it, a time must have a date, because a setting is read again at each start. */
+  /** The current Unix time in ms, for resolving times like `17:30`. If omitted, a date is required, because settings are re-read at each start. */
   readonly now?: number
   /** Accept only future or only past times. A time of day without a date means its next occurrence, or with `past` its latest. */
   readonly in?: 'future' | 'past'
@@ -35,7 +35,7 @@ export function timeKind(bounds: TimeBounds): ValueKind<number> {
   })
 }
 
-/** Also accepts a number, which means milliseconds since 1970. */
+/** Parses an absolute time: a date with an optional time of day, or milliseconds since 1970. */
 export const datedTimeKind: ValueKind<number> = eitherKind(
   integerKind(0, LIMITS.orderTimeUnixMsMax, 'milliseconds since 1970'),
   timeKind({}),
@@ -98,7 +98,7 @@ function calendarDay(date: string): number | Refused {
   return Date.UTC(year, month - 1, day)
 }
 
-/** Like `calendarDay`, for `today`, `tomorrow`, `yesterday`, or a time of day without a date. */
+/** Resolves `today`, `tomorrow`, `yesterday` or a missing date to midnight of that day, treating the time zone as UTC. */
 function dayFromNow(
   word: string | undefined,
   clockMs: number,
@@ -116,7 +116,7 @@ function dayFromNow(
 
 const DAYS_FROM_NOW: Readonly<Record<string, number>> = { yesterday: -1, today: 0, tomorrow: 1 }
 
-/** Accepts 24:00 as the end of a day (ISO 8601). */
+/** Parses a time of day into milliseconds since midnight. `24:00` means the end of the day (ISO 8601). */
 function clockMsOf(clock: string): number | Refused {
   const [whole = '', fraction = ''] = clock.split(/[.,]/)
   const [hours = 0, minutes = 0, seconds = 0] = whole.split(':').map(Number)
@@ -132,7 +132,7 @@ function minutesOf(zone: string): number | Refused {
   return (sign === '+' ? 1 : -1) * (Number(hours) * 60 + Number(minutes))
 }
 
-/** Converts local time. When clocks are changed between summer and winter time, some local times do not exist and others occur twice. */
+/** Converts a local time to Unix time. Rejects times that a daylight saving change skips or repeats. */
 function localInstant(
   wallMs: number,
   clock: string | undefined,

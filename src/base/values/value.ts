@@ -7,9 +7,9 @@ import { CodedError } from '../errors.ts'
 export interface ValueKind<Value> {
   /** Describes the accepted values and completes the sentence "expected …". */
   readonly accepts: string
-  /** Takes text, and also the numbers, booleans, dates and arrays of `populi.toml` and programs. Never throws. */
+  /** Parses a string, or a number, boolean, date or array from `populi.toml` or a program. Returns `Refused` instead of throwing. */
   readonly read: (given: unknown) => Value | Refused
-  /** Errors do not repeat the value, because it may contain secrets. */
+  /** Keeps the value out of error messages, because it may contain secrets. */
   readonly isConfidential?: boolean
 }
 
@@ -23,7 +23,7 @@ export class Refused {
   }
 }
 
-/** A kind whose values are single words or numbers. `read` gets the text in its `normalizeInputText` form. */
+/** Creates a parser for a single word or number. The input is cleaned with `normalizeInputText` before `read` gets it. */
 export function wordKind<Value>(accepts: string, read: (text: string) => Value | Refused): ValueKind<Value> {
   return {
     accepts,
@@ -34,7 +34,7 @@ export function wordKind<Value>(accepts: string, read: (text: string) => Value |
   }
 }
 
-/** A kind for free text, which is only trimmed. */
+/** Creates a parser for non-empty free text. The text is trimmed but otherwise unchanged. */
 export function textKind(accepts: string, charsMax = Number.MAX_SAFE_INTEGER): ValueKind<string> {
   return {
     accepts,
@@ -49,7 +49,7 @@ export function textKind(accepts: string, charsMax = Number.MAX_SAFE_INTEGER): V
 
 /** A single value as text; `undefined` for a list or an object. */
 export function scalarToText(given: unknown): string | undefined {
-  // Dates and URLs have this method.
+  // Dates and URLs count as scalars: their `toJSON` returns a string.
   if (
     typeof given === 'object' &&
     given !== null &&
@@ -76,7 +76,7 @@ export function mapKind<From, To>(kind: ValueKind<From>, map: (value: From) => T
   }
 }
 
-/** A kind that accepts the texts of `first` and of `second`. */
+/** Creates a parser that tries `first`, and falls back to `second`. */
 export function eitherKind<First, Second>(
   first: ValueKind<First>,
   second: ValueKind<Second>,
@@ -128,7 +128,7 @@ const QUOTED = /^(?:"([^"]*)"|'([^']*)'|`([^`]*)`|[“„”]([^“„”]*)[“
  */
 export function normalizeInputText(text: string): string {
   const visible = text.normalize('NFKC').replace(/\p{Cf}/gu, '')
-  // A final dot usually belongs to the sentence from which the value was copied.
+  // Drop a trailing period, which was probably copied from the end of a sentence.
   return stripQuotes(visible.replace(/\s+/g, ' '))
     .trim()
     .replace(/(?<=.)\.$/, '')

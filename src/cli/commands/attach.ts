@@ -32,7 +32,7 @@ export function addAttach(cli: Cli, program: Command): void {
   }).argument('[id]', 'id of the task')
 }
 
-/** Wakes the task's machine, or warns that it is unreachable, because its stale screen would look like a live one. */
+/** Wakes the task's machine, or warns if it is unreachable. Otherwise the user would mistake the stale screen for a live session. */
 async function reachMachineOf(cli: Cli, id: TaskId): Promise<void> {
   const [{ node, endedUnixMs }, nodes] = await Promise.all([cli.client.task(id), cli.client.nodes()])
   const machine = nodes.find(({ nodeId }) => nodeId === node)

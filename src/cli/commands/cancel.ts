@@ -33,7 +33,7 @@ export function addCancel(cli: Cli, program: Command): void {
     )
 }
 
-/** Reports a failure itself, so that the other tasks are still cancelled. */
+/** Cancels one task and returns an exit code. Errors are printed instead of thrown, so that the other tasks are still cancelled. */
 async function cancel(cli: Cli, id: string, force: boolean): Promise<number> {
   try {
     const ended = await cli.client.cancel(await cli.task(id, true), force ? { force } : undefined)

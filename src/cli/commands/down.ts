@@ -36,7 +36,7 @@ export function addDown(cli: Cli, program: Command): void {
   })
 }
 
-/** The work that needs this machine to be on. A failed query must not keep the node from being stopped. */
+/** Lists the work that stops with this node. Query errors are ignored, so that they cannot block the shutdown. */
 async function whatStops(cli: Cli): Promise<{ stops: readonly { message: string }[]; runningHere: number }> {
   try {
     const { nodeId, runningHere } = await cli.client.status()

@@ -10,7 +10,7 @@ import { durationOption, reasonOption } from '../options.ts'
 import { orderText } from '../render/order.ts'
 import { duration } from '../render/time.ts'
 
-/** A task that ends between the last poll and the deadline counts as ended by the deadline. */
+/** How often to poll the drain's progress. A task that finishes between the last poll and the deadline is reported as stopped by the deadline. */
 const POLL_EVERY_MS = 250
 
 interface DrainOptions {
@@ -70,13 +70,13 @@ async function untilDrained(
       throw new CodedError('operation.cancelled', { what: `the drain of ${name}` })
     const now = cli.io.now()
     const isOver = drainDeadlineUnixMs !== undefined && now >= drainDeadlineUnixMs
-    // The node ends its tasks at the deadline, so it may look drained a moment later.
+    // Not a success if the deadline has passed and the previous poll saw tasks: the node killed them, and only looks drained.
     if (isDrained(node) && !(isOver && (before?.runningTasks ?? 0) > 0)) return
     if (isOver && isDrained(node)) throw new CodedError('drain.ended_tasks', { node: name })
     if (isOver) throw new CodedError('drain.unfinished', { node: name, state: stateOf(node) })
     before = node
     const state = stateOf(node)
-    // A node's record is updated a moment after the node has confirmed the order.
+    // The node's record lags behind its confirmation of the order. Do not print "not confirmed" during that gap.
     const isStale = confirmed.includes(name) && isThere(node) && !node.orders.isFollowed
     if (state !== said && !isStale) await cli.say(`${name}: ${state}${timeLeft(drainDeadlineUnixMs, now)}.\n`)
     said = state

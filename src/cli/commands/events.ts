@@ -6,7 +6,7 @@ import { eventKindOption, numberOption, sinceOption } from '../options.ts'
 import { renderEvent } from '../render/event.ts'
 import { printable } from '../render/text.ts'
 
-/** Default for --limit: a screen or two, and with --follow a few lines, as `tail` prints them. */
+/** The default of `--limit`: a screen or two of events. With `--follow`, only a few are listed first, as in `tail -f`. */
 const LISTED = 100
 const LISTED_BEFORE_FOLLOWING = 10
 const KEPT_MAX = 3 * LIMITS.eventsKept
@@ -75,7 +75,7 @@ async function tellAll(cli: Cli, query: EventQuery): Promise<void> {
   for (const event of events) await tell(cli, { type: 'event', event })
   if (events.length > 0 || cli.json) return
   const { node } = query
-  // The name may be misspelt, or belong to a node that has left the mesh, so this is not an error.
+  // An unknown node name gets a hint instead of an error: it may be a typo, but also a node that has left the mesh.
   await cli.say(
     node === undefined
       ? 'No events match.\n'

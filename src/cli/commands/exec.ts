@@ -29,7 +29,7 @@ export function addExec(cli: Cli, program: Command): void {
       if (task.state !== 'running')
         throw new CodedError('task.not_running', { taskId: task.taskId, state: task.state })
       refuseGroup(task)
-      // An older node does not report the execution id.
+      // An older node does not report the execution id, so derive it from the task id and the lease id.
       const inside = task.execution ?? `${task.taskId}-${task.leaseId ?? 'local'}`
       const request = { argv, ...variables, on: task.node, inside }
       if (tty === true) {

@@ -1,4 +1,4 @@
-/** `populi expel`: a lost or stolen machine does not belong to the mesh any more. */
+/** `populi expel` permanently removes a lost or stolen machine from the mesh. */
 
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'

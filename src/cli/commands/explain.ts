@@ -25,7 +25,7 @@ export function addExplain(cli: Cli, program: Command): void {
   }).argument('<id>', 'id or name of the task, or `last`, or name of a model')
 }
 
-/** For compatibility, a model takes precedence over a task of the same name. @returns `undefined` when a feature has handled the name. */
+/** Resolves the argument to a task id. For compatibility, a model wins over a task of the same name. @returns `undefined` if a feature handled it. */
 async function taskOrOther(cli: Cli, typed: string): Promise<TaskId | undefined> {
   if (/^\d*$/.test(typed)) return cli.task(typed)
   try {

@@ -9,7 +9,7 @@ import { formatReasonSentence } from '../render/task.ts'
 import { printable } from '../render/text.ts'
 import { ago } from '../render/time.ts'
 
-/** A person cannot follow faster changes. */
+/** The refresh interval of `--watch`. Faster updates would be too quick to read. */
 const WATCH_EVERY_MS = 1000
 /** Moves the cursor to the upper left corner and clears the screen. */
 const CLEAR = '\u001b[H\u001b[J'
@@ -143,7 +143,7 @@ const totalOf = ({ memoryMib, isSystemMemory }: GpuView): string =>
 const unit = (value: number | undefined, text: string): string | undefined =>
   value === undefined ? undefined : `${value}${text}`
 
-/** Such as `task 81` or `4242 blender`, or the reason why the GPU is not available. */
+/** Names the GPU's current user, such as `task 81` or `4242 blender`, or else the reason why the GPU is unavailable. */
 function holderOf({ state, heldBy, reason }: GpuView): string | undefined {
   if (heldBy !== undefined) return state === 'leased' || state === 'shared' ? `task ${heldBy}` : heldBy
   return reason

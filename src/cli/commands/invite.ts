@@ -59,7 +59,7 @@ export function addInvite(cli: Cli, program: Command): void {
     )
 }
 
-/** Retries in short calls, each of which waits some seconds for a leader. One long call would look like a hung node. */
+/** Creates an invite, retrying while the mesh has no leader. Each call waits only seconds, because one long call would look like a hung node. */
 async function inviteWithRetries(cli: Cli, request: InviteRequest): Promise<InviteView> {
   for (let tries = 1; ; tries += 1) {
     try {
@@ -76,7 +76,7 @@ async function inviteWithRetries(cli: Cli, request: InviteRequest): Promise<Invi
 const SUBMITTER_RISK =
   'It will be a guest: machines that lend themselves run its tasks in a sandbox, which can still reach their network. `populi guests` on each of them shows whether it is ready for that. A machine with populi 0.2 or older has no sandbox, so update it first.\n'
 
-/** Such as `, as a worker and for 7 d`. */
+/** Describes the role and duration that the invite grants, such as `, as a worker and for 7 d`. */
 function membership(role: Role | undefined, forMs: number | undefined): string {
   const parts = [...(role ? [formatRole(role)] : []), ...(forMs ? [`for ${duration(forMs)}`] : [])]
   return parts.length === 0 ? '' : `, ${parts.join(' and ')}`
@@ -89,7 +89,7 @@ function handedOn({ like }: InviteView): string {
   return `The machine gets ${role} and ${printable(labels)}.\n`
 }
 
-/** Warns if the node listens only on loopback, because this mistake would otherwise show only on the other machine. */
+/** Says which URLs the new machine must reach. Warns if all are loopback, which would otherwise be noticed only when joining fails. */
 function reach(urls: readonly string[]): string {
   const shown = printable(urls.join(' or '))
   if (!urls.every(isLoopbackUrl)) return `That machine must be able to reach ${shown}.`

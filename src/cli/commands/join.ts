@@ -13,7 +13,7 @@ import { renderEnrolledNode } from './init.ts'
 export const AT_OPTION_HELP =
   'address of the machine that shows the three words, if it is not on the same network: HOST or HOST:PORT'
 
-/** Long enough to catch up with a large Raft log over a slow link. */
+/** The timeout of `--wait-ready`. It allows for catching up with a large Raft log over a slow link. */
 const READY_WITHIN_MS = 300_000
 
 interface JoinOptions {
@@ -97,7 +97,7 @@ function readyText({ leader, gpus, lends, hasRunTrial }: Readiness): string {
   return `The node is ready (leader: ${leader}, GPUs: ${gpus}). ${trial}${lending}\n`
 }
 
-/** Tells a person why joining takes longer. */
+/** Creates a callback that tells the user why joining is being retried. */
 export const createJoinRetryReporter =
   (cli: Cli) =>
   ({ message }: CodedError): void =>

@@ -6,7 +6,7 @@ import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { sayOwnerAdvice } from '../setup/introduction.ts'
 
-/** The exit code when another setting keeps the command from having an effect. */
+/** The exit code when another setting overrides the requested change. */
 const EXIT_WITHOUT_EFFECT = 1
 
 interface Answer extends LendView {

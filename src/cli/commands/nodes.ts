@@ -34,7 +34,7 @@ interface Row extends NodeView {
 
 async function rowsOf(cli: Cli, nodes: readonly NodeView[]): Promise<readonly Row[]> {
   const askAll = () => Promise.all(cli.features.map((feature) => feature.runningTasks?.(cli) ?? []))
-  // Task names come from the other machines, and nodes before version 0.3 cannot fetch them.
+  // Task names are best effort: they are fetched from the other machines, which a node older than 0.3 cannot do.
   const [gpus, told] = await Promise.all([
     cli.client.gpus().catch(() => []),
     nodes.some(({ runningTasks }) => runningTasks > 0) ? awaitBestEffort(askAll()) : undefined,
@@ -89,7 +89,7 @@ function columns(nodes: readonly Row[], isWide: boolean): readonly Column<Row>[]
   )
 }
 
-/** Such as `2x RTX 4090, 1 unusable`. `populi gpus` has the details. */
+/** Summarizes a node's GPUs, such as `2x RTX 4090, 1 unusable`. `populi gpus` has the details. */
 function gpusOf(node: Row): string | undefined {
   const { gpus = [], others = [] } = node.gpus ?? {}
   const kinds = [...Map.groupBy(gpus, ({ name }) => shortenGpuName(name))]
@@ -103,7 +103,7 @@ function roleOf({ role, untilUnixMs }: NodeView): string | undefined {
   return isPermanentAdmin(membership) ? undefined : roleText(membership)
 }
 
-/** Such as `1 withheld (gpu_not_quiet)`. `populi status` on that node shows which GPU it is. */
+/** Summarizes the GPUs that get no tasks, such as `1 withheld (gpu_not_quiet)`. `populi status` on that node names them. */
 function gpuProblemOf({ gpusWithheld }: NodeView): string | undefined {
   if (gpusWithheld.length === 0) return undefined
   const reasons = new Set(gpusWithheld.map(({ reason }) => reason))

@@ -53,7 +53,7 @@ interface SessionOptions {
 export class RunSession {
   private readonly cli: Cli
   private readonly options: SessionOptions
-  /** Aborting it closes the connection, and the node then cancels the task. */
+  /** Abort this to disconnect from the node, which then cancels the task. */
   private readonly leave = new AbortController()
   task: TaskId | undefined
   /** Bytes of the task's output printed so far. */
@@ -66,7 +66,7 @@ export class RunSession {
   private node: string | undefined
   private isRunning = false
   private request: RunRequest | undefined
-  /** The node that lost the task, and the reason. */
+  /** The node on which the previous attempt was lost, and why. Reported when the task restarts on another node. */
   private givenUp: Pick<StateEvent, 'node' | 'detail'> | undefined
   private result: TaskView | undefined
 
@@ -87,7 +87,7 @@ export class RunSession {
     })
     try {
       const running = this.cli.client.run(request, (event) => this.report(event), this.leave.signal)
-      // After an abort, output that is still on its way is not waited for.
+      // On abort, return at once instead of waiting for the remaining output.
       await Promise.race([running, left])
       return this.exitCode
     } catch (thrown) {
@@ -107,7 +107,7 @@ export class RunSession {
     }
   }
 
-  /** If the task ended by itself just before the interrupt, its own exit code counts. */
+  /** The task's exit code, or the signal's after an interrupt. A task that finished before it could be cancelled keeps its own code. */
   private get exitCode(): number {
     const { result, interruptedBy } = this
     const hasOwnEnd = result !== undefined && result.state !== 'cancelled'
@@ -130,7 +130,7 @@ export class RunSession {
       this.leave.abort()
       return
     }
-    // A command with a terminal gets Ctrl-C as a key, and an interactive shell would ignore SIGINT.
+    // Forward SIGINT only if there is no terminal. With one, Ctrl-C arrives as a keystroke, and an interactive shell would ignore the signal.
     const interrupt = signal === 'SIGINT' && this.options.terminal === undefined
     const graceMs = Number(this.request?.demand?.resources?.extra?.['grace'] ?? 0)
     const how =
@@ -144,7 +144,7 @@ export class RunSession {
   }
 
   private cancelFailed(error: CodedError): void {
-    // The task ended just before the cancel request, and its result will arrive.
+    // Not an error: the task finished just before the cancel request, and its result is still on the way.
     if (error.code === 'task.ended') return
     this.remark(printable(error.message), 'red', error.code === 'task.cancel_pending')
     this.leave.abort()
@@ -220,7 +220,7 @@ export class RunSession {
       await sent
     } catch (thrown) {
       const error = toCodedError(thrown)
-      // After an update, the old node still runs until it is started again.
+      // This error means that populi was updated, but the running node is still the old version.
       const isOldNode = error.code === 'wire.unknown_type'
       // No error is shown for a terminal, because forwarding of keys resumes when the node is back.
       if (this.options.terminal !== undefined && !isOldNode) return
@@ -250,7 +250,7 @@ export class RunSession {
       await this.tell(`${text}${because}`, stateColour(event.state))
       return event.state === 'running' ? this.tellRisk(event.taskId) : undefined
     }
-    // The task starts again with the files of another machine and may repeat work, so this is printed even with --quiet.
+    // Printed even with `--quiet`, because the task restarts on another machine, with that machine's files, and may repeat work.
     const from = this.request?.folder?.checkpoint !== undefined ? 'its last checkpoint' : 'the beginning'
     await this.tell(`${text}, starting again from ${from}: ${printableLines(loss)}`, 'yellow', true)
   }
@@ -295,7 +295,7 @@ export class RunSession {
     if (!this.options.quiet) await this.tellLeft()
   }
 
-  /** Lists the leftover processes that were ended when the command exited. */
+  /** Tells the user which background processes were killed when the command exited. */
   async tellLeft(): Promise<void> {
     const { node = 'NODE' } = this.result ?? {}
     const left = this.result && formatLeftoverProcesses(this.result)
@@ -305,12 +305,12 @@ export class RunSession {
     await this.tell(`${text}\n  hint: ${hint}`, 'yellow', true)
   }
 
-  /** Prints without waiting, because after a hangup the terminal may accept nothing. */
+  /** Prints a status message without awaiting the write, which could block after the terminal has hung up. */
   private remark(text: string, colour: Colour, evenQuiet = false): void {
     this.tell(text, colour, evenQuiet).catch(() => undefined)
   }
 
-  /** Prints a message on standard error, apart from the output of the command. */
+  /** Prints a `populi:` status message to stderr, unless `--json` or `--quiet` suppresses it. */
   private async tell(text: string, colour: Colour, evenQuiet = false): Promise<void> {
     if (this.cli.json || (this.options.quiet && !evenQuiet)) return
     const { io } = this.cli
@@ -323,10 +323,7 @@ export function encodeOutputEvent({ type, stream, chunk }: Extract<RunEvent, { t
   return { type, stream, base64: Buffer.from(chunk).toString('base64') }
 }
 
-/**
- * A warning for training without checkpoints over an overlay or in the cloud, where a failure loses all work. `undefined` otherwise, or
- * if the task has no node yet.
- */
+/** Returns a warning if a training task runs without checkpoints over an overlay network or in the cloud, where a failure loses all its work. */
 export async function describeTrainingRisk(
   cli: Cli,
   request: RunRequest,

@@ -35,7 +35,7 @@ function addInstall(cli: Cli, service: Command): void {
       'The node comes back after a failure. It runs with your account, and its commands find the programs that this shell and your login shell find. Its settings are in populi.toml in the data directory. Run the command again to bring the service up to date.',
     examples: ['populi service install'],
     run: async () => {
-      // The service of a node that has left its mesh could never start. `install` reports all other problems of the folder.
+      // Fail early if the node has left its mesh, because the service could never start. `install` reports other problems of the data directory.
       await cli.deps.readMembership(cli.dataDir).catch((thrown: unknown) => {
         if (isErrorWithCode(thrown, 'node.left')) throw thrown
       })
@@ -71,7 +71,7 @@ function addRestart(cli: Cli, service: Command): void {
     examples: ['populi service restart', 'populi service restart --now'],
     run: async ({ now = false }) => {
       const { dataDir, state } = await ownService(cli)
-      // A mistake in populi.toml must not end a running node.
+      // Validate populi.toml before restarting, so that a typo does not take down a running node.
       await cli.deps.service.check(dataDir)
       const restart = () => cli.deps.service.restart()
       const view = now || state !== 'running' ? await restart() : await afterDrain(cli, dataDir, restart)
@@ -96,10 +96,7 @@ function addRemove(cli: Cli, service: Command): void {
   })
 }
 
-/**
- * An account has at most one service, so `--data-dir` is optional. If given, it must match the service's data directory.
- * @throws CodedError `service.absent`, `service.other_folder`
- */
+/** Returns this account's only service. `--data-dir`, if given, must match it. @throws CodedError `service.absent`, `service.other_folder` */
 async function ownService(cli: Cli): Promise<ServiceView> {
   const view = await cli.deps.service.status()
   if (view === undefined) throw new CodedError('service.absent')

@@ -9,7 +9,7 @@ import { addTaskFlags, buildRunRequest, type TaskFlags } from '../task-request.t
 import { runOnTerminal } from '../terminal-session.ts'
 import { addTaskVariables } from '../variable-options.ts'
 
-/** The node sets `$SHELL` for every command to the shell of its account. */
+/** Starts the login shell of the worker's account. The worker sets `$SHELL` for every command. */
 const LOGIN_SHELL = ['sh', '-c', 'exec "$SHELL" -l'] as const
 
 /** A container image does not define a login shell, so try bash and then sh. */

@@ -63,7 +63,7 @@ function problemText({ node, subject, fault, remedy }: BannerView): string {
 const NOWHERE =
   'nowhere, because this machine has none of the addresses on which the node should listen, the switch `mesh` is off, or the machine is away for `populi absence`'
 
-/** `undefined` when no GPU is withheld. */
+/** Says which GPUs get no tasks, and why; `undefined` if there are none. */
 function withheldText({ gpusWithheld }: StatusView): string | undefined {
   if (gpusWithheld.length === 0) return undefined
   return gpusWithheld
@@ -75,7 +75,7 @@ function withheldText({ gpusWithheld }: StatusView): string | undefined {
     .join('; ')
 }
 
-/** `undefined` when all clocks agree. The node cannot tell which clock is wrong, but a person can. */
+/** A clock skew warning, or `undefined` if all clocks agree. Only the user can tell which clock is wrong. */
 function clocksLine({ clocksApart }: StatusView): string | undefined {
   if (clocksApart === undefined) return undefined
   const { message, hint } = new CodedError('clock.apart', { clocks: formatNodeClockSkews(clocksApart) })

@@ -39,7 +39,7 @@ function keptText({ taskId, submitter, needsThisNode }: TaskView): string | unde
   return `this machine has to stay on until ${submitter} has the task; \`populi task ${taskId}\` shows that`
 }
 
-/** Says which machines have to stay on for a task that this machine keeps. */
+/** Tells the user which machines must stay on, for a task that was not handed over to another machine. */
 function needText(task: TaskView, request: RunRequest): string | undefined {
   const { needsThisNode, state, node, reason, waits, members, bound, endsWithinMs = 0 } = task
   if (state === 'leasing' && members === undefined)
@@ -153,7 +153,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
       const isUnplaced = task.state === 'failed' && task.node === undefined && task.error !== undefined
-      // Only tasks with a reservation fail the command. For other unplaced tasks, scripts rely on exit code 0, as in version 0.2.
+      // A failed placement exits non-zero only if the task reserves cores or memory. Otherwise scripts rely on exit code 0, as in version 0.2.
       if (isUnplaced && reservationOf(request.demand?.resources) !== undefined)
         cli.exitCode = exitCodeOfTask(task)
       if (cli.json) return
@@ -166,7 +166,7 @@ export function addSubmit(cli: Cli, program: Command): void {
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
         (await failedDependencyText(cli, request)) ?? keeperText(task, request),
         await describeTrainingRisk(cli, request, task.taskId),
-        // A script needs only the id.
+        // Suggest how to follow the task only on a terminal. Scripts need just the id.
         cli.io.stdout.isTerminal ? watchText(task.taskId, request) : undefined,
       ]
       for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
@@ -249,7 +249,7 @@ async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }
   }
 }
 
-/** Shows progress until the keeper has answered. Ctrl-C does not cancel the hand-over. */
+/** Shows progress until the keeper (the machine that takes over the task) accepts or refuses it. Ctrl-C does not cancel the hand-over. */
 async function followHandOver(cli: Cli, first: TaskView, request: RunRequest): Promise<void> {
   if (first.needsThisNode === undefined) return
   const line = new TransferProgressLine(cli.io)

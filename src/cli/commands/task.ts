@@ -18,7 +18,7 @@ import {
 } from '../render/task.ts'
 import { ago, duration } from '../render/time.ts'
 
-/** Shorter runs show no average core usage, because their start and end times are too imprecise. */
+/** The shortest run for which average core usage is shown. For shorter runs, the start and end times are too imprecise. */
 const MEAN_MS_MIN = 1000
 
 export function addTask(cli: Cli, program: Command): void {
@@ -107,7 +107,7 @@ function kindText({ attached, fallback, demand, members, bound, node }: TaskDeta
   if (members !== undefined) return `${kind}; if it fails on one of its machines, it ends on all`
   if (!attached && bound !== undefined) return `${kind}; it is bound to ${node}, and needs no other machine`
   if (fallback === 'wait') return `${kind}; if its node is lost, it waits for that node`
-  // This node may not meet a task's requirements or limits, so such a task restarts on a node that does.
+  // A task with requirements or limits falls back to any suitable node, because this node may not meet them.
   const otherwise =
     (formatTaskRequirements(demand) ?? limitsText(demand)) === undefined && !isMacos()
       ? 'if no other node can run it, it runs here'

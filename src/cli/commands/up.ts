@@ -74,7 +74,7 @@ async function settingFlags({ features }: Cli): Promise<readonly Flag[]> {
     const value = setting.kind === switchKind ? '[true|false]' : '<value>'
     const usual = setting.defaultText ?? String(setting.default)
     const option = new Option(`--${setting.flag} ${value}`, `${withoutLinks(setting.doc)} Default: ${usual}.`)
-    // A list or a table can be given in one option or spread over several.
+    // Options for list and table settings can be repeated; their values are concatenated.
     const separator = Array.isArray(setting.default) ? ',' : '\n'
     if (typeof setting.default === 'object')
       option.argParser((text, before) => (before ? `${before}${separator}${text}` : text))
@@ -156,8 +156,8 @@ async function up(cli: Cli, flags: ConfigFlags, onReady?: () => Promise<void>): 
 }
 
 /**
- * The first signal stops the node in good order, and the second ends the process at once. A SIGHUP never counts as the second one, because the
- * kernel and the shell can both report the same closed terminal.
+ * Watches for the first signal (graceful stop) and the second (immediate exit). SIGHUP never counts as the second, because both the
+ * kernel and the shell may send one when a terminal closes.
  */
 function watchInterrupts(cli: Cli): {
   first: Promise<'interrupted'>
@@ -208,5 +208,5 @@ async function announce(cli: Cli, ready: StatusView): Promise<void> {
   )
 }
 
-/** The texts of settings are written for the reference page, whose links lead nowhere in a terminal. */
+/** Strips Markdown links from a setting's description. They are meant for the reference page and do not work in a terminal. */
 const withoutLinks = (markdown: string): string => markdown.replace(/\[([^\]]+)\]\([^)]+\)/g, '$1')

@@ -21,7 +21,7 @@ const machines: CompletionSource = async (clientOf) =>
 
 const profiles: CompletionSource = async (_, io) => listProfiles(io).map(({ profile }) => profile)
 
-/** Completion values come from the command's `values`, or else from the parser's choices, or else from the placeholder, such as `<node>`. */
+/** Finds the completions for an argument or option. Tries the command's `values`, the parser's choices, then the placeholder, such as `<node>`. */
 function valuesOf(command: Command, taker: Argument | Option): CompletionSource {
   const key = taker instanceof Argument ? taker.name() : (taker.long ?? '')
   const declared = commandTexts.get(command)?.values?.[key]
@@ -40,9 +40,9 @@ interface Place {
   command: Command
   operands: number
   takesOptions: boolean
-  /** The option whose value comes next. */
+  /** The preceding option, if the next word is its value. */
   open: Option | undefined
-  /** The values of options so far, by their names in commander. */
+  /** The option values seen so far, keyed by commander's attribute names. */
   readonly given: Record<string, string>
 }
 
@@ -90,7 +90,7 @@ function sourcesAt(
 
 const WORD = /(?:[^\s'"\\]|\\.|'[^']*'?|"(?:[^"\\]|\\.)*"?)+|(?<=\s)$/gs
 
-/** The words after the program, with `--option=value` as two. Quotes, `~` and variables are resolved, and nothing is executed. */
+/** Splits a command line into arguments, with `--option=value` as two. Expands quotes, `~` and variables, but executes nothing. */
 function wordsIn(line: string, env: Cli['io']['env']): readonly string[] {
   const words = (line.replace(/^\s*(\w+=\S*\s+)*/, '').match(WORD) ?? []).slice(1)
   return words
@@ -106,7 +106,8 @@ function wordsIn(line: string, env: Cli['io']['env']): readonly string[] {
 }
 
 /**
- * Returns the line `files`, or the line `words` and then one line for each candidate, with a tab before its description.
+ * Builds the reply for the shell's completion script: the line `files`, or the line `words` followed by one `candidate<TAB>description`
+ * per line.
  * @param line the command line up to the cursor.
  */
 export async function listCompletions({ io, deps }: Cli, program: Command, line: string): Promise<string> {

@@ -19,7 +19,7 @@ export const HELP_GROUPS = {
 
 export type CompletionCandidate = string | readonly [value: string, description: string]
 
-/** The values with which the shell completes an argument. A function that fails or is slow completes nothing. */
+/** Where an argument's tab completions come from: file names, a fixed list, or a function. A slow or failing function yields none. */
 export type CompletionSource =
   | 'files'
   | readonly CompletionCandidate[]
@@ -53,16 +53,16 @@ export interface CommandText {
   readonly examples: readonly string[]
   /** The options that `--help` shows without `--all`. By default it shows all. */
   readonly usualOptions?: readonly string[]
-  /** Completion values, keyed by argument name or `--option`, where the placeholder does not imply them (see candidates.ts). */
+  /** Tab completions, keyed by argument name or `--option`. Not needed for standard placeholders such as `<node>` (see candidates.ts). */
   readonly values?: Readonly<Record<string, CompletionSource>>
   /**
    * Command names from other programs, such as `kill`, for "did you mean" hints. Each function converts the user's arguments for this
    * command, or returns `undefined` if they do not fit.
    */
   readonly guessedAs?: Readonly<Record<string, (args: readonly string[]) => readonly string[] | undefined>>
-  /** Adds options that are too slow to load for every call of the program. */
+  /** Adds options lazily, only when this command is used, because loading them would slow down all other commands. */
   readonly loadOptions?: () => Promise<void>
-  /** The command sets the data directory itself, whatever the environment says. */
+  /** Set if the command chooses its own data directory, and so ignores `--data-dir`, `--profile` and their environment variables. */
   readonly hasOwnMesh?: boolean
 }
 
@@ -71,13 +71,13 @@ export const commandTexts = new WeakMap<Command, CommandText>()
 /** The options of nearly every command. Help lists them last. */
 export const COMMON_OPTIONS: readonly (string | undefined)[] = ['--json', '--data-dir', '--profile', '--help']
 
-/** Such as `['populi', 'admin', 'retire']`. */
+/** The full name of a command as words, such as `['populi', 'admin', 'retire']`. */
 export const commandWordsOf = (command: Command): readonly string[] => [
   ...(command.parent === null ? [] : commandWordsOf(command.parent)),
   command.name(),
 ]
 
-/** Without hidden commands, and without the `help` that commander adds by itself. */
+/** The visible subcommands, excluding commander's built-in `help`. */
 export const subcommandsOf = (command: Command): readonly Command[] =>
   command
     .createHelp()

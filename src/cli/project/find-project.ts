@@ -37,7 +37,7 @@ export function findProject(io: Place): FoundProject | undefined {
   return undefined
 }
 
-/** `undefined` when the folder was deleted, which only matters for commands that need it. */
+/** The current folder, or `undefined` if it was deleted. That is no error here, because many commands do not need the folder. */
 function currentFolder(io: Place): string | undefined {
   try {
     return io.cwd
@@ -53,5 +53,5 @@ export function resolveHomeFolder({ env }: Pick<Place, 'env'>): string {
   return tryOrUndefined(() => realpathSync(home)) ?? home
 }
 
-/** `undefined` when there is no such file, or when this account may not read its folder. */
+/** The uid of the file's owner; `undefined` if the file is missing or its folder is not accessible. */
 const ownerOf = (path: string): number | undefined => tryOrUndefined(() => lstatSync(path).uid)

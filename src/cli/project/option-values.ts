@@ -25,7 +25,7 @@ export class TomlOptionParser {
       key,
       texts.map((one) => this.placed(key, one)),
     )
-    // Checked after parsing, because the option's parser may give a more helpful error.
+    // Check for unquoted decimals only after parsing, because the option's own parser may give a more helpful error.
     this.checkPoint(key, given)
     return value
   }
@@ -41,7 +41,7 @@ export class TomlOptionParser {
     return this.parsed(option, 'env', pairs)
   }
 
-  /** Gives the texts to the option one after another, as commander does when an option is repeated. */
+  /** Runs the option's parser on each text in turn, as commander does for a repeated option. */
   private parsed(option: Option, key: string, texts: readonly string[]): unknown {
     const { parseArg } = option
     if (parseArg === undefined) return texts[0]

@@ -62,7 +62,7 @@ export async function applyProjectOptions<Options extends TaskFlags>(
   return { ...options, ...merged, projectFolder: { path: root, setup, unmade } }
 }
 
-/** Such as `/home/ada/net/populi.project.toml takes its folder along and sets gpus = 2`; `undefined` when the file changes nothing. */
+/** Summarizes the project file's effects for the user (folder upload, options set); `undefined` if it has none. */
 function effectText(
   path: string,
   options: readonly string[],
@@ -76,7 +76,7 @@ function effectText(
   return does.length === 0 ? undefined : `${path} ${does.join(' and ')}`
 }
 
-/** `--cwd` runs in a folder of the worker, and `--files` in a copy of the local folder. If they conflict, the command line wins. */
+/** Merges command-line and project file options. If one selects `--cwd` and the other `--files`, which conflict, the command line wins. */
 function merge(typed: Partial<TaskFlags>, inFile: Partial<TaskFlags>): Partial<TaskFlags> {
   const { files, with: also, keep = [], delete: deletes, cwd, env, envFile, secret, ...rest } = inFile
   const common = { ...rest, ...typed, projectVariables: { env, envFile, secret } }

@@ -71,7 +71,7 @@ export class ProjectReader {
         { cause },
       )
     }
-    // A shell would take the carriage returns of Windows as a part of the last word.
+    // Convert CRLF to LF, because a shell would treat the CR as part of a command's last word.
     return parseToml(text.replaceAll('\r\n', '\n'), ({ line, got, why, expected }) =>
       this.invalid(
         `line ${line}`,
@@ -81,7 +81,7 @@ export class ProjectReader {
     )
   }
 
-  /** The line of an environment variable could contain a secret. */
+  /** Masks the value in a line quoted in an error, unless the line sets a known option. An environment variable could hold a secret. */
   private withoutSecret(line: string): string {
     const [, key = ''] = /^([\w-]+)\s*=/.exec(line) ?? []
     const isOption =
@@ -116,7 +116,7 @@ export class ProjectReader {
     throw this.invalid(key, path, `a path in ${this.root}`)
   }
 
-  /** The file need not exist yet, because the setup may write it. */
+  /** Checks that a `setup-when` path is inside the project and not a folder. It need not exist yet, because the setup may create it. */
   private fileInside(path: string): string {
     const found = this.inside(SETUP_WHEN, path)
     if (statSync(resolve(this.root, found), { throwIfNoEntry: false })?.isDirectory() === true)

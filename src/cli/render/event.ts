@@ -28,7 +28,7 @@ export function renderEvent(event: NodeEvent, paint: Paint): string {
   const { atUnixMs, type, node, reason, detail } = event
   const colour = COLOURS[type]
   const name = printable(type).padEnd(TYPE_WIDTH)
-  // A detail can have several lines, one for each node.
+  // Join multi-line details (one line per node), so that the event fits on one line.
   const facts = Object.entries(detail).map(
     ([key, value]) => `${key}=${`${value}`.replace(/\s*\n\s*/g, '; ')}`,
   )
@@ -42,7 +42,7 @@ export function renderEvent(event: NodeEvent, paint: Paint): string {
   ].join('  ')
 }
 
-/** Empty for a type that a newer version of populi added. */
+/** The description of an event type; empty for an unknown type from a newer version of populi. */
 export function eventSentence(type: string): string {
   return Object.hasOwn(EVENT_TYPES, type) ? EVENT_TYPES[type as keyof typeof EVENT_TYPES] : ''
 }

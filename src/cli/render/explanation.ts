@@ -7,7 +7,7 @@ import { printable } from './text.ts'
 
 export function renderExplanation(cli: Cli, view: ExplanationView): string {
   const rejected = view.nodes.filter(({ eligible }) => !eligible)
-  // The node with the fewest conditions comes first.
+  // List first the node that needs the fewest changes to run the task.
   const changes = rejected
     .toSorted((one, other) => one.conditions.length - other.conditions.length)
     .map(({ node, conditions }) => `  ${node}: ${printable(conditions.join('; '))}\n`)
@@ -33,7 +33,7 @@ const COLUMNS: readonly Column<NodeVerdictView>[] = [
   { title: 'WHY', cell: ({ reasons }) => reasons.map(reasonText).join('; ') },
 ]
 
-/** Such as `3 (load 1, link 2)`. The node with the fewest points is preferred. */
+/** Formats a node's placement score, such as `3 (load 1, link 2)`. The lowest score wins. */
 function pointsText({ score }: NodeVerdictView): string | undefined {
   if (score === undefined) return undefined
   const parts = Object.entries(score).filter(([, points]) => points !== 0)

@@ -25,7 +25,7 @@ const day = (unixMs: number): string => moment(unixMs).slice(0, 10)
 
 const count = (files: number): string => (files === 1 ? '1 file' : `${files} files`)
 
-/** Such as `a, b, c and 2 more`. @param total how many there are, if the list has only some. */
+/** Lists the first few paths, as in `a, b, c and 2 more`. @param total the full count, if `paths` is already truncated. */
 export function formatTruncatedList(paths: readonly string[], total = paths.length): string {
   const named = paths.slice(0, NAMED_MAX).map(printable)
   return `${named.join(', ')}${total > named.length ? ` and ${total - named.length} more` : ''}`
@@ -48,7 +48,7 @@ export function formatUpload(folder: Size & { leftOut: readonly ExcludedPathView
   return `${uploaded}; left out: ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }
 
-/** Picks the excluded paths that users are most likely to need: the largest first, machine-specific ones last. */
+/** Picks the excluded paths to mention. Large ones come first and machine-specific ones last, by how likely the user is to miss them. */
 function mostMissed(leftOut: readonly ExcludedPathView[]): readonly ExcludedPathView[] {
   const weightOf = ({ because, bytes = Number.MAX_VALUE }: ExcludedPathView): number =>
     because === 'machine' ? -1 / (bytes + 1) : bytes
@@ -110,7 +110,7 @@ export function formatTransferProgress(
   return `${where}: ${partOf(bytes, bytesTotal)}, ${files} of ${count(filesTotal)}${speed}`
 }
 
-/** Such as `1 file (4.1 GB) came from attic in 41 s`. @param here this machine's part in the copy, if it has one. */
+/** Summarizes a copy, as in `1 file (4.1 GB) came from attic in 41 s`. @param here whether this machine sent or received, if either. */
 export function formatCopySummary(
   {
     files,
@@ -129,7 +129,7 @@ export function formatCopySummary(
   return `${formatFileCountAndSize({ files, bytes })} ${way} in ${ms < 1000 ? formatMilliseconds(ms) : duration(Math.round(ms / 1000) * 1000)}${unchanged === 0 ? '' : `; ${unchanged} unchanged`}`
 }
 
-/** Such as `5.7 of 9.4 GB`: both sizes use the unit of `total`. */
+/** Formats progress such as `5.7 of 9.4 GB`, with both sizes in the unit of `total`. */
 function partOf(bytes: number, total: number): string {
   const whole = formatSize(total)
   const unit = whole.slice(whole.lastIndexOf(' ') + 1)
@@ -160,7 +160,7 @@ const STAYS: Readonly<Record<string, string>> = {
   outside: 'it lies outside of the folder, and is deleted with the copy',
 }
 
-/** Names the caches that the command has written into. @param withKept also the paths of `--keep`, which the user knows about. */
+/** Names the cache paths that stay on the worker instead of being downloaded. @param withKept also list the user's own `--keep` paths. */
 export function formatPathsKeptOnWorker(
   { taskId, node, folder }: TaskView,
   withKept = false,
@@ -220,7 +220,7 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
 
 function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   const { taskId, endedUnixMs } = task
-  // If the names of the results are known, the results have already been downloaded from the worker.
+  // For a task with a keeper, known file names mean that the results have already moved from the worker to the keeper.
   const node = (task.folder?.isCopy && home.names.length > 0 ? task.submitter : task.node) ?? 'the worker'
   const { state, files, stayed, error } = home
   const remarks: string[] = []

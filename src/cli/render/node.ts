@@ -1,8 +1,8 @@
-/** Describes a machine for people, in the same words in `nodes` and `top`. */
+/** Formats the node details that the `nodes` and `top` commands both show. */
 import type { NodeView } from '../../node/control/index.ts'
 import { formatMilliseconds, moment } from './time.ts'
 
-/** Such as `maintenance until 17:30`; `undefined` when no order is in force. */
+/** Lists the admin orders in force for a node, such as `maintenance until 17:30`; `undefined` if there are none. */
 export function formatActiveOrders({ orders }: NodeView): string | undefined {
   const { quarantined, retired, maintenance, maintenanceUntilUnixMs: until, isFollowed } = orders
   const end = until === undefined ? '' : ` until ${moment(until)}`
@@ -16,7 +16,7 @@ export function formatActiveOrders({ orders }: NodeView): string | undefined {
   return `${held.join(', ')}${isFollowed ? '' : ' (not confirmed)'}`
 }
 
-/** Such as `lan 0.4 ms` or `overlay! 30 ms`. */
+/** Formats the network path and round-trip time to a node, such as `lan 0.4 ms`. A `!`, as in `overlay! 30 ms`, marks a problem. */
 export function linkText(node: NodeView): string | undefined {
   const { link } = node
   if (link === undefined) return undefined
@@ -25,7 +25,7 @@ export function linkText(node: NodeView): string | undefined {
   return `${path}${rtt}${link.losesLong === true ? ', loses long messages: MTU?' : ''}`
 }
 
-/** Tables only flag a link problem. `--json` and `populi events` have the details. */
+/** Whether the link to a node is faulty, downgraded or drops large messages. Tables only flag this; `--json` and `populi events` have details. */
 export const hasLinkProblem = ({ link }: NodeView): boolean =>
   link?.fault !== undefined || link?.downgradedFrom !== undefined || link?.losesLong === true
 

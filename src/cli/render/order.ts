@@ -2,7 +2,7 @@ import type { OrderView } from '../../node/control/index.ts'
 import { joinWithAnd } from './text.ts'
 import { moment } from './time.ts'
 
-/** Describes the effect of an order, and where it is in force. */
+/** Describes the effect of an admin order, and which machines have confirmed it. */
 export function orderText(order: OrderView): string {
   const { confirmed = [], unconfirmed = [] } = order
   const have = (names: readonly string[]): string =>

@@ -19,11 +19,11 @@ export const formatExpirySuffix = (untilUnixMs: number | undefined): string =>
 /** Such as `as a worker`. */
 export const formatRole = (role: Role): string => `as ${role === 'admin' ? 'an' : 'a'} ${role}`
 
-/** The default membership is the admin role without an expiry. */
+/** Whether the machine has the default membership: the admin role with no expiry. */
 export const isPermanentAdmin = ({ role, untilUnixMs }: RoleWithExpiry): boolean =>
   role === 'admin' && untilUnixMs === undefined
 
-/** The work that this machine does for the others, as `up` and `status` show it. */
+/** Says whether this machine runs tasks for other machines and can use them. Shown by `up` and `status`. */
 export function describeRemoteExecution({
   remoteExecute,
   role,

@@ -4,7 +4,7 @@ import { cutText, printable, textWidth } from './text.ts'
 export interface Column<Row> {
   readonly title: string
   readonly align?: 'right'
-  /** On a terminal that is too narrow, this column and the last one share the width that is left. */
+  /** Lets this column be truncated on a narrow terminal, in addition to the last column. The two share the remaining width. */
   readonly shrinks?: true
   /** `undefined` is shown as `-`. */
   cell(row: Row): string | number | undefined
@@ -12,7 +12,7 @@ export interface Column<Row> {
 }
 
 const GAP = '  '
-/** A column is never cut below this width, because nothing useful would be left. Longer lines then wrap. */
+/** The minimum width of a truncated column; any less would be unreadable. If the table still does not fit, its lines wrap. */
 const CUT_WIDTH_MIN = 12
 
 /** A table with aligned columns. On a terminal (`width`) the last column is cut to fit. */

@@ -6,7 +6,7 @@ import { duration, moment } from './time.ts'
 type Votes = Pick<ExpulsionPlanView, 'votes' | 'missingVoters' | 'takeover'>
 type Takeover = NonNullable<ExpulsionPlanView['takeover']>
 
-/** The text shown before the expulsion. @param expelled the names of the machines to expel. */
+/** Describes how a planned expulsion would affect the lease authority. @param expelled the names of the machines to expel. */
 export function describeTakeoverPlan(votes: Votes, expelled: readonly string[], now: number): string | false {
   const { takeover } = votes
   if (takeover === undefined) return missingText(votes, expelled)
@@ -18,7 +18,7 @@ export function describeTakeoverPlan(votes: Votes, expelled: readonly string[], 
   ].join(' ')
 }
 
-/** The text shown after the expulsion. */
+/** Describes how a completed expulsion has affected the lease authority. */
 export function describeTakeoverOutcome(
   votes: Votes,
   expelled: readonly string[],

@@ -32,11 +32,11 @@ export function formatTaskOutcome(task: TaskView): string | undefined {
   return task.endedUnixMs === undefined ? undefined : task.state
 }
 
-/** Says since when the worker of a bound task has been unreachable. */
+/** Says since when the task's worker has been unreachable. Applies to bound tasks, which wait for their worker instead of moving. */
 export const formatUnreachableWorker = ({ awaySinceUnixMs: since, node }: TaskView): string | undefined =>
   since === undefined ? undefined : `${node} has been out of reach since ${moment(since)}`
 
-/** Such as `81 failed on attic: exit code 3`, for the end of a sentence. */
+/** Formats a task's id and outcome, such as `81 failed on attic: exit code 3`. The caller puts "task" in front. */
 export function formatTaskEndClause(task: TaskView): string {
   const where = task.node === undefined ? '' : ` on ${task.node}`
   const how = formatTaskOutcome(task)
@@ -44,7 +44,7 @@ export function formatTaskEndClause(task: TaskView): string {
   return `${task.taskId} ${task.state}${where}${end}`
 }
 
-/** Such as `82 on attic, 83 on desk`; `undefined` unless the task has several machines. */
+/** Lists the per-machine tasks of a group task, such as `82 on attic, 83 on desk`; `undefined` for other tasks. */
 export const formatGroupMembers = ({ members = [] }: TaskView): string | undefined =>
   members.map(({ taskId, node }) => `${taskId} on ${node}`).join(', ') || undefined
 
@@ -54,7 +54,7 @@ export function refuseGroup(task: TaskView): void {
   if (members !== undefined) throw new CodedError('task.is_group', { taskId: task.taskId, members })
 }
 
-/** A hint for a known mistake in the command of the task; `undefined` when there is none. */
+/** Suggests a fix if the task failed for a common reason, such as a missing program; otherwise `undefined`. */
 export function findTaskHint(task: TaskView): string | undefined {
   const { taskId, reason, argv } = task
   if (reason === 'no_eligible_node' || reason === 'too_few_machines')
@@ -78,7 +78,7 @@ function hintForMissing({ errorCode, node }: TaskView, program: string): string 
     : `\`[commands.env]\` in populi.toml on ${node} sets \`PATH\` for all commands; programs are not taken along`
 }
 
-/** Such as `python3 train.py (pid 4242)`; `undefined` when the command has left nothing running. */
+/** Lists the processes that the command left running, such as `python3 train.py (pid 4242)`; `undefined` if there are none. */
 export function formatLeftoverProcesses({ left = [] }: TaskView): string | undefined {
   if (left.length === 0) return undefined
   const named = left.slice(0, LEFT_NAMED_MAX).map(({ pid, command }) => `${command} (pid ${pid})`)
@@ -92,13 +92,13 @@ const LEFT_NAMED_MAX = 3
 export function formatTaskEndSentence(task: TaskView, now?: number): string {
   const home = formatDownloadSummary(task, now)
   const end = `${formatTaskEndClause(task)}${home === undefined ? '' : `; ${home}`}`
-  // A list of reasons over several lines ends without a full stop.
+  // Omit the final period if the outcome is a multi-line list of reasons.
   return `Task ${end}${end.includes('\n') ? '' : '.'}\n`
 }
 
 export type EarlierAttemptView = NonNullable<TaskDetailView['earlierAttempts']>[number]
 
-/** The files that an abandoned attempt has left, and the commands that fetch them. */
+/** Describes how an earlier attempt of the task ended, and how to fetch its output and files. */
 export function describeEarlierAttempt(
   { taskId, folder }: TaskView,
   { attempt, node, end, files, home }: EarlierAttemptView,
@@ -112,7 +112,7 @@ export function describeEarlierAttempt(
   return parts.join('; ')
 }
 
-/** The sentence of a reason with its code, or only the code if a newer version of populi added it. */
+/** Formats a reason as `sentence (code)`. An unknown code from a newer version is returned as is. */
 export const reasonText = (reason: string): string =>
   Object.hasOwn(REASONS, reason) ? `${formatReasonSentence(reason)} (${reason})` : reason
 

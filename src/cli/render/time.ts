@@ -3,7 +3,7 @@ import { DURATION_UNITS, formatDuration } from '../../base/values/index.ts'
 
 export { formatDuration as duration, formatLocalTime as moment } from '../../base/values/index.ts'
 
-/** Such as `now`, `3 s ago`, `5 min ago`, `30 h ago` or `2 d ago`. A time in the future is also `now`, because the clocks of two machines can differ. */
+/** Formats an age, such as `3 s ago` or `2 d ago`. A negative age, caused by clock skew between machines, is shown as `now`. */
 export function ago(ms: number): string {
   if (ms < SECOND_MS) return 'now'
   // Up to two days are shown in hours, because "1 d ago" would be too imprecise.

@@ -14,7 +14,7 @@ interface DaemonSpec {
 
 type Value = string | number | boolean | readonly string[] | { readonly [key: string]: Value }
 
-/** On macOS the node runs no commands, so on shutdown it only has to release its leases. */
+/** Seconds that launchd waits before killing a stopping node. A Mac runs no tasks, so the node only has to release its leases. */
 export const STOP_TIMEOUT_S = 60
 
 export function renderLaunchdPlist({ label, user, home, program, dataDir, searchPath }: DaemonSpec): string {
@@ -25,7 +25,7 @@ export function renderLaunchdPlist({ label, user, home, program, dataDir, search
     EnvironmentVariables: { ...program.env, HOME: home, PATH: searchPath },
     WorkingDirectory: home,
     RunAtLoad: true,
-    // launchd does not restart the node after a clean exit, so `populi down` needs no password.
+    // Restart only after a failure. `populi down` can then stop the node with a clean exit, which needs no sudo password.
     KeepAlive: { SuccessfulExit: false },
     ExitTimeOut: STOP_TIMEOUT_S,
     // With the default process type, macOS throttles the node's CPU and disk use, which delays heartbeats.
@@ -69,7 +69,7 @@ export interface LaunchdJob {
   readonly failure: string | undefined
 }
 
-/** @param text the output of `launchctl print`. Lines with more than one tab describe parts of the job. */
+/** @param text the output of `launchctl print`. Only top-level fields (indented by one tab) are read. */
 export function parseLaunchdJob(text: string): LaunchdJob {
   const field = (name: string): string | undefined => new RegExp(`^\t${name} = (.*)$`, 'm').exec(text)?.[1]
   const code = Number.parseInt(field('last exit code') ?? '', 10)

@@ -26,9 +26,9 @@ import {
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 
 const POLL_MS = 200
-/** The same timeout as under systemd. It is long because a node checks its whole database before it is ready. */
+/** How long to wait for the node to become ready, as under systemd. It is long because the node first checks its whole database. */
 const START_MS = 900_000
-/** Slightly longer than the timeout after which launchd kills the node. */
+/** How long to wait for the node to stop: slightly longer than launchd waits before killing it. */
 const STOP_MS = (STOP_TIMEOUT_S + 10) * 1000
 const SUDO = ['sudo', '-p', 'Password of %p, to change the service of populi: ']
 
@@ -110,7 +110,7 @@ export class LaunchdService implements ServiceManager {
     await this.sudo('rm', '-f', this.unitPath)
   }
 
-  /** Whether the daemon's node answers. @throws CodedError `service.node_runs` if a node outside the daemon uses `dataDir`. */
+  /** Whether the node is running under this service. @throws CodedError `service.node_runs` if a node outside the service uses `dataDir`. */
   private async isServed(dataDir: string): Promise<boolean> {
     const pid = await readNodePid(this.host, dataDir)
     if (pid !== undefined && pid !== (await this.job())?.pid)
@@ -118,7 +118,7 @@ export class LaunchdService implements ServiceManager {
     return pid !== undefined
   }
 
-  /** launchd refuses a file that does not belong to root, or that others may write. */
+  /** Installs the plist as root with mode 644. launchd rejects a plist that root does not own or that others can write. */
   private async write({ text, dataDir }: ServiceFile): Promise<void> {
     const draft = join(dataDir, `${this.label}.plist`)
     await writeFile(draft, text)
@@ -173,7 +173,7 @@ export class LaunchdService implements ServiceManager {
     }
   }
 
-  /** launchd does not know when a node is ready, so the node is asked. */
+  /** Determines the service's state. launchd cannot tell whether the node is ready, so this also queries the node. */
   private async stateOf(job: LaunchdJob | undefined, dataDir: string): Promise<ServiceView['state']> {
     if (job === undefined) return 'stopped'
     if (job.pid !== undefined)
@@ -184,7 +184,7 @@ export class LaunchdService implements ServiceManager {
     return job.runs === 0 ? 'starting' : 'stopped'
   }
 
-  /** `undefined` if the job is not loaded. */
+  /** Reads the job's state from `launchctl print`; `undefined` if the job is not loaded. */
   private async job(): Promise<LaunchdJob | undefined> {
     const { code, stdout } = await this.host.call(['launchctl', 'print', this.target])
     return code === 0 ? parseLaunchdJob(stdout) : undefined
@@ -200,7 +200,7 @@ export class LaunchdService implements ServiceManager {
     return daemon
   }
 
-  /** @returns whether `isDone` became true in time. */
+  /** Polls `isDone` for up to `withinMs`. @returns whether it became true in time. */
   private async until(withinMs: number, isDone: () => Promise<boolean>): Promise<boolean> {
     for (let waitedMs = 0; !(await isDone()); waitedMs += POLL_MS) {
       if (waitedMs >= withinMs) return false
@@ -221,7 +221,7 @@ export class LaunchdService implements ServiceManager {
   }
 }
 
-/** `populi up` prints its error after the JSON lines of the log. */
+/** Extracts the node's fatal error from its log. `populi up` prints it as plain text after the last JSON line. */
 async function lastErrorIn(log: string): Promise<string | undefined> {
   const lines = (await readFile(log, 'utf8').catch(() => '')).trimEnd().split('\n')
   const plain = lines.slice(lines.findLastIndex((line) => line.startsWith('{')) + 1)

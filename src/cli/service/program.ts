@@ -1,4 +1,4 @@
-/** Finds out how the program that is running now can be started again, also after an upgrade. */
+/** Finds a command line that starts this installation of populi and still works after an upgrade. */
 
 import { realpathSync } from 'node:fs'
 import { findPackageJSON } from 'node:module'
@@ -34,7 +34,7 @@ export function findRelaunchCommand(current: Process = process, folder = PACKAGE
   }
 }
 
-/** `.ts` in the repository, `.js` in the package. */
+/** The path of the CLI entry point: `src/cli/main.ts` in a checkout, `dist/cli/main.js` in the package. */
 function mainOf(folder: string): string {
   const suffix = import.meta.url.slice(-3)
   return join(folder, suffix === '.ts' ? 'src' : 'dist', 'cli', `main${suffix}`)

@@ -30,7 +30,7 @@ export function sudoBlocker({ uid, env }: ServiceHost): CodedError | undefined {
   return new CodedError('service.under_sudo', { user, command: 'populi service install' })
 }
 
-/** The process id of the node that uses the folder. */
+/** The pid of the node running in `dataDir`; `undefined` if none is running. */
 export async function readNodePid(host: ServiceHost, dataDir: string): Promise<number | undefined> {
   try {
     return (await host.connect(dataDir).status()).pid
@@ -58,7 +58,7 @@ export interface ServiceFile {
   readonly dataDir: string
 }
 
-/** `undefined` if the file is missing, or was not written by populi. */
+/** Reads the installed unit file or plist; `undefined` if it is missing or was not written by populi. */
 export async function readServiceFile(
   path: string,
   findDataDir: (text: string) => string | undefined,

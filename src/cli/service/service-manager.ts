@@ -10,7 +10,7 @@ export interface ServiceManager {
    * `service.not_started`
    */
   install(dataDir: string): Promise<InstalledService>
-  /** `undefined`: no service is installed. */
+  /** The service's status, or `undefined` if no service is installed. */
   status(): Promise<ServiceView | undefined>
   /** Checks that the node would be able to restart. @throws CodedError `config.…`, `store.…` */
   check(dataDir: string): Promise<void>
@@ -26,7 +26,7 @@ export interface ServiceView {
   /** `restarting`: the node has failed, and the system will start it again within seconds. */
   readonly state: 'running' | 'starting' | 'restarting' | 'stopping' | 'stopped' | 'failed'
   readonly dataDir: string
-  /** The file that tells the system how to run the node. */
+  /** The path of the systemd unit or launchd plist. */
   readonly unitPath: string
   readonly pid: number | undefined
   /** When the service came into this state. */
@@ -42,6 +42,6 @@ export interface ServiceView {
 }
 
 export interface InstalledService extends ServiceView {
-  /** The running node was started by an older unit and uses the new one after `populi service restart`. */
+  /** Set if the unit file changed while the node was running. The change takes effect after `populi service restart`. */
   readonly needsRestart: boolean
 }

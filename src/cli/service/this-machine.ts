@@ -34,7 +34,7 @@ export function createServiceManager(features: readonly SettingsOwner[]): Servic
   return new SystemdService({ ...host, unitFolder, bootedPath: '/run/systemd/system' })
 }
 
-/** `env` sets the locale and time zone that the parsers expect, and `XDG_RUNTIME_DIR`, which a shell opened by `su` lacks. */
+/** Runs a program. `env` must set the locale and time zone that the parsers expect, and `XDG_RUNTIME_DIR`, which is missing after `su`. */
 function call(
   [program = '', ...args]: readonly string[],
   env: NodeJS.ProcessEnv,

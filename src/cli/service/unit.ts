@@ -10,21 +10,22 @@ export interface UnitSpec {
   readonly searchPath: string
   /** Time between SIGTERM and SIGKILL for commands. A graceful stop of the node can take this long. */
   readonly stopGraceMs: number
-  /** Sandboxing for a witness, which runs no commands. `calls` omits file system isolation, for machines that do not allow it. */
+  /** The sandbox level. Only a witness, which runs no commands, is sandboxed. `calls` is `full` without file system isolation, which some hosts forbid. */
   readonly hardening: 'none' | 'calls' | 'full'
 }
 
 type Settings = Readonly<Record<string, string | number>>
 
-/** Exit codes of `populi up` for which a restart would fail in the same way. See `ERRORS` for their meaning. */
+/** Exit codes of `populi up` after which systemd must not restart the node, because it would fail again. `ERRORS` explains them. */
 const LASTING_EXIT_CODES = [2, 3, 4, 6]
 
-/** Time beyond the commands' grace period, to verify that their processes are gone and to release leases. */
+/** Seconds added to the stop timeout, on top of the commands' grace period, for confirming their exit and releasing leases. */
 const STOP_EXTRA_S = 60
 
 /**
- * A process that hangs in a driver keeps the unit's cgroup alive, and systemd cannot restart the node in a cgroup with controllers
- * enabled for its children (ADR 0068). This script disables the controllers. The script runs in the subgroup `.control` only if the unit uses delegation.
+ * A script that disables the unit's cgroup controllers after a stop (ADR 0068). A process stuck in a driver keeps the cgroup alive, and
+ * systemd cannot restart the node in a cgroup that has controllers enabled for its children. The script takes effect only in the subgroup
+ * `.control`, where it runs if the unit uses delegation.
  */
 const DISABLE_CONTROLLERS = [
   "file=/sys/fs/cgroup$(sed -n 's|^0::||; s|/[.]control$|/cgroup.subtree_control|p' /proc/self/cgroup | tail -n 1)",
@@ -46,7 +47,7 @@ export function renderSystemdUnit(spec: UnitSpec): string {
     }),
     section('Service', { ...service(spec), ...hardening(spec) }),
     section('Install', { WantedBy: isSystem ? 'multi-user.target' : 'default.target' }),
-    // systemd ignores sections whose names begin with `X-`.
+    // Records the data directory for populi to read back. systemd ignores sections that begin with `X-`.
     section('X-Populi', { DataDir: JSON.stringify(spec.dataDir) }),
   ].join('\n')
 }
@@ -73,13 +74,13 @@ function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }:
     TimeoutStartSec: 900,
     TimeoutStopSec: Math.ceil(stopGraceMs / 1000) + STOP_EXTRA_S,
     WatchdogSec: 60,
-    // A hung process cannot handle a catchable signal.
+    // Use SIGKILL, because a hung node could not run a signal handler.
     WatchdogSignal: 'SIGKILL',
     // Only the node receives SIGTERM, because it stops its commands itself.
     KillMode: 'mixed',
     // An OOM kill of one command must not stop the others.
     OOMPolicy: 'continue',
-    // The node makes control groups for commands with limits. A witness runs no commands.
+    // Delegate cgroups, so that the node can enforce CPU and memory limits. A witness (the only hardened unit) runs no commands.
     ...(hardening === 'none' && {
       Delegate: 'cpu memory',
       ExecStopPost: `-/bin/sh -c ${argument(DISABLE_CONTROLLERS)}`,
@@ -87,7 +88,7 @@ function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }:
   }
 }
 
-/** `MemoryDenyWriteExecute` is omitted, because V8 generates machine code at run time. */
+/** The unit's sandboxing directives. `MemoryDenyWriteExecute` is omitted, because V8 generates machine code at run time. */
 function hardening({ kind, hardening, dataDir }: UnitSpec): Settings {
   if (hardening === 'none') return {}
   const calls: Settings = {
@@ -136,5 +137,5 @@ function quoted(word: string): string {
   return `"${word.replace(/[\\"%\n]/g, (char) => escapes[char] ?? char)}"`
 }
 
-/** In arguments, unlike in the path of the program, systemd also replaces variables such as `$HOME`. */
+/** Quotes a command argument. Also escapes `$`, because systemd expands variables in arguments (but not in the program's path). */
 const argument = (word: string): string => quoted(word).replaceAll('$', () => '$$')

@@ -1,4 +1,4 @@
-/** `populi up --on` and `--peer-address` on a machine that is set up. */
+/** Applies the network flags of `populi up` (`--on`, `--peer-address`) on a machine that is already set up. */
 import { CodedError, isErrorWithCode } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { AllowView } from '../../node/control/index.ts'
@@ -11,9 +11,9 @@ import { findMembership } from './membership.ts'
 export const NETWORK_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses'])
 
 /**
- * Handles the network flags before a start without the service. In interactive use they are added to `populi.toml`, as on a running node.
- * In a script they replace the list for one run.
- * @returns the flags for this run.
+ * In an interactive session, saves `--on` and `--peer-address` to `populi.toml` before a start without the service. In a script they only
+ * override the saved lists for one run.
+ * @returns the flags still to pass to the node.
  */
 export async function persistNetworkFlags(
   cli: Cli,
@@ -38,7 +38,11 @@ export async function persistNetworkFlags(
   return flags
 }
 
-/** @returns false unless a node is running and only network flags were given. @throws CodedError `input.invalid`, `config.*`, `control.older_node` */
+/**
+ * Applies `--on` and `--peer-address` to the running node.
+ * @returns false if no node is running or other flags were given too.
+ * @throws CodedError `input.invalid`, `config.*`, `control.older_node`
+ */
 export async function allowOnRunningNode(cli: Cli, flags: ConfigFlags): Promise<boolean> {
   const { peerOn, memberAddresses, ...others } = flags
   if ((peerOn ?? memberAddresses) === undefined || Object.keys(others).length > 0) return false
@@ -52,7 +56,7 @@ export async function allowOnRunningNode(cli: Cli, flags: ConfigFlags): Promise<
       options: '--on and --peer-address',
     })
   })
-  // A script that starts the node with its usual flags expects an error when one runs already.
+  // If a script changed nothing, fall through to a normal start: the script expects the "already running" error.
   if (!allowed.isChanged && !cli.io.stdout.isTerminal) return false
   await cli.answer({ event: 'allowed', ...allowed }, () => textOf(status.nodeId, request.on !== '', allowed))
   return true

@@ -20,9 +20,9 @@ import type { InviteForWords, UserPrompter } from './questions.ts'
 import { exchangeWordsInteractively, resolveInviteOrWords } from './typed-words.ts'
 
 export interface SetupOptions {
-  /** Three words, a file with an invite, or `-` for standard input. */
+  /** The invite: its three-word code, the path of a file that contains it, or `-` for standard input. */
   readonly join?: string
-  /** The address of the machine that shows the three words. */
+  /** The address of the inviting machine, for joining with a three-word code. */
   readonly at?: string
   readonly new?: true
   /** Set this machine up again, without its former key. */
@@ -34,7 +34,7 @@ export interface SetupOptions {
 }
 
 interface Plan {
-  /** `undefined` to create a new mesh. */
+  /** The invite with which to join a mesh, or `undefined` to create a new mesh. */
   readonly invite: string | undefined
   readonly nodeId: string | undefined
   readonly settings: ConfigFlags
@@ -129,9 +129,9 @@ async function startOrEnrol(cli: Cli, options: SetupOptions, start: Start): Prom
   const tellNext = async (): Promise<void> => {
     if (isFirst) await cli.io.stdout.write(`\n${await buildJoinInstructions(cli, true)}`)
   }
-  // Log output would hide the three invite words that the user has to read.
+  // Log only errors during interactive setup, so that log lines do not bury the three-word invite code.
   const logsOnlyErrors = isInteractive && !isDetached && cli.io.env['POPULI_LOG_LEVEL'] === undefined
-  // These settings are already saved in populi.toml. As flags they would override a later `populi lend off` or newly allowed networks.
+  // Drop the flags that were saved to populi.toml. As flags, they would override later changes such as `populi lend off`.
   const { lend: _lend, peerOn: _on, memberAddresses: _addresses, ...flagged } = made.settings
   const settings = logsOnlyErrors ? { logLevel: 'error', ...flagged } : flagged
   if (!hasService) return foreground(settings, tellNext)
@@ -147,7 +147,7 @@ async function startOrEnrol(cli: Cli, options: SetupOptions, start: Start): Prom
   }
 }
 
-/** After these errors no service uses or will use the data directory, so the node can run in the foreground. */
+/** Service installation errors after which the node can run in the foreground instead, because no service will use its data directory. */
 const NO_SERVICE: ReadonlySet<string> = new Set([
   'service.impossible',
   'service.other_folder',
@@ -248,10 +248,10 @@ async function enrolWithRetries(
 
 const AGAIN = 'Three words or an invite, or Ctrl-C to stop: '
 
-/** Errors that leave the invite valid. */
+/** Errors about a node id that is taken. The invite stays valid, so the user only has to choose another name. */
 const NAME_ERRORS: ReadonlySet<string> = new Set(['enrol.node_id_taken', 'enrol.node_id_not_free_yet'])
 
-/** An invite file is read at once, because `--new-key` may archive its directory. A read error is deferred until the invite is needed. */
+/** Returns a getter for the `--join` invite. A file is read now, because `--new-key` may move its folder, but errors surface only in the getter. */
 async function readerOf(cli: Cli, source: string): Promise<() => Promise<string>> {
   if (source === '-') return () => readInvite(cli.io)
   const given = readFileOrWords(cli, source)

@@ -9,10 +9,10 @@ import type { ServiceView } from '../service/service-manager.ts'
 import { formatNodeUpMessage, formatPopuliCommand, sayOwnerAdvice } from './introduction.ts'
 import { findMembership } from './membership.ts'
 
-/** Flags that are saved to `populi.toml`, because hints recommend them as permanent settings. All other flags apply to one run, which the service does not support. */
+/** Flags that are saved to `populi.toml`, because hints present them as permanent. Any other flag is for one run, so the service is not used. */
 const LASTING_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses', 'hasGroups', 'fleetRole'])
 
-/** A script that reads or redirects the output expects the node in the foreground. */
+/** Whether a user runs the command at a terminal. If not, a script does, and expects the node to run in the foreground. */
 export const isInteractiveSession = (cli: Cli): boolean => canPromptUser(cli) && cli.io.stdout.isTerminal
 
 /**
@@ -44,7 +44,7 @@ export async function startInstalledService(
     await cli.io.stdout.write(formatNodeUpMessage(nodeId, started) + formatLingerAdvice(cli, started))
     await sayOwnerAdvice(cli, remoteExecute.enabled)
   } catch (thrown) {
-    // On macOS, the account may have lost its sudo rights.
+    // If a service command fails, run without the service. On macOS this happens when the account has lost its sudo rights.
     if (!isErrorWithCode(thrown, 'service.command_failed')) throw thrown
     await cli.say(`The node runs without its service, because ${thrown.message}.\n`)
     return false

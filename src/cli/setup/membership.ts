@@ -7,12 +7,12 @@ import type { MeshMachine } from '../deps.ts'
 import { printable } from '../render/text.ts'
 import { formatPopuliCommand } from './introduction.ts'
 
-/** After these errors, the machine needs a new key. */
+/** Whether the error means that this machine has left its mesh or its membership has expired. It then needs a new key to join. */
 export const isOutOfMesh = (thrown: unknown): thrown is CodedError =>
   isErrorWithCode(thrown, 'node.left', 'node.ended')
 
 /**
- * `undefined` for a new machine, and for a folder that cannot be read, which the next step reports.
+ * Reads this machine's membership; `undefined` if it is not set up or its data is unreadable (reported later).
  * @throws CodedError `node.left`, `node.ended`
  */
 export async function findMembership({ deps, dataDir }: Cli): Promise<MeshMachine | undefined> {
@@ -24,7 +24,7 @@ export async function findMembership({ deps, dataDir }: Cli): Promise<MeshMachin
   }
 }
 
-/** @throws CodedError `node.named` */
+/** @throws CodedError `node.named` if the machine already has a node id and `wanted` differs from it. */
 export function refuseOtherName(name: string | undefined, wanted: string | undefined): void {
   if (name !== undefined && wanted !== undefined && name !== wanted.trim().toLowerCase())
     throw new CodedError('node.named', { name, wanted })
@@ -39,7 +39,7 @@ interface Repeated {
 }
 
 /**
- * Prepares an already set-up machine to start, unless the options refer to a different mesh.
+ * Handles `--join` or `--new` on a machine that is already set up: checks that they match its mesh, and saves the settings.
  * @throws CodedError `store.exists`, `enrol.expelled`, `node.named`, `config.…`
  */
 export async function repeatSetUp(cli: Cli, machine: MeshMachine, asked: Repeated): Promise<void> {

@@ -6,7 +6,7 @@ import { stopNode } from '../commands/down.ts'
 import { printable } from '../render/text.ts'
 import { findMembership, isOutOfMesh } from './membership.ts'
 
-/** Asks the user whether to set the machine up again, if it no longer belongs to its mesh, or is alone in its mesh and about to join another. */
+/** Offers to set the machine up again with a new key. Asks only if it is no longer in its mesh, or is the sole node there and joins another. */
 export async function wantsNewKey(cli: Cli, isJoining: boolean): Promise<boolean> {
   const found = await findMembership(cli).catch((thrown: unknown) => {
     if (!isOutOfMesh(thrown)) throw thrown
@@ -50,7 +50,7 @@ export async function readMeshNodeIds(
 /** Sets the machine up with a new key. On failure, restores the previous data and restarts the service. */
 export async function setUpWithNewKey(cli: Cli, setUp: () => Promise<void>): Promise<void> {
   const service = await cli.deps.service.status()
-  // On a cloned machine the service is in a restart loop, so its state need not be `running`.
+  // Count a starting or restarting service as active too: on a cloned machine, the service is in a restart loop.
   const isServed =
     service?.dataDir === cli.dataDir && service.state !== 'stopped' && service.state !== 'failed'
   // Stop the service first, or it would restart the node.
@@ -78,7 +78,7 @@ async function archiveAndSetUp(cli: Cli, setUp: () => Promise<void>): Promise<vo
   }
 }
 
-/** A failed restart is only printed, so that the command still reports the error of the setup. */
+/** Restarts the service after a failed setup. A restart error is only a warning, so that it does not mask the setup error. */
 async function restartService(cli: Cli): Promise<void> {
   try {
     await cli.deps.service.restart()

@@ -1,4 +1,4 @@
-/** The network interfaces on which other machines of the same owner would usually reach this one. */
+/** Chooses the network interfaces that setup proposes for connections from the user's other machines. */
 import { BlockList, isIPv6 } from 'node:net'
 import type { OwnInterface } from '../../net/interfaces/index.ts'
 
@@ -7,15 +7,15 @@ export interface ProposedInterface {
   readonly name: string
   /** One of the interface's addresses, shown in the prompt. */
   readonly address: string
-  /** A public IPv6 address in addition to a private `address`. Only the router shields it from the internet. */
+  /** A public IPv6 address of the same interface, if `address` is private. Only the router's firewall shields it from the internet. */
   readonly alsoPublic?: string | undefined
-  /** Tailscale, WireGuard or ZeroTier, which connect machines in different places. */
+  /** Whether the interface belongs to an overlay network, such as Tailscale, WireGuard or ZeroTier. */
   readonly isOverlay: boolean
   /** Whether `address` is reachable from the internet. */
   readonly isPublic: boolean
 }
 
-/** RFC 1918, RFC 6598, which Tailscale uses, and RFC 4193. */
+/** Private address ranges: RFC 1918, RFC 6598 (used by Tailscale) and RFC 4193. */
 const PRIVATE = new BlockList()
 PRIVATE.addSubnet('10.0.0.0', 8)
 PRIVATE.addSubnet('172.16.0.0', 12)

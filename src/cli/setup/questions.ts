@@ -7,14 +7,14 @@ import type { ProposedInterface } from './proposed-interfaces.ts'
 
 /** Prompts the user at the terminal. */
 export interface UserPrompter {
-  /** The answer in one line, without spaces around it. @throws CodedError `operation.cancelled` at the end of the input */
+  /** Asks a question and returns the trimmed reply. @throws CodedError `operation.cancelled` at the end of the input */
   ask(question: string): Promise<string>
   /** Like `ask`, but for an invite, which may span several lines. */
   askInvite(question: string): Promise<string>
   tell(text: string): Promise<void>
 }
 
-/** Gets the invite for three words from the machine that shows them. @throws CodedError `enrol.*`, `input.invalid` */
+/** Exchanges a three-word code for the full invite at the inviting machine. @throws CodedError `enrol.*`, `input.invalid` */
 export type InviteForWords = (words: string) => Promise<string>
 
 /** Facts about the machine and the given flags, which determine the questions and their defaults. */
@@ -29,7 +29,7 @@ interface Known {
 }
 
 interface Answers {
-  /** `undefined` to create a new mesh. */
+  /** The invite with which to join a mesh, or `undefined` to create a new mesh. */
   readonly invite: string | undefined
   /** The interfaces on which the node listens. If empty, the node is reachable only from this machine. */
   readonly on: readonly string[]
@@ -68,7 +68,7 @@ export async function askForInvite(
   }
 }
 
-/** Proposes public addresses only if there are no others. On a laptop it prefers overlays, because the LAN may be untrusted. */
+/** Asks on which interfaces to listen. Public ones are a last resort. A laptop is offered overlays first, because its LAN may be untrusted. */
 async function askForInterfaces(
   person: UserPrompter,
   { interfaces, hasBattery }: Known,

@@ -46,7 +46,7 @@ function messageOf(thrown: unknown): string {
 
 /** @returns the node's status, or the reason why the node is not ready yet. */
 async function read({ client }: Cli): Promise<StatusView | string> {
-  // This call succeeds only after a majority has confirmed the leader.
+  // Used as a quorum check: listing leases succeeds only after a majority has confirmed the leader.
   await client.leases()
   const status = await client.status()
   const { role, leader, learners, appliedIndex, commitIndex } = status.authority

@@ -1,4 +1,4 @@
-/** Shows the three words that stand for an invite on the inviting machine's terminal. */
+/** Displays an invite's three-word code on the inviting machine. */
 import { isErrorWithCode, LIMITS } from '../../base/index.ts'
 import type { WordsView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
@@ -8,7 +8,7 @@ import { duration } from '../render/time.ts'
 /** Interval for checking whether the other machine has joined. */
 const POLL_MS = 1000
 
-/** `undefined` if the running node is too old to support three-word invites. */
+/** Asks the node for an invite's three-word code; `undefined` if the node is too old to support such codes. */
 export async function requestInviteWords(
   cli: Cli,
   request: { readonly invite: string; readonly isNew: boolean },
@@ -37,7 +37,7 @@ export function formatInviteWords(cli: Cli, { words = '', addresses }: WordsView
   return `\n  ${words}\n\n${help}`
 }
 
-/** Shows three words for an invite and waits until a machine joins, so that it can show new words after too many wrong guesses. */
+/** Shows an invite's three-word code and waits until a machine joins. Prints the new code if too many wrong guesses replace it. */
 export async function showWordsUntilJoined(cli: Cli, invite: string): Promise<void> {
   const first = await requestInviteWords(cli, { invite, isNew: true })
   if (first?.words === undefined) return

@@ -14,7 +14,7 @@ export class TerminalPrompter implements UserPrompter {
   private readonly chunks: AsyncIterator<Uint8Array>
   private readonly decoder = new TextDecoder()
   private rest = ''
-  /** The read in progress. After a timeout, the next caller reuses it. */
+  /** The pending read of a line. If its caller times out, the next caller takes it over, so that no line is lost. */
   private pending: Promise<string | undefined> | undefined
 
   /** @param what the operation that is reported as cancelled if the input ends. */
@@ -48,7 +48,7 @@ export class TerminalPrompter implements UserPrompter {
     return text
   }
 
-  /** Releases stdin, which the node does not use. */
+  /** Stops reading stdin, which is not needed once the prompts are done. */
   async close(): Promise<void> {
     // `return()` would block while a read is pending.
     if (this.pending === undefined) await this.chunks.return?.()

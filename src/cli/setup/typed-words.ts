@@ -5,7 +5,7 @@ import type { Cli } from '../command.ts'
 import { canPromptUser } from '../confirm.ts'
 import type { UserPrompter } from './questions.ts'
 
-/** The option `--at`, and the flags of the command, which may name a proxy. */
+/** How to reach the inviting machine: its address (`--at`), and settings that may configure a proxy. */
 type Where = Pick<Parameters<Cli['deps']['inviteForWords']>[0], 'at' | 'settings'>
 
 const ADDRESS = 'Address of the machine that shows the words, such as 192.168.1.5, or Enter to stop: '

@@ -12,9 +12,9 @@ export interface ContainerPlan {
   readonly container: ContainerSpec
   readonly name: string
   readonly marks: Variables
-  /** The file that holds `splitVariables().plain`. On the command line, the values would be visible to every account. */
+  /** The path of the env file with the non-secret variables. A file is used because every account can see command lines. */
   readonly envFile: string
-  /** The name of a FIFO in the gate folder, from which a shell reads `splitVariables().piped`. */
+  /** The name of the FIFO under `GATE_MOUNT_PATH` from which the container's shell reads secret and multi-line variables. */
   readonly pipe: string | undefined
 }
 
@@ -39,7 +39,7 @@ export function buildCreateArguments(plan: CreatePlan): readonly string[] {
   const [program, ...rest] = buildContainerCommand(plan)
   return [
     ...['create', `--name=${name}`, `--label=${NODE_LABEL}=${plan.owner}`, '--pull=never'],
-    // Killing PID 1 ends all processes in the container. The engine's log is off, because the node stores the output.
+    // With `--init`, killing PID 1 ends all processes in the container. The engine's logging is off, because the node stores the output.
     ...(engine === 'podman' && isShellOnTerminal(spec) ? [] : ['--init']),
     ...['--log-driver=none', '--no-healthcheck', '--network=host'],
     // Run as the node's account, so that the node can signal every process and owns the result files.
@@ -55,12 +55,12 @@ export function buildCreateArguments(plan: CreatePlan): readonly string[] {
     ...(memoryMib === undefined ? [] : [`--memory=${memoryMib}m`, `--memory-swap=${memoryMib}m`]),
     ...(cores === undefined ? [] : [`--cpus=${cores}`]),
     ...(isConfined ? ['--cap-drop=ALL', '--security-opt=no-new-privileges'] : []),
-    // These capabilities allow writing to the folders of the image's own user. CHOWN or SETUID would let the command impersonate another
-    // account at the node's ports.
+    // Let confined root write to folders owned by the image's user. CHOWN and SETUID stay dropped: with them, the command could connect
+    // to the node as another account.
     ...(isConfined && plan.user === '0:0' ? ['--cap-add=DAC_OVERRIDE', '--cap-add=FOWNER'] : []),
     ...(isConfined && engine === 'podman' ? ['--http-proxy=false'] : []),
     ...processArguments(plan),
-    // Podman reads an entry point that looks like JSON as a list.
+    // For podman, encode the entry point as a JSON list, or it would misread a program name that looks like JSON.
     `--entrypoint=${engine === 'podman' ? JSON.stringify([program]) : program}`,
     container.imageId ?? container.image,
     ...rest,
@@ -68,7 +68,7 @@ export function buildCreateArguments(plan: CreatePlan): readonly string[] {
 }
 
 export function buildStartArguments({ engine, spec, name }: ContainerPlan): readonly string[] {
-  // The guardian signals the container itself. Podman would write to the task's output when it cannot pass a signal on.
+  // Disable podman's signal proxy. The guardian signals the container directly, and proxy errors would end up in the task's output.
   const signals = engine === 'podman' ? ['--sig-proxy=false'] : []
   return [
     'start',
@@ -90,7 +90,10 @@ export function buildExecArguments(plan: ContainerPlan): readonly string[] {
   ]
 }
 
-/** Secrets and multi-line values are `piped`, because the engine stores a container's variables on disk and an env file has one line per variable. */
+/**
+ * Splits variables into an env file (`plain`) and a shell script sent through a FIFO (`piped`). Secrets are piped because the engine
+ * stores variables on disk, and multi-line values because an env file cannot hold them.
+ */
 export function splitVariables(
   env: Variables,
   secretNames: readonly string[] = [],
@@ -119,7 +122,7 @@ export function qualifyImageName(image: string): string {
   return /^(localhost|[^/]*[.:][^/]*)\//.test(image) ? image : `docker.io/${image}`
 }
 
-/** The program that the container's first process starts. */
+/** The command line to run in the container. If variables come through a FIFO, a shell loads them first. */
 export function buildContainerCommand({
   spec: { argv },
   pipe,
@@ -141,7 +144,7 @@ function processArguments({ spec, marks, envFile }: ContainerPlan): readonly str
   ]
 }
 
-/** Podman's init leaves Ctrl-Z blocked for all its descendants, so an interactive shell runs as PID 1 instead. */
+/** Whether the command is an interactive shell. Under podman, such a shell runs without `--init`, because podman's init blocks Ctrl-Z. */
 function isShellOnTerminal({ terminal, argv: [program, ...rest] }: ExecutionSpec): boolean {
   const isInteractive =
     rest.every((word) => /^(-[il]+|--\w+)$/.test(word)) || rest.at(-1)?.endsWith(' -l') === true
@@ -150,11 +153,11 @@ function isShellOnTerminal({ terminal, argv: [program, ...rest] }: ExecutionSpec
 
 const readsInput = ({ input, terminal }: ExecutionSpec): boolean => (input ?? terminal) !== undefined
 
-/** By default the client intercepts Ctrl-P and detaches on Ctrl-P Ctrl-Q. Docker cannot disable that, so it gets an unlikely sequence. */
+/** Stops the engine's client from intercepting Ctrl-P Ctrl-Q (detach). Docker cannot disable this, so it gets an unlikely key sequence. */
 const noDetachKeys = (engine: EngineName): string =>
   `--detach-keys=${engine === 'podman' ? '' : 'ctrl-^,ctrl-@,ctrl-^,ctrl-@'}`
 
-/** Both engines read the fields as CSV, so a path may have commas and colons. */
+/** Builds a bind mount option. The paths are CSV-quoted, which both engines parse, so they may contain commas and colons. */
 function mount(source: string, target: string, isReadOnly: boolean): string {
   const fields = [csv(`source=${source}`), csv(`target=${target}`), ...(isReadOnly ? ['readonly'] : [])]
   return `--mount=type=bind,${fields.join()}`
@@ -167,7 +170,7 @@ function gpuArguments(engine: EngineName, gpus: readonly string[]): readonly str
   return gpus.length === 0 ? [] : [`--gpus=${csv(`device=${gpus.join()}`)}`]
 }
 
-/** Access to the device files may depend on the account's supplementary groups, which engines drop by default. */
+/** Passes device files to the container, with the supplementary groups needed to open them. Engines drop those groups by default. */
 function deviceArguments({ engine, user, container: { deviceFiles = [] } }: CreatePlan): readonly string[] {
   if (deviceFiles.length === 0) return []
   const owners = user === '0:0' ? [] : new Set(deviceFiles.map(({ group }) => group))

@@ -118,7 +118,7 @@ export class ContainerExecution implements Execution {
     const { engine, directory, owner, run } = this.context
     const { spec, container, name, executionId } = this
     const { user, env } = await this.context.account(this.over.signal)
-    // As root, tar would try to restore the owners of files, which a guest may not do.
+    // Stop tar from restoring file owners, as it does when run as root. A guest's container is not allowed to change owners.
     const forGuest = container.isConfined === true && { TAR_OPTIONS: '--no-same-owner' }
     const all = { PYTHONUNBUFFERED: '1', ...forGuest, ...env, ...spec.defaultEnv, ...spec.env }
     const { plain, piped } = splitVariables(all, container.secretNames)
@@ -203,7 +203,7 @@ export class ContainerExecution implements Execution {
     return { ...end, cause: 'spawn-failed', error: toCodedError(thrown).toShape() }
   }
 
-  /** Drops `usage` and `left`, because they describe the engine's processes and not the command. */
+  /** Cleans up after the engine's client exits, and builds the result. Drops `usage` and `left`, which describe the engine and not the command. */
   private async after(
     { usage: _usage, left: _left, ...end }: ExecutionEnd,
     plan: RunningClient['plan'],
@@ -213,12 +213,12 @@ export class ContainerExecution implements Execution {
     const failure = end.cause === 'exited' && end.exitCode !== 0 ? await this.failure(plan) : {}
     if (end.quiet) await removal.repairOwners(this.name)
     const removed = removal.remove(this.name, engine)
-    // The guardian cannot see a container in a VM, as with Docker Desktop. There, only removal by the engine proves termination.
+    // If the guardian never saw the container (as in Docker Desktop's VM), only its removal by the engine proves that it has stopped.
     const isProven = end.sawContainer === true || end.cause === 'spawn-failed' || (await removed)
     return { ...end, ...failure, quiet: end.quiet && isProven }
   }
 
-  /** The exit code of the client does not tell whether the command or the engine has failed. */
+  /** Checks whether a non-zero exit was a failed start or an OOM kill. The client's exit code does not separate engine and command failures. */
   private async failure(plan: RunningClient['plan']): Promise<Partial<ExecutionEnd>> {
     const { engine, call } = this.context
     const { image } = this.container

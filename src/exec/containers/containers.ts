@@ -27,7 +27,7 @@ const STOP_WAIT_MS = 3000
 interface ContainersInit {
   readonly guardian: GuardianClient
   readonly setting: EngineName | 'auto' | 'off'
-  /** `CommandDefaults.env`. The engine has the same variables whether the node or the guardian calls it. */
+  /** `CommandDefaults.env`, so that the engine sees the same environment whether the node or the guardian calls it. */
   readonly env: Readonly<Record<string, string>>
   readonly logger: Logger
 }
@@ -62,7 +62,10 @@ export class Containers {
     return this.search().engine
   }
 
-  /** Call this after the guardian has started. @returns the leftovers; each counts as terminated only once the containers it started have stopped. */
+  /**
+   * Cleans up containers of the node's previous run. Call after the guardian has started.
+   * @returns the leftover executions; each counts as terminated only once its containers have stopped.
+   */
   async start(leftovers: readonly LeftoverExecution[]): Promise<readonly LeftoverExecution[]> {
     const {
       guardian: { directory, owner },
@@ -93,7 +96,7 @@ export class Containers {
     return [...rest, ...unproven]
   }
 
-  /** Call this after the guardian's stop. */
+  /** Ends all running executions, and waits briefly for their containers to be removed. Call after the guardian has stopped. */
   async stop(): Promise<void> {
     for (const execution of this.running.values()) execution.end('the node stops')
     await Promise.race([this.parts?.removal.settled, pause(STOP_WAIT_MS, undefined, { ref: false })])
@@ -111,7 +114,7 @@ export class Containers {
       return hasWrappers && spec.isIsolated !== true
         ? this.runWrapped(spec, reader)
         : guardian.run(spec, reader)
-    // The setting may name another engine since the container was made.
+    // For an existing container, use the engine that created it, because the engine setting may have changed since.
     const engine =
       (spec.isResumed || spec.container.inside
         ? removal.engineOf(buildContainerName(guardian.owner, spec.container.inside ?? spec.executionId))
@@ -142,7 +145,7 @@ export class Containers {
     const { started } = present(this.parts, 'the start of the containers')
     const ended = execution.ended.then(async (end) => {
       if (!end.quiet) this.sweepLater()
-      // Unless the guardian was lost, it has already asked the engine to end the command's containers.
+      // The guardian normally stops the containers that the command started. If the guardian died, stop them here.
       if (end.cause !== 'guardian-lost' || (await started.end(executionId))) return end
       this.sweepLater()
       return { ...end, quiet: false }
@@ -180,7 +183,7 @@ export class Containers {
     }
   }
 
-  /** A rootless engine maps the account to root. Otherwise the uid is unknown to the image, so a user name and HOME must be set. */
+  /** Chooses the container's user. A rootless engine maps the account to root. Otherwise the image lacks the uid, so USER and HOME are set. */
   private async account(
     { name, path }: ContainerEngine,
     signal: AbortSignal,

@@ -78,7 +78,7 @@ export const isUnknownImage = (stderr: string): boolean =>
 export function parsePullError({ engine, image }: About, line: string): CodedError {
   const said = extractEngineError(line)
   const full = qualifyImageName(image)
-  // Docker Hub answers the same for a private image as for one that does not exist.
+  // Treat "access denied" like "not found": Docker Hub gives the same response for a private image and a missing one.
   if (
     /manifest unknown|name unknown|access.* denied|unauthorized|repository does not exist|: not found/i.test(
       said,

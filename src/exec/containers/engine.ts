@@ -26,7 +26,7 @@ export type EngineCall = (
   signal?: AbortSignal,
 ) => Promise<Answer>
 
-/** Contacts no daemon, so the lookup is fast and does not start a socket-activated one. */
+/** Finds podman or Docker on `PATH`. It contacts no daemon, so it is fast and does not trigger socket activation. */
 export function findEngine(
   setting: EngineName | 'auto' | 'off',
   env: NodeJS.ProcessEnv,
@@ -43,7 +43,7 @@ export function findProgramOnPath(env: NodeJS.ProcessEnv, name: string): string 
   return tryOrUndefined(() => findProgram(name, env['PATH'], '/'))
 }
 
-/** Many machines have the Docker client but no daemon, or no permission to use it. They would accept container tasks and fail them. */
+/** Whether a Docker daemon seems usable. Many machines have only the client or lack permission, and would accept container tasks only to fail them. */
 function mayReachDocker(env: NodeJS.ProcessEnv): boolean {
   if (env['DOCKER_HOST'] || env['DOCKER_CONTEXT']) return true
   return ['/var/run', env['XDG_RUNTIME_DIR'] ?? '/run'].some((folder) => {
@@ -56,7 +56,7 @@ function mayReachDocker(env: NodeJS.ProcessEnv): boolean {
   })
 }
 
-/** The node's `EngineCall`. The guardian has its own implementation, because it reaps all its children itself. */
+/** Creates the function with which the node runs engine commands. The guardian needs its own version, because it reaps its children itself. */
 export function createEngineCall(env: NodeJS.ProcessEnv, stopped: AbortSignal): EngineCall {
   return ([program, ...args], timeout, signal) =>
     new Promise((resolve) => {

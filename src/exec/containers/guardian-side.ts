@@ -10,7 +10,7 @@ import type { StartedContainers } from './wrappers.ts'
 
 /** The containers of one command: the container it runs in, or those that it starts itself. */
 export class CommandContainers {
-  /** See `ExecutionEnd.sawContainer`. */
+  /** Whether a scan has found processes inside the container. Reported as `ExecutionEnd.sawContainer`. */
   wasSeen = false
   private readonly command: RunCommand
   private readonly directory: string
@@ -32,14 +32,14 @@ export class CommandContainers {
     return client?.isOwn ? [gateMountSuffix(client.name)] : []
   }
 
-  /** The process groups to send SIGTERM or SIGINT to. The engine's client is bypassed, because it forwards no signals if the engine hangs. */
+  /** The container's process groups, for sending SIGTERM or SIGINT directly. The engine's client forwards no signals if the engine hangs. */
   groupsIn(found: readonly ProcessInfo[]): readonly number[] {
     const groups = this.command.client === undefined ? [] : innerGroupsOf(found)
     this.wasSeen ||= groups.length > 0
     return groups
   }
 
-  /** @returns true if the engine can no longer start the container. */
+  /** Deletes the container's gate (a folder it must mount), so that the engine cannot start it late. @returns false if that failed. */
   closeGate(): boolean {
     const { client } = this.command
     return !client?.isOwn || removeContainerGate(this.directory, client.name)
@@ -52,7 +52,7 @@ export class CommandContainers {
     this.started.stop(this.command.executionId).catch(() => undefined)
   }
 
-  /** Call this after SIGKILL. @returns whether all containers that the command started are proven to have stopped. */
+  /** Stops the containers that the command started itself. Call after SIGKILL. @returns whether all are confirmed stopped. */
   async endStarted(): Promise<boolean> {
     return !this.hasStartedAny || (await this.started.end(this.command.executionId))
   }
@@ -73,7 +73,7 @@ function innerGroupsOf(found: readonly ProcessInfo[]): readonly number[] {
 /** Detects conmon, podman's container monitor. It detaches from its parent, drops its environment, and exits after the container. */
 export const isConmonProcess = ({ pid }: ProcessInfo): boolean => readProcessStatus(pid)?.name === 'conmon'
 
-/** @param env contains a marker variable, so that no execution mistakes the engine's client for one of its orphans. */
+/** Creates the guardian's `EngineCall`. @param env must contain a marker variable, so that the engine's client is not taken for a task's orphan. */
 export function createGuardianEngineCall(start: CommandStarter, env: NodeJS.ProcessEnv): EngineCall {
   return async (argv, timeoutMs) => {
     try {

@@ -37,7 +37,7 @@ export class Images {
     this.init = init
   }
 
-  /** @param report gets an empty line when a pull begins. @returns the id of the image. @throws CodedError */
+  /** Pulls the image if it is missing. @param report gets progress lines, starting with an empty one. @returns the image id. @throws CodedError */
   async fetch(image: string, report: Report, signal: AbortSignal): Promise<string> {
     const engine = this.init.engine()
     if (engine === undefined) throw new CodedError('container.no_engine')
@@ -66,7 +66,7 @@ export class Images {
       engine: name,
       said: extractEngineError(stderr),
     })
-    // Check the engine first: an error specific to this image must not disable containers for all tasks.
+    // Mark the engine as broken only if it fails a health check too. One bad image must not disable containers for all tasks.
     if (!(await this.works())) this.setProblem(failure)
     throw failure
   }
@@ -115,7 +115,7 @@ export class Images {
   private begin({ name, path }: ContainerEngine, image: string): SharedPull {
     const progress = new PullProgress()
     const decoder = new TextDecoder()
-    // Podman would read a name such as `dir:/home/image` as a path of this machine.
+    // Force the `docker://` transport for podman, which would treat a name such as `dir:/home/image` as a local path.
     const source = `${name === 'podman' ? 'docker://' : ''}${qualifyImageName(image)}`
     const execution = this.init.run(
       {

@@ -8,15 +8,15 @@ import { createHash } from 'node:crypto'
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** The path of the gate inside the container. */
+/** Where the gate is mounted in the container. The gate is a host folder whose deletion prevents the container from starting. */
 export const GATE_MOUNT_PATH = '/.populi'
 
-/** Labels containers created for `--image`. Its value is the node's owner marker. */
+/** The label of containers created for `--image`. Its value identifies the node that created them. */
 export const NODE_LABEL = 'populi.node'
-/** A container with this label was started by a command itself. */
+/** The label of containers that a command starts itself, as with `docker run`. Its value identifies the node and the execution. */
 export const EXECUTION_LABEL = 'populi.execution'
 
-/** Unique among all nodes that share an engine. It begins with the id of the task, for a person who types `docker ps`. */
+/** Builds a container name that is unique across nodes sharing an engine. It includes the task id, to be recognizable in `docker ps`. */
 export function buildContainerName(owner: string, executionId: string): string {
   const hash = createHash('sha256').update(`${owner} ${executionId}`).digest('hex').slice(0, 12)
   return `populi-${/^\d*/.exec(executionId)?.[0]}-${hash}`
@@ -31,10 +31,10 @@ export const containerStateFolder = (directory: string, name: string): string =>
 export const containerGatePath = (directory: string, name: string): string =>
   join(containerStateFolder(directory, name), 'gate')
 
-/** The text that identifies a gate in a process's mount table. The rest of the path shown there depends on the file system. */
+/** The end of a container's gate path, for finding it in a process's mount table. The start of the path there varies by file system. */
 export const gateMountSuffix = (name: string): string => `/${name}/gate`
 
-/** @returns whether the gate is gone. */
+/** Deletes a container's gate folder, so that the container can no longer start. @returns whether the folder is gone. */
 export function removeContainerGate(directory: string, name: string): boolean {
   try {
     rmSync(containerGatePath(directory, name), { recursive: true, force: true })

@@ -31,7 +31,7 @@ interface RemovalInit {
 
 export class ContainerCleanup {
   private readonly init: RemovalInit
-  /** The containers of running executions. */
+  /** The names of containers still in use by running executions, which `sweep` must not remove. */
   private readonly kept = new Set<string>()
   private readonly removing = new Set<Promise<boolean>>()
 
@@ -47,13 +47,13 @@ export class ContainerCleanup {
     this.kept.add(name)
   }
 
-  /** Call this before the container is created. */
+  /** Records a container on disk, so that it can be cleaned up after a crash. Call before creating the container. */
   track(name: string, engine: ContainerEngine, folders: readonly TaskFolder[]): void {
     const own = folders.flatMap(({ path, isNamedPath }) => (isNamedPath ? [] : path))
     writeFileSync(this.recordPath(name), JSON.stringify({ engine, folders: own }))
   }
 
-  /** With rootless podman, `tar` or `chown` in a container can assign files to other uids, so that the account cannot read or delete them. */
+  /** Gives a task's files back to the node's account. Under rootless podman, `tar` or `chown` can give them other uids, making them inaccessible. */
   async repairOwners(name: string): Promise<void> {
     const record = this.read(name)
     const folders = record?.folders.filter((path) => existsSync(path)) ?? []
@@ -152,7 +152,7 @@ export class ContainerCleanup {
     }
   }
 
-  /** A missing or incomplete record means that no container was created. */
+  /** Reads a container's record. `undefined` if it is missing or incomplete, which means that the container was never created. */
   private read(name: string): z.output<typeof recordSchema> | undefined {
     return tryOrUndefined(() => recordSchema.parse(JSON.parse(readFileSync(this.recordPath(name), 'utf8'))))
   }

@@ -11,20 +11,20 @@ import { EXECUTION_LABEL, listFolderOrEmpty } from './places.ts'
 export const wrappersFolder = (directory: string): string => join(directory, 'bin')
 const stateFolder = (directory: string): string => join(directory, 'started')
 
-/** Records whether `run` or `create` made the container. */
+/** A container label that records which subcommand made the container: `run` or `create`. */
 const VERB_LABEL = 'populi.verb'
-/** Ends a complete record. If it is missing, the wrapper was interrupted before it called the engine. */
+/** The terminator of a wrapper script's record. If it is missing, the wrapper was interrupted before it called the engine. */
 const RECORD_END = 'end'
 const ROUNDS_MAX = 4
 
 /** Environment variables that select the engine's daemon or storage. */
 const ENGINE_VARIABLES =
   'HOME XDG_RUNTIME_DIR XDG_CONFIG_HOME XDG_DATA_HOME DOCKER_HOST DOCKER_CONTEXT DOCKER_CONFIG DOCKER_TLS_VERIFY DOCKER_CERT_PATH CONTAINER_HOST CONTAINER_CONNECTION CONTAINERS_CONF CONTAINERS_STORAGE_CONF'
-/** The options before the verb that take a value, from `docker --help` and `podman --help`. */
+/** The engines' global options that take a value (from their `--help`). The wrapper skips them to find the subcommand. */
 const WITH_VALUE =
   '-H|--host|-c|--context|--config|-l|--log-level|--tlscacert|--tlscert|--tlskey|--connection|--url|--identity|--root|--runroot|--runtime|--runtime-flag|--storage-driver|--storage-opt|--cgroup-manager|--conmon|--events-backend|--hooks-dir|--module|--tmpdir|--volumepath|--imagestore|--ssh|--network-cmd-path'
 
-/** The script searches only the `PATH` entries after its own folder, because a node that runs inside a task has wrappers too. */
+/** The wrapper script for an engine. It seeks the real binary only later in `PATH`, because a node nested in a task has wrappers too. */
 const wrapperScript = (name: string, owner: string): string => `#!/bin/sh
 # Written by populi: a container that a task starts ends with the task.
 here=\${0%/*} real=
@@ -83,7 +83,7 @@ exec "$real" "$@"
 /** Writes wrappers only for installed engines, so that `command -v docker` stays accurate. @returns whether any is installed. */
 export function writeWrappers(directory: string, owner: string, env: NodeJS.ProcessEnv): boolean {
   const folder = wrappersFolder(directory)
-  // `PATH` cannot name a folder with a colon.
+  // Write no wrappers if their folder's path contains a colon, because such a folder cannot be put on `PATH`.
   const installed = ENGINE_NAMES.filter(
     (name) => !folder.includes(':') && findProgramOnPath(env, name) !== undefined,
   )
@@ -99,7 +99,7 @@ export function writeWrappers(directory: string, owner: string, env: NodeJS.Proc
   return installed.length > 0
 }
 
-/** The containers that commands of one node have started themselves. */
+/** Tracks and stops the containers that this node's commands start with `docker run` or `podman run`. */
 export class StartedContainers {
   private readonly folder: string
   private readonly owner: string
@@ -131,7 +131,7 @@ export class StartedContainers {
     return (await Promise.all(ends)).every(Boolean)
   }
 
-  /** Call this after all of the command's processes have exited, so that none can start another container. */
+  /** Stops an execution's containers and deletes their records. Call only after all its processes have exited, so that none can start another. */
   async end(executionId: string): Promise<boolean> {
     try {
       if (!(await this.stop(executionId))) return false
@@ -142,7 +142,7 @@ export class StartedContainers {
     }
   }
 
-  /** Stopped containers are kept, as after `docker stop`, because the user may want their files. */
+  /** Stops an execution's containers on one engine. Where possible they are kept, as after `docker stop`, because the user may want their files. */
   private async stopAt(
     engine: readonly [string, ...string[]],
     executionId: string,

@@ -1,4 +1,4 @@
-/** The types of a function handler, which a program that embeds the node writes. */
+/** The types for writing function handlers in a program that embeds the node. */
 import type { ExecutionDeadline, ExecutionSpec } from '../execution.ts'
 
 export interface FunctionContext {
@@ -41,6 +41,6 @@ export interface FunctionSpec extends Pick<ExecutionSpec, 'executionId'> {
   readonly traceparent: string | undefined
   /** Environment variables for the function host. Ignored when the function runs in the node's own process. */
   readonly env: Readonly<Record<string, string>>
-  /** The call has dedicated GPUs. Its host exits afterwards, because a process holds its GPU resources until it exits. */
+  /** Whether the call has dedicated GPUs. If so, its host process is not reused, because only exiting frees a process's GPU resources. */
   readonly hasDevices: boolean
 }

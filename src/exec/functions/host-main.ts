@@ -42,7 +42,7 @@ async function answer(call: CallMessage): Promise<void> {
   underWay = abort
   const result = await resultOf(call, abort.signal)
   underWay = undefined
-  // As with a command, the result does not count after the call was told to end.
+  // Discard the result if SIGTERM arrived during the call, as for a cancelled command.
   if (isLeaving) return leave()
   const mark = Buffer.from(call.mark, 'hex')
   process.stderr.write(mark)
@@ -87,5 +87,5 @@ readFrames(
   },
 )
 callPipe.on('error', () => undefined)
-// The guardian is gone. The node ends the processes that this host may have started.
+// A closed stdin means that the guardian has died, so exit. The node kills any children of this process.
 callPipe.on('close', () => process.exit(0))

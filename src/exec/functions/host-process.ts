@@ -11,12 +11,12 @@ import {
 } from '../execution.ts'
 import type { CallHost, ModuleCall } from './module-call.ts'
 
-/** `.ts` in the repository, `.js` in the package. */
+/** The path of the function host's entry script: `.ts` in the repository, `.js` in the package. */
 const PROGRAM = fileURLToPath(new URL(`./host-main${import.meta.url.slice(-3)}`, import.meta.url))
 
 const HOST_PREFIX = 'function-'
 
-/** Whether an execution that an earlier guardian left behind is a function host. */
+/** Whether the execution id belongs to a function host process. Used for executions left behind by an earlier guardian. */
 export function isFunctionHost(executionId: ExecutionId): boolean {
   return executionId.startsWith(HOST_PREFIX)
 }
@@ -37,7 +37,7 @@ interface HostProcessInit {
   readonly module: FunctionModule
   readonly clock: Clock
   readonly logger: Logger
-  /** The host has finished its call and can take another. */
+  /** Called when the host process has finished a call and can take another. */
   readonly onFree: (host: HostProcess) => void
   readonly onEnded: (host: HostProcess) => void
 }

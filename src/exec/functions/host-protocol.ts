@@ -12,11 +12,11 @@ import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import { errorShapeSchema } from '../protocol.ts'
 
-/** Size of a mark in random bytes, large enough that a program does not print one by chance. */
+/** The length of the random delimiter that ends a call's output. It is long enough that no program prints it by chance. */
 export const MARK_BYTES = 16
 
 export const callSchema = z.strictObject({
-  /** Hexadecimal. */
+  /** The random delimiter that the host prints after this call's output, in hex. */
   mark: z.string().length(2 * MARK_BYTES),
   inputJson: z.string(),
   taskId: z.string(),
@@ -29,12 +29,9 @@ export const callResultSchema = z.strictObject({
   /** The return value of a call that succeeded. */
   valueJson: z.string().max(LIMITS.envelopeBytesMax).optional(),
   error: errorShapeSchema.optional(),
-  /** For the log of the node. It is never sent to the submitter. */
+  /** The error's stack trace. It goes to the node's log only, never to the submitter. */
   stack: z.string().optional(),
-  /**
-   * The host takes no further call, because its module could not be loaded or the handler left processes running. They
-   * end with the host.
-   */
+  /** Whether the host process must not be reused: its module failed to load, or the handler left child processes, which are killed with the host. */
   isSpent: z.boolean(),
 })
 export type CallResult = z.output<typeof callResultSchema>

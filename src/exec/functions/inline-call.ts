@@ -66,7 +66,7 @@ export class InlineCall implements Execution {
 
   private async run(): Promise<ExecutionEnd> {
     try {
-      // Awaits even when `hold` returns nothing: the caller must get this object before the handler begins.
+      // Always await, even if `hold` returns no promise, so that the constructor returns before the handler starts.
       await this.hold()
     } catch (thrown) {
       this.close()

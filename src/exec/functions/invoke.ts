@@ -22,7 +22,7 @@ export async function invokeFunctionHandler(
   }
 }
 
-/** Shortens an error text of the handler. The limit is in bytes, and a character has up to three of them. */
+/** Truncates a handler's error text. The limit is in bytes, and one UTF-16 unit takes up to three. */
 function cut(text: string): string {
   return text.slice(0, LIMITS.errorTextBytesMax / 4)
 }

@@ -30,7 +30,7 @@ export class LoggedLines {
     this.chain = this.chain.then(() => this.deliver(Buffer.from(`${gap}${line}\n`), size))
   }
 
-  /** Resolves when the reader has taken everything. */
+  /** Resolves when all queued lines have been delivered to the reader. */
   async drained(): Promise<void> {
     if (this.leftOut > 0) {
       await this.chain

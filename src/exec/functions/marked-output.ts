@@ -1,14 +1,14 @@
 import { createFrameSplitter } from '../frames.ts'
 
 /**
- * One output stream of a host during one call: the handler's output up to the mark of the call, and on `stdout` the
- * frame with the result after the mark. Anything after that is ignored.
+ * Splits a function host's output stream at the call's random delimiter (`mark`). The handler's output comes before it. On `stdout`, the
+ * result frame follows; anything later is ignored.
  */
 export class MarkedOutput {
   private readonly mark: Buffer
-  /** The last bytes read, if they may be the beginning of the mark. */
+  /** Trailing bytes that are held back, because they may be the start of the delimiter. */
   private held: Buffer = Buffer.alloc(0)
-  /** Whether the mark was read. */
+  /** Whether the delimiter has been seen, which ends the handler's output. */
   isOver = false
   private readonly readFrame: (piece: Buffer) => void
   /** The frame after the mark, once it is complete. */
@@ -21,7 +21,7 @@ export class MarkedOutput {
     })
   }
 
-  /** @returns the part of `chunk` that is output. @throws CodedError `limit.exceeded`: the result is too large. */
+  /** @returns the handler's output in `chunk`, without delimiter and result. @throws CodedError `limit.exceeded`: the result is too large. */
   push(chunk: Uint8Array): Uint8Array {
     if (this.isOver) {
       this.readFrame(Buffer.from(chunk))

@@ -7,7 +7,7 @@ import type { FunctionSpec } from './handler.ts'
 import { type CallResult, callResultSchema, MARK_BYTES } from './host-protocol.ts'
 import { MarkedOutput } from './marked-output.ts'
 
-/** The parts of its host that a call uses. */
+/** The methods through which a function call controls its host process. */
 export interface CallHost {
   extend(deadline: ExecutionDeadline): void
   /** Ends the host, and the call with it. */
@@ -25,7 +25,7 @@ export class ModuleCall implements Execution {
   deadline: ExecutionDeadline
   private readonly reader: OutputReader
   private readonly logger: Logger
-  /** The mark starts with 0xff, which never occurs in UTF-8, so that text is never held back as a possible start of the mark. */
+  /** The random delimiter that ends this call's output. It starts with 0xff, invalid in UTF-8, so text is never held back as a partial match. */
   private readonly mark = randomBytes(MARK_BYTES).fill(0xff, 0, 1)
   private readonly outputs = { stdout: new MarkedOutput(this.mark), stderr: new MarkedOutput(this.mark) }
   private readonly start = Promise.withResolvers<{ readonly pid: number }>()
@@ -57,7 +57,7 @@ export class ModuleCall implements Execution {
     else this.settle({ exitCode: undefined, signal: undefined, cause: 'killed-on-order', quiet: true })
   }
 
-  /** Assigns the call to a host, which decides from then on how the call ends. */
+  /** Assigns the call to a host process. From then on, `extend` and `end` are forwarded to that host. */
   assignTo(host: CallHost): void {
     this.host = host
   }
@@ -85,7 +85,7 @@ export class ModuleCall implements Execution {
     return !this.wasToldToEnd && !result.isSpent && now + REUSE_MARGIN_MS < this.deadline.termAt
   }
 
-  /** The handler has returned or thrown. */
+  /** Ends the call with the handler's return value or error. */
   finish({ valueJson, error, stack }: CallResult, quiet: boolean): void {
     if (error === undefined)
       return this.settle({
@@ -107,7 +107,7 @@ export class ModuleCall implements Execution {
   async hostEnded(end: ExecutionEnd): Promise<void> {
     const { result } = this
     if (result !== undefined && !this.wasToldToEnd) return this.finish(result, end.quiet)
-    // If the host was told to end, the rest of the output is not delivered, because a slow reader would delay the end.
+    // Flush held-back output only if the host exited by itself. If it was stopped, a slow reader must not delay the end.
     if (end.cause === 'exited')
       for (const stream of ['stdout', 'stderr'] as const)
         await this.reader(stream, this.outputs[stream].rest()).catch(() => undefined)

@@ -7,7 +7,6 @@ import type { FunctionModule, HostRunner } from './host-process.ts'
 import { InlineCall } from './inline-call.ts'
 
 interface FunctionRegistryInit {
-  /** The `GuardianClient`. */
   readonly guardian: HostRunner & { readonly nodeGuard: Pick<NodeGuard, 'hold' | 'release'> }
   readonly clock: Clock
   readonly logger: Logger

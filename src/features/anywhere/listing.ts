@@ -17,7 +17,7 @@ export const newestFirst = (one: TaskCursor, other: TaskCursor): number =>
 
 const cursorOf = ({ createdUnixMs, taskId }: TaskCursor): TaskCursor => ({ createdUnixMs, taskId })
 
-/** The name defaults to the basename of the task's program. */
+/** The task's name, or the basename of its program if it has none. */
 export const nameOfTask = ({ name, argv: [program = ''] }: TaskView): string =>
   name ?? program.slice(program.lastIndexOf('/') + 1)
 
@@ -27,7 +27,7 @@ export const searchTextOf = ({ name = '', argv }: TaskView): string =>
 export const splitSearchWords = ({ text = '' }: TaskQuery): readonly string[] =>
   text.toLowerCase().match(/\S+/g) ?? []
 
-/** An overview omits stopped model servers, because thousands can accumulate overnight. */
+/** Whether the query is a general listing, not a search. Such listings omit stopped model servers, of which thousands can pile up overnight. */
 const isOverview = (query: TaskQuery): boolean =>
   query.members !== 'all' && (query.name ?? query.idPrefix ?? splitSearchWords(query)[0]) === undefined
 
@@ -38,7 +38,7 @@ export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
   const isOwnLine = task.partOf === undefined || members === 'all' || task.source === 'worker'
   if (partOf === undefined ? !isOwnLine : task.partOf !== partOf) return false
   if (task.model !== undefined && task.state === 'cancelled' && isOverview(query)) return false
-  // An array is `queued` while its members run, so it also matches `running` when the members are folded into it.
+  // An array's own state is `queued` while its member tasks run. If those are not listed separately, let the array match `running` too.
   const state = task.reason === 'array_at_work' && members !== 'all' ? [task.state, 'running'] : [task.state]
   if (states?.some((one) => state.includes(one)) === false || endedUnixMs < sinceUnixMs) return false
   if (!taskId.startsWith(idPrefix) || (name !== undefined && nameOfTask(task) !== name)) return false
@@ -52,7 +52,7 @@ export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
 export const rankTaskSource = ({ source }: TaskView): number =>
   source === undefined ? 0 : { history: 1, worker: 2, note: 3 }[source]
 
-/** The merged page stops at the newest `next` cursor of any source, because that source may have more tasks past it. */
+/** Merges pages from several sources. The result ends at the newest `next` cursor, because beyond it one source's tasks could be missing. */
 export function mergeTaskPages(pages: readonly TaskPageSlice[], limit: number): TaskPageSlice {
   const best = new Map<string, TaskView>()
   for (const task of pages
@@ -83,7 +83,7 @@ export function abridgeTaskView({ secrets: _, ...task }: TaskView): TaskView {
   return { ...task, argv }
 }
 
-/** One clause for each machine whose tasks are missing, to append to a sentence. */
+/** Formats a sentence suffix that names each machine whose tasks could not be listed, and why. */
 export const formatUnaskedNodes = (unasked: readonly UnqueriedNode[]): string =>
   unasked.map(({ node, why }) => `; the tasks of ${node} are missing, because ${why}`).join('')
 

@@ -15,7 +15,7 @@ export async function readArtifact(
   return bytes
 }
 
-/** The content of an artifact of any machine's task. @throws CodedError `task.no_artifact` */
+/** Fetches an artifact's content through the node, whichever machine has the task. @throws CodedError `task.no_artifact` */
 export async function fetchArtifact(
   client: Pick<Client<typeof ARTIFACT_CALLS>, 'artifact'>,
   id: TaskId,

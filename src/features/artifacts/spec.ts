@@ -1,4 +1,4 @@
-/** The small results of a task (`populi artifacts`). */
+/** The control calls for artifacts: small result files of a task (`populi artifacts`). */
 
 import { z } from 'zod'
 import {
@@ -39,7 +39,7 @@ export type ArtifactView = z.infer<typeof artifactSchema>
 
 const artifactsSchema = z.object({
   artifacts: list(artifactSchema),
-  /** Why a file was not kept, or why newer ones may be missing. */
+  /** A warning that a file was rejected, or that the worker may have more artifacts to send. */
   trouble: absent(text),
 })
 export type ArtifactsView = z.infer<typeof artifactsSchema>

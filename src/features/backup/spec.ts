@@ -8,7 +8,7 @@ import {
 import { ADMIN } from '../../node/roles/index.ts'
 
 export const BACKUP_CALLS = {
-  /** Reports the encoded state of the mesh as output, with everything that was acknowledged before the call. */
+  /** Streams the encoded mesh state. It includes every write that was acknowledged before the call. */
   backup: streamCall({
     route: 'POST /v1/backup',
     roles: ADMIN,

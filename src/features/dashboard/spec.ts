@@ -22,7 +22,10 @@ import type { ArtifactsView } from '../artifacts/spec.ts'
 import type { ListedTask, ModelsSummary, ScheduleSummary } from '../overview/render/index.ts'
 import type { OverviewView } from '../overview/spec.ts'
 
-/** Every browser may `see` the overview. `output` also covers a task's command and history, `stop` covers rerunning a task, and `drain` covers turning lending off. */
+/**
+ * The rights that a browser can have. All may `see` the overview. `output` includes a task's command and history, `stop` includes
+ * rerunning a task, and `drain` includes making this machine refuse other machines' tasks.
+ */
 export const PAGE_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain'] as const
 export type PageRight = (typeof PAGE_RIGHTS)[number]
 const rights = list(z.enum(PAGE_RIGHTS))
@@ -37,18 +40,18 @@ const accessRouteSchema = z.object({
 export type PageAccessRoute = z.infer<typeof accessRouteSchema>
 
 const pageLinkRequestSchema = accessRouteSchema.extend({
-  /** Absent: all rights. */
+  /** The rights that the browser gets. Defaults to all. */
   may: optional(rights),
-  /** Defaults to the previously used port. */
+  /** The port on which to serve the dashboard. Defaults to the previously used port. */
   port: optional(count.max(65_535)),
-  /** A user id. The link then works only in that user's browser, and is useless to other users who see it. */
+  /** If set, the link works only in a local browser that runs under this uid, so other users who see the link cannot use it. */
   account: optional(count),
 })
 export type PageLinkRequest = z.infer<typeof pageLinkRequestSchema>
 
 const pageLinkSchema = z.object({
   url: text,
-  /** `url` with a code that signs one browser in. */
+  /** The sign-in link: `url` plus a one-time code. */
   link: text,
   /** The port on which the node listens. */
   port: count,
@@ -79,12 +82,12 @@ export interface TaskContent {
 }
 
 export interface Curve {
-  /** The meaning of `x`, such as `step`. */
+  /** The label of the x axis, such as `step`. */
   readonly axis: string
   readonly points: readonly (readonly [x: number, y: number])[]
-  /** The newest value, which is not averaged. */
+  /** The exact latest value. Unlike `points`, it is never averaged. */
   readonly last: number
-  /** Such as `step 21`, when the values from there on are NaN or infinite. */
+  /** If the metric has become NaN or infinite, the position at which that began, such as `step 21`. */
   readonly nanSince: string | undefined
 }
 
@@ -101,7 +104,7 @@ export interface PageCalls {
   'sign-in': { asks: { code: string }; gets: { key: string } }
   'sign-out': { asks: object; gets: object }
   look: {
-    /** The time from the start of a failed call to the next successful response: an upper bound for the reconnection time. */
+    /** `backAfterMs` is sent after an outage: the time from the start of a failed poll to the next success, an upper bound on the reconnection time. */
     asks: { backAfterMs?: number }
     gets: {
       view: OverviewView
@@ -119,10 +122,10 @@ export interface PageCalls {
     gets: Omit<TaskPage, 'tasks'> & { tasks: readonly (ListedTask & { command: string | undefined })[] }
   }
   task: { asks: { taskId: string }; gets: { task: ListedTask; content: TaskContent | undefined } }
-  /** One piece of the output. `next` is `from` for the next piece, and absent after the last. */
+  /** Reads a chunk of a task's output. Pass `next` as `from` to get the following chunk; it is absent at the end. */
   output: { asks: { taskId: string; from: number }; gets: { base64: string; next: number | undefined } }
   search: { asks: { taskId: string; text: string }; gets: { lines: readonly string[]; count: number } }
-  /** An array or group is expanded to its members. */
+  /** Fetches one metric's curve for each task. An array or group is replaced by its member tasks. */
   curves: {
     asks: { taskIds: readonly string[]; metric: string | undefined }
     gets: {
@@ -131,7 +134,7 @@ export interface PageCalls {
       tasks: readonly TaskCurve[]
       /** Whether tasks were omitted because of the limit. */
       hasMore: boolean
-      /** All tasks have ended, so the curves stay as they are. */
+      /** Whether all tasks have ended, so that the curves cannot change and polling can stop. */
       isFinal: boolean
     }
   }
@@ -143,7 +146,7 @@ export interface PageCalls {
 }
 
 export const DASHBOARD_CALLS = {
-  /** Serves the page, and makes a link that signs one browser in. Each call of the page needs the roles of the control call that it uses. */
+  /** Starts serving the dashboard, and creates a one-time sign-in link. Open to all roles, because each dashboard call checks the role itself. */
   pageLink: call({
     route: 'POST /v1/page/links',
     roles: ALL,

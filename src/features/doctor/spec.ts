@@ -9,18 +9,18 @@ import { wakeCheckSchema } from '../wake/spec.ts'
 const short = text.max(LIMITS.addressBytesMax)
 const boundedList = <Item extends z.ZodType>(item: Item, max: number) => z.array(item).max(max).readonly()
 
-/** See `net/try-address.ts`. */
+/** The result of probing one address of a peer (see `net/try-address.ts`). */
 const addressTrial = z.object({
   host: short,
   port: count,
   outcome: z.enum(['works', 'long_lost', 'silent', 'refused', 'no_route', 'other_program']),
-  /** Both machines are in the network of the address, so it should work. */
+  /** Both machines are on this address's subnet, so the probe is expected to succeed. */
   isNear: z.boolean(),
   /** The address is from the range of Tailscale. */
   isTailscale: optional(z.boolean()),
-  /** The interface through which the messages leave. */
+  /** The local network interface that routes to this address. */
   via: optional(z.object({ name: short, mtu: optional(count) })),
-  /** See `net/detour.ts`. */
+  /** Set if traffic to this address leaves through an unexpected interface (see `net/detour.ts`). */
   detour: optional(z.object({ through: short, insteadOf: short, ownHost: short })),
   /** See `net/peer-trial.ts`. Only sent between nodes. */
   mac: optional(short),
@@ -39,11 +39,11 @@ const firewall = z.object({
 })
 export type FirewallView = z.infer<typeof firewall>
 
-/** The options of `tailscale set` that keep other machines out. */
+/** The `tailscale set` options that can make this machine unreachable. */
 const tailscaleOptions = z.object({ shieldsUp: z.boolean(), acceptsRoutes: z.boolean() })
 export type TailscaleOptions = z.infer<typeof tailscaleOptions>
 
-/** The answer of a node that was asked to call back. It fits into one short packet, because long ones may get lost. */
+/** A peer's results from probing the requester's addresses. Kept to one small packet, because the network may drop large ones. */
 export const callBackSchema = z.object({
   trials: boundedList(addressTrial, LIMITS.addressesMax),
   firewall: optional(firewall),
@@ -54,7 +54,7 @@ export const callBackSchema = z.object({
 export type CallBackView = z.infer<typeof callBackSchema>
 
 const tailscale = z.object({
-  /** Absent while Tailscale is connected, or if the owner has switched it off. */
+  /** Tailscale's state while it waits for a login or an approval. Absent if it is connected or switched off. */
   state: optional(short),
   keyExpiresUnixMs: optional(number),
   options: optional(tailscaleOptions),
@@ -77,19 +77,19 @@ export type WslView = z.infer<typeof wsl>
 /** Only shell-safe characters are allowed, because hints put the account name into a shell command. */
 const account = short.regex(/^[\w.@-]+$/)
 
-/** Facts that only the machine itself knows. */
+/** The diagnostics that a node can collect only about its own machine. */
 export const machineSchema = z.object({
   dataDir: text.max(LIMITS.folderPathCharsMax),
   isDiskFull: z.boolean(),
   /** Absent where Tailscale does not run. */
   tailscale: optional(tailscale),
-  /** The node's account, if the node works for other machines and is not allowed to block a suspend. */
+  /** The node's user name. Set if the node runs tasks for other machines but is not allowed to block a suspend. */
   sleepLockDeniedTo: optional(account),
-  /** The node's account, if it may block a suspend only while it is logged in at the machine. */
+  /** The node's user name. Set if that user may block a suspend only while logged in at the screen. */
   sleepLockNeedsLoginOf: optional(account),
   /** The folders to which macOS denies the node access, and the program that needs the permission. */
   deniedFolders: optional(z.object({ names: list(short), program: text.max(LIMITS.folderPathCharsMax) })),
-  /** Absent unless the machine may be woken. */
+  /** The result of checking the machine's wake-up setup. Absent unless waking it is enabled. */
   wake: optional(wakeCheckSchema),
   /** Absent unless the node runs under WSL2. */
   wsl: optional(wsl),
@@ -102,11 +102,11 @@ const member = z.object({
   there: list(addressTrial),
   /** Probes from the peer to this node's addresses. Absent unless the peer has answered. */
   back: optional(callBackSchema),
-  /** The peer runs a version that cannot call back. */
+  /** The peer's version is too old to probe this node's addresses in return. */
   isTooOld: z.boolean(),
   /** The peer's state according to the local Tailscale, if the peer's machine can be identified in the tailnet. */
   tailnet: optional(z.object({ host: short, isOnline: z.boolean(), keyExpiresUnixMs: optional(number) })),
-  /** Only for a peer that is examined in detail. */
+  /** The peer's diagnostics about its own machine. Set only when that peer is examined in detail. */
   machine: optional(machineSchema),
 })
 export type ExaminedMember = z.infer<typeof member>

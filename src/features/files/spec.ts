@@ -20,7 +20,7 @@ import {
 import { ADMIN, ALL, SUBMITTING_ROLES } from '../../node/roles/index.ts'
 
 const end = z.object({
-  /** A machine or a task. Absent: this machine, with an absolute path. */
+  /** A machine or task name. If absent, `path` is an absolute path on this machine. */
   node: absent(text),
   path: text.max(LIMITS.copyPathCharsMax).regex(/^[^\0]*$/, 'must not contain NUL'),
 })
@@ -41,32 +41,32 @@ const copyNoticeSchema = z.discriminatedUnion('type', [
     from: nodeIdField,
     to: nodeIdField,
     path: text,
-    /** Files that the target had already. */
+    /** The number of files that were already up to date at the target. */
     unchanged: optional(count),
-    /** Dangling links, sockets and devices. */
+    /** The paths that could not be copied: dangling links, sockets and devices. */
     skipped: optional(list(text)),
   }),
 ])
 export type CopyNotice = z.infer<typeof copyNoticeSchema>
 
 const keptRequestSchema = z.object({
-  /** Absent: this node. */
+  /** The node to query. Defaults to the local node. */
   on: absent(text),
-  /** Whether copies of folders in which no command runs are deleted. */
+  /** Whether to delete all unused folder copies before listing. */
   deletes: z.boolean(),
 })
 export type KeptRequest = z.infer<typeof keptRequestSchema>
 
-/** Times are given as durations, because the clocks of two machines differ. */
+/** The task files that a node stores. Times are durations, because the clocks of two machines differ. */
 export const keptSchema = z.object({
   node: nodeIdField,
   /** Copies of folders in which commands run. */
   copies: list(
     z.object({ name: text, of: optional(nodeIdField), ...size, unusedMs: count, isTaken: z.boolean() }),
   ),
-  /** Results that wait for the node that submitted the task. */
+  /** Results that their submitter has not downloaded yet. */
   results: list(z.object({ taskId: taskIdField, ...size, ageMs: count, leftMs: count })),
-  /** The content of snapshots and results in the store. */
+  /** The file count and size of the content store, which holds snapshots and earlier results. */
   stored: optional(z.object(size)),
   /** The free space for more files. */
   roomBytes: count,
@@ -82,7 +82,7 @@ const snapshotRequestSchema = z.object({
   /** `compare` and `release` apply to `request.folder.snapshot`. */
   does: z.enum(['take', 'compare', 'release']),
   request: runRequestSchema,
-  /** `compare` ignores later edits. */
+  /** `compare` ignores edits made after this time. */
   untilUnixMs: optional(z.number()),
 })
 export type SnapshotRequest = z.infer<typeof snapshotRequestSchema>
@@ -118,7 +118,7 @@ export const FILES_CALLS = {
     isSlow: true,
     audit: ({ deletes, on }) => (deletes ? { action: 'files.clean', subject: on ?? '' } : undefined),
   }),
-  /** One snapshot for the processes of a pool. It is kept for a day after its last use. */
+  /** Takes, compares or releases the folder snapshot that a pool's processes share. It is kept for a day after its last use. */
   snapshot: call({
     route: 'POST /v1/snapshots',
     roles: SUBMITTING_ROLES,

@@ -23,7 +23,7 @@ export const needSchema = z.object({
   name: fleetText,
   /** When the dependent is affected. `off`: as soon as the machine is off. `removed`: only if the machine never comes back. */
   when: z.enum(['off', 'removed']),
-  /** A sentence for the user, and the remedy. */
+  /** `message` describes the dependency to the user, and `hint` says how to remove it. */
   message: fleetText,
   hint: fleetText,
 })
@@ -32,7 +32,7 @@ export type Need = z.infer<typeof needSchema>
 const dependsSchema = z.object({
   node: nodeIdField,
   needs: list(needSchema),
-  /** The number of needs that were left out. */
+  /** The number of further dependencies that did not fit into `needs`. */
   more: count,
   /** Machines that are off or too old to answer. Their tasks, results and clients are missing in the list. */
   unasked: list(nodeIdField),
@@ -46,7 +46,7 @@ export const absenceDurationSchema = z.int().min(LIMITS.absenceMsMin).max(LIMITS
 
 /** The absent machine's report after it has reconnected. */
 export const returnReportSchema = z.object({
-  /** The time from reconnecting until the machine was up to date. Absent if it has reached no leader. */
+  /** How long the machine took to catch up after reconnecting. Absent if it could not reach a Raft leader. */
   tookMs: optional(count),
   /** Tasks that ran and ended on the machine while it was disconnected. */
   ranOffline: count,
@@ -73,7 +73,7 @@ export const absenceSchema = z.object({
   fromUnixMs: unixMsField,
   forMs: absenceDurationSchema,
   state: z.enum(['away', 'returning', 'passed', 'failed']),
-  /** Not set on the machine under test while it cannot reach the observer. */
+  /** The observer's measurements. Absent when asked on the machine under test while it cannot reach the observer. */
   evidence: absent(evidenceSchema),
   /** The reasons why the absence test has failed or will fail, as sentences. */
   failures: list(text),
@@ -96,7 +96,7 @@ export const FLEET_CALLS = {
     isSlow: true,
     audit: NO_AUDIT,
   }),
-  /** Every machine may end its own absence. Other actions need the role that the request `absence.observe` requires. */
+  /** Begins, shows or ends an absence test. Any machine may end its own; other actions need the role that `absence.observe` requires. */
   absence: call({
     route: 'POST /v1/absence',
     roles: ALL,

@@ -16,7 +16,7 @@ import { SUBMITTING_ROLES } from '../../node/roles/index.ts'
 const port = z.int().min(1).max(65_535)
 
 const forwardRequestSchema = z.object({
-  /** A node name, or the id of one of this node's tasks, which selects the node that runs the task. */
+  /** The target: a node name, or a task id to forward to whichever node runs that task. */
   to: text,
   /** The port on the target node. */
   port,
@@ -42,7 +42,7 @@ const forwardNoticeSchema = z.discriminatedUnion('type', [
     localPort: absent(port),
     socket: absent(text),
   }),
-  /** Reported once, until a connection succeeds again. */
+  /** A connection failed. The same reason is not repeated until a connection has succeeded. */
   z.object({ type: z.literal('trouble'), ...where, reason: z.enum(PROBLEMS) }),
   /** The task has ended, and with it the forward. */
   z.object({ type: z.literal('task_ended'), taskId: taskIdField }),

@@ -1,4 +1,4 @@
-/** `populi guests`. */
+/** The control call of `populi guests`. */
 
 import { z } from 'zod'
 import { call, list, nodeIdField, optional, text } from '../../node/control/index.ts'

@@ -11,11 +11,11 @@ const absent = z
   .transform((value) => value ?? undefined)
 const unixMs = count.transform((value) => value as UnixMs)
 
-/** The hub's record of a node. A node that the mesh does not know yet joins with it. */
+/** The hub's record of a node. Used to register that node if the mesh does not know it yet. */
 const record = z.looseObject({ id: text })
 
 export const hubItemSchema = z.discriminatedUnion('kind', [
-  /** A message that was not acknowledged. `id` is the hub's. */
+  /** An unacknowledged message. `id` is the id that it had in the hub. */
   z.object({
     kind: z.literal('message'),
     id: z.number().int().positive(),
@@ -43,7 +43,7 @@ export const hubItemSchema = z.discriminatedUnion('kind', [
     expiresUnixMs: unixMs,
     record: record.optional(),
   }),
-  /** A used token, by the key under which the façade looks it up. */
+  /** A single-use token that was already spent. `key` is what the façade looks up to reject a replay. */
   z.object({ kind: z.literal('token'), key: text, forgetUnixMs: unixMs }),
   z.object({ kind: z.literal('quarantine'), nodeId: text, record }),
 ])
@@ -52,13 +52,13 @@ export type HubItem = z.output<typeof hubItemSchema>
 const hubImportSchema = z.object({
   /** The name of the hub. Each item of a hub is imported only once. */
   source: text.min(1).max(LIMITS.idBytesMax),
-  /** Only reports what would happen. */
+  /** Dry run: reports the outcomes without importing anything. */
   isTrial: z.boolean(),
   items: z.array(hubItemSchema).readonly(),
 })
 export type HubImportRequest = z.infer<typeof hubImportSchema>
 
-/** `taken`, `known` (it was here already), or the code of the error for which the item was refused. */
+/** The outcome per item: `taken` (imported), `known` (already imported), or the error code with which it was rejected. */
 const hubOutcomesSchema = z.array(text).readonly()
 export type HubOutcome = z.infer<typeof hubOutcomesSchema>[number]
 

@@ -1,6 +1,6 @@
 import { choiceKind, setting, switchKind } from '../../base/values/index.ts'
 
-/** How versions of NVIDIA's exporter spell the label with the name of the machine. */
+/** The two spellings of the hostname label in different versions of `dcgm-exporter`. */
 const HOST_LABELS = ['Hostname', 'hostname'] as const
 
 export const METRICS_SETTINGS = {

@@ -55,7 +55,7 @@ const listOf = (item: ValueKind<string>, what: string): ValueKind<readonly strin
 function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Readonly<Record<string, Value>>> {
   return {
     accepts,
-    // A command can contain an API key.
+    // Confidential, because a server's command line can contain an API key.
     isConfidential: true,
     read: (given) => {
       if (typeof given !== 'string' && (typeof given !== 'object' || Array.isArray(given)))
@@ -189,13 +189,13 @@ export interface ModelsConfig {
   readonly enabled: boolean
   readonly share: boolean
   readonly listen: readonly string[]
-  /** `undefined`: the usual ports. */
+  /** The addresses of the local model servers. `undefined` probes the default ports. */
   readonly servers: readonly string[] | undefined
   readonly origins: readonly string[]
   readonly aliases: Values['modelsAliases']
   readonly start: readonly StartedModel[]
   readonly memoryMib: number | undefined
-  /** By the address of a found server, or the name of a started one. */
+  /** The API key file of each server, keyed by its address or by its name in `[models.start]`. */
   readonly keyFiles: Readonly<Record<string, string>>
   readonly waitMs: number
 }

@@ -39,7 +39,7 @@ const modelSchema = z.object({
   openRequests: count,
   /** The server's last request failed recently, so it is tried last. */
   hasFailed: z.boolean(),
-  /** Codes of the reason vocabulary; empty when the server can be asked. */
+  /** Reason codes for why the server cannot take requests. Empty if it can. */
   reasons: list(text),
   /** `reasons` as human-readable text. */
   why: absent(text),
@@ -60,7 +60,7 @@ const modelsSchema = z.object({
 export type ModelsView = z.infer<typeof modelsSchema>
 
 const copyModelRequestSchema = z.object({
-  /** `MODEL@NODE` names the source. */
+  /** The model to copy. The form `MODEL@NODE` also selects the source machine. */
   model: text.min(1).max(LIMITS.modelNameCharsMax),
   to: text.max(LIMITS.idBytesMax),
   /** Whether a different model of this name on the target is replaced. */

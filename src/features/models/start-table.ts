@@ -21,7 +21,7 @@ interface Program {
   readonly minVramMib: number | undefined
 }
 
-/** A program that runs on other machines for as long as the server runs. */
+/** A program such as `rpc-server` that runs on other machines, to lend their GPUs to the model server while it runs. */
 export interface HelperProgram extends Program {
   readonly machines: number
   /** The machines to choose from. Defaults to the machines of the local network. */
@@ -51,7 +51,7 @@ const RPC_WORD = /\$RPC\b|\$\{RPC\}/g
 export const expandHomeInCommand = (command: readonly string[], home: string): readonly string[] =>
   command.map((word) => word.replace(/^(--?[\w-]+=)?~\//, (_, option = '') => `${option}${home}/`))
 
-/** @param rpc the addresses of the helpers. Without them `$RPC` stays, because it may be meant for a shell. */
+/** Substitutes `$PORT` and `$RPC`. @param rpc the helpers' addresses. If omitted, `$RPC` is kept, since it may be a shell variable. */
 export const fillCommandPlaceholders = (
   command: readonly string[],
   port: number,
@@ -84,7 +84,7 @@ function adviceOn(key: string, written: unknown): string {
     : `; move \`${key}.…\` above the first table`
 }
 
-/** A table that must have `command`. */
+/** Builds a parser for a TOML table with the keys in `kinds`, of which only `command` is required. */
 function tableKind<Of extends Kinds, Value>(
   kinds: Of,
   build: (table: Read<Of>) => Value | Refused,
@@ -170,7 +170,7 @@ const serverKind = tableKind(
   },
 )
 
-/** The value of the setting stays as it was written, so that it can be shown and compared. */
+/** Validates a `[models.start.NAME]` table, but returns it unparsed, so that the setting can be shown and compared as written. */
 export const startTableKind: ValueKind<StartTable> = {
   accepts: serverKind.accepts,
   read: (given) => {

@@ -39,7 +39,7 @@ export type UsageView = z.infer<typeof usageSchema>
 /** The fields that a machine reports and the overview passes on unchanged. */
 const loadShape = {
   ...nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape,
-  /** `hour` is absent if only the machine's gossiped record is known. */
+  /** `hour` is a GPU's usage history for the last hour. Absent if only the machine's gossiped record is known. */
   gpus: list(gpuSchema.extend({ hour: optional(gpuHourSchema) })),
   /** Absent for a machine that has not reported, or has an older version. */
   usage: optional(usageSchema),
@@ -54,30 +54,30 @@ const waitsSchema = z.object({
 
 const taskShape = {
   taskId: taskIdField,
-  /** From `--name`, else the program without its folder. The overview has no arguments, environment or output. */
+  /** The task's `--name`, or else the base name of its program. The overview never includes arguments, environment or output. */
   name: text,
   state: taskState,
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
   /** The machine on which the user created the task. Set only if the task was handed over to a keeper. */
   typedOn: optional(nodeIdField),
-  /** A code of the reason vocabulary. */
+  /** The reason code for the task's current state. */
   reason: absent(text),
   /** The status of the task, in the words of `populi explain`. */
   now: text,
-  /** Set only for the first few tasks that wait for a machine. */
+  /** The task's queue position and what blocks it. Set only for the first few waiting tasks. */
   waits: absent(waitsSchema),
 }
 
 const reportedTaskSchema = z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })
 
-/** One machine's report to another. Times are ages, because their clocks may differ. */
+/** One machine's contribution to the overview. Times are sent as ages, because the machines' clocks may differ. */
 export const overviewPartSchema = z.object({
   ...loadShape,
   tasks: list(reportedTaskSchema),
   /** Tasks that have ended lately, the newest first. */
   ended: list(reportedTaskSchema),
-  /** Tasks that were left out because there are too many. */
+  /** The number of unfinished tasks that did not fit into `tasks`. */
   moreTasks: count,
   /** The tasks that this machine runs for other machines, which may be offline. */
   guests: list(
@@ -94,11 +94,11 @@ export type OverviewPart = z.infer<typeof overviewPartSchema>
 
 const machineSchema = nodeSchema.extend({
   ...loadShape,
-  /** The source of the machine's GPUs and tasks. */
+  /** Where this machine's GPU and task data came from, and how old it is. */
   figures: z.object({
     /** `told` is the machine's own report. `record` is its gossiped record, which has no load and no tasks. */
     from: z.enum(['told', 'record']),
-    /** Absent for a machine that was never seen. */
+    /** The age of the data. Absent for a machine that was never seen. */
     ageMs: absent(number),
     /** The reason why there is no current report. Absent when there is one. */
     silence: optional(z.enum(['away', 'older_version', 'no_answer', 'not_allowed', 'too_many'])),
@@ -118,9 +118,9 @@ const meshTaskSchema = z.object({
 export type MeshTaskView = z.infer<typeof meshTaskSchema>
 
 export const overviewSchema = z.object({
-  /** The node that answers. */
+  /** The node that built this overview. */
   node: nodeIdField,
-  /** By the answering node's clock, like all times in this view. */
+  /** When the overview was built. All times in this view use the clock of `node`. */
   atUnixMs: unixMsField,
   authority: authoritySchema,
   machines: list(machineSchema),
@@ -132,12 +132,12 @@ export const overviewSchema = z.object({
 })
 export type OverviewView = z.infer<typeof overviewSchema>
 
-/** A task that was submitted on another machine. */
+/** Identifies a task to cancel, and the other machine on which it was submitted. */
 const cancelRequestSchema = z.object({ taskId: text.min(1), node: text.min(1) })
 export type CancelRequest = z.infer<typeof cancelRequestSchema>
 
 export const OVERVIEW_CALLS = {
-  /** The node asks the other machines, and waits for them for a second at most. Call it every two seconds, and only while somebody watches. */
+  /** Returns the mesh overview, waiting at most a second for other machines. Poll it every two seconds, and only while a user is watching. */
   overview: call({ route: 'GET /v1/overview', roles: ALL, output: overviewSchema, audit: NO_AUDIT }),
   /** Cancels a task that was submitted on another machine. Resolves when that machine has taken the request. */
   cancelAt: call({

@@ -16,7 +16,7 @@ import {
 } from '../../node/control/index.ts'
 import { ALL } from '../../node/roles/index.ts'
 
-/** By outcome, since the start of the node. */
+/** A count per outcome, since the node started. */
 const counts = z.record(text, count).readonly()
 
 const reactionsSchema = z.object({
@@ -26,17 +26,17 @@ const reactionsSchema = z.object({
   channels: list(z.object({ name: text, type: text, waiting: count, counts })),
   /** Other machines that have rules. */
   others: list(text),
-  /** The names in `[paths]`, which a reload also applies. */
+  /** The names defined in the `[paths]` table, which is reloaded together with the rules. */
   paths: optional(list(text)),
   mutedUntilUnixMs: absent(number),
-  /** Whole sentences that say what to do. */
+  /** Warnings for the user, as full sentences that include the fix. */
   warnings: list(text),
 })
 export type ReactionsView = z.infer<typeof reactionsSchema>
 
 const reactionsRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.enum(['show', 'reload']) }),
-  /** 0 ends the muting. */
+  /** `forMs: 0` unmutes the rules. */
   z.object({ does: z.literal('mute'), forMs: count.max(LIMITS.ruleSpanMsMax) }),
   /** Sends a test message through the channel as it is currently configured in the file. */
   z.object({ does: z.literal('send'), channel: text, text: absent(text) }),

@@ -21,10 +21,10 @@ export type GatedFeature = (typeof GATED_FEATURES)[number]
 /** The channels through which a task for another machine can be submitted. */
 export const TASK_CHANNELS = ['cli', 'program'] as const
 
-/** The tasks that may use other machines. */
+/** Selects the tasks that may run on other machines during a rollout stage. */
 export const canarySchema = z.object({
   sessions: list(text.min(1).max(LIMITS.sessionCharsMax)),
-  /** In percent of all sessions. */
+  /** The percentage of all sessions to include. */
   share: count.max(100),
   channels: list(z.enum(TASK_CHANNELS)),
 })
@@ -35,7 +35,7 @@ const wishSchema = canarySchema.extend({ share: optional(canarySchema.shape.shar
 export type CanaryOptions = z.infer<typeof wishSchema>
 
 const rolloutRequestSchema = z.discriminatedUnion('does', [
-  /** Without a feature: remote work, and the other features that are in use. */
+  /** If `feature` is omitted, checks remote work and every other feature in use. */
   z.object({ does: z.literal('check'), feature: optional(z.enum(GATED_FEATURES)) }),
   z.object({ does: z.literal('start'), wish: wishSchema }),
   /** `anyway` is the user's reason for proceeding although a gate's verdict is not `go`. */
@@ -58,7 +58,7 @@ const gateSchema = z.object({
   feature: z.enum(GATED_FEATURES),
   verdict,
   limit: text,
-  /** The observation, including anything that is missing or wrong. */
+  /** The facts behind the verdict, as text for the user, including anything that is missing or wrong. */
   evidence: text,
   /** Whether a no-go at this gate switches remote work off during a rollout. */
   takesBack: z.boolean(),
@@ -68,7 +68,7 @@ export type GateView = z.infer<typeof gateSchema>
 export const tallySchema = z.object({ ended: count, failed: count })
 
 const stageSchema = z.object({
-  /** Absent for the time before the rollout. */
+  /** Absent for the baseline entry, which covers the week before the rollout. */
   canary: absent(canarySchema),
   sinceUnixMs: number,
   anyway: absent(text),
@@ -86,7 +86,7 @@ const rolloutSchema = z.object({
   canary: absent(canarySchema),
   /** The sessions of recent tasks. The empty name stands for all tasks without a session. */
   sessions: list(z.object({ name: text, isIn: z.boolean(), fromShare: count })),
-  /** The oldest one comes first. */
+  /** The rollout's stages, oldest first. */
   stages: list(stageSchema),
   /** The reasons why the switch `remote` is off; empty while it is on. */
   offBecause: list(text),
@@ -128,9 +128,9 @@ export const DRILL_FILE = 'drill.json'
 const trialSchema = z.object({
   name: z.enum([...SWITCH_NAMES, 'defaults', 'cancel', 'lost worker', 'secrets']),
   passed: z.boolean(),
-  /** Only for switches. */
+  /** The counter values while the kill switch was on. Absent if the trial does not test a switch. */
   whileOn: absent(text),
-  /** For a switch, this is what happened while it was off. */
+  /** The counter values that the trial observed. For a kill switch trial, the values while the switch was off. */
   seen: text,
 })
 export type TrialView = z.infer<typeof trialSchema>

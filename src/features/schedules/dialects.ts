@@ -15,7 +15,7 @@ export function dialectWarning(cron: string, isValid: (cron: string) => boolean)
   return other && `'${cron}' is read as ${reading}; ${other}`
 }
 
-/** AWS, and some libraries, have the year as the sixth field. */
+/** Suggests a corrected pattern if the sixth field may be meant as a year, as in AWS and some libraries. */
 function withYear(fields: readonly string[], isValid: (cron: string) => boolean): string | undefined {
   const [minute = '', hour = '', day = '', month = '', weekday = '', year] = fields
   const isAws = day === '?' || weekday === '?'
@@ -28,7 +28,7 @@ function withYear(fields: readonly string[], isValid: (cron: string) => boolean)
   return isValid(meant) ? `if the last field is the year, as for AWS, write '${meant}'` : undefined
 }
 
-/** Quartz and AWS count the weekdays from Sunday as 1. Their patterns have `?` as the day. */
+/** Warns if weekday numbers may follow Quartz or AWS, where Sunday is 1. Such patterns are recognised by `?` in the day field. */
 function otherWeekdays(fields: readonly string[]): string | undefined {
   const [day, , weekday = ''] = fields.slice(-3)
   const [here, there] = [byName(weekday, 0), byName(weekday, 1)]

@@ -36,7 +36,7 @@ const runSchema = z.object({
   node: absent(text),
   /** The id of the run's task on `node`. */
   taskId: absent(taskIdField),
-  /** More than 1 if the run was restarted. */
+  /** The number of leases granted for the run; more than 1 if it was restarted. */
   attempts: count,
   exitCode: absent(number),
   signal: absent(text),
@@ -52,7 +52,7 @@ const settingsSchema = z.object({
   zone: text,
   lateMs: count,
   argv: list(text),
-  /** Only the names, because values may be secret. */
+  /** The names of the environment variables. Their values are omitted, because they may be secret. */
   variables: list(text),
   /** Names of secrets stored on the machine named by `on`. */
   secrets: optional(list(text)),
@@ -171,7 +171,7 @@ export const SCHEDULE_CALLS = {
         ? undefined
         : { action: `schedule.${asked.does}`, subject: asked.name },
   }),
-  /** As `logs`, for a run on any machine. */
+  /** Streams the output of a scheduled run from whichever machine has it, like `logs` does for a task. */
   scheduleLogs: streamCall({
     route: 'POST /v1/schedules/logs',
     roles: ADMIN,

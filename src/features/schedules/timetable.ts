@@ -13,7 +13,7 @@ import { findClosestWord, mapKind, parseValueOrThrow, Refused, wordKind } from '
 import { dialectWarning, isWildcardField, WEEKDAYS } from './dialects.ts'
 
 const SECOND_MS = 1000
-/** No zone changes its clocks twice within two days. */
+/** Offset changes are searched day by day. That is safe, because no time zone changes its offset twice within two days. */
 const DAY_MS = 86_400_000
 const NEVER = Number.POSITIVE_INFINITY
 const SYNTAX = { mode: '5-or-6-parts', sloppyRanges: true } as const
@@ -36,7 +36,7 @@ export const CRON = wordKind(
 export const ZONE = wordKind('a time zone such as Europe/Berlin or UTC', (text) => {
   try {
     const { timeZone } = offsetFormat(text).resolvedOptions()
-    // Take only the capitalisation from ICU, which returns the former names of some cities, such as Calcutta for Kolkata.
+    // Use ICU's name only if it differs just in case, because ICU returns outdated names for some cities, such as Calcutta for Kolkata.
     return timeZone.toLowerCase() === text.toLowerCase() ? timeZone : text
   } catch {
     const zones = Intl.supportedValuesOf('timeZone')
@@ -56,7 +56,7 @@ const MEANT_ZONES: Readonly<Record<string, string>> = {
   MST: 'America/Denver or America/Phoenix',
 }
 
-/** Validates a zone in new input, refusing ambiguous abbreviations. Stored schedules are parsed with `ZONE`. */
+/** Validates a time zone in new input, rejecting ambiguous abbreviations. Stored schedules use the lenient parser above. */
 export const STRICT_ZONE = mapKind(ZONE, (zone) => {
   if (!/^[a-z]{3}$/i.test(zone) || CLEAR_ABBREVIATIONS.test(zone)) return zone
   const meant = MEANT_ZONES[zone.toUpperCase()]
@@ -66,8 +66,8 @@ export const STRICT_ZONE = mapKind(ZONE, (zone) => {
 })
 
 /**
- * In a crontab, day and weekday must both match if either begins with `*`. In `croner` one match is enough, unless the weekday begins
- * with `+`, so this adds the `+`. Released versions understand it too, so it is stored with the pattern.
+ * Applies the crontab rule that day and weekday must both match if either begins with `*`. `croner` needs a `+` before the weekday for
+ * that. The `+` is safe to store, because released versions understand it.
  */
 export function applyCrontabDayRule(cron: string): string {
   const fields = cron.split(' ')
@@ -86,7 +86,7 @@ function unclearWeekday(term: string): string | undefined {
   return /^\+?(0|sun)-sun/.test(term) ? 'write sun for that day, or * for all days' : undefined
 }
 
-/** Validates a pattern in new input. Stored schedules are parsed with `CRON`. */
+/** Validates a cron pattern in new input, rejecting ambiguous weekday ranges. Stored schedules use the lenient parser above. */
 export const STRICT_CRON = mapKind(CRON, (cron) => {
   const weekdays = cron.slice(cron.lastIndexOf(' ') + 1).toLowerCase()
   const [remedy] = weekdays.split(',').flatMap((term) => unclearWeekday(term) ?? [])

@@ -14,7 +14,7 @@ export const SECRET_CALLS = {
     output: list(storedSchema),
     audit: NO_AUDIT,
   }),
-  /** Replaces an earlier value, also for tasks that still wait. */
+  /** Stores a secret, replacing any earlier value. Tasks that are still queued get the new value. */
   setSecret: call({
     route: 'POST /v1/secrets/set',
     roles: SUBMITTING_ROLES,

@@ -18,7 +18,7 @@ import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../../node/roles/index.ts'
 const IDLE_MS_MAX = 7 * 86_400_000
 const span = durationKind({ minMs: LIMITS.idleSleepMsMin, maxMs: IDLE_MS_MAX })
 
-/** 0 stands for `off`. */
+/** Parses the idle timeout into milliseconds. `off` becomes 0. */
 export const idleKind = wordKind(`off, or ${span.accepts}`, (word) =>
   switchKind.read(word) === false ? 0 : span.read(word),
 )
@@ -46,7 +46,7 @@ export const WAKE_SETTINGS = {
 /** Only shell-safe characters are allowed, because hints put these names into shell commands. */
 const plainName = text.max(LIMITS.addressBytesMax).regex(/^[\w.@-]+$/)
 
-/** The facts about waking that only the machine itself knows. */
+/** A machine's self-check for waking: the Wake-on-LAN state of each network card, and whether it may suspend. */
 export const wakeCheckSchema = z.object({
   cards: z
     .array(
@@ -90,7 +90,7 @@ export const WAKE_CALLS = {
     about: interruptionWithStatusHint('the wait for the machine'),
     audit: ({ node }) => ({ action: 'node.wake', subject: node }),
   }),
-  /** Changes the given settings in `populi.toml`, and returns those that are in force. */
+  /** Writes the given wake settings to `populi.toml`, and returns the effective settings. */
   wakeSettings: call({
     route: 'POST /v1/wake/settings',
     roles: EXECUTING_ROLES,

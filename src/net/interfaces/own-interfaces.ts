@@ -16,7 +16,7 @@ export interface OwnInterface {
 
 const LINK_LOCAL = /^(fe[89ab]|169\.254\.)/i
 
-/** Omits interfaces that are down or have no address. */
+/** Lists this machine's network interfaces, except those that are down or have no address. */
 export function ownInterfaces(table: InterfaceTable = networkInterfaces()): readonly OwnInterface[] {
   const defaults = readDefaultRouteInterfaces()
   return Object.entries(table).flatMap(([name, infos = []]) => {
@@ -28,8 +28,8 @@ export function ownInterfaces(table: InterfaceTable = networkInterfaces()): read
 }
 
 /**
- * The addresses of a server that listens on all interfaces, loopback last. Container bridges are omitted, because another machine that
- * dials their addresses reaches itself or one of its own containers.
+ * The addresses at which a server bound to all interfaces can be reached, loopback last. Container bridges are omitted: another machine
+ * that dials such an address reaches itself or its own containers.
  */
 export function reachableAddresses(table?: InterfaceTable): readonly string[] {
   return ownInterfaces(table)

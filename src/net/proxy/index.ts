@@ -11,10 +11,7 @@ export type Route = string | undefined
 
 const SOCKS_PORT = 1080
 
-/**
- * The routes to a host, the likeliest first. A proxy never replaces the direct route, because `ALL_PROXY` is often set for the
- * internet on a machine that reaches its own network without it.
- */
+/** The ways to reach `host` (direct or by proxy), most promising first. Direct is always included: `ALL_PROXY` is often meant only for the internet. */
 export function listProxyRoutes(host: string, proxy: Route): readonly Route[] {
   if (proxy === undefined || host === 'localhost' || isLoopback(host)) return [undefined]
   const lacksInterface =
@@ -35,7 +32,7 @@ export async function connectThroughProxy(
   const url = new URL(proxy)
   const server = { host: url.hostname.replace(/^\[|\]$/g, ''), port: Number(url.port || SOCKS_PORT) }
   const account = { userId: decodeURIComponent(url.username), password: decodeURIComponent(url.password) }
-  // Callers see failures as `close`, or add listeners of their own.
+  // The empty listener prevents unhandled `error` events. Callers see a failure as `close`, or add their own listener.
   const socket = connect({ ...server, noDelay: true, keepAlive: true }).on('error', () => undefined)
   const abort = (): void => void socket.destroy()
   signal.addEventListener('abort', abort, { once: true })

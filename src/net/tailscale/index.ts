@@ -35,7 +35,7 @@ export interface TailnetMachine {
   /** Whether the machine is connected to Tailscale's control server. */
   readonly isOnline: boolean
   readonly keyExpiresUnixMs: number | undefined
-  /** The relay of Tailscale through which current traffic goes, because there is no direct path. */
+  /** The Tailscale relay (DERP) that currently carries traffic to this machine. Set only if there is no direct path. */
   readonly relay: string | undefined
   /** The subnets that the machine routes to, such as `192.168.1.0/24`. */
   readonly routes: readonly string[]
@@ -45,7 +45,7 @@ export interface Tailnet {
   /** Such as `Running`, `Stopped` or `NeedsLogin`. */
   readonly state: string
   readonly self: TailnetMachine | undefined
-  /** Excludes phones, rented exit nodes, and machines of outside users with whom this machine is shared. */
+  /** The other machines in the tailnet, except phones, rented exit nodes, and machines of outside users with whom this one is shared. */
   readonly peers: readonly TailnetMachine[]
 }
 
@@ -79,7 +79,7 @@ const prefsSchema = z.object({ ShieldsUp: z.boolean(), RouteAll: z.boolean() })
 
 const PHONES = /^(ios|android|tvos)$/i
 
-/** `undefined` when Tailscale does not run here, or does not answer in time. @param socketPath replaces the usual paths. */
+/** Reads Tailscale's status. Returns `undefined` if Tailscale is not running or times out. @param socketPath overrides the default socket paths. */
 export async function readTailnet(socketPath?: string): Promise<Tailnet | undefined> {
   const status = statusSchema.safeParse(await ask('status', socketPath)).data
   if (status === undefined) return undefined
@@ -116,7 +116,7 @@ function machineOf(machine: z.output<typeof machineSchema>): TailnetMachine {
   }
 }
 
-/** Never rejects. */
+/** Queries Tailscale through its socket or the macOS app. Returns the parsed JSON, or `undefined` on any failure. */
 async function ask(what: keyof typeof MAC_ARGUMENTS, given: string | undefined): Promise<unknown> {
   const socketPath = given ?? SOCKETS.find((path) => existsSync(path))
   if (socketPath === undefined && !existsSync(MAC_APP)) return undefined

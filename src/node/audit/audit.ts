@@ -36,7 +36,7 @@ export class Audit {
     this.events.record({ kind: 'control', type: `control:${outcome}`, ...about })
   }
 
-  /** Makes a change, and records its outcome when it is known. Returns and throws what `make` does. */
+  /** Runs `make`, and writes its success or failure to the audit log. Its result or error is passed through unchanged. */
   attempt<Result>(change: AuditedChange, make: () => Result): Result {
     const failed = (thrown: unknown): void => this.record(change, toCodedError(thrown).code)
     try {

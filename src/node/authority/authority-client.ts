@@ -31,7 +31,7 @@ import {
   REJOIN_AUTHORITY_RPC,
 } from './authority-protocol.ts'
 
-/** A commit takes two round trips and two disk writes. A leader that needs longer than this is asked again. */
+/** The timeout of one attempt, after which the request is resent. It must cover a commit: two round trips and two disk writes. */
 const TRY_TIMEOUT_MS = 2000
 /** Pause before the next try when there is no leader. An election takes some hundred milliseconds. */
 const PAUSE_MS_MIN = 20
@@ -56,9 +56,9 @@ interface AuthorityClientInit {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly random: Random
-  /** The leader as this node's own Raft core knows it. */
+  /** The current leader according to the local Raft state. */
   readonly knownLeader: () => PeerId | undefined
-  /** See `AuthorityDriver.leaderUpdate`. */
+  /** Resolves when a leader other than `notLeader` is known, or after `timeoutMs`. */
   readonly leaderUpdate: (notLeader: PeerId | undefined, timeoutMs: number) => Promise<void>
   /** Answers requests locally while this node is the leader. `undefined` if it never leads. */
   readonly answerHere?: LocalRequestHandler
@@ -75,7 +75,7 @@ interface Granted {
 }
 
 interface Session {
-  /** The index of the session's `session.open` entry, once it is known. */
+  /** Resolves to the session id, which is the log index of the `session.open` entry. */
   readonly id: Promise<number>
   nextSequence: number
   /** Sequence numbers of unanswered requests. They are added in ascending order, so the first is the lowest. */
@@ -87,7 +87,7 @@ export class AuthorityClient {
   private readonly forwarding: AuthorityRequestBatcher
   private session: Session | undefined
   private hint: PeerId | undefined
-  /** The known leader at the time of the last request. When the known leader changes, `hint` is stale and is cleared. */
+  /** The leader that the local Raft state last reported. When it changes, the redirect target in `hint` is stale and is cleared. */
   private lastKnown: PeerId | undefined
   private stopped = false
 
@@ -102,8 +102,9 @@ export class AuthorityClient {
   }
 
   /**
-   * @param deadlineMs how long to keep trying, from now.
-   * @throws CodedError the state machine's refusal; `authority.no_leader` when no leader was found in time.
+   * Sends a command to the leader, with retries.
+   * @param deadlineMs how long to keep trying.
+   * @throws CodedError if the state machine rejects the command; `authority.no_leader` if no leader is found in time.
    */
   async execute(command: ClientCommand, deadlineMs: number): Promise<Granted> {
     const until = this.init.clock.now() + deadlineMs
@@ -130,15 +131,12 @@ export class AuthorityClient {
     return (await this.askLeader(AUTHORITY_VIEW_RPC, 'view', deadlineMs)).view
   }
 
-  /** A replica that has applied this index can answer linearizable reads. @throws CodedError `authority.no_leader` */
+  /** Asks the leader for a read index. A replica that has applied the log up to it can serve linearizable reads. @throws CodedError `authority.no_leader` */
   async readIndex(deadlineMs: number): Promise<LogIndex> {
     return logIndex((await this.askLeader(READ_INDEX_RPC, 'read', deadlineMs)).index)
   }
 
-  /**
-   * Tells the authority that this node has lost its log. Resolves when no configuration names this node any more.
-   * @throws CodedError `authority.no_leader`
-   */
+  /** Reports that this node has lost its Raft log. Resolves once the leader has removed it from the configuration. @throws CodedError `authority.no_leader` */
   async rejoin(deadlineMs: number): Promise<{ readonly index: LogIndex; readonly term: Term }> {
     const reply = await this.askLeader(REJOIN_AUTHORITY_RPC, 'forgotten', deadlineMs)
     return { index: logIndex(reply.index), term: term(reply.term) }
@@ -156,7 +154,7 @@ export class AuthorityClient {
     throw new CodedError('wire.malformed', { what: 'authority reply', reason: `its type is not ${type}` })
   }
 
-  /** See `AuthorityRequestBatcher.committed`. */
+  /** Signals that this leader's own requests were committed, so that the next batch is sent early (`AuthorityRequestBatcher.committed`). */
   committed(): void {
     this.forwarding.committed()
   }

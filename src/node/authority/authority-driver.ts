@@ -41,9 +41,9 @@ interface PendingProposal {
 
 /** How often leases are checked for expiry: a small fraction of the shortest TTL. */
 const EXPIRY_TICK_MS = 50
-/** Minimum time between two saves of the state. A restart replays at most the entries of one such interval, plus one. */
+/** The minimum interval between saves of the state machine. After a restart, at most one interval's entries, plus one, are replayed. */
 const SAVE_PAUSE_MS = 250
-/** Delay before a caller whose leader has failed retries with another known leader. It prevents a tight loop. */
+/** How long `leaderUpdate` waits if a different leader is already known. The short delay prevents a tight retry loop. */
 const KNOWN_LEADER_MS = 25
 
 interface LeaderWait {
@@ -56,7 +56,7 @@ interface AuthorityDriverInit {
   readonly machine: AuthorityStateMachine
   readonly store: StateStore
   readonly clock: Clock
-  /** The time on this node's wall clock when the peer's clock shows `time`. */
+  /** Converts a timestamp from the wall clock of `peer` to that of this node. */
   readonly timeHere: (peer: PeerId, time: UnixMs) => UnixMs
   readonly scheduler: Scheduler
   readonly logger: Logger
@@ -65,7 +65,7 @@ interface AuthorityDriverInit {
   /** Wakes the Raft driver after a proposal. */
   readonly kick: () => void
   readonly features: Pick<FeatureGate, 'toEnableFor' | 'refuseUnlessKnown' | 'isKnownToAll'>
-  /** Called when only a newer version can apply the next entry. The node must leave consensus until it is updated. */
+  /** Called when the next log entry needs a newer version of this program. The node must stop taking part in Raft until it is updated. */
   readonly onOutdated: () => void
 }
 
@@ -75,7 +75,7 @@ export class AuthorityDriver {
   private readonly pending = new Map<LogIndex, PendingProposal>()
   private readonly leaderWaits = new Set<LeaderWait>()
   private readonly appliedWaits: AppliedWaits
-  /** The term in which this node leads and has applied an entry of its own. */
+  /** The current term, if this node is the leader and has applied an entry from that term. Otherwise `undefined`. */
   private governing: Term | undefined
   private cancelTick: StopTimer | undefined
   private savedAt = Number.NEGATIVE_INFINITY
@@ -111,7 +111,7 @@ export class AuthorityDriver {
     })
   }
 
-  /** The node leads and has applied an entry of its term, so its state includes everything that earlier leaders committed. */
+  /** Whether this node is the leader and is caught up: it has applied an entry of its own term, and so everything that earlier leaders committed. */
   get governs(): boolean {
     return this.governing !== undefined
   }
@@ -140,10 +140,7 @@ export class AuthorityDriver {
     return this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
   }
 
-  /**
-   * The first command that needs a feature enables it. Commands that arrive before the `feature.enable` entry is applied propose a
-   * harmless duplicate.
-   */
+  /** Enables a log feature the first time that a command needs it. Concurrent commands may propose duplicate `feature.enable` entries, which is harmless. */
   private async enable(feature: string): Promise<void> {
     // A new leader must catch up first: an entry that it has not applied yet may already enable the feature.
     if (!this.governs) throw new CodedError('authority.dropped')
@@ -190,10 +187,7 @@ export class AuthorityDriver {
     this.appliedWaits.reached(machine.appliedIndex)
   }
 
-  /**
-   * Writes the records that the applied entries have changed, together with the applied index. The log may then be cut
-   * up to that index, and a restart continues from there.
-   */
+  /** Persists the state machine's changes together with the applied index. The log can then be compacted up to that index, and a restart resumes there. */
   async save(): Promise<void> {
     const { machine, store, clock } = this.init
     this.savedAt = clock.now()
@@ -250,7 +244,7 @@ export class AuthorityDriver {
     return leader !== undefined && leader !== notLeader
   }
 
-  /** Checks for expired leases while there are any. */
+  /** Starts the lease expiry timer, which stops by itself when no leases are left. */
   private startTicks(): void {
     this.cancelTick ??= this.init.scheduler.every(EXPIRY_TICK_MS, () => {
       if (this.expiry.isIdle) this.stopTicks()
@@ -327,7 +321,7 @@ export class AuthorityDriver {
   }
 }
 
-/** Translates the core's refusal of a proposal for the requester. */
+/** Converts the reason why Raft rejected a proposal into an error for the requester. */
 function refusal(reason: Exclude<ProposeResult, { accepted: true }>['reason'], self: PeerId): CodedError {
   switch (reason) {
     case 'too-large':
@@ -354,7 +348,7 @@ interface Wait {
   readonly end: () => void
 }
 
-/** Callers that wait until this node's state machine has applied an entry, in order to read from it. */
+/** Lets readers wait until the local state machine has applied a given log index. */
 class AppliedWaits {
   private readonly scheduler: Scheduler
   private readonly waits = new Set<Wait>()

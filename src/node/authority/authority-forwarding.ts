@@ -33,7 +33,7 @@ export type LocalRequestHandler = (request: ClientRequest) => Promise<AuthorityR
 
 interface Waiting {
   readonly request: ClientRequest
-  /** Empty for requests that this node answers itself. */
+  /** The encoded request. Empty if this node is the leader and handles the request locally. */
   readonly bytes: Uint8Array
   readonly timeoutMs: number
   readonly resolve: (reply: AuthorityReply) => void
@@ -59,7 +59,7 @@ export class AuthorityRequestBatcher {
     this.answerHere = answerHere
   }
 
-  /** @throws CodedError as `Rpc.request`; the error with which the leader answered this request. */
+  /** Queues a request for the next batch to `leader`. @throws CodedError the errors of `Rpc.request`, or the leader's error for this request. */
   ask(leader: PeerId, request: ClientRequest, timeoutMs: number): Promise<AuthorityReply> {
     const bytes = this.answersItself(leader) ? NOTHING : encodeClientRequest(request)
     return new Promise((resolve, reject) => {
@@ -113,7 +113,7 @@ export class AuthorityRequestBatcher {
     if (this.waiting.size > 0) this.cancelPause = this.scheduler.after(BATCH_DELAY_MS_MAX, () => this.flush())
   }
 
-  /** How many waiting requests to send. Under load, at most half of all open ones, so that one half queues while the other is in flight. */
+  /** How many queued requests to send. Under load, at most half of all queued and in-flight requests, so that the two halves alternate. */
   private batchSize(waiting: number): number {
     const total = waiting + this.unanswered
     return total < 2 * BATCHING_THRESHOLD ? waiting : Math.ceil(total / 2)

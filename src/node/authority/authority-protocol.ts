@@ -26,7 +26,7 @@ const leaseRow = z.object({
 })
 
 const view = z.object({
-  /** The first `LIMITS.leaseViewRowsMax` of `leasesTotal`, by lease id. */
+  /** At most `LIMITS.leaseViewRowsMax` leases, ordered by id. `leasesTotal` is the full count. */
   leases: z.array(leaseRow).max(LIMITS.leaseViewRowsMax),
   leasesTotal: z.number(),
   leader: peer,
@@ -43,11 +43,11 @@ export type AuthorityViewBody = z.output<typeof view>
 const reply = z.discriminatedUnion('type', [
   z.object({ type: z.literal('answer'), answer: answerSchema }),
   z.object({ type: z.literal('view'), view }),
-  /** `index` covers every write that was acknowledged before the request. */
+  /** The read index: the log up to `index` contains every write that was acknowledged before the request. */
   z.object({ type: z.literal('read'), index: z.int().nonnegative() }),
   /** The committed entry at `index` has removed the requester from the configuration. */
   z.object({ type: z.literal('forgotten'), index: z.int().positive(), term: z.int().positive() }),
-  /** This node does not lead. Ask `leader`, if it is known. */
+  /** The responder is not the leader. Retry at `leader`, if it is set. */
   z.object({
     type: z.literal('redirect'),
     leader: peer.optional(),
@@ -57,7 +57,7 @@ const reply = z.discriminatedUnion('type', [
 ])
 export type AuthorityReply = z.output<typeof reply>
 
-/** A batch of `ClientRequest`s, and as many replies in the same order. Each is encoded by itself, so that a malformed one does not spoil the others. */
+/** Sends a batch of `ClientRequest`s and gets one reply each, in order. Requests are encoded separately, so a malformed one does not fail the rest. */
 export const PROPOSE_COMMANDS_RPC = peerRequest('authority.request', {
   roles: ALL,
   input: z.array(bytesSchema).min(1).max(LIMITS.forwardBatchMax),

@@ -34,11 +34,11 @@ interface AuthorityServiceInit {
   readonly rights: RoleGuard
   /** Admins may list all leases. Other peers see only the leases that they requested or hold. */
   readonly isAdmin: (peer: PeerId) => boolean
-  /** Called when the configuration no longer contains `peer`, which has lost its log and begins again. */
+  /** Called once `peer`, which lost its Raft log, has been removed from the configuration so that it can rejoin. */
   readonly onForgotten: (peer: PeerId) => void
   /** Throws when an admin order forbids the request of `from`. */
   readonly refuseBarred: (from: PeerId, command: ClientCommand) => void
-  /** See `TakeoverKeyGuard.check`. */
+  /** Rejects lease grants that are unsafe during the wait after a takeover (`TakeoverKeyGuard.check`). */
   readonly checkKey: (from: PeerId, command: ClientCommand) => Promise<void> | undefined
   /** Throws when `from` runs a version that is too old for the features enabled in the log. */
   readonly refuseOutdated: (from: PeerId) => void
@@ -104,7 +104,7 @@ export function serveAuthority(
 
   rpc.handle(READ_INDEX_RPC, (_, from) =>
     read(() => {
-      // An outdated node would wait for this index without ever applying it.
+      // Reject a node that is too old for the log: it would wait for this index, but could never apply it.
       init.refuseOutdated(from)
       init.tellCommit(from)
       return { type: 'read', index: driver.machine.appliedIndex }

@@ -38,7 +38,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlacementInit, 'rpc' | 'member'
   readonly isBarred: (peer: PeerId) => boolean
   /** Whether the peer may be in the Raft configuration: only admins that have not been expelled. */
   readonly mayFollow: (peer: PeerId) => boolean
-  /** Other duties of the leader, which run several times a second. */
+  /** Runs the leader's other periodic work. Called on every tick. */
   readonly duties: () => void
   /** Wakes the Raft driver after a call into the core. */
   readonly kick: () => void
@@ -46,10 +46,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlacementInit, 'rpc' | 'member'
   readonly readBarrier: () => Promise<void>
 }
 
-/**
- * How often the leader checks its voters: a small part of the time for which a machine must be stable before it may
- * vote.
- */
+/** How often the leader reviews the voters. Much shorter than the time that a machine must be stable before it may vote. */
 export const AUTOPILOT_TICK_MS = 500
 /** Minimum time between two attempts to transfer leadership because of an admin order. */
 const STEP_DOWN_EVERY_MS = 5000
@@ -59,7 +56,7 @@ export class AutopilotDriver {
   private readonly health = new PeerHealth()
   private readonly place: LeaderPlacement
   private readonly waiting: (() => void)[] = []
-  /** Peers that are being removed. Nothing else is changed meanwhile. */
+  /** Peers that are being removed from the Raft configuration. Other voter changes wait until this set is empty. */
   private readonly leaving = new Set<PeerId>()
   private plan: VoterPlan | undefined
   private nextStepDownAt = 0
@@ -69,7 +66,7 @@ export class AutopilotDriver {
     this.place = new LeaderPlacement({ ...init, voters: () => init.core.status.configuration.voters })
   }
 
-  /** Advice about the voters for the owner. Only the leader has any. */
+  /** Human-readable advice about the set of voters. `undefined` unless this node is the leader. */
   get advice(): string | undefined {
     const { plan } = this
     if (plan === undefined || this.init.core.status.role !== 'leader') return undefined
@@ -94,10 +91,9 @@ export class AutopilotDriver {
   }
 
   /**
-   * Removes a peer that has lost its log and votes from the configuration, so that nothing depends on the lost data. Before the peer
-   * votes again, it holds the entry at the returned index, and a candidate without that entry cannot win. So its lost votes do no harm
-   * (ADR 0009).
-   * @returns a committed entry that proves the removal, and the term.
+   * Removes a peer that has lost its log and votes from the Raft configuration. The peer must replicate the log up to the returned index
+   * before it votes again. A candidate without that entry cannot win, so the lost votes do no harm (ADR 0009).
+   * @returns a committed index that covers the removal, and the term.
    * @throws CodedError `authority.not_leader`
    */
   async forget(peer: PeerId): Promise<{ readonly index: LogIndex; readonly term: Term }> {
@@ -107,7 +103,7 @@ export class AutopilotDriver {
         this.remove(peer)
         await this.nextChange()
       }
-      // A leader that was replaced without noticing must not confirm its configuration.
+      // Confirm leadership first, because a deposed leader's configuration may be out of date.
       await this.init.readBarrier()
       const { commitIndex, term } = this.init.core.status
       return { index: commitIndex, term }
@@ -136,21 +132,21 @@ export class AutopilotDriver {
     this.transfer(successors, 'an admin order keeps new work from this node, or its clock is wrong')
   }
 
-  /** A leader that is far from most voters transfers leadership to one that is near them. */
+  /** If this leader has high latency to most voters, transfers leadership to a voter that is closer to them. */
   private moveNearer(): void {
     const successor = this.place.poll((peer) => this.mayTakeOver(peer))
     if (successor !== undefined && this.isConfigurationStable && this.mayTakeOver(successor))
       this.transfer([successor], 'most voters are nearer to it')
   }
 
-  /** The peer is connected, up to date, and stays a voter. */
+  /** Whether `peer` is fit to become leader: a connected, caught-up voter that is not barred and is willing to keep voting. */
   private mayTakeOver(peer: PeerId): boolean {
     const { isBarred, wishOf } = this.init
     const isReady = this.successors().includes(peer) && this.health.of(peer)?.caughtUpSince !== undefined
     return isReady && !isBarred(peer) && wishOf(peer).policy !== 'never'
   }
 
-  /** Connected voters, the newest log first; none unless this node leads. */
+  /** The candidates for a leadership transfer: connected voters, most up-to-date log first. Empty unless this node is the leader. */
   private successors(): readonly PeerId[] {
     const { role, progress, configuration } = this.init.core.status
     if (role !== 'leader') return []

@@ -1,6 +1,6 @@
 /**
- * Nodes remember the state of each other's disks (ADR 0027). This file wires up the check with each peer (`introductions.ts`), the state
- * stored about peers (`peer-generations.ts`) and rejoining after data loss (`rejoining.ts`).
+ * Detects a data directory that was rolled back, lost or copied, using what peers remember about it (ADR 0027). Wires up the check with
+ * each peer (`introductions.ts`), the state stored about peers (`peer-generations.ts`) and recovery (`rejoining.ts`).
  */
 import type { Clock, Logger } from '../../base/index.ts'
 import { CodedError, type NodeId, type PeerId, type Random } from '../../base/index.ts'
@@ -36,7 +36,7 @@ interface DiskHistoryParts {
   readonly authority: AuthorityDriver
   readonly events: EventRecorder
   readonly features: FeatureGate
-  /** A function, because membership is created later. */
+  /** A getter, because the membership driver is created after this object. */
   readonly membership: () => Pick<MembershipDriver, 'members' | 'member'>
 }
 
@@ -105,7 +105,7 @@ export class DiskRollbackGuard {
     })
   }
 
-  /** See `RaftDriverInit.untilMet`. */
+  /** Returns a promise while Raft must wait for the rollback check with `peer`, otherwise `undefined` (`RaftDriverInit.untilMet`). */
   untilMet(peer: PeerId): Promise<void> | undefined {
     return this.introductions.untilMet(peer)
   }
@@ -120,10 +120,7 @@ export class DiskRollbackGuard {
     return this.rejoining.reason
   }
 
-  /**
-   * The address of this node's duplicate, for the node record. The duplicate exits as soon as one peer detects it, so the other peers
-   * may learn of it only from the record.
-   */
+  /** The address of a recent duplicate of this node. It goes into the node record, because the duplicate exits as soon as one peer detects it. */
   get copyAddress(): readonly string[] | undefined {
     return this.init.clock.now() < this.copyReportedUntil ? this.copy?.addresses.slice(0, 1) : undefined
   }
@@ -181,7 +178,7 @@ export class DiskRollbackGuard {
     )
   }
 
-  /** Peers that run as two processes: those that this node detected, and those of `members` whose record reports a copy. */
+  /** The peers that run twice from a copied data directory, as detected by this node or reported in the records of `members`. */
   private doubledPeers(members: readonly MemberView[]): readonly DuplicatedPeer[] {
     const met = this.generations.doubled()
     const told = members.flatMap(({ peer, self, status, record }): DuplicatedPeer[] =>

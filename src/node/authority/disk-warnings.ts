@@ -22,7 +22,7 @@ interface Disks {
   readonly self: PeerId
   readonly nameOf: (peer: PeerId) => NodeId | undefined
   readonly isOldAndAlone: boolean
-  /** A copy of this node, which had to stop. */
+  /** A duplicate of this node that ran on a copied data directory and had to stop. */
   readonly copy: DuplicateProcess | undefined
   readonly doubled: readonly DuplicatedPeer[]
   readonly members: readonly NodeRejoinState[]

@@ -29,7 +29,7 @@ interface FeatureGateInit {
   readonly registry: Pick<MemberRegistry, 'nameOf'>
 }
 
-/** Parts of the node that are created after the gate. */
+/** The node components that `FeatureGate` reads. They are created after it. */
 interface Mesh {
   readonly core: Pick<RaftCore, 'status'>
   readonly authority: { readonly machine: AuthorityStateMachine }
@@ -52,7 +52,7 @@ export class FeatureGate {
     this.mesh = mesh
   }
 
-  /** The version facts that this node reports to its peers. */
+  /** The features that this node supports and those that its log uses, as reported to peers. */
   get own(): VersionFacts {
     return { knows: [...this.features.known], uses: this.inUse() }
   }
@@ -77,7 +77,7 @@ export class FeatureGate {
     return record !== undefined && !this.knows(peer, feature)
   }
 
-  /** The feature that has to be enabled, by an entry of its own, before the leader may propose `command`. */
+  /** The feature that a `feature.enable` entry must turn on before `command` may be proposed, if any. */
   toEnableFor(command: ClientCommand): string | undefined {
     const feature = this.features.neededBy(command)
     return feature === undefined || this.inUse().includes(feature) ? undefined : feature
@@ -99,7 +99,7 @@ export class FeatureGate {
     if (lacking.length > 0) throw this.featureOff(shownAs, lacking)
   }
 
-  /** An older leader could not decode the request, so this node refuses it. @throws CodedError `authority.feature_off` */
+  /** Rejects a command locally if `leader` is too old to decode it. @throws CodedError `authority.feature_off` */
   refuseForOldLeader(leader: PeerId, command: ClientCommand): void {
     const feature = this.features.neededBy(command)
     if (feature === undefined || this.knows(leader, feature)) return
@@ -126,7 +126,7 @@ export class FeatureGate {
     })
   }
 
-  /** A peer without a record is a tool that follows no log, so it is accepted. @throws CodedError `node.outdated` */
+  /** Throws if `peer` is too old for the log. A peer without a node record passes: it is a tool that follows no log. @throws CodedError `node.outdated` */
   refuseOutdated(peer: PeerId): void {
     const missing = this.missingAt(peer)
     if (missing.length > 0 && this.recordOf(peer) !== undefined) throw this.outdated(peer, missing)
@@ -141,7 +141,7 @@ export class FeatureGate {
     })
   }
 
-  /** Features that an update of `peer` would allow; `undefined` when it knows everything that this node knows. */
+  /** The features that `peer` would gain from an update, and whether the log requires them. `undefined` if it supports all that this node does. */
   updateOf(peer: PeerId): NodeView['update'] {
     if (this.recordOf(peer) === undefined) return undefined
     const missing = this.missingAt(peer)

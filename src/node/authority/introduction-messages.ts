@@ -5,9 +5,7 @@ import { decode, encode, LIMITS, logIndex, term } from '../../base/index.ts'
 import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import { ALL } from '../roles/role-table.ts'
 
-/**
- * Names one process of a node. No other process has the same name, not even one that started from a copy of its folder.
- */
+/** The unique id of one node process. It differs even between processes started from copies of the same data directory. */
 const processName = z.string().min(1).max(LIMITS.idBytesMax)
 export type ProcessName = z.output<typeof processName>
 
@@ -15,7 +13,7 @@ const addresses = z.array(z.string().max(LIMITS.addressBytesMax)).max(LIMITS.add
 
 const introductionSchema = z.object({
   process: processName,
-  /** How long the process has existed, including the time for which its machine slept. */
+  /** The process's uptime, including time that its machine spent suspended. */
   upMs: z.number().nonnegative(),
   /** The addresses on which the process listens. */
   addresses,
@@ -28,7 +26,6 @@ const pledgeSchema = z.object({
   entryTerm: z.int().nonnegative().transform(term),
 })
 
-/** The facts that a process reports about its version. */
 const versionFactsSchema = z.object({
   /** Features that the process supports. */
   knows: z.array(z.string()).readonly(),
@@ -40,19 +37,19 @@ export type VersionFacts = Readonly<z.output<typeof versionFactsSchema>>
 const replySchema = z.object({
   /** The process that this reply is meant for. */
   process: processName,
-  /** The highest Raft term and log position that other processes with the same identity have reported. */
+  /** The highest Raft term and log position that the responder has seen from other processes with the requester's peer id. */
   pledge: pledgeSchema,
   /** The index of the responder's committed configuration, if it names voters other than the requester; otherwise 0. */
   othersVoteAt: z.int().nonnegative().transform(logIndex),
-  /** An older process with the same identity was connected a moment ago and did not close its connection, so it may still be running. */
+  /** True if an earlier process with the requester's peer id was just connected and never closed its connection, so it may still be running. */
   isSucceeding: z.boolean(),
   version: versionFactsSchema,
-  /** Another process with the same identity is running, too. */
+  /** Set if another process with the requester's peer id is running. `isFirst`: the requester is the original, and may keep running. */
   double: z.object({ addresses, isFirst: z.boolean() }).optional(),
 })
 export type IntroductionReply = Readonly<z.output<typeof replySchema>>
 
-/** Asks a peer what it remembers of this node. A peer that does not support the request is treated as remembering nothing. */
+/** Asks a peer for the Raft state that it has seen from this node, to detect a disk rollback. A peer without this RPC counts as having seen none. */
 export const INTRODUCE_PROCESS_RPC = peerRequest('raft.introduce', {
   roles: ALL,
   input: introductionSchema,

@@ -32,14 +32,11 @@ import {
 const ANSWER_MS = 1000
 /** How often to ask a peer whether an older process with this node's identity is still running. */
 const SUCCESSION_POLL_MS = 1000
-/**
- * How long to wait after a peer has reported an older process with this node's identity. The older process displaces this node's
- * connections, so the next reply may be late.
- */
+/** How long to wait after a peer reports an older process with the same peer id. The two compete for connections, so the next reply may be late. */
 const SUCCESSION_MS = 4000
 /** How long to wait for the first peers at startup. Machines on a LAN connect within a second. */
 const FIRST_MEETING_MS = 2000
-/** Enough attempts to outlast the peer's `SUCCESSION_MS` (`peer-generations.ts`), plus a few replies that reach the other process. */
+/** The maximum number of introduction attempts. Enough to outlast `SUCCESSION_MS` in `peer-generations.ts`, plus a few replies that go to the other process. */
 const TRIES = 8
 
 const VERSION_0_1: VersionFacts = { knows: [], uses: [] }
@@ -58,7 +55,7 @@ interface IntroductionsInit {
   readonly core: Pick<RaftCore, 'status'>
   /** The addresses on which this node listens. */
   readonly addresses: () => readonly string[]
-  /** Called when `peer` remembers Raft state that this node's disk lacks. @param othersVote there are other voters, although the disk lists none. */
+  /** Called when `peer` has seen Raft state that is missing from this node's disk. @param othersVote true if other voters exist but the disk lists none. */
   readonly onForgotten: (peer: PeerId, pledge: Pledge, othersVote: boolean) => void
   readonly onDouble: (double: DuplicateProcess) => void
   /** Called with what `peer` reports about its version, and with `undefined` when the connection has closed. */
@@ -69,10 +66,10 @@ export class PeerIntroductions {
   readonly process: ProcessName
   private readonly init: IntroductionsInit
   private readonly startedAt: number
-  /** The pending introduction on each connection. It resolves when the peer has answered. */
+  /** For each peer with an introduction request in progress, a promise that resolves when the request finishes. */
   private readonly meetings = new Map<PeerId, Promise<void>>()
   private disk: PersistedLogSummary
-  /** True from the first moment at which all connected peers have answered. */
+  /** Set the first time that every connected peer has answered this node's introduction. Never reset. */
   private hasMetAll = false
   private readonly metAll = Promise.withResolvers<void>()
   /** Until this time, an older process with this node's identity may still be running. */
@@ -108,7 +105,7 @@ export class PeerIntroductions {
     }
   }
 
-  /** Called after this node has rejoined. Peers' replies are compared with `savedLog` from then on. */
+  /** Makes `savedLog` the baseline for later rollback checks. Called after this node has rejoined. */
   beganAnew(savedLog: SavedLog): void {
     this.disk = new PersistedLogSummary(savedLog)
   }
@@ -131,7 +128,7 @@ export class PeerIntroductions {
   }
 
   private async ask(peer: PeerId, isPresent: () => boolean): Promise<void> {
-    // Yield, so that `meet` can add the meeting to the map first.
+    // Yield first, so that `meet` can store this promise in `meetings` before `isPresent` looks for it.
     await Promise.resolve()
     for (let tries = 0; tries < TRIES && isPresent(); tries++) {
       const answer = await this.answerOf(peer)
@@ -147,7 +144,7 @@ export class PeerIntroductions {
 
   private compare(peer: PeerId, { pledge, othersVoteAt }: IntroductionReply): void {
     const { self, configuration, configurationIndex } = this.init.core.status
-    // A sole voter must itself store the entry that adds another voter, so a newer configuration at a peer proves data loss.
+    // If the disk says that this node is the only voter, a peer's newer configuration proves data loss: only this node could have written it.
     const hasForgottenVoters = isSoleVoter(configuration, self) && othersVoteAt > configurationIndex
     if (hasForgottenVoters || !this.disk.keeps(pledge))
       this.init.onForgotten(peer, pledge, hasForgottenVoters)

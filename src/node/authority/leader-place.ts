@@ -13,7 +13,7 @@ import { ADMIN } from '../roles/role-table.ts'
 
 const TIMEOUT_MS = 2000
 const ASK_EVERY_MS = 5000
-/** Consecutive polls that must find a nearer voter, so that a brief latency spike does not move the leadership. */
+/** How many consecutive polls must find a lower-latency voter before leadership moves, so that a brief spike changes nothing. */
 const POLLS = 3
 
 const ROUND_TRIPS = peerRequest('authority.round_trips', {
@@ -43,7 +43,7 @@ export class LeaderPlacement {
     init.rpc.handle(ROUND_TRIPS, () => ({ roundTripsMs: this.roundTripsMs() }))
   }
 
-  /** Returns an eligible voter that should lead instead of this node, if any. Called often on the leader; each result is returned once. */
+  /** Returns a lower-latency voter that should become leader, if one was found since the last call. The leader calls this frequently. */
   poll(mayLead: (peer: PeerId) => boolean): PeerId | undefined {
     const now = this.init.clock.now()
     if (now - this.askedAt >= ASK_EVERY_MS) {
@@ -69,7 +69,7 @@ export class LeaderPlacement {
     this.nearer = nearer
   }
 
-  /** Returns an empty list if the voter does not answer or its version does not support the request. */
+  /** Fetches one voter's round-trip times. Returns an empty list if it does not answer or is too old for the request. */
   private async askOne(peer: PeerId): Promise<readonly (readonly [PeerId, readonly number[]])[]> {
     try {
       return [[peer, (await this.init.rpc.request(peer, ROUND_TRIPS, undefined, TIMEOUT_MS)).roundTripsMs]]

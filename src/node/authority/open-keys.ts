@@ -26,7 +26,7 @@ interface Mesh {
 
 export class TakeoverKeyGuard {
   private readonly mesh: Mesh
-  /** Keys that were granted during the present wait. All of their leases are in this log. */
+  /** The keys confirmed as new during the current takeover wait. The old leader cannot have leased them. */
   private readonly known = new Set<ScopeKey>()
 
   constructor(mesh: Mesh) {
@@ -49,7 +49,7 @@ export class TakeoverKeyGuard {
     if (current !== undefined) {
       // A legacy client may reacquire its own lease.
       if (command.type === 'exec.grant' && current.client?.nodeId === command.claimer) return undefined
-      // Refuse here, because a proposal could be applied after this lease's release. The old leader may also have seen that release and granted the key again.
+      // Reject now instead of proposing: the proposal could apply after this lease is released, and by then the old leader may have granted the key again.
       throw refusalBy(current)
     }
     return this.ask(from, scopeKey).then((isNew) => {
@@ -58,7 +58,7 @@ export class TakeoverKeyGuard {
     })
   }
 
-  /** Asks the requester whether the key is new. Version 0.1 does not support this request, which counts as no. */
+  /** Asks the requester whether the key belongs to a new task. Any failure counts as no, including a version 0.1 node without this RPC. */
   private async ask(from: PeerId, key: ScopeKey): Promise<boolean> {
     try {
       return await this.mesh.rpc.request(from, IS_KEY_NEW, key, ANSWER_MS)

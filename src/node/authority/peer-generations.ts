@@ -39,16 +39,16 @@ const META_KEY = 'peer-lives'
 /** Delay before saving. A power cut may lose what peers reported during this time. */
 const SAVE_PAUSE_MS = 1000
 const NAME_MS = 1000
-/** A running process reconnects within this time after a duplicate has displaced its connection. */
+/** How long a process that is still running needs, at most, to reconnect after a duplicate has displaced its connection. */
 const SUCCESSION_MS = 3000
-/** Two processes that started within this time of each other count as simultaneous, and their names break the tie. */
+/** Two processes whose start times differ by no more than this count as simultaneous. Their unique names then decide which is the original. */
 const TOGETHER_MS = 1000
 /** How long a duplicated node is still reported after it was last detected. */
 export const DUPLICATE_WARNING_MS = 600_000
 
 interface PeerGeneration {
   readonly process: ProcessName
-  /** On this node's clock. `undefined` for a process that was loaded from disk and not seen in this run. */
+  /** When the process started, on this node's clock. `undefined` if it is known only from disk and has not connected since this node started. */
   readonly startedAt: number | undefined
   readonly addresses: readonly string[]
   readonly pledge: Pledge
@@ -59,7 +59,7 @@ interface PeerGeneration {
 /** A node whose identity is used by two running processes. */
 export interface DuplicatedPeer {
   readonly peer: PeerId
-  /** The addresses of the process that continues, and of the one that has to stop. */
+  /** The addresses of the original process, which keeps running, and of the duplicate, which must stop. */
   readonly addresses: readonly [readonly string[], readonly string[]]
 }
 
@@ -77,7 +77,7 @@ interface PeerGenerationsInit {
   readonly logger: Logger
   readonly core: Pick<RaftCore, 'pledges' | 'status'>
   readonly meta: MetaStore
-  /** The facts that this node reports about its own version. */
+  /** The features that this node supports and those that its log uses, as reported to peers. */
   readonly version: () => VersionFacts
   readonly onDoubled: (doubled: DuplicatedPeer) => void
   /** Called when the store failed. */
@@ -171,12 +171,12 @@ export class PeerGenerations {
     if (newest !== undefined) this.processes.set(peer, [...known.slice(0, -1), { ...newest, seenAt }])
   }
 
-  /** The known processes of `peer`. The Raft core's latest pledge is merged into the newest one. */
+  /** The known processes of `peer`. The latest term and log position that Raft has seen from the peer are attributed to the newest process. */
   private generationsOf(peer: PeerId): readonly PeerGeneration[] {
     const known = this.processes.get(peer) ?? []
     const heard = this.init.core.pledges.of(peer)
     const newest = known.at(-1)
-    // A node that never introduces itself runs an older version.
+    // Older versions never send a process name, so record their Raft state under the placeholder `unknown`.
     if (newest === undefined)
       return heard === NO_PLEDGE
         ? []
@@ -195,9 +195,9 @@ export class PeerGenerations {
     const pledge = own?.pledge ?? NO_PLEDGE
     const generation: PeerGeneration = { process, startedAt: now - upMs, addresses, pledge, seenAt: now }
     this.processes.set(peer, [...others, generation].slice(-LIMITS.peerGenerationsMax))
-    // Messages of the peer belong to this process from now on.
+    // Reset the Raft state seen from this peer, so that only later messages are attributed to the process that has just connected.
     core.pledges.forget(peer)
-    // Ignore a previous process that is known only from disk: it may have ended long ago.
+    // A known process returning after a different one suggests a duplicate, unless the other is known only from disk and may have ended long ago.
     const isBack = own !== undefined && before !== own && before?.startedAt !== undefined
     if (isBack && (await this.confirmsName(peer, process))) this.recordDuplicate(peer, generation, before)
     return {

@@ -43,10 +43,7 @@ interface RaftDriverInit {
   readonly tickMs: number
   /** The present factor for `RaftCore.setSlowness`. */
   readonly slowness: () => number
-  /**
-   * Returns `undefined` once the introduction to `peer` is complete and Raft may be used with it (`introductions.ts`). Otherwise returns
-   * a promise, after which the caller should check again.
-   */
+  /** Returns a promise while the disk rollback check with `peer` is pending (`introductions.ts`); check again after it resolves. `undefined`: Raft may proceed. */
   readonly untilMet: (peer: PeerId) => Promise<void> | undefined
   /** Called when a message from the leader proves that this node's disk has lost entries. */
   readonly hasForgotten: (leader: PeerId) => void
@@ -54,7 +51,7 @@ interface RaftDriverInit {
   readonly features: Pick<FeatureGate, 'canRead' | 'canReadState'>
   /** Resolves when the write is durable. A snapshot in it replaces the log and the state's records in the same step. */
   readonly writeLog: (write: ReadyWrite) => Promise<void>
-  /** Called just before committed entries are applied. Proposals made during this call are sent first. */
+  /** Called just before committed entries are applied. Proposals made in this callback are sent before the applying begins. */
   readonly committed: () => void
   /** Applies committed entries in order. The next batch is passed only after the promise resolves. */
   readonly apply: (entries: readonly Entry[]) => Promise<void>
@@ -62,7 +59,7 @@ interface RaftDriverInit {
   readonly makeSnapshot: () => { readonly index: LogIndex; readonly data: Uint8Array }
   /** Validates a snapshot before anything is written. @throws CodedError if the state machine cannot install it. */
   readonly checkSnapshot: (snapshot: Snapshot) => void
-  /** Replaces the state with that of the snapshot, which is on disk. No entry is being applied. */
+  /** Replaces the state machine's state with the snapshot. Called once the snapshot is on disk, and never while entries are being applied. */
   readonly installSnapshot: (snapshot: Snapshot) => void
   /** Lets the store compact the log up to `base`, once it has saved the effects of all earlier entries. */
   readonly compact: (base: LogBase) => Promise<void>
@@ -132,7 +129,7 @@ export class RaftDriver {
     await Promise.allSettled(this.underWay)
   }
 
-  /** Leaves consensus until the next `start`, because this node's disk has lost data. Resolves like `stop`. */
+  /** Stops taking part in Raft until the next `start`, because this node's disk has lost data. Resolves when pending writes have finished. */
   async pause(): Promise<void> {
     this.end()
     this.committed = []
@@ -152,10 +149,9 @@ export class RaftDriver {
   }
 
   /**
-   * Resolves when this node's state machine can answer linearizably: it has everything that was acknowledged before the
-   * call.
-   * @throws CodedError `authority.not_leader` when this node does not lead, does not know yet what was committed before
-   * it led, or was replaced meanwhile; `authority.overloaded`
+   * Waits until the local state machine has every write acknowledged before this call, so that a read is linearizable.
+   * @throws CodedError `authority.not_leader` if this node is not the leader, has not caught up since its election, or is deposed
+   * meanwhile; `authority.overloaded`
    */
   readBarrier(): Promise<void> {
     const result = this.core.readIndex()
@@ -192,14 +188,14 @@ export class RaftDriver {
     if (compaction !== undefined) this.run(this.init.compact(compaction))
     if (roleChange !== undefined && roleChange.role !== 'leader') this.sender.forgetAll()
     for (const { id, index } of reads) present(this.reads.get(id), 'a confirmed read').index = index
-    // Reads also fail when this node is re-elected in a new term, because it was not the leader in between.
+    // Fail unconfirmed reads on any role change, even a re-election in a new term, because this node was not the leader in between.
     if (roleChange !== undefined) this.failReads()
     this.settleReads()
     this.provideSnapshots(snapshotsWanted)
   }
 
   private async write(write: ReadyWrite): Promise<void> {
-    // Messages go to the sockets first, because encoding a batch for the disk takes longer.
+    // Yield so that outgoing messages reach the sockets before the slower work of encoding the batch for the disk.
     await Promise.resolve()
     await this.init.writeLog(write)
     if (this.isOver) return
@@ -246,7 +242,7 @@ export class RaftDriver {
     this.reads.clear()
   }
 
-  /** Rejects the unconfirmed reads, which can no longer be confirmed. */
+  /** Rejects the reads that are still waiting for a quorum to confirm this node's leadership. */
   private failReads(): void {
     for (const [id, { index, reject }] of this.reads) {
       if (index !== undefined) continue
@@ -284,7 +280,7 @@ export class RaftDriver {
     if (met !== undefined) return met.then(() => this.receive(from, bytes))
     this.ticks.catchUp()
     for (const message of decodeMessages(bytes)) this.step(from, message)
-    // Most heartbeat replies produce no `Ready`, but the core's next deadline may have moved closer.
+    // Re-arm the timer even without a `Ready`, as after most heartbeat replies, because Raft's next deadline may now be earlier.
     if (this.core.hasReady()) this.kick()
     else this.ticks.wait()
   }
@@ -341,7 +337,7 @@ export class RaftDriver {
   private send(messages: readonly RaftMessage[]): void {
     const perPeer = new Map<PeerId, RaftMessage[]>()
     for (const message of messages) {
-      // Before the introduction, the peer would attribute these messages to this node's previous process.
+      // Drop messages until this process has introduced itself, or the peer would attribute them to this node's previous process.
       if (this.init.untilMet(message.to) !== undefined) continue
       if (message.type === 'install-snapshot') {
         this.sendSnapshot(message)
@@ -354,7 +350,7 @@ export class RaftDriver {
       else list.push(message)
     }
     for (const [peer, list] of perPeer) {
-      // A message that is lost with a closed connection or a full queue is repeated by Raft.
+      // The send result is ignored, because Raft resends messages that are lost to a closed connection or a full queue.
       for (const frame of encodeMessages(list)) this.init.transport.send(peer, 'raft', frame)
     }
   }
@@ -367,7 +363,7 @@ export class RaftDriver {
   private provideSnapshots(peers: readonly PeerId[]): void {
     let snapshot: ReturnType<RaftDriverInit['makeSnapshot']> | undefined
     for (const peer of peers) {
-      // Updating the peer closes its connection, after which the core requests the snapshot again.
+      // Skip a peer that is too old for the snapshot. Upgrading it closes the connection, and Raft then requests the snapshot again.
       if (!this.init.features.canReadState(peer)) continue
       if (!this.sender.hasCapacity) {
         // The snapshot is retried when the peer answers the next heartbeat.
@@ -378,7 +374,7 @@ export class RaftDriver {
       const got = snapshot.data.byteLength
       const max = LIMITS.snapshotBytesMax
       if (got > max) {
-        // Not reported as failed, so the snapshot is sent again only after the connection was lost.
+        // Do not call `snapshotFailed`, so that the oversized snapshot is retried only after the peer reconnects.
         this.init.logger.error(
           { peer, got, max },
           'this peer cannot catch up, because the snapshot that it needs is too large',

@@ -33,13 +33,13 @@ interface RejoiningInit {
 export class RejoinDriver {
   private readonly init: RejoiningInit
   private isStarted = false
-  /** The arguments of a `forgot` call that came before `start`, which replays it. */
+  /** Evidence of data loss that was passed to `forgot()` before `start()`. `start()` then replays that call. */
   private proof: Parameters<RejoinDriver['forgot']> | undefined
   private isUnderWay = false
   private isStopped = false
   /** The highest term in which any peer has received a message from this node. */
   private heardIn: Term = term(0)
-  /** This node's disk is outdated, but it is the only voter, so its state remains authoritative. */
+  /** True if this node's disk was rolled back but it is the only voter. The mesh then continues from the old state. */
   isOldAndAlone = false
 
   constructor(init: RejoiningInit) {
@@ -50,7 +50,7 @@ export class RejoinDriver {
     return this.init.stores.rejoin.reason
   }
 
-  /** Starts consensus at this node as soon as it may take part. */
+  /** Starts Raft on this node. If its disk has lost data, the node rejoins the authority first. */
   start(): void {
     const { stores, logger } = this.init
     this.isStarted = true
@@ -70,7 +70,7 @@ export class RejoinDriver {
     this.isStopped = true
   }
 
-  /** A sole voter becomes leader as soon as it starts. So it first waits for peers, which can detect that its disk predates other voters. */
+  /** Starts Raft. A sole voter would become leader at once, so it first waits for its peers, which may know of voters that a rolled-back disk lacks. */
   private startWhenMet(): void {
     const { core, raft, registry, introductions } = this.init
     const { self, configuration } = core.status
@@ -146,7 +146,7 @@ export class RejoinDriver {
     raft.start()
   }
 
-  /** Returns `undefined` if this node stops before a leader answers. */
+  /** Sends rejoin requests until a leader accepts one. Returns `undefined` if this node stops first. */
   private async askUntilTakenBack(): Promise<Vouched | undefined> {
     const { client, logger } = this.init
     while (!this.isStopped) {

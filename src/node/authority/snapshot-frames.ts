@@ -8,7 +8,7 @@ const frameSchema = z.union([
   z
     .tuple([z.literal('chunk'), count, count, count, bytesSchema])
     .transform(([type, transfer, total, offset, bytes]) => ({ type, transfer, total, offset, bytes })),
-  // The receiver does not need the transfer, or lost a part of it.
+  // Sent by the receiver to abort a transfer that it does not need, or of which it missed a chunk.
   z.tuple([z.literal('refused'), count]).transform(([type, transfer]) => ({ type, transfer })),
 ])
 
@@ -42,13 +42,13 @@ interface Assembly {
 }
 
 /**
- * Puts a snapshot together from its chunks. There is one transfer at a time, whichever peer it comes from: there is one
- * leader, and a new leader's transfer makes an older one useless. No memory is reserved for announced bytes.
+ * Reassembles a snapshot from its chunks. A new transfer replaces the current one, even from another peer, because only the newest
+ * leader's snapshot is useful. Memory is allocated as chunks arrive, not for the announced size.
  */
 export class SnapshotReceiver {
   private assembly: Assembly | undefined
 
-  /** The whole message, when this chunk was its last; `refused` when the chunk cannot be used. */
+  /** Adds a chunk. Returns the complete message after the last chunk, or `refused` if the chunk does not continue the current transfer. */
   take(from: PeerId, chunk: Chunk): Uint8Array | 'incomplete' | 'refused' {
     const { transfer, total, offset, bytes } = chunk
     if (offset === 0 && total <= LIMITS.snapshotBytesMax)

@@ -19,7 +19,7 @@ interface SnapshotSenderInit {
 
 interface Transfer {
   readonly id: number
-  /** Empty when everything was handed to the transport. */
+  /** The encoded snapshot message. It is emptied, to free memory, once all chunks are queued. */
   message: Uint8Array
   offset: number
   /** Cancels the transfer's retry or timeout timer. */
@@ -45,7 +45,7 @@ export class SnapshotSender {
     return active < LIMITS.snapshotsSentAtOnceMax
   }
 
-  /** Sends an encoded message with a snapshot, in place of an earlier one to the same peer. */
+  /** Starts sending an encoded snapshot message to `peer`, replacing any transfer to that peer that is in progress. */
   start(peer: PeerId, message: Uint8Array): void {
     this.forget(peer)
     this.lastId++
@@ -54,7 +54,7 @@ export class SnapshotSender {
     this.proceed(peer, transfer)
   }
 
-  /** The peer has refused the transfer. */
+  /** Aborts transfer `id` and reports it as failed. Does nothing if it is no longer the peer's current transfer. */
   refused(peer: PeerId, id: number): void {
     if (this.transfers.get(peer)?.id !== id) return
     this.forget(peer)

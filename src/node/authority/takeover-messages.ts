@@ -1,4 +1,4 @@
-/** The messages by which nodes prepare a takeover: see `takeovers.ts`. Version 0.1 does not know them. */
+/** The RPCs for a takeover, which starts a new Raft log after the voter majority is lost (`takeovers.ts`). Version 0.1 does not support them. */
 
 import { z } from 'zod'
 import { LIMITS, logIndex, type PeerId, type ScopeKey, term } from '../../base/index.ts'
@@ -11,7 +11,7 @@ const peers = z.array(peer).max(LIMITS.rosterMax).readonly()
 /** Which machines are about to be expelled. */
 const questionSchema = z.object({ without: peers })
 
-/** The copy of the authority's log and state at one node. */
+/** The status of one node's Raft replica, used to choose the node that takes over. */
 const copyStateSchema = z.object({
   /** `false` when the node does not follow the log, or its disk has lost a part of it. */
   isUsable: z.boolean(),
@@ -23,7 +23,7 @@ const copyStateSchema = z.object({
   voters: peers,
   /** How long ago the node last had a connection to an expelled voter. */
   contactAgoMs: z.number().nonnegative(),
-  /** The longest time to live of a lease that the node asks for or knows. */
+  /** The longest lease TTL that the node is configured to request or has in its replica. */
   ttlMs: z.number().nonnegative(),
 })
 export type ReplicaStatus = Readonly<z.output<typeof copyStateSchema>>
@@ -49,7 +49,7 @@ export const BEGIN_TAKEOVER = peerRequest('takeover.begin', {
   input: orderSchema,
   output: EMPTY_BODY,
 })
-/** The leader asks a submitter whether a key is new, which means that no node can hold a lease for it. */
+/** Sent by the leader to a submitter: does this lease key belong to a new task, so that no earlier lease on it can exist? */
 export const IS_KEY_NEW = peerRequest('takeover.is_new', {
   roles: ADMIN,
   input: keySchema,

@@ -44,9 +44,9 @@ const NO_COPY = {
 }
 
 export interface TakeoverPlan extends TakeoverOrder {
-  /** The node with the newest copy. `undefined`: no node that follows the log could be asked. */
+  /** The node that takes over, because it has the newest replica. `undefined` if no node with a usable replica answered. */
   readonly by: PeerId | undefined
-  /** The voters according to the newest copy. */
+  /** The voters according to the newest replica. */
   readonly voters: readonly PeerId[]
 }
 
@@ -57,7 +57,7 @@ interface TakeoversInit {
   readonly config: { readonly leaseTtlMs: number; readonly driftRatio: number }
 }
 
-/** Other parts of the node. Some are constructed after `Takeovers`. */
+/** The node components that `TakeoverDriver` uses. Some are constructed after it. */
 interface Mesh {
   readonly core: RaftCore
   readonly authority: AuthorityDriver
@@ -95,7 +95,7 @@ export class TakeoverDriver {
     rpc.handle(BEGIN_TAKEOVER, (order) => this.begin(order))
   }
 
-  /** @returns `undefined` unless a takeover is needed once the machines of `without` are expelled. */
+  /** Plans the takeover that expelling the machines in `without` would require. @returns `undefined` if no takeover is needed. */
   async plan(without: readonly PeerId[]): Promise<TakeoverPlan | undefined> {
     if (this.hasLeader(without)) return undefined
     const others = this.others(without)
@@ -109,7 +109,7 @@ export class TakeoverDriver {
     const [newest] = copies
       .filter(({ isUsable }) => isUsable)
       .sort((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex)
-    // Without a usable copy, a node of version 0.1 may still know voters.
+    // No takeover if a voter majority remains. Also none if peers answered without a usable replica: a version 0.1 node may still know of voters.
     if (newest === undefined ? copies.length > 1 : !newest.isStopped) return undefined
     return { by: newest?.peer, voters: newest?.voters ?? [], waitMs: this.waitMs(copies), silent }
   }
@@ -168,7 +168,7 @@ export class TakeoverDriver {
         configuration.voters.length > 0 && disks.reason === undefined && machine.outdatedBy === undefined,
       lastTerm,
       lastIndex,
-      // An expelled machine may have taken over, and nobody follows it.
+      // The log is also stuck if it is outdated and has no leader: an expelled machine may have taken over, and no node follows it.
       isStopped: isStopped(configuration, isOut) || (isOutdated && leader === undefined),
       voters: configuration.voters,
       contactAgoMs: this.contactAgoMs(gone),
@@ -204,7 +204,7 @@ export class TakeoverDriver {
   private async begin(order: TakeoverOrder): Promise<void> {
     const { core, authority } = this.mesh
     const { isUsable, isStopped: isNeeded } = this.copyState([])
-    // Another takeover finished first, or this node has not accepted the expulsions.
+    // Refuse if no takeover is needed or possible here, for example because another one finished first or this node has not accepted the expulsions.
     if (!isNeeded || !isUsable) throw new CodedError('authority.no_takeover')
     const { voters } = core.status.configuration
     await this.until(() => !core.status.isInstalling)
@@ -219,7 +219,7 @@ export class TakeoverDriver {
     const now = this.init.clock.wall()
     const { self, configuration } = core.status
     const copy = authority.machine.copy()
-    // Apply these entries too: the old leader may have committed and acknowledged them.
+    // Apply all remaining log entries, even those not known to be committed: the old leader may have committed and acknowledged them.
     for (const entry of core.entriesAfter(copy.appliedIndex)) {
       if (copy.outdatedBy !== undefined) break
       if (entry.kind === 'command') copy.apply(entry.index, entry.term, entry.data)

@@ -12,7 +12,7 @@ export function effectiveVoterPreference(own: VoterPreference, { isRetired }: Ad
   return isRetired ? { policy: 'never', isWitness: false } : own
 }
 
-/** A policy that only a newer version knows counts as the default. */
+/** Reads the voting preference from a node record. An unknown policy, from a newer version, is treated as `auto`. */
 export function readVoterPreference(record: NodeRecord | undefined): VoterPreference {
   const text = record?.voter_policy
   const policy = text === 'always' || text === 'never' ? text : 'auto'

@@ -1,6 +1,6 @@
 /**
- * Keeps the machine from suspending while the node has work, and lets the node prepare for a suspend while its tasks are
- * unfinished (ADR 0072). Locks are taken and released only by a timer, which runs only while there is or just was work.
+ * Prevents suspend while the node has work, and delays a suspend so that unfinished tasks can be prepared for it (ADR 0072). A poll timer
+ * takes and releases the sleep locks, and runs only during and shortly after work.
  */
 import { LIMITS, type Logger } from '../../base/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
@@ -18,7 +18,7 @@ interface KeepAwakeInit {
   /** Whether a task that was submitted here has yet to start. This may scan all tasks. */
   readonly hasWaitingTasks: () => boolean
   readonly beforeSleep: () => Promise<void>
-  /** Is called at each poll while there is work and polkit refuses the lock. */
+  /** Called on each poll in which the node has work but polkit denies it the sleep lock. */
   readonly whileDenied?: () => void
 }
 
@@ -33,7 +33,7 @@ export class KeepAwake {
   private wasDenied = false
   private isOn: boolean
   private stopPolling: StopTimer | undefined
-  /** Set while a suspend waits for `beforeSleep`. */
+  /** Cancels the timeout for `beforeSleep`. Set only while a suspend is being delayed. */
   private stopWaiting: StopTimer | undefined
 
   constructor(init: KeepAwakeInit) {
@@ -41,7 +41,7 @@ export class KeepAwake {
     this.isOn = init.isOn
   }
 
-  /** Call this whenever work may have begun. It takes constant time. */
+  /** Records current activity, and starts polling if there is any. Call it whenever work may have begun; it takes constant time. */
   notice(): void {
     if (!this.isOn) return
     const { scheduler, runsTasks, hasOpenTasks } = this.init

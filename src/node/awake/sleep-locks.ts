@@ -17,7 +17,7 @@ import { canSuspend, hasBattery, isMacos, isWsl } from '../../os/index.ts'
 export type LockKind = 'logind' | 'gnome' | 'delay'
 
 export interface LockListener {
-  /** The lock was refused or has ended by itself. @param isMissing the machine lacks the program. */
+  /** Called when the sleep lock is denied or ends unexpectedly. @param isMissing true if the program that takes the lock is not installed. */
   lost(reason: string, isMissing: boolean): void
   sleepAnnounced(): void
 }
@@ -31,13 +31,13 @@ const SLEEP = ['--what=sleep', `--who=${WHO}`]
 const EXIT_NOT_FOUND = 127
 
 /**
- * KDE handles the lid itself, and since version 257 logind refuses that suspend under `block`. `block-weak` lets it
- * through. Older versions do not know that mode, and their `block` behaves like it.
+ * Prefers `block-weak`, because since systemd 257 `block` also prevents the suspend that KDE requests when the lid closes. Older versions
+ * lack `block-weak`, but their `block` behaves the same way.
  */
 const WEAKEST_BLOCK =
   'systemd-inhibit --mode=block-weak "$@" 2>/dev/null || exec systemd-inhibit --mode=block "$@"'
 
-/** Closing stdin stops the monitor. When the monitor exits, the lock is released, because an abandoned lock would delay every suspend. */
+/** A script that prints logind's signals until stdin closes. If `gdbus` exits, the lock is released too, or it would delay every suspend. */
 const MONITOR =
   'exec 3<&0; { read -r _ <&3; kill 0; } & gdbus monitor --system --dest org.freedesktop.login1; kill 0'
 const SLEEP_SIGNAL = 'org.freedesktop.login1.Manager.PrepareForSleep (true,)'
@@ -103,14 +103,14 @@ export const takeSleepLock: TakeSleepLock = (kind, listener) => {
   return release
 }
 
-/** @param errors what `systemd-inhibit` has printed. */
+/** Whether polkit denied the sleep lock. @param errors the stderr of `systemd-inhibit`. */
 export const isPolkitDenial = (errors: string): boolean =>
   /^Failed to inhibit: .*(denied|authentication)/im.test(errors)
 
 /** Whether this machine can suspend and its polkit supports rules files. False under WSL, where a Linux lock cannot keep Windows awake. */
 export const needsPolkitRule = (): boolean => canSuspend() && !isWsl() && existsSync('/etc/polkit-1/rules.d')
 
-/** Whether logind runs and refuses this process the lock that blocks a suspend. */
+/** Tries to take logind's sleep lock, and returns true if polkit denies it. */
 export function isSleepLockDenied(): Promise<boolean> {
   const args = ['--mode=block', ...SLEEP, '--why=populi doctor tries the lock', 'true']
   return new Promise((resolve) => {

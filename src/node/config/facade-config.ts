@@ -14,12 +14,12 @@ export interface FacadeConfig {
   readonly bodyBytesMax: number
   readonly staleAfterMs: number
   readonly messagesMax: number
-  /** The command that executes tasks of old orchestrators; `undefined`: this node executes none. */
+  /** The command that runs tasks sent by legacy orchestrators. If `undefined`, this node runs no such tasks. */
   readonly workCommand: string | undefined
   readonly workAgent: number
-  /** `undefined`: clients may send requests as often as they like. */
+  /** The rate limit per client, or `undefined` for no limit. */
   readonly rate: { readonly perSecond: number; readonly burst: number } | undefined
-  /** These keys and `resultVerifyKey` are in lower-case hex. */
+  /** The public keys whose request signatures are accepted. They and `resultVerifyKey` are lower-case hex. */
   readonly signatureKeys: readonly string[]
   readonly resultVerifyKey: string | undefined
   readonly bootstrapExpiresUnixMs: number | undefined

@@ -24,7 +24,7 @@ export function prepareInitialSettings(
   return () => writeSettings(dataDir, Object.fromEntries(given))
 }
 
-/** Converts a validated value for the file. A table becomes `NAME=value` lines, because the TOML editor changes one value at a time. */
+/** Converts a setting's value for `populi.toml`. A table becomes `NAME=value` lines, because the TOML editor can only set single values. */
 function valueInFile(value: unknown): TomlValue {
   const isTable = typeof value === 'object' && value !== null && !Array.isArray(value)
   if (!isTable) return value as TomlValue
@@ -53,9 +53,9 @@ export function updateLendSetting(
 }
 
 /**
- * Tries to save `key = false` after an error with `populi.toml`. The running node has turned the setting off anyway, because its owner
- * must always be able to reclaim the machine.
- * @returns `thrown`, with a hint that says whether the setting was saved.
+ * Tries to write `key = false` although `populi.toml` caused an error. The running node has already turned the setting off, because the
+ * owner must always be able to reclaim the machine.
+ * @returns `thrown`, with a hint that says whether the write succeeded.
  */
 export function disableSettingAfterError(thrown: unknown, dataDir: string, key: string): CodedError {
   const { code, message, hint, details } = toCodedError(thrown)

@@ -31,7 +31,7 @@ export interface NodeConfig {
   peerOn: readonly string[]
   readonly peerHost: string
   readonly peerPort: number
-  /** Multiaddrs without the peer id. */
+  /** Extra addresses to announce to peers, as multiaddrs without the peer id. */
   readonly announce: readonly string[]
   readonly facadeHost: string
   readonly facadePort: number
@@ -41,17 +41,17 @@ export interface NodeConfig {
   readonly timings: Timings
   readonly leaseTtlMs: number
   readonly bindsTasks: boolean
-  /** The bound ρ on the drift between two clocks. */
+  /** The maximum relative drift of this machine's clock (ρ), such as 0.01 for 1 %. */
   readonly driftRatio: number
-  /** `wsl`: unreliable, because the setting is `auto` under WSL2. */
+  /** Whether leases can rely on this machine's clock. `wsl`: the setting is `auto` and the node runs under WSL2, which counts as unreliable. */
   readonly leaseClock: 'auto' | 'reliable' | 'unreliable' | 'wsl'
   /** The grace period between SIGTERM and SIGKILL. */
   readonly stopGraceMs: number
-  /** The autopilot's policy for this node; for a witness `always`. */
+  /** Whether this node is willing to be a Raft voter. A witness has `always`. */
   readonly voterPolicy: VoterPolicy
-  /** A witness votes and never executes. */
+  /** Whether this node is a witness, which votes in Raft but never runs tasks. */
   readonly witness: boolean
-  /** Portable mode: this system cannot prove that a command has ended, so the node runs none (ADR 0088). No setting changes it. */
+  /** True in portable mode (macOS): the OS cannot prove that a command has ended, so the node runs no commands (ADR 0088). Not configurable. */
   readonly runsNoCommands?: boolean
   readonly remote: RemoteExecutionConfig
   readonly lending: Lending
@@ -71,22 +71,22 @@ export interface NodeConfig {
   readonly gpuLookEveryMs: number
   readonly gpuDesktopMib: number
   readonly gpuIgnorePrograms: readonly string[]
-  /** `undefined`: a task keeps its GPU until it finishes, even if the owner's programs use that GPU. */
+  /** How long a task may keep a GPU after the owner's programs start using it. `undefined`: until the task finishes. */
   readonly gpuYieldAfterMs: number | undefined
   readonly gpuQuarantineMs: number
   readonly deviceClass: string | undefined
-  /** `false` hides the GPUs. `undefined` and `true` both advertise only the detected ones. */
+  /** `false` hides this machine's GPUs from other nodes. Otherwise the detected GPUs are advertised; `true` never adds any. */
   readonly advertiseGpu: boolean | undefined
   readonly advertiseVulkan: boolean
   readonly advertiseWebgpu: boolean
   readonly advertiseNpu: boolean
   /** Absolute paths, keyed by name. `populi reload` changes them while the node runs. */
   paths: Readonly<Record<string, string>>
-  /** Variables for all commands on this machine. */
+  /** Environment variables for every command that runs on this machine. */
   readonly commandsEnv: Readonly<Record<string, string>>
-  /** `undefined`: commands start in the home folder. */
+  /** The default working directory of commands. `undefined` means the home directory. */
   readonly commandsCwd: string | undefined
-  /** `undefined`: all cores of the machine. */
+  /** How many cores tasks may reserve. `undefined` means all of the machine's cores. */
   readonly commandsCores: number | undefined
   readonly commandsMemoryMib: number | undefined
   readonly commandsNice: number
@@ -95,9 +95,9 @@ export interface NodeConfig {
   readonly logLevel: LogLevel
 }
 
-/** The configuration of a real node, with the parts that a simulation does not need. */
+/** The full configuration of a real node: `NodeConfig` plus the settings that simulations do not need. */
 export interface WholeConfig extends NodeConfig {
-  /** Entries `NAME=HOST`. They can change while the node runs. */
+  /** Manually configured peer addresses, each as `NAME=HOST`. They can change while the node runs. */
   memberAddresses: readonly string[]
   /** The URL of a SOCKS5 proxy, which may contain a password. */
   readonly proxy: string | undefined
@@ -113,7 +113,7 @@ export interface WholeConfig extends NodeConfig {
 
 type SettingName = keyof typeof SETTINGS
 
-/** Flags of the command line as text, or settings of an embedding program as values. */
+/** Setting overrides by name: strings from command-line flags, or typed values from an embedding program. */
 export type ConfigFlags = Readonly<Partial<Record<SettingName, unknown>> & Record<string, unknown>>
 
 export const CONFIG_FILE = 'populi.toml'
@@ -146,7 +146,7 @@ export function loadConfig(init: {
   readonly env: Readonly<Record<string, string | undefined>>
   readonly flags: ConfigFlags
   readonly features: readonly SettingsOwner[]
-  /** `command line` when absent. */
+  /** The source of `flags`, for error messages. Defaults to `command line`. */
   readonly flagsFrom?: ConfigLayers['flagsFrom']
 }): WholeConfig {
   const { path: filePath, values } = readConfigFile(init.dataDir, init.features)
@@ -211,7 +211,7 @@ function clockOfLeases(
   return { leaseClock, driftRatio: readSetting(drift, flags.driftRatio, layers) }
 }
 
-/** The fleet role changes only defaults, so an explicit setting wins. */
+/** Reads the fleet role and the settings that depend on it. The role only changes their defaults, so explicit values win. */
 function partInFleet(
   flags: ConfigFlags,
   layers: ConfigLayers,
@@ -229,7 +229,7 @@ function partInFleet(
   }
 }
 
-/** A listen address on the command line overrides the interfaces in `populi.toml` for this run. */
+/** Reads `peer.on`, the interfaces to listen on. A listen address on the command line overrides the interfaces in `populi.toml` for this run. */
 function interfacesOf(flags: ConfigFlags, layers: ConfigLayers): readonly string[] {
   const isAddressGiven = flags.peerHost !== undefined || flags.facadeHost !== undefined
   if (flags.peerOn === undefined && isAddressGiven) return []
@@ -243,7 +243,7 @@ function interfacesOf(flags: ConfigFlags, layers: ConfigLayers): readonly string
   })
 }
 
-/** The TERM-to-KILL grace period must leave time within the lease for renewals and for verifying that no process remains (`STOP_GRACE_TTL_RATIO_MAX`). */
+/** Validates or defaults the SIGTERM-to-SIGKILL grace period. It must leave lease time for renewals and the process check (`STOP_GRACE_TTL_RATIO_MAX`). */
 function fittingGrace(chosenMs: number | undefined, leaseTtlMs: number): number {
   const maxMs = Math.floor(leaseTtlMs * STOP_GRACE_TTL_RATIO_MAX)
   if (chosenMs === undefined) return Math.min(DEFAULT_STOP_GRACE_MS, maxMs)

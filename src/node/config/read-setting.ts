@@ -9,7 +9,7 @@ import {
 } from '../../base/values/index.ts'
 
 export interface ConfigLayers {
-  /** Where the flags come from: a person on the command line, or the program that embeds the node. Errors name it. */
+  /** Whether the flags come from the command line or from an embedding program. Used in error messages. */
   readonly flagsFrom: 'command line' | 'program'
   readonly env: Readonly<Record<string, string | undefined>>
   readonly file: ReadonlyMap<string, unknown>
@@ -21,7 +21,7 @@ interface Found {
   readonly source: string
 }
 
-/** Rejects an invalid value with an error that names the key, the value and what is accepted. @throws CodedError `config.invalid` */
+/** Reads and validates one setting. @throws CodedError `config.invalid`, naming the key, the value and the accepted values. */
 export function readSetting<Value>(setting: Setting<Value>, flag: unknown, layers: ConfigLayers): Value {
   const found = find(setting, flag, layers)
   if (found === undefined) return setting.default

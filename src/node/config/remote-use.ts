@@ -3,14 +3,14 @@ import { CodedError } from '../../base/index.ts'
 import { type ConfigLayers, describeSettingSource, readSetting } from './read-setting.ts'
 import { SETTINGS } from './settings.ts'
 
-/** `populi lend` and `populi switch` replace these fields while the node runs. */
+/** Whether this node sends tasks to other nodes and runs theirs. `populi lend` and `populi switch` update these fields at runtime. */
 export interface RemoteExecutionConfig {
   /** Tasks may be sent to other nodes only if both this and `leaseGating` are on. */
   remoteExecute: boolean
   leaseGating: boolean
   /** Whether this node runs tasks of other nodes. */
   lends: boolean
-  /** The settings that override the line written by `populi lend`, each as a human-readable clause. */
+  /** Human-readable descriptions of the settings that override the `remote.lend` value written by `populi lend`. */
   because: readonly string[]
   /** The command or order that has turned the switch `remote` off. */
   switchedOffBecause?: string | undefined

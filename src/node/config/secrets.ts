@@ -19,16 +19,16 @@ export const SECRETS = {
 
 type SecretName = keyof typeof SECRETS
 
-/** The text after `Bearer ` in a request. HTTP allows no other characters there. */
+/** Matches a valid bearer token: printable ASCII and tabs, the only characters that HTTP allows there. */
 const TOKEN = /^[\t\x20-\x7e]+$/
-/** Matches a name before the secret: `VOX_MESH_TOKEN=…`, `token: …`, `{"token": …`, `Bearer …`. Only known names, as a secret may contain `=`. */
+/** Detects a label pasted before a secret: `VOX_MESH_TOKEN=…`, `token: …`, `{"token": …`, `Bearer …`. Only known labels match, as a secret may contain `=`. */
 const NAMED =
   /^(export\s+)?([A-Z_]{4,}|\w*([Tt]oken|TOKEN|[Ss]ecret|SECRET)\w*)\s*(=\s*[^=\s]|:\s)|^\{\s*"\w+"\s*:|^([Bb]earer|[Aa]uthorization:)\s/
 const QUOTED = /^(["'`“”‘’„«]).*["'`“”‘’»]$/s
 
 /**
- * @throws CodedError `config.invalid` when a file cannot be read, or the text cannot be the secret. The error never
- * contains the secret.
+ * Loads the HTTP server's secrets from the environment.
+ * @throws CodedError `config.invalid` for an unreadable file or malformed secret; the error never includes the secret.
  */
 export function loadSecrets(env: Readonly<Record<string, string | undefined>>): FacadeSecrets {
   const secret = (name: SecretName): string | undefined =>
@@ -55,7 +55,7 @@ export function loadSecrets(env: Readonly<Record<string, string | undefined>>): 
   }
 }
 
-/** The files from which the secrets come. */
+/** The paths of the secret files that the `_FILE` environment variables name. */
 export const secretFiles = (env: Readonly<Record<string, string | undefined>>): readonly string[] =>
   Object.keys(SECRETS).flatMap((name) => trimToUndefined(env[`${name}_FILE`]) ?? [])
 
@@ -64,7 +64,7 @@ export function trimToUndefined(text: string | undefined): string | undefined {
   return trimmed === '' ? undefined : trimmed
 }
 
-/** Reads a secret from the file that the variable `name` points to. An empty file is an error, because it could leave the façade open. */
+/** Reads a secret from the file that the variable `name` points to. An empty file is an error, as it could leave the HTTP server unauthenticated. */
 export function readSecretFile(
   name: string,
   env: Readonly<Record<string, string | undefined>>,

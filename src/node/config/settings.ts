@@ -1,6 +1,6 @@
 /**
- * The core's settings; features declare their own. The configuration (load-config.ts), the flags of `populi up` and
- * docs/reference/configuration.md are derived from them, and a test checks that the page is current.
+ * The core settings; features declare their own. The config loader, the flags of `populi up` and docs/reference/configuration.md are all
+ * derived from these declarations. A test checks that the docs are up to date.
  */
 
 import { LIMITS, MiB } from '../../base/index.ts'
@@ -72,9 +72,9 @@ export type Lending = (typeof LENDING)[number]
 const PRESET_NAMES = Object.keys(PRESETS) as Preset[]
 
 /**
- * The largest fraction of the lease TTL that the TERM-to-KILL grace period may take. The first third of the TTL is for the first renewal.
- * With a quarter for the grace period, two more renewals and the check that no process remains fit before `T·(1−ρ)`, by which time the
- * task's processes must have ended.
+ * The largest share of the lease TTL that the SIGTERM-to-SIGKILL grace period may take. A task's processes must be gone by TTL × (1 −
+ * drift ratio). The first renewal uses the first third of the TTL; a quarter for the grace period leaves time for two more renewals and
+ * the check that no process remains.
  */
 export const STOP_GRACE_TTL_RATIO_MAX = 1 / 4
 

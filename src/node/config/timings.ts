@@ -16,7 +16,7 @@ export interface Timings {
   readonly raftHeartbeatTicks: number
   /** Ticks between two heartbeats to an up-to-date learner. `populi status` on a learner reports a lost leader after three missed ones. */
   readonly raftLearnerHeartbeatTicks: number
-  /** Multiplier of the followers' election timeout after two idle seconds: `RaftOptions.idlePace`. */
+  /** The factor by which followers lengthen their election timeout after two idle seconds (`RaftOptions.idlePace`). */
   readonly raftIdlePace: number
   /** Ticks between two heartbeats while the authority is idle. */
   readonly raftIdleHeartbeatTicks: number
@@ -25,17 +25,11 @@ export interface Timings {
    * (Raft thesis, section 3.4).
    */
   readonly raftElectionTicks: number
-  /** After this time without contact the autopilot gives a voter's vote to a healthy learner. */
+  /** How long a voter may be unreachable before the autopilot replaces it with a healthy learner. */
   readonly deadVoterMs: number
-  /**
-   * A machine must have been reachable and up to date for this long before it may vote. This is longer than a short
-   * interruption and than the restart of a node.
-   */
+  /** How long a learner must be reachable and caught up before it may become a voter. Longer than a brief outage or a node restart. */
   readonly stableLearnerMs: number
-  /**
-   * Without a learner to replace it, an unreachable voter keeps its vote for this long. A machine that is switched off
-   * at night comes back, and fewer voters survive fewer failures.
-   */
+  /** How long an unreachable voter keeps its vote if no learner can replace it. Long, since it may only be off overnight, and fewer voters tolerate fewer failures. */
   readonly shrinkVotersMs: number
 }
 

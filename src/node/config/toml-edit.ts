@@ -1,7 +1,6 @@
 /**
- * Changes one setting in the text of `populi.toml` and preserves the rest. The parser reports no positions, so this tries the few
- * possible edits and takes the first that parses to the old settings with only this one changed. That rules out a false match in a
- * comment or a multi-line string.
+ * Changes one setting in the text of `populi.toml` and preserves the rest. The parser reports no positions, so each candidate edit is
+ * parsed, and the first that changes only this setting wins. That rules out false matches in comments and multi-line strings.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { TomlError } from 'smol-toml'

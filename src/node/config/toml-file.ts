@@ -11,7 +11,7 @@ export interface TomlFile {
   readonly values: ReadonlyMap<string, unknown>
 }
 
-/** Redacted from errors, because anyone who knows a notification channel's URL or topic can use it. */
+/** Matches URLs, topics and tokens, to redact them from errors. Anyone who knows a notification channel's URL or topic can use it. */
 const MAY_BE_SECRET = /(https?:\/\/|\b(?:topic|token)\s*[=:]\s*).*/
 
 /**
@@ -29,10 +29,7 @@ export function readTomlFile(
   return { path, text, values }
 }
 
-/**
- * @param tables settings whose value is a table.
- * @throws TomlError
- */
+/** Parses TOML into a map of dotted keys. @param tables the keys whose table value is kept whole instead of flattened. @throws TomlError */
 export const tomlValues = (
   text: string,
   tables: ReadonlySet<string> = new Set(),

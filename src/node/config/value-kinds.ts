@@ -63,7 +63,7 @@ export const memberAddressesKind = listOf(
   `names with addresses, such as ${MEMBER_ADDRESS}`,
 )
 
-/** `off`, or a URL whose account and password can be decoded. */
+/** Parses the proxy setting: `off`, or a SOCKS5 URL whose user name and password are validly percent-encoded. */
 export const proxyKind: ValueKind<string> = {
   ...wordKind('the address of a SOCKS5 proxy, such as socks5://localhost:1055, or off', (text) => {
     if (text.toLowerCase() === 'off') return 'off'
@@ -125,7 +125,7 @@ export function readTableEntries(given: unknown): readonly (readonly [string, un
   return typeof given === 'object' && !Array.isArray(given) ? Object.entries(given ?? {}) : new Refused()
 }
 
-/** Variables for commands, with the same names and values as `--env`. */
+/** Parses a table of environment variables for commands, with the same rules as `--env`. */
 export const variablesKind: ValueKind<Readonly<Record<string, string>>> = {
   accepts:
     'a table of names and texts, such as `PATH = "/opt/cuda/bin:/usr/bin:/bin"`, or a text with a line `NAME=value` for each',

@@ -1,10 +1,10 @@
-/** Environment variables that are set but have no effect. The node logs them when it starts. */
+/** Detects environment variables that are set but have no effect, so that the node can warn about them at startup. */
 
 import type { Logger } from '../../base/index.ts'
 import { findClosestWord, PATH_VARIABLE_PREFIX, type SettingsOwner } from '../../base/values/index.ts'
 import { allSettings } from './settings.ts'
 
-/** Variables of the older orchestrator, with their replacements. */
+/** Obsolete environment variables of the legacy orchestrator, each with a description of what replaces it. */
 export const REPLACED_VARIABLES: Readonly<Record<string, string>> = {
   VOX_ORCHESTRATOR_MESH_REBALANCE_ON_REMOTE_SCHEDULABLE_DROP:
     'waiting tasks are placed again whenever something changes, and running tasks stay where they are',
@@ -15,7 +15,7 @@ export const REPLACED_VARIABLES: Readonly<Record<string, string>> = {
     'every task on another node has a lease; `--work-type` decides where a task may run',
 }
 
-/** Variables that are not settings: the data directory, secrets, and those that tell commands and functions about their task. */
+/** Known `POPULI_*` variables that are not settings: the data directory, secrets, and the variables that are passed to tasks. */
 const OTHER_VARIABLES: readonly string[] = [
   'POPULI_CAUSED_BY',
   'POPULI_DATA_DIR',

@@ -6,7 +6,7 @@ import { z } from 'zod'
 import type { TaskId } from '../../base/index.ts'
 import type { Roles } from '../roles/role-table.ts'
 
-/** `:id` stands for a task, which is then the first argument of the call. An admin can make such a call for the task of any machine. */
+/** A call's HTTP method and path. `:id` is a task id, which becomes the first argument. Admins may make such a call for a task on any machine. */
 type Route = `${'GET' | 'POST'} /v1/${string}`
 
 /** Marks a call that is not audited, because the call changes nothing or belongs to a task that is already in the audit log. */
@@ -17,12 +17,12 @@ export const BYTES = z.custom<AsyncIterable<Uint8Array>>()
 
 /** An entry of the audit log. It holds only names and ids, never a token, an invite or a command's arguments. */
 export interface AuditEntry<Seen = unknown> {
-  /** Such as `task.cancel`. It is a label in `/metrics`, so it must not come from free text. */
+  /** The action's name, such as `task.cancel`. It becomes a label in `/metrics`, so it must not contain free text. */
   readonly action: string
   readonly subject: string
   /** Set for high-volume actions. They are stored with the task events, so that they do not displace other audit entries. */
   readonly isFrequent?: boolean
-  /** Called with the call's result or with each event. The change is logged as done once this returns a subject. */
+  /** Called with the call's result, or with each streamed event. Once it returns a string, the change is logged as done with that subject. */
   doneWith?(seen: Seen): string | undefined
 }
 
@@ -33,12 +33,12 @@ type Asked<Path extends Route, Input> = [
 
 interface Declared<Path extends Route, Input, Seen> {
   readonly route: Path
-  /** This machine must have one of these roles. */
+  /** The call is allowed only if this machine has one of these roles. */
   readonly roles: Roles
   readonly input?: z.ZodType<Input>
   /** The task's worker can also answer this call while the submitter is offline. */
   readonly atWorker?: true
-  /** Whether the arguments of a task call refer to something on the caller's machine. Other machines may not make such a call. */
+  /** Whether these arguments refer to something on the caller's own machine. If so, the call is rejected when it comes from another machine. */
   readonly isLocal?: (...asked: Asked<Path, Input>) => boolean
   /** Builds the audit entry, or returns `undefined` if the call changes nothing with these arguments. */
   readonly audit: typeof NO_AUDIT | ((...asked: Asked<Path, Input>) => AuditEntry<NoInfer<Seen>> | undefined)
@@ -48,7 +48,7 @@ interface Declared<Path extends Route, Input, Seen> {
 type Interruption = { readonly what: string; readonly nextCommand: string }
 
 export interface Call<Args extends readonly unknown[] = never, Result = unknown> {
-  /** `value`: one JSON document. `late`: one frame. `events`: frames until the handler returns. */
+  /** The response format. `value`: a JSON body. `late`: a single frame after a possibly long wait. `events`: frames until the handler returns. */
   readonly answer: 'value' | 'late' | 'events'
   readonly route: Route
   readonly roles: Roles
@@ -68,11 +68,11 @@ export const isAboutTask = ({ route }: Call): boolean => route.includes('/:id')
 
 export type Calls = Readonly<Record<string, Call>>
 
-/** A call with one answer. Without `output`, it returns nothing. */
+/** Declares a request-response control call. If `output` is omitted, the call returns nothing. */
 export const call = <Path extends Route, Input = never, Output = void>(
   declared: Declared<Path, Input, Output> & {
     readonly output?: z.ZodType<Output>
-    /** The client waits without a timeout. */
+    /** If true, the client waits for the response without a timeout. */
     readonly isSlow?: true | ((...asked: Asked<Path, Input>) => boolean)
   },
 ): Call<Asked<Path, Input>, Output> => ({ answer: 'value', ...declared }) as never
@@ -92,9 +92,9 @@ export const streamCall = <Path extends Route, Event extends { readonly type: st
   declared: Declared<Path, Input, Event> & {
     /** Events of type `output` are sent as raw bytes, so the schema need not describe them. */
     readonly output: z.ZodType<Event>
-    /** The call is interrupted if it ends without an event of this type. */
+    /** The event type that marks a complete stream. If the stream ends without it, the client throws `control.interrupted`. */
     readonly lastEvent?: NoInfer<Event['type']>
-    /** @param task the task named by the most recent `state` event. */
+    /** Builds the error details for an interrupted stream. @param task the task in the most recent `state` event. */
     readonly about: (task: TaskId | undefined, ...asked: Asked<Path, Input>) => Interruption
   },
 ): Call<[...Asked<Path, Input>, report: Report<Event>, signal: AbortSignal], void> =>
@@ -106,7 +106,7 @@ export const interruptionWithStatusHint = (what: string) => (): Interruption => 
   nextCommand: 'populi status',
 })
 
-/** The functions that answer the calls in a node. */
+/** The server-side handler functions for a set of control calls. */
 export type Handlers<Of extends Calls> = {
   readonly [Name in keyof Of]: Of[Name] extends Call<infer Args, infer Result>
     ? (...args: Args) => Result | Promise<Result>

@@ -1,6 +1,6 @@
 /**
- * The caller's side of the control socket. Each call has its own connection, because a caller is a short command. A
- * failed connection becomes an error that says what it means: no node runs, the node hangs, or the node has stopped.
+ * The client for the control socket. Each call opens its own connection, because callers are short-lived commands. Connection failures
+ * are translated into specific errors: the node is not running, is hung, or has stopped.
  */
 
 import type { IncomingMessage, RequestOptions } from 'node:http'
@@ -170,7 +170,7 @@ function socketFailure(dataDir: string, cause: unknown): CodedError {
   return new CodedError('net.disconnected', { peer: `the node on ${dataDir}` }, { cause })
 }
 
-/** If `report` throws, the connection is closed and that error is rethrown. */
+/** Reads a streamed response and passes each event to the caller's `report`. If `report` throws, the connection closes and the error is rethrown. */
 async function readFrames(
   response: IncomingMessage,
   call: Call,
@@ -204,11 +204,11 @@ function valueIn({ kind, payload }: Frame, schema: z.ZodType): unknown {
   if (kind === 'stdout' || kind === 'stderr') return { type: 'output', stream: kind, chunk: payload }
   const text = Buffer.from(payload).toString()
   if (kind === 'error') throw CodedError.fromShape(fromJson(errorSchema, text, ANSWER))
-  // Most streams have a few events, and compiling their schemas would take longer than checking them.
+  // Use `jitless`, because most streams have so few events that compiling the schema would cost more than it saves.
   return fromJson(schema, text, ANSWER, { jitless: true })
 }
 
-/** Yields the response's chunks. `failure` maps stream errors (not the consumer's), and returns `undefined` to ignore one. */
+/** Yields the response's chunks. `failure` converts a read error, or returns `undefined` to ignore it. Errors thrown by the consumer pass through. */
 async function* readable(
   response: IncomingMessage,
   failure: (cause: unknown) => CodedError | undefined,

@@ -33,7 +33,7 @@ import {
 import { encodeFrame, type FrameKind, frameParts } from './run-frames.ts'
 import type { RunEvent } from './views/task-view.ts'
 
-/** Removes every mode bit from the new socket except reading and writing by its owner. */
+/** The umask that gives the new socket mode 0600: read and write for its owner only. */
 const SOCKET_UMASK = 0o177
 
 const TASK_PATH = /^(\/v1\/tasks\/)([^/]+)(.*)$/
@@ -43,7 +43,7 @@ interface ControlServerInit {
   readonly dataDir: string
   readonly logger: Logger
   readonly rights: Pick<Rights, 'refusalHere'>
-  /** Returns the caller name under which the audit log records the calls of a task that runs on this node. */
+  /** The caller name for the audit log when a task running on this node makes a control call. */
   readonly callerOfTask?: (taskId: string) => string | undefined
   /** Called when a call broke an invariant, so that the node has to stop. */
   readonly onFatal: (error: InvariantError) => void
@@ -54,7 +54,7 @@ interface Served {
   invoke(who: string, call: Call, args: unknown[]): unknown
 }
 
-/** A server cannot be restarted after `stop`. */
+/** Serves control calls on the node's unix socket. It cannot be restarted after `stop`. */
 export class ControlServer {
   private readonly control: Served
   private readonly init: ControlServerInit
@@ -78,7 +78,7 @@ export class ControlServer {
     await linkControlSocket(dataDir, path)
   }
 
-  /** Answers the call that arrives on a stream from another machine. This needs no `start`. */
+  /** Serves a control call that another machine sends over `stream`. Works without `start`. */
   accept(stream: Duplex, who: string): void {
     const server = process.getBuiltinModule('node:http').createServer()
     server.on('request', (request, response) => void this.handle(request, response, who))
@@ -219,7 +219,7 @@ function send(response: ServerResponse, status: number, value: unknown): void {
  * reader ties up at most one frame plus the connection's own buffer.
  */
 class FrameStream {
-  /** Aborts when the caller has gone or the node stops, and also after the normal end. */
+  /** Aborts when the client disconnects, the node stops, or the response ends normally. */
   readonly signal: AbortSignal
   private readonly response: ServerResponse
   private readonly gone = new AbortController()
@@ -234,7 +234,7 @@ class FrameStream {
     response.flushHeaders()
   }
 
-  /** Settles when the connection can take the next frame. Frames for a caller that has gone are dropped. */
+  /** Writes a frame, and resolves when the connection can take another. The frame is dropped if the client has disconnected. */
   async write(kind: FrameKind, payload: string | Uint8Array): Promise<void> {
     if (this.gone.signal.aborted) return
     for (const part of frameParts(kind, payload)) this.response.write(part)

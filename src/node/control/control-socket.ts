@@ -25,7 +25,7 @@ const SOCKET_NAME = 'control.sock'
 const PRIVATE_MODE = 0o700
 const WRITABLE_BY_OTHERS = 0o022
 
-/** The path on which a node with this data directory listens. Callers use `findControlSocket`. */
+/** The socket path on which the node for `dataDir` should listen. Clients must use `findControlSocket` instead. */
 export function controlSocketPath(dataDir: string): string {
   const path = namedPath(dataDir)
   if (fits(path)) return path
@@ -98,7 +98,7 @@ function fits(path: string): boolean {
 
 const linkTarget = (path: string): Promise<string | undefined> => readlink(path).catch(() => undefined)
 
-/** @throws `absent`, where given, when there is no such folder; else CodedError `control.socket_unusable` */
+/** Checks the folder's owner and write permissions. @throws `absent`, if given, for a missing folder; otherwise CodedError `control.socket_unusable` */
 async function assertPrivate(folder: string, absent?: CodedError): Promise<void> {
   const refuse = (reason: string): CodedError =>
     new CodedError('control.socket_unusable', { path: join(folder, SOCKET_NAME), reason })
@@ -109,7 +109,7 @@ async function assertPrivate(folder: string, absent?: CodedError): Promise<void>
   })
   if (!found.isDirectory()) throw refuse(`${folder} is not a folder`)
   const user = process.getuid?.() ?? 0
-  // Root may use every node of the machine.
+  // Root is exempt from the owner check, and may control any user's node.
   if (user !== 0 && found.uid !== user) throw refuse(`${folder} belongs to another user`)
   if ((found.mode & WRITABLE_BY_OTHERS) !== 0) throw refuse(`other users may write to ${folder}`)
 }

@@ -1,4 +1,4 @@
-/** The handlers of a node's control calls. Every caller reaches them through here, so that the audit log gets each change with the caller's name. */
+/** Dispatches control calls to their handlers. All callers go through this file, so that every change is audited with the caller's name. */
 
 import { assert, CodedError, type TaskId, toCodedError } from '../../base/index.ts'
 import {
@@ -15,7 +15,7 @@ import {
 
 type Handler = (...args: unknown[]) => unknown
 export type AuditedChange = Omit<AuditEntry, 'doneWith'> & {
-  /** Such as `command line`, `machine attic` or `http 10.8.0.2`. */
+  /** The caller that made the change, such as `command line`, `machine attic` or `http 10.8.0.2`. */
   readonly who: string
 }
 
@@ -62,7 +62,7 @@ export class Control {
     return handler
   }
 
-  /** @param instead answers in place of the call's own handler. */
+  /** Runs a control call, and records it in the audit log if it is audited. @param instead a handler to use in place of the registered one. */
   invoke(who: string, call: Call, args: unknown[], instead?: Handler): unknown {
     const own = this.handlerOf(call)
     const anywhere: Handler = (...all) => this.elsewhere(all[0] as TaskId, call, all) ?? own(...all)

@@ -93,11 +93,11 @@ const TASK_CALLS = {
     roles: SUBMITTING_ROLES,
     input: runRequest,
     output: taskSchema,
-    // The scan of a large folder takes a while.
+    // No client timeout when a folder is uploaded, because scanning a large folder is slow.
     isSlow: ({ folder }) => folder !== undefined,
     audit: () => ({ ...SUBMISSION, doneWith: (task) => task.taskId }),
   }),
-  /** Submits an ended task, or members of an ended array, again as a new task. */
+  /** Resubmits an ended task, or members of an ended task array, as a new task. */
   retry: call({
     route: 'POST /v1/tasks/:id/retry',
     roles: SUBMITTING_ROLES,
@@ -106,7 +106,7 @@ const TASK_CALLS = {
     isSlow: true,
     audit: (id) => ({ action: 'task.retry', subject: id }),
   }),
-  /** Resolves when the task has ended. */
+  /** Cancels a task, and resolves once it has ended. */
   cancel: call({
     route: 'POST /v1/tasks/:id/cancel',
     roles: SUBMITTING_ROLES,
@@ -158,7 +158,7 @@ const TASK_CALLS = {
 }
 
 const MESH_CALLS = {
-  /** A non-voter asks the leader for the authority's state. If no leader answers, `leader` is undefined. */
+  /** The node's status. A non-voter fetches the Raft state from the leader; `leader` is undefined if none answers. */
   status: call({ route: 'GET /v1/status', roles: ALL, output: statusSchema, audit: NO_AUDIT }),
   nodes: call({ route: 'GET /v1/nodes', roles: ALL, output: nodesSchema, audit: NO_AUDIT }),
   gpus: call({ route: 'GET /v1/gpus', roles: ALL, output: gpusSchema, audit: NO_AUDIT }),
@@ -176,9 +176,9 @@ const MESH_CALLS = {
       subject: `${leaseId}`,
     }),
   }),
-  /** The newest order for each node and field, including orders that lift another. */
+  /** Lists the latest admin order of each kind for each node, including orders that lift an earlier one. */
   orders: call({ route: 'GET /v1/orders', roles: ALL, output: ordersSchema, audit: NO_AUDIT }),
-  /** An admin order takes effect on this node at once, and spreads to the others without the authority. */
+  /** Issues an admin order. It takes effect on this node immediately, and reaches the other nodes without going through Raft. */
   order: call({
     route: 'POST /v1/orders',
     roles: ADMIN,
@@ -193,7 +193,7 @@ const MESH_CALLS = {
     output: expulsionPlanSchema,
     audit: NO_AUDIT,
   }),
-  /** Any machine may expel itself; its node keeps running. Expelling others is subject to the role check for admin orders. */
+  /** Expels machines. Open to all roles, since any machine may expel itself (its node keeps running). Expelling others needs the role for admin orders. */
   expel: call({
     route: 'POST /v1/expulsions',
     roles: ALL,
@@ -212,7 +212,7 @@ const MESH_CALLS = {
       subject: role ?? (like ? `like ${like}` : 'admin'),
     }),
   }),
-  /** Three words that stand for an invite of this node. They replace those of an earlier invite. */
+  /** Creates or polls the three-word join code for one of this node's invites. A new code replaces that of an earlier invite. */
   words: call({
     route: 'POST /v1/words',
     roles: ADMIN,
@@ -239,7 +239,7 @@ const MACHINE_CALLS = {
     output: allowSchema,
     audit: ({ on, addresses }) => ({ action: 'node.allow', subject: `${on} ${addresses}`.trim() }),
   }),
-  /** A change with `everywhere` requires the same role as the peer request `switch.order`. */
+  /** Reads or changes the kill switches. A change with `everywhere` requires the same role as the peer request `switch.order`. */
   switches: call({
     route: 'POST /v1/switches',
     roles: ALL,
@@ -266,7 +266,7 @@ const MACHINE_CALLS = {
     output: eventsSchema,
     audit: NO_AUDIT,
   }),
-  /** Events that were overwritten before a slow reader got them are reported as `missed`. */
+  /** Streams events as they happen. A `missed` notice counts the events that were overwritten before a slow reader got them. */
   followEvents: streamCall({
     route: 'POST /v1/events/follow',
     roles: ALL,

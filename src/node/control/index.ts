@@ -1,6 +1,6 @@
 /**
- * node/control: the channel between a running node and its owner on the same machine: a unix socket in the data
- * directory. `call.ts` says how a call is declared, and `views/` has the data that crosses the socket.
+ * node/control: the local control API of a running node, served on a unix socket in the data directory. `call.ts` defines how calls are
+ * declared, and `views/` has the request and response schemas.
  */
 
 export { toJson } from '../transport/json.ts'

@@ -80,7 +80,7 @@ function moveIntoSubfolder(dataDir: string): ReturnType<typeof moveAway> {
 /** Entries that are not moved: earlier archives, and the file system's `lost+found`. */
 const STAYING = /^(populi\.old(-\d+)?|lost\+found)$/
 
-/** `populi.old`, `populi.old-2`, … */
+/** The first unused archive path: `populi.old`, `populi.old-2`, and so on. */
 function unusedPath(dataDir: string): string {
   for (let count = 1; ; count++) {
     const path = `${dataDir}.old${count === 1 ? '' : `-${count}`}`

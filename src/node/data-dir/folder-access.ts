@@ -53,7 +53,7 @@ export interface Account {
 const THIS_ACCOUNT: Account = { uid: process.geteuid?.(), access: accessSync }
 
 interface Purpose {
-  /** The command of `populi` that needs the folder. */
+  /** The `populi` subcommand that needs the folder. Used in the error's suggested fix. */
   readonly command: string
   /** The command creates the folder when there is none. */
   readonly isMaking?: boolean
@@ -77,7 +77,7 @@ export function checkDataDirAccess(
   }
   if (!found.isDirectory())
     throw new CodedError('input.invalid', { field: 'data directory', got: dataDir, accepts: 'a folder' })
-  // Skip the owner check for a folder without a node: a new container mount belongs to an account of the host.
+  // Skip the owner check if the folder holds no node yet, because a fresh container mount is owned by a user of the host.
   const isNew = isMaking && statOf(join(dataDir, 'identity.key')) === undefined
   if (!isNew) refuseOtherAccount(dataDir, found, command, account)
   const allowed = isReading ? ~W_OK : ~0
@@ -111,7 +111,7 @@ function refuseOtherAccount(dataDir: string, folder: Stats, command: string, { u
   })
 }
 
-/** Whether files that root creates here belong to root. If not, as on host shares or NFS with root squashing, root does no harm. */
+/** Whether files that root creates in `dataDir` are owned by root. If not (host shares, NFS with root squashing), running as root is harmless. */
 function createsFilesAsRoot(dataDir: string): boolean {
   const probe = join(dataDir, `.owner-${process.pid}`)
   try {
@@ -151,7 +151,7 @@ function noAccess(dataDir: string, path: string, { uid = 0 }: Account, cause: un
   const user = nameOf(uid, '')
   let argv = ['sudo', 'chown', '-R', user, dataDir]
   if (owner === uid) argv = ['chmod', '-R', 'u+rwX', dataDir]
-  // Suggest creating the data directory, because the parent folder should keep its owner.
+  // If a parent folder is the obstacle, suggest creating the data directory with sudo instead of changing the parent's owner.
   if (!path.startsWith(dataDir)) argv = ['sudo', 'install', '-d', '-m', '700', '-o', user, dataDir]
   const details = {
     path,
@@ -180,7 +180,7 @@ function entriesIn(path: string): readonly Dirent[] {
   return tryOrUndefined(() => readdirSync(path, { withFileTypes: true })) ?? []
 }
 
-/** @param prefix put before the uid if the account has no name on this machine; `sudo` expects `#`. */
+/** The user name for `uid`, or `prefix` plus the number if it has none. @param prefix pass `#` for use with `sudo`. */
 function nameOf(uid: number, prefix = 'user '): string {
   const accounts = tryOrUndefined(() => readFileSync('/etc/passwd', 'utf8')) ?? ''
   const fields = accounts.split('\n').map((line) => line.split(':'))

@@ -14,7 +14,7 @@ import { checkDataDirAccess } from './folder-access.ts'
 
 export class DataDirWatch {
   private readonly dataDir: string
-  /** LevelDB keeps this file open, so its inode stays the same while the node runs, on every file system. */
+  /** The path of LevelDB's LOCK file. LevelDB keeps it open, so on any file system its inode changes only if the file is replaced. */
   private readonly lock: string
   private readonly held: Stats
 

@@ -1,7 +1,6 @@
 /**
- * Makes a data directory: `init` founds a scope in it, and `join` enrols it in one. Both create the stores first and
- * the identity file last, because the identity file makes the folder belong to a scope. After a crash in between the
- * command can simply be run again.
+ * Creates a data directory: `init` for a new mesh, `join` for an existing one. Both write the stores first and the identity file last,
+ * because that file marks the folder as part of a mesh. After a crash in between, the command can simply be run again.
  */
 
 import { join, resolve } from 'node:path'
@@ -39,7 +38,7 @@ import { checkDataDirAccess } from './folder-access.ts'
 
 export type MadeFolder = OwnMembership
 
-/** The length of a newly founded log: the first configuration and the founder's entry. */
+/** The number of entries in a new mesh's Raft log: the initial configuration and the founder's roster entry. */
 const FOUNDATION_ENTRIES = 2
 
 export const storePath = (dataDir: string): string => join(dataDir, 'db')
@@ -47,7 +46,7 @@ export const storePath = (dataDir: string): string => join(dataDir, 'db')
 export const eventsPath = (dataDir: string): string => join(dataDir, 'events')
 
 /**
- * Founds a scope with this machine as its first node and only voter.
+ * Creates a new mesh with this machine as its first node and only voter.
  * @throws CodedError `store.exists`, `store.write_failed`, `store.corrupt`, `input.invalid`.
  */
 export async function initNode(
@@ -130,7 +129,7 @@ export function saveSettingsFromFlags(
     const value = readConfigFile(dataDir, features).values.get(setting.key)
     return value === undefined ? undefined : setting.kind.read(value)
   }
-  // An invalid list is passed on unchanged, so that the validation below reports it.
+  // Merges the given list with the one in the file. An invalid list is returned unchanged, so that the validation below reports it.
   const added = (setting: Setting<unknown>, given: unknown): unknown => {
     const all = [inFile(setting) ?? [], setting.kind.read(given)].flat()
     return all.some((one) => one instanceof Refused) ? given : [...new Set(all)]
@@ -201,8 +200,8 @@ async function withFreshStores(
 }
 
 /**
- * Stores without an identity file are normally left over from an interrupted `init` or `join`. But a log longer than `FOUNDATION_ENTRIES`
- * belongs to a voter that lost its identity file, and must not be overwritten.
+ * Refuses to overwrite stores that were really used. Stores without an identity file are usually left by an interrupted `init` or `join`,
+ * but a log longer than `FOUNDATION_ENTRIES` belongs to a voter that lost its identity file.
  * @throws CodedError `store.corrupt`
  */
 async function refuseUsedStores(path: string): Promise<void> {
@@ -226,7 +225,7 @@ async function refuseUsedStores(path: string): Promise<void> {
   })
 }
 
-/** The log of a scope begins with its first configuration and its founder. */
+/** Writes a new mesh's first Raft entries: the initial configuration and the founder's roster entry. */
 async function writeFoundation(stores: NodeStores, identity: Identity, atUnixMs: UnixMs): Promise<void> {
   const { peerId, nodeId, signedCredential } = identity
   const first = bootstrapLog(peerId)
@@ -241,8 +240,8 @@ async function writeFoundation(stores: NodeStores, identity: Identity, atUnixMs:
 const OWN_ACCOUNT_ONLY_KEY = 'own-account-only'
 
 /**
- * Marks a data directory from version 0.3 or later, in which only the node's own account may use legacy routes without a token. Older
- * directories keep their behaviour.
+ * Marks a new data directory so that only the node's OS user may use legacy routes without a token. Directories from before 0.3 lack the
+ * mark, and allow all users.
  */
 const markOwnAccountOnly = (meta: MetaStore): Promise<void> =>
   meta.put(OWN_ACCOUNT_ONLY_KEY, Uint8Array.of(1))

@@ -23,7 +23,7 @@ export async function checkStore(dataDir: string): Promise<StoreReport> {
   return checkStores(storePath(folder))
 }
 
-/** Whether a process has the store open. A node closes it last of all when it stops. */
+/** Whether any process has the store open. A stopping node closes its store last. */
 export async function isStoreInUse(dataDir: string): Promise<boolean> {
   try {
     await requireDatabaseUnlocked(storePath(resolve(dataDir)))
@@ -53,7 +53,7 @@ export async function rejoinStore(dataDir: string, { force = false } = {}): Prom
 async function refuseNeedless(path: string, self: PeerId): Promise<void> {
   if (await opens(path)) throw new CodedError('store.sound', { path })
   const configuration = (await unlessDamaged(() => checkStores(path)))?.log.configuration
-  // If the configuration cannot be read, only the other nodes know whether they need this vote.
+  // Allow the rejoin if the other voters have a quorum. Also allow it if the configuration is unreadable, because only the other nodes can tell then.
   if (configuration === undefined || hasQuorum(configuration, (voter) => voter !== self)) return
   throw new CodedError('store.needs_this_vote', { path })
 }

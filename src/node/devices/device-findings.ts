@@ -1,6 +1,6 @@
 /**
- * Reasons, found by a probe, not to release a device after an execution's processes have ended. A GPU kernel can outlive its process:
- * while the driver lists a process, the device may still be working for it, whatever the process table says.
+ * Finds reasons in a driver probe to withhold a GPU after a task's processes have exited. A GPU kernel can outlive its process, so the
+ * device may still be working as long as the driver lists that process.
  */
 
 import { MiB } from '../../base/index.ts'
@@ -25,7 +25,7 @@ export interface WithholdFinding {
 
 export type ReadySample = Extract<DriverSample, { state: 'ready' }>
 
-/** @param startTicksOf returns the start time of the process that currently has this pid, so that a reused pid is recognised. */
+/** Finds the GPUs that the ended `processes` may still occupy. @param startTicksOf the start time of a PID's current process, to detect PID reuse. */
 export function findUnreleasedDevices(
   { devices }: ReadySample,
   processes: readonly ProcessIdentity[],
@@ -66,5 +66,5 @@ export function readDeviceUuid({ uuid, index }: Device): string {
   return 'value' in uuid ? uuid.value : `device ${index}`
 }
 
-/** Whether the finding means that the execution may still be running. A lost device runs nothing, although it is withheld. */
+/** Whether the finding means that the task may still be running on the GPU. False for a lost GPU, which is withheld but runs nothing. */
 export const blocksReleaseProof = ({ reason }: WithholdFinding): boolean => reason !== 'gpu_lost'

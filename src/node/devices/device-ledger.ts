@@ -12,16 +12,16 @@ interface Assignment {
   readonly execution: ExecutionId
   readonly uuids: readonly string[]
   readonly isShared: boolean
-  /** Memory that must stay free on each of its devices, because the task may not have allocated it yet. */
+  /** The memory reserved for the task on each of its GPUs. It counts as used even before the task allocates it. */
   readonly reservedMib: number
-  /** For display. */
+  /** Used only to show which task holds the GPUs. */
   readonly taskId: string
 }
 
 export class DeviceLedger {
   private readonly assignments = new Map<ExecutionId, Assignment>()
 
-  /** @returns why the devices cannot be assigned, or `undefined` on success. The task then holds them until `giveBack`. */
+  /** Assigns GPUs to an execution until `giveBack`. @returns `undefined` on success, or the reason why no GPUs fit. */
   take(
     execution: ExecutionId,
     taskId: string,

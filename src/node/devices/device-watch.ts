@@ -28,7 +28,7 @@ import {
 import { isDesktopProcess } from './gpu-users.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
 
-/** The driver of this machine, or its replacement in a test. */
+/** A client for one of this machine's GPU drivers. Tests substitute a fake. */
 export interface DeviceDriver {
   /** Whether the driver is present. Must be cheap, because it is read at the end of each execution. */
   readonly isThere: boolean
@@ -36,7 +36,7 @@ export interface DeviceDriver {
   readonly power: DevicePower
   /** Signals that no probe will come for a while, so that the devices may sleep. */
   rest(): void
-  /** Never rejects. Returns the result of a probe that began after the call. */
+  /** Probes the driver, never reusing a probe that began before this call. Never rejects. */
   sample(isForProof: boolean): Promise<DriverSample>
   stop(): void
 }
@@ -55,7 +55,7 @@ interface DeviceWatchInit {
   /** The interval between background probes. */
   readonly pollEveryMs: number
   readonly desktopMib: number
-  /** Called with every answer of the driver. */
+  /** Called with the result of every driver probe. */
   readonly onSample: (sample: DriverSample) => void
   /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */
   readonly onWithheld: (finding: WithholdFinding | undefined) => void
@@ -63,17 +63,17 @@ interface DeviceWatchInit {
   readonly failed: (thrown: unknown) => void
 }
 
-/** The interval between two probes of a device that is not released. It starts short, because most drivers need only a moment. */
+/** The backoff between probes while waiting for a GPU to be released. It starts short, because most drivers need only a moment. */
 const FIRST_PAUSE_MS = 5
 const PAUSE_MS_MAX = 100
 /** How long probing pauses, so that an idle device can enter its sleep state. */
 const FALLING_ASLEEP_MS = 30_000
-/** The minimum time for a proof, which allows at least one probe even if the deadline has passed. */
+/** The minimum time that `prove` waits for the driver, so that at least one probe fits even if the deadline has passed. */
 const PROOF_MS_MIN = 100
 
 export type DeviceWatches = Pick<DeviceWatch, 'start' | 'stop' | 'withheld' | 'renew' | 'prove'>
 
-/** Combines the watches. Each driver has its own, so that a broken driver does not hide the other driver's GPUs. */
+/** Combines the per-driver watchers into one. They are separate so that a broken driver cannot hide the other vendor's GPUs. */
 export const combineDeviceWatches = (watches: readonly DeviceWatch[]): DeviceWatches => ({
   start: () => {
     for (const watch of watches) watch.start()
@@ -104,7 +104,7 @@ export class DeviceWatch {
     this.held = new WithheldDevices({ ...init, wall: () => init.clock.wall() })
   }
 
-  /** Opens the driver ahead of the first proof, and rechecks the devices that were withheld before the restart. */
+  /** Starts periodic probing. The immediate first probe opens the driver before any task ends, and rechecks GPUs withheld before a restart. */
   start(): void {
     this.cancelProbes = this.init.scheduler.every(this.init.pollEveryMs, () => void this.probeAgain())
     void this.probeAgain()
@@ -116,7 +116,7 @@ export class DeviceWatch {
     this.init.driver.stop()
   }
 
-  /** Until the driver first answers, all its devices count as withheld, so that a GPU task waits instead of failing. */
+  /** Lists the withheld GPUs. Until the driver's first answer, all its GPUs count as withheld, so that a GPU task waits instead of failing. */
   withheld(): readonly WithheldDevice[] {
     const held = this.held.list()
     if (!this.isProbing || this.lastState !== '' || held.some(({ uuid }) => uuid === this.everyDevice))
@@ -140,7 +140,7 @@ export class DeviceWatch {
    */
   async prove(processes: readonly ProcessIdentity[], by: BootMs | undefined): Promise<boolean> {
     const { clock, driver } = this.init
-    // A sleeping device runs no process.
+    // There is nothing to check if the GPUs are asleep, because a sleeping GPU runs no process.
     if (processes.length === 0 || !driver.isThere || driver.power === 'asleep') return true
     const begin = clock.now()
     const end = Math.max(
@@ -171,7 +171,7 @@ export class DeviceWatch {
     return this.lastState === 'silent'
   }
 
-  /** `undefined`: no answer in time. */
+  /** Probes the driver. Resolves to `undefined` if it has not answered by `end`. */
   private probeUntil(end: number, isForProof: boolean): Promise<DriverSample | undefined> {
     return new Promise((resolve) => {
       const cancel = this.init.scheduler.after(Math.max(0, end - this.init.clock.now()), () =>
@@ -207,7 +207,7 @@ export class DeviceWatch {
     return devices.map((uuid) => ({ uuid, reason: 'gpu_driver_silent', detail: 'no answer' }))
   }
 
-  /** The driver did not answer: withholds the devices of the last findings, or all devices if it never answered during this proof. */
+  /** Fails a release check because the driver did not answer. Withholds the GPUs in `seen`, or all GPUs if no probe of this check succeeded. */
   private unproven(
     seen: readonly WithholdFinding[] | undefined,
     processes: readonly ProcessIdentity[],
@@ -241,7 +241,7 @@ export class DeviceWatch {
       this.withhold([{ uuid: this.everyDevice, reason: 'gpu_driver_updated', detail: sample.reason }], [])
   }
 
-  /** Whether to skip a background probe. The last result stays valid while the same devices sleep; a device that wakes up is probed. */
+  /** Whether to skip a background probe so that idle GPUs can fall or stay asleep. The last result remains valid until one wakes up. */
   private letsSleep(): boolean {
     const { driver, clock } = this.init
     if (this.held.list().length > 0 || this.lastState !== 'ready' || driver.power === 'always-on')
@@ -258,7 +258,7 @@ export class DeviceWatch {
     driver.rest()
   }
 
-  /** Releases a withheld device that has no finding any more. That includes an unplugged device, which the driver no longer lists. */
+  /** Releases a withheld GPU if the new probe shows no problem with it, or no longer lists it because it was unplugged. */
   private recheckWithheld(device: WithheldDevice, sample: ReadySample): void {
     const findings = findUnreleasedDevices(sample, device.processes, this.init.startTicksOf)
     const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
@@ -267,7 +267,7 @@ export class DeviceWatch {
   }
 }
 
-/** Assumes use if the driver cannot list processes. Ignores desktop programs: a display server opens every GPU but lets it sleep. */
+/** Whether the GPU is in use, assuming yes if processes cannot be listed. Desktop programs do not count: a display server opens every GPU but lets it sleep. */
 function isUsed({ processes, graphics }: Device, desktopMib: number): boolean {
   if ('missing' in processes || 'missing' in graphics) return true
   return [...processes.value, ...graphics.value].some(

@@ -20,16 +20,16 @@ import {
 } from './gpu-users.ts'
 import type { Gpu } from './inventory.ts'
 
-/** How long a device must be free of foreign use before it gets tasks again: three probes at the default interval. */
+/** How long after its last use by a program outside the mesh a GPU accepts tasks again: three probes at the default interval. */
 export const FOREIGN_USE_COOLDOWN_MS = 15_000
 
 /** The fraction of memory that the driver itself uses: a few hundred MiB on a desktop GPU, up to 2 GiB on devices of 80 GiB and more. */
 const DRIVERS_SHARE = 1 / 32
-/** Multiplier of `desktopMib` when the driver reports no per-process memory: a whole Windows desktop typically uses 2.8 GiB. */
+/** Without per-process memory data, the whole desktop may use this many times `desktopMib`. A Windows desktop typically uses 2.8 GiB. */
 const PROGRAMS_OF_A_DESKTOP = 2
 
 interface Use {
-  /** `undefined` for memory that belongs to no listed program. */
+  /** The program that uses the GPU, or `undefined` if the used memory belongs to no process that the driver lists. */
   readonly process: DeviceProcess | undefined
   readonly isSmall?: boolean
   readonly since: BootMs
@@ -44,7 +44,7 @@ export class ForeignGpuUseTracker {
     this.rules = rules
   }
 
-  /** @param isLeased whether a task holds the device. If so, unattributed memory does not count as foreign use. */
+  /** Updates the tracker from a probe. @param isLeased whether a task holds the GPU; if so, memory that belongs to no listed process is ignored. */
   observe(gpus: readonly Gpu[], isLeased: (uuid: string) => boolean, now: BootMs): void {
     for (const gpu of gpus) {
       const use = this.useOf(gpu, isLeased(gpu.uuid))
@@ -69,7 +69,7 @@ export class ForeignGpuUseTracker {
     return this.users.get(uuid)?.isSmall === true
   }
 
-  /** Whether a foreign program has used the device for at least `ms` and still does. `now` must be that of the last `observe`. */
+  /** Whether a program outside the mesh has used the GPU for at least `ms` and still does. Pass the same `now` as to the last `observe`. */
   isOldOn(uuid: string, ms: number, now: BootMs): boolean {
     const use = this.users.get(uuid)
     return use?.seenAt === now && now - use.since >= ms
@@ -106,10 +106,10 @@ export class ForeignGpuUseTracker {
 
 function hasUnlistedUser(gpu: Gpu, users: readonly ClassifiedGpuProcess[], desktopMib: number): boolean {
   const { usedMib, memoryMib, isSystemMemory } = gpu
-  // With memory shared with the system, the amount in use does not show whether the GPU is used.
+  // If the GPU shares system memory, the memory in use says nothing about whether the GPU is in use.
   if (isSystemMemory) return false
   const unmeasured = users.filter(({ process }) => process.usedBytes === undefined)
-  // The memory may all belong to a listed program whose usage the driver does not report.
+  // A listed non-desktop process with unknown memory use could account for all the memory, so do not assume a hidden user.
   if (unmeasured.some(({ kind }) => kind !== 'desktop')) return false
   const limitMib = Math.max(desktopMib, memoryMib * DRIVERS_SHARE)
   if (unmeasured.length === users.length)

@@ -19,23 +19,23 @@ import type { Device } from '../../gpu/index.ts'
 
 const EVIDENCE = ['gpu_memory_errors', 'gpu_critical_error', 'gpu_slowed_down', 'gpu_not_quiet'] as const
 
-/** Xid errors for which NVIDIA's catalogue says RESET_GPU, RESTART_BM, or a workflow for hardware. */
+/** NVIDIA error codes (Xid) that indicate a hardware fault: the catalogue prescribes RESET_GPU, RESTART_BM or a hardware workflow for them. */
 const HARDWARE_FAULT_XIDS: ReadonlySet<number> = new Set([
   46, 48, 54, 62, 64, 74, 79, 95, 110, 119, 120, 136, 140, 143, 155, 156, 158,
 ])
 
 const SLOW_FOR_MS = 60_000
 const BRAKES: ReadonlySet<string> = new Set(['hardware', 'hardware_thermal', 'power_brake'])
-/** Each quarantine is twice as long as the one before it, doubled at most this many times. */
+/** The maximum number of times that a GPU's quarantine period doubles after repeated faults. */
 const DOUBLINGS_MAX = 6
 
 const time = z.number().transform((value) => unixMs(value))
 
 export const healthEntrySchema = z.strictObject({
   uuid: z.string(),
-  /** The most recent evidence, oldest first. */
+  /** The GPU's most recent faults, oldest first. */
   evidence: z.array(z.strictObject({ reason: z.enum(EVIDENCE), detail: z.string(), atUnixMs: time })),
-  /** The count of uncorrected memory errors that were already seen. Only an increase is new evidence. */
+  /** The uncorrected memory error count at the last probe. Only an increase counts as a new fault. */
   memoryErrors: z.number(),
   quarantinedUntil: time,
   probationUntil: time,
@@ -52,7 +52,7 @@ export interface GpuHealthState {
 }
 
 export class GpuHealth {
-  /** Length of the first quarantine, and of the probation after each. */
+  /** The length of a GPU's first quarantine, and of the probation period that follows every quarantine. */
   private readonly spanMs: number
   private readonly entries: Map<string, Entry>
   private readonly slowSince = new Map<string, UnixMs>()
@@ -62,7 +62,7 @@ export class GpuHealth {
     this.entries = new Map(saved.map((entry) => [entry.uuid, entry]))
   }
 
-  /** @returns whether there is a change to store. */
+  /** Checks a probe result for GPU faults. @returns whether any entry changed and needs to be saved. */
   observe(devices: readonly Device[], now: UnixMs): boolean {
     const before = [...this.entries.values()]
     for (const device of devices) {
@@ -82,12 +82,12 @@ export class GpuHealth {
     this.add(uuid, { reason: 'gpu_not_quiet', detail, atUnixMs: now }, isRelapse)
   }
 
-  /** `undefined`: there is no evidence against the device. */
+  /** The GPU's current quarantine or probation, or `undefined` if it has neither. */
   of(uuid: string, now: UnixMs): GpuHealthState | undefined {
     const entry = this.entries.get(uuid)
     if (entry === undefined) return undefined
     const { evidence, quarantinedUntil, probationUntil } = entry
-    // An entry that ends later than the longest possible quarantine and probation was made while the clock was wrong.
+    // Ignore an entry that ends further ahead than the longest quarantine plus probation: the clock was wrong when it was written.
     if (probationUntil - now > this.spanMs * (2 ** DOUBLINGS_MAX + 1)) return undefined
     if (now < quarantinedUntil) return { state: 'quarantined', until: quarantinedUntil, evidence }
     return now < probationUntil ? { state: 'probation', until: probationUntil, evidence } : undefined
@@ -152,7 +152,7 @@ export class GpuHealth {
     const entry = this.entryOf(uuid)
     const now = evidence.atUnixMs
     const current = this.of(uuid, now)
-    // Only evidence during probation counts as a relapse; evidence during quarantine does not.
+    // Only a fault during probation counts as a relapse, which doubles the quarantine. A fault during quarantine does not.
     const relapses = current === undefined ? 0 : entry.relapses + (current.state === 'probation' ? 1 : 0)
     const spanMs = this.spanMs * 2 ** Math.min(relapses, DOUBLINGS_MAX)
     const quarantinedUntil = isQuarantined ? unixMs(now + spanMs) : entry.quarantinedUntil

@@ -1,6 +1,6 @@
 /**
- * The last hour of each GPU, minute by minute. Each probe of the driver adds to the current minute, so nothing here asks a device
- * or needs a timer. A minute without a probe stays empty.
+ * Keeps per-minute metrics of each GPU for the last hour. It is fed by the existing driver probes, so it needs no timer or queries of its
+ * own. A minute without a probe has no value.
  */
 import type { GpuHour } from '../control/views/gpu-view.ts'
 import { type Gpu, readFact } from './inventory.ts'
@@ -15,11 +15,11 @@ const MEASURES = {
 } satisfies Record<keyof GpuHour, (gpu: Gpu) => number | undefined>
 const NAMES = Object.keys(MEASURES) as (keyof GpuHour)[]
 
-/** The probe results of one minute. */
+/** Each metric's sum and sample count for one minute. */
 type Sums = Map<keyof GpuHour, { sum: number; probes: number }>
 
 export class GpuMetricsHistory {
-  /** By uuid, and then by the number of the minute. */
+  /** The per-minute sums, keyed by GPU UUID and then by minute number. */
   private readonly devices = new Map<string, Map<number, Sums>>()
 
   /** @param now a monotonic time. */
@@ -38,7 +38,7 @@ export class GpuMetricsHistory {
     }
   }
 
-  /** `undefined`: the device was not seen within the hour. */
+  /** The GPU's per-minute averages for the last hour, or `undefined` if no probe saw it in that time. */
   of(uuid: string, now: number): GpuHour | undefined {
     const minutes = this.devices.get(uuid)
     if (minutes === undefined) return undefined

@@ -41,7 +41,7 @@ function kindOf(process: DeviceProcess, drawing: readonly DeviceProcess[], rules
   return isDesktopProcess(process, drawing, rules.desktopMib) ? 'desktop' : 'owner'
 }
 
-/** Compositors and screen recorders hold a compute context too, so it does not matter whether a process also computes. */
+/** Whether the process is a graphics client within `desktopMib`. It may also have a compute context, as compositors and screen recorders do. */
 export const isDesktopProcess = (
   process: DeviceProcess,
   drawing: readonly DeviceProcess[],

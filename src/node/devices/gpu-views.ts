@@ -46,7 +46,7 @@ const NOT_TOLD = {
   memoryMib: undefined,
 }
 
-/** Includes GPUs and facts that this node does not advertise to the mesh. */
+/** Builds this node's GPU view, including GPUs and details that it does not advertise to the mesh. */
 function ownView(member: MemberView, { gpus, sample, amdSample, others }: MachineGpuFacts): NodeGpusView {
   const fact = (name: 'driverVersion' | 'cudaVersion'): string | undefined =>
     sample?.state === 'ready' && 'value' in sample[name] ? sample[name].value : undefined

@@ -75,7 +75,7 @@ interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
 export class GpuManager implements TaskDevices {
   readonly hours = new GpuMetricsHistory()
   readonly lastXids = new LastXids()
-  /** Set while models are switched on. */
+  /** The model servers on this machine. Set only while the models feature is on. */
   models: UnloadableModelServers | undefined
   private readonly init: GpusInit
   private readonly ledger = new DeviceLedger()
@@ -102,7 +102,7 @@ export class GpuManager implements TaskDevices {
     })
   }
 
-  /** Scans once for GPUs that only the operating system lists. Their processes cannot be listed. */
+  /** Scans once for GPUs that the OS lists but no driver probe covers. Their processes are unknown. */
   async start(root: string): Promise<void> {
     this.others = await findSystemGpus({ root })
     this.onChange()
@@ -128,7 +128,7 @@ export class GpuManager implements TaskDevices {
     this.onChange = handler
   }
 
-  /** `handler` is called for each execution that must yield its GPU to the owner, at every probe until the execution ends. */
+  /** Sets the handler for executions that must give up their GPU to the owner's programs. It is called on every probe until the execution ends. */
   onYielded(handler: (execution: ExecutionId) => void): void {
     this.onYield = handler
   }
@@ -181,7 +181,7 @@ export class GpuManager implements TaskDevices {
 
   resume(record: OfferRecord, uuids: readonly string[]): void {
     this.ledger.assign(executionIdOf(record), String(record.taskId), record.resources ?? {}, uuids)
-    // An earlier probe has taken the command for a program of the owner.
+    // A probe before the task was resumed may have mistaken its command for one of the owner's programs, so clear that record.
     for (const uuid of uuids) this.foreign.forget(uuid)
     this.refresh()
   }
@@ -205,7 +205,7 @@ export class GpuManager implements TaskDevices {
     const amd = this.amdGpusOf(execution)
     const hasAmd = this.found.some(({ kind }) => kind === 'amd')
     const ofAmd = hasAmd ? buildAmdDeviceEnv(amd) : {}
-    // AMD's HIP obeys CUDA_VISIBLE_DEVICES too, so an empty value would hide GPUs that this node does not manage.
+    // Without NVIDIA GPUs, take care with an empty CUDA_VISIBLE_DEVICES: AMD's HIP obeys it too, so it would hide GPUs that this node does not manage.
     if (!this.mayHaveNvidia)
       return hasAmd && amd.length === 0 ? { CUDA_VISIBLE_DEVICES: '', ...ofAmd } : ofAmd
     const nvidia = amd.length > 0 ? [] : this.ledger.devicesOf(execution)
@@ -309,7 +309,7 @@ export class GpuManager implements TaskDevices {
   }
 }
 
-/** Each probe reports only new critical errors (Xid). This keeps the last one of each device until the node stops. */
+/** Remembers each GPU's latest critical error (Xid) in memory, because a probe reports only errors since the previous one. */
 class LastXids {
   private readonly last = new Map<string, number>()
 

@@ -10,16 +10,16 @@ export interface Gpu {
   readonly uuid: string
   readonly name: string
   readonly kind: GpuKind
-  /** The uuid of the physical device. Its health evidence applies to all of its MIG instances. */
+  /** The UUID of the physical GPU. A MIG instance shares the health state of its physical GPU. */
   readonly device: string
   readonly isPart: boolean
   readonly memoryMib: number
   readonly usedMib: number
-  /** The device has no memory of its own: the values are those of the machine's memory. */
+  /** True if the GPU has no dedicated memory. `memoryMib` and `usedMib` then describe system memory. */
   readonly isSystemMemory: boolean
   /** Devices with the same number are joined by NVLink. */
   readonly nvlinkGroup: number | undefined
-  /** Processes with a compute context, and processes that draw. `undefined`: the driver never lists them. */
+  /** `computing` lists the compute processes and `drawing` the graphics processes. `undefined` if the driver cannot list them. */
   readonly computing: readonly DeviceProcess[] | undefined
   readonly drawing: readonly DeviceProcess[] | undefined
   /** Everything that the driver reports about the physical device. */
@@ -80,7 +80,7 @@ function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[]
   })
 }
 
-/** `undefined` if the driver did not report the fact. */
+/** Unwraps a value reported by the GPU driver. Returns `undefined` if it is missing. */
 export const readFact = <Value>(fact: { readonly value: Value } | object): Value | undefined =>
   'value' in fact ? fact.value : undefined
 
@@ -135,16 +135,16 @@ export function buildAmdDeviceEnv(own: readonly Gpu[]): DeviceEnv {
   return {
     ROCR_VISIBLE_DEVICES: selectors.join(),
     HIP_VISIBLE_DEVICES: [...selectors.keys()].join(),
-    // Mesa can narrow Vulkan to one GPU, but not to several.
+    // Set DRI_PRIME only for a single GPU, because Mesa cannot restrict Vulkan to several.
     ...(second === undefined && { DRI_PRIME: `pci-${addressOf(first.facts).replace(/[:.]/g, '_')}!` }),
   }
 }
 
 /**
- * The variables with which a command sees its own NVIDIA GPUs and no others.
- * Uuids cannot name the wrong device, so they are the default. CUDA reads a uuid without `GPU-`, as on a Jetson, as an
- * index. Programs that accept only indices, such as vLLM up to 0.20.1, ask for them with `CUDA_DEVICE_ORDER`.
- * @param asked the variables that the command would have otherwise.
+ * Builds the environment variables that restrict a command to its NVIDIA GPUs. UUIDs are the default, because they cannot select the
+ * wrong device. Indices are used if a UUID lacks `GPU-` (Jetson), which CUDA would read as an index, or if `CUDA_DEVICE_ORDER` requests
+ * them, as needed for vLLM up to 0.20.1.
+ * @param asked the command's other environment variables.
  */
 export function buildNvidiaDeviceEnv(
   uuids: readonly string[],

@@ -1,8 +1,7 @@
 /**
- * The description of a machine in its node's record: the fields that the legacy HTTP contract defines, and the GPUs one by
- * one. Three layers are kept apart: the devices that a probe has found, the part of them that a new task may have, and
- * the owner's own settings. A setting can take a GPU out of the offer and never adds one. Flags that no probe can check
- * (Vulkan, WebGPU, an NPU) are passed on as claims of the owner.
+ * Builds the hardware part of the node record: the legacy API's fields, and one entry per GPU. It distinguishes the detected devices,
+ * those available to a new task, and the owner's settings. A setting can hide a GPU but never add one. Flags that no probe can check
+ * (Vulkan, WebGPU, NPU) are published as configured.
  */
 import { hostname } from 'node:os'
 import { LIMITS, MiB, type UnixMs } from '../../base/index.ts'
@@ -15,7 +14,7 @@ import { toRecordedGpu } from './recorded-gpu.ts'
 
 type Capabilities = NodeRecord['capabilities']
 
-/** Free memory is advertised in steps: smaller changes do not affect placement, but each record change is sent to the whole mesh. */
+/** The rounding steps for advertised free memory. Smaller changes do not affect placement, and every record change is sent to the whole mesh. */
 const GPU_STEP_MIB = 256
 const MEMORY_STEP_MIB = 1024
 
@@ -25,7 +24,7 @@ const memoryStepMib = (): number =>
 
 export interface MachineGpuFacts {
   readonly gpus: readonly OfferedGpu[]
-  /** The last answers of NVIDIA's and of AMD's driver. */
+  /** The latest probe results: `sample` from the NVIDIA driver, and `amdSample` from the AMD driver. */
   readonly sample: DriverSample | undefined
   readonly amdSample?: DriverSample | undefined
   /** Devices that tasks cannot use. */

@@ -1,7 +1,7 @@
 /**
- * Decides how much of each device a new task may use. If several things block a device, the first of these is reported: uncertainty about
- * its state, health evidence, the task that holds it, the owner's program. The task ranks above the program, because the program may
- * belong to the task, for instance in a container.
+ * Decides each GPU's state and the memory available to a new task. If several things block a GPU, the first of these is reported: unknown
+ * state, hardware faults, a task, the owner's program. A task comes before a program, because the program may be part of the task, for
+ * example in a container.
  */
 import type { GpuKind, Reason } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
@@ -16,14 +16,14 @@ import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice } from './withheld-devices
 
 export interface OfferedGpu extends Device {
   readonly usedMib: number
-  /** The device is `foreign` only because of a small program. */
+  /** True if the GPU's state is `foreign` only because of a program that uses no more than `desktopMib`. */
   readonly isHolderSmall?: boolean
   readonly isSystemMemory: boolean
   /** Everything that the driver reports about the device, or about the parent device of a MIG instance. */
   readonly facts: Gpu['facts']
   /** Programs on the device, as far as the driver lists them. */
   readonly users: readonly DeviceProcess[]
-  /** Evidence against the device, including older evidence that no longer keeps work from it. */
+  /** The GPU's recorded faults, including older ones that no longer block tasks. */
   readonly evidence: readonly GpuFaultEvidence[]
 }
 
@@ -33,11 +33,11 @@ export interface UnloadableModelServers {
   isServerTask(taskId: string): boolean
   /** The display name of the server that has a model loaded on the device. */
   holderOf(gpu: Gpu): string | undefined
-  /** Called whenever the facts about the devices were renewed. */
+  /** Called after each refresh of the GPU states. */
   changed(): void
 }
 
-/** Everything that is known besides the probe result. */
+/** The inputs, besides the driver probe, that determine a GPU's state. */
 interface GpuFacts {
   readonly ledger: DeviceLedger
   readonly withheld: readonly WithheldDevice[]
@@ -73,7 +73,7 @@ export function buildOfferedGpu(gpu: Gpu, facts: GpuFacts): OfferedGpu {
   }
 }
 
-/** Memory that was promised to a task counts as used, whether or not the task has allocated it. */
+/** The GPU memory available to a new task. Memory reserved for a task counts as used, even if the task has not allocated it yet. */
 function freeMib({ uuid, memoryMib, usedMib }: Gpu, ledger: DeviceLedger): number {
   const promised = ledger.holdersOf(uuid).reduce((sum, { reservedMib }) => sum + reservedMib, 0)
   return Math.max(0, memoryMib - Math.max(usedMib, promised))
@@ -92,7 +92,7 @@ function verdictOn(gpu: Gpu, facts: GpuFacts): Verdict {
   if (health?.state === 'quarantined') return verdict('quarantined', health.evidence.at(-1)?.reason)
   const holders = facts.ledger.holdersOf(uuid)
   const tasks = holders.map(({ taskId }) => taskId).join(' ')
-  // Report `gpu_serving` only if unloading the model would free the device, which is not so while an owner's program uses it.
+  // Report `gpu_serving` only if unloading the model would free the GPU, that is, if none of the owner's programs uses it too.
   if (facts.models?.isServerTask(tasks) === true && facts.foreign.of(uuid) === undefined)
     return verdict('leased', 'gpu_serving', tasks)
   if (holders.some(({ isShared }) => !isShared)) return verdict('leased', 'gpu_leased', tasks)

@@ -24,7 +24,7 @@ export function toRecordedGpu(gpu: OfferedGpu): RecordedGpu {
   }
 }
 
-/** Everything of the view except the metrics that only the GPU's own node knows. */
+/** Converts a GPU entry of a node record to a `GpuView`, without the live metrics that only the GPU's own node has. */
 export function fromRecordedGpu(gpu: RecordedGpu, freeMib: number, kind: GpuKind) {
   return {
     uuid: gpu.uuid,

@@ -13,7 +13,7 @@ import type { NodeConfig } from '../config/index.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { MachineMeter } from '../worker/reservations.ts'
 
-/** Long enough that the start of a program does not change the node's record. */
+/** The CPU sampling interval. It is long so that a brief spike, such as a program starting, does not change the node record. */
 const SAMPLE_MS = 10_000
 
 export function createSystemMeter(
@@ -33,7 +33,7 @@ export function createSystemMeter(
     if (at - last.at < SAMPLE_MS) return last
     const ticks = cpuTimes()
     const share = (ticks.busy - last.ticks.busy) / Math.max(1, ticks.all - last.ticks.all)
-    // Load is charged first to the cores that are not offered to tasks.
+    // Subtract the cores that are not offered to tasks, because the machine's load is assumed to fill those first.
     const busyCores = share * cores - Math.max(0, cores - total.cores)
     last = { at, ticks, busyCores, isOnBattery: isOnBattery() }
     return last

@@ -1,4 +1,4 @@
-/** The devices that get no work, with the reason and the time, in memory and on disk. */
+/** Tracks and persists the GPUs that are withheld from tasks, each with the reason and the start time. */
 
 import { z } from 'zod'
 import { encode, type GpuKind, LIMITS, type Logger, type NodeId, type UnixMs } from '../../base/index.ts'
@@ -23,7 +23,7 @@ const entrySchema = z.strictObject({
   reason: z.enum(WITHHOLD_REASONS),
   detail: z.string(),
   sinceUnixMs: z.number().transform((value) => value as UnixMs),
-  /** The device is free when the driver lists none of these processes. */
+  /** The ended task's processes. The GPU is released once the driver lists none of them. */
   processes: z
     .array(z.strictObject({ pid: z.number().int(), startTicks: z.number().int() }))
     .max(LIMITS.execProcessesToldMax),
@@ -102,7 +102,7 @@ export class WithheldDevices {
   }
 }
 
-/** The local view, which includes `detail`. */
+/** Builds the view of a withheld GPU of this node. Unlike the node record, it includes `detail`. */
 export const buildWithheldGpuView = ({
   uuid,
   reason,

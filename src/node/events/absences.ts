@@ -47,12 +47,12 @@ export class SuspendDetector {
     this.cancelPolls = undefined
   }
 
-  /** The length of a recent suspend or stall that may explain current failures; `undefined` if there was none. */
+  /** The duration of a suspend or stall that ended within the last `EXPLAINS_MS`, if any. Calling this also checks for a new one. */
   readonly recentMs = (): number | undefined => {
     const now = this.init.clock.now()
     const passedMs = now - this.polledAt
     this.polledAt = now
-    // A gap means nothing before `start` or after `stop`, when the timer is not running.
+    // Check for a gap only while the poll timer runs. Before `start` and after `stop`, gaps are normal.
     if (this.cancelPolls !== undefined && passedMs >= ABSENT_MS_MIN) this.cameBack(Math.round(passedMs), now)
     return this.last !== undefined && now - this.last.endedAt <= EXPLAINS_MS ? this.last.ms : undefined
   }

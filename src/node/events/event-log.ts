@@ -28,10 +28,10 @@ import { fromJson } from '../transport/json.ts'
 import { EventCursor, EventRing } from './event-ring.ts'
 import type { EventSink, NewEvent } from './node-events.ts'
 
-/** Minimum time between two writes of a lane. A node that is killed under load may lose the events of this interval. */
+/** The minimum interval between two writes to one event file. A node that is killed under load may lose the events of this interval. */
 const WRITE_PAUSE_MS = 20
 
-/** The file of a lane: `LineRing`, or its replacement in a test. */
+/** The file that stores one category of events. Implemented by `LineRing`, or by a fake in tests. */
 export interface EventFile {
   /** The lines that the file held when it was opened, oldest first. */
   readonly found: readonly string[]
@@ -42,13 +42,13 @@ export interface EventFile {
 interface EventLogInit {
   readonly clock: Pick<Clock, 'wall'>
   readonly logger: Logger
-  /** Events about the mesh. */
+  /** The file for events about the mesh, such as membership and leader changes. */
   readonly mesh: EventFile
-  /** Events about leases and tasks. */
+  /** The file for high-volume events, mainly those about leases and tasks. */
   readonly work: EventFile
-  /** The audit log. When absent, its events are kept with those about the mesh. */
+  /** The file for the audit log. If omitted, audit events go into the `mesh` file. */
   readonly control?: EventFile
-  /** Waits between two writes of a lane; ends early when `signal` aborts. */
+  /** Sleeps between two writes to the same file. Resolves early when `signal` aborts. */
   readonly pause: (signal: AbortSignal) => Promise<void>
 }
 
@@ -132,8 +132,8 @@ export class EventLog implements EventSink {
   }
 
   /**
-   * Reports the result of `query`, and then each new matching event. Settles after `signal` has aborted and all earlier events were
-   * reported. `report` settles when the reader is ready for the next event; a slow reader gets a `missed` notice for overwritten events.
+   * Streams the matching past events, then new ones, until `signal` aborts and the backlog is sent. Each call to `report` is awaited; a
+   * reader that is too slow gets a `missed` notice for overwritten events.
    */
   async follow(
     query: EventQuery,
@@ -192,7 +192,7 @@ export class EventLog implements EventSink {
     })
   }
 
-  /** Writes batch after batch until the disk has caught up. */
+  /** Appends the ring buffer's unwritten events to its file, in batches, until none are left. */
   private async write(lane: Lane): Promise<void> {
     const { ring, file } = lane
     while (lane.written < ring.end) {
@@ -215,7 +215,7 @@ export class EventLog implements EventSink {
   }
 }
 
-/** The newest matching events of one lane. */
+/** Up to `query.limit` matching events from one ring buffer, newest first. */
 function newest(ring: EventRing, query: EventQuery): NodeEvent[] {
   const found: NodeEvent[] = []
   for (let position = ring.end - 1; position >= ring.first && found.length < query.limit; position -= 1) {
@@ -233,7 +233,7 @@ function fits(event: NodeEvent, { kinds, node, sinceUnixMs }: EventQuery): boole
   )
 }
 
-/** A faster equivalent of `toJson`, which checks every field for `undefined`. In an event, only `node` and `reason` can be undefined. */
+/** Serializes an event. Faster than `toJson`, which checks every field for `undefined`, because only `node` and `reason` can be undefined. */
 const lineOf = ({ node, reason, ...event }: NodeEvent): string =>
   JSON.stringify({ ...event, node: node ?? null, reason: reason ?? null })
 
@@ -248,7 +248,7 @@ function plain(detail: NonNullable<NewEvent['detail']>): NodeEvent['detail'] {
 const THERE = ['member:alive', 'member:renewed']
 const GONE = ['member:suspect', 'member:dead', 'member:left']
 
-/** Looks up when a machine was last seen, from the event log, because membership loses that on restart. Reads the log on first use. */
+/** Returns a lookup for when a machine was last seen. It reads the event log on first use, because membership forgets this on restart. */
 export function createLastSeenLookup(events: Pick<EventLog, 'query'>): (node: string) => number | undefined {
   let times: ReadonlyMap<string, number> | undefined
   return (node) => {

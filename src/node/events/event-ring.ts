@@ -1,4 +1,4 @@
-/** The newest events of one lane in memory, by position: 0 for the first event ever. New events replace the oldest. */
+/** An in-memory ring buffer of the most recent events. Positions count from the first event ever pushed, and do not wrap around. */
 
 import { LIMITS, present } from '../../base/index.ts'
 import type { NodeEvent } from '../control/views/event-view.ts'
@@ -22,7 +22,7 @@ export class EventRing {
     this.end += 1
   }
 
-  /** @param position from `first` to before `end`. */
+  /** The event at `position`. @param position must be at least `first` and less than `end`. */
   at(position: number): NodeEvent {
     return present(this.slots[position % LIMITS.eventsKept], 'an event of the ring')
   }
@@ -34,10 +34,7 @@ export class EventRing {
   }
 }
 
-/**
- * A reader's position in several rings, which it reads as one in the order of `sequence`. It starts after the existing
- * events.
- */
+/** Reads several event ring buffers as one stream, ordered by `sequence`. A new cursor sees only events pushed after its creation. */
 export class EventCursor {
   private readonly places: { readonly ring: EventRing; position: number }[]
 
@@ -56,7 +53,7 @@ export class EventCursor {
     return count
   }
 
-  /** Returns the next event. Call `missed` synchronously before it, so that no event is pushed between the two calls. */
+  /** Returns the next event. Call `missed()` immediately before, with no `await` in between, to skip any overwritten positions. */
   next(): NodeEvent | undefined {
     let taken: { place: { position: number }; event: NodeEvent } | undefined
     for (const place of this.places) {

@@ -63,7 +63,7 @@ const RUN_STATES: Readonly<Partial<Record<TaskChange['state'], string>>> = {
   cancelled: 'cancelled',
 }
 
-/** An attempt that this node executes. */
+/** Identifies a task attempt that this node handles as the worker. */
 interface AttemptAt {
   readonly submitter: PeerId
   readonly taskId: number
@@ -149,7 +149,7 @@ export class EventRecorder {
     })
   }
 
-  /** @param voters the voters of the old log. @param silent unreachable machines that may still follow those voters. */
+  /** Records that `peer` took over the authority. @param voters the old log's voters. @param silent unreachable machines that may still follow them. */
   tookOver(peer: PeerId, { voters, silent, waitMs }: TookOver): void {
     const detail = { voters: this.names(voters), silent: this.names(silent), waitMs }
     this.sink.record({ kind: 'authority', type: 'authority:taken_over', node: this.name(peer), detail })
@@ -163,13 +163,13 @@ export class EventRecorder {
     this.sink.record({ kind: 'authority', type: 'authority:rejoined', node: this.name(peer) })
   }
 
-  /** @param addresses those of the process that continues, and those of the process that has to stop. */
+  /** Records that two processes run with the identity of `peer`. @param addresses the original's addresses, then those of the duplicate that must stop. */
   doubled(peer: PeerId, [first, second]: readonly [readonly string[], readonly string[]]): void {
     const detail = { goesOn: first.join(' '), hasToStop: second.join(' ') }
     this.sink.record({ kind: 'member', type: 'member:doubled', node: this.name(peer), detail })
   }
 
-  /** Renewals are not recorded. */
+  /** Records lease, legacy client and mailbox events from the authority. Lease renewals are skipped. */
   authorityEvent(event: AuthorityEvent): void {
     switch (event.type) {
       case 'lease-granted':
@@ -327,7 +327,7 @@ class LeaseTurnover {
   private told = 0
   private counted = NOTHING
 
-  /** @param tell called at the end of each second in which leases were counted. */
+  /** @param tell called at the end of a second with the numbers of grants and releases that got no event of their own. */
   constructor(scheduler: Scheduler, tell: (counted: Turnover) => void) {
     this.scheduler = scheduler
     this.tell = tell

@@ -1,4 +1,4 @@
-/** The series that features add to `/metrics`, before they are written as text. */
+/** The data model for the metrics that features add to `/metrics`, before they are formatted as Prometheus text. */
 
 /** A label whose value is `undefined` is left out. */
 export type Labels = Readonly<Record<string, string | undefined>>

@@ -1,4 +1,4 @@
-/** The facts that events report about a task beyond its id. Other machines may learn these facts, so they contain no argument of its command. */
+/** Builds the task details that go into events. Events may reach other machines, so the details never include command arguments. */
 import { basename } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
 import { sizeOfRanges } from '../../base/values/index.ts'
@@ -31,7 +31,7 @@ export function arrayIndexOf(work: Work | undefined): number | undefined {
   return Number.isSafeInteger(index) ? index : undefined
 }
 
-/** Prefers the run time that the worker measured, because a submitter that was suspended learns of the end late. */
+/** Builds the `detail` of a task event. The worker's measured run time is preferred, because a suspended submitter learns of the end late. */
 export function buildTaskEventDetail(
   record: TaskRecord,
   { state, atUnixMs }: TaskChange,

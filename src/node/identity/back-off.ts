@@ -13,7 +13,7 @@ const JITTER_PART = 1 / 4
 export interface BackOff {
   readonly scheduler: Scheduler
   readonly random: Random
-  /** Called once, before the first pause, with what the server said. */
+  /** Called once, before the first retry delay, with the server's error. */
   readonly onWait?: ((reason: CodedError) => void) | undefined
 }
 

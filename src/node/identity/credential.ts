@@ -40,7 +40,7 @@ const statement = z.object({
   serial: z.string().regex(/^[0-9a-f]{32}$/),
   notBeforeUnixMs: unixMsSchema,
   notAfterUnixMs: unixMsSchema,
-  /** The machine that signed the credential. Absent if the root key signed it. */
+  /** The machine that signed the credential. Absent in legacy credentials, which the mesh's root key signed. */
   issuer: z.string().transform(peerId).optional(),
 })
 export type Credential = z.output<typeof statement>
@@ -58,17 +58,17 @@ interface CredentialFields {
   readonly forMs?: number | undefined
 }
 
-/** A machine that admits others. */
+/** The machine that admits a new member by signing its credential. */
 interface Issuer {
   readonly scopeId: ScopeId
   readonly peerId: PeerId
   readonly key: SigningKey
 }
 
-/** A statement has about 300 bytes. */
+/** The size limit for a credential's signed statement. A typical one is about 300 bytes. */
 const STATEMENT_BYTES_MAX = 1024
 
-/** @param by the admitting machine, or the root key while the mesh still has one. */
+/** Creates and signs a credential. @param by the admitting machine, or the shared root key if the mesh still uses one. */
 export function issueCredential(by: SigningKey | Issuer, fields: CredentialFields): SignedCredential {
   const { nowUnixMs, forMs = LIMITS.credentialValidityMs } = fields
   const isRoot = by instanceof SigningKey
@@ -112,7 +112,7 @@ export function readCredential(
   return read
 }
 
-/** Like `readCredential`, but also checks the validity period. @throws CodedError `credential.invalid`; `credential.clocks_apart` if it is not valid yet */
+/** Verifies a credential's signature and validity period. @throws CodedError `credential.invalid`; `credential.clocks_apart` if it is not valid yet */
 export function verifyCredential(
   rootPublicKey: Uint8Array,
   scopeId: ScopeId,
@@ -154,7 +154,7 @@ function invalid(peer: string, reason: string): CodedError {
   return new CodedError('credential.invalid', { peer, reason })
 }
 
-/** @param issuedUnixMs a lower bound for the issuer's clock at the moment when this machine's clock showed `nowUnixMs`. */
+/** Builds the error for a credential that is not valid yet. @param issuedUnixMs its issue time, and so a lower bound for the issuer's current clock. */
 function clocksApart(nowUnixMs: number, issuedUnixMs: number): CodedError {
   const hours = Math.round((issuedUnixMs - nowUnixMs) / 3_600_000)
   return new CodedError('credential.clocks_apart', {

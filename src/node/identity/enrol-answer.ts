@@ -37,14 +37,14 @@ const content = z.object({
 const signedContent = z.object({ content: bytesSchema, signature: bytesSchema })
 
 /**
- * Omits roster entries that are not currently valid, because the new machine would reject the whole answer. The first
- * `LIMITS.addressesMax` addresses of each peer are sent, so that the new machine can dial its first peers.
+ * Builds the signed and encrypted reply to a join request. Roster entries that are not currently valid are omitted, or the new machine
+ * would reject the whole reply. Each entry has up to `LIMITS.addressesMax` addresses for it to dial.
  */
 export function createEnrolAnswer(init: {
   readonly record: Pick<InviteRecord, 'derivedKey'>
   readonly request: EnrolRequest
   readonly rootPublicKey: Uint8Array
-  /** The key that the invite pins. */
+  /** The key that signs the reply. It must match the public key in the invite. */
   readonly signer: SigningKey
   /** The credential of the requesting machine. */
   readonly credential: SignedCredential
@@ -138,7 +138,7 @@ function isValidNow(rootPublicKey: Uint8Array, entry: SignedCredential, nowUnixM
   }
 }
 
-/** Each request has its own key, because the nonce is random and chosen by the new machine. */
+/** Derives the key that encrypts the reply. It is unique per request, because the joining machine chooses a random nonce. */
 function sealKey(derivedKey: Uint8Array, nonce: Uint8Array): Uint8Array {
   return new Uint8Array(hkdfSync('sha256', derivedKey, nonce, 'populi-mesh/enrol-seal/v1', 32))
 }

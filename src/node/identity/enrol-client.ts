@@ -1,6 +1,6 @@
 /**
- * The HTTP calls of the new machine. The server is not trusted until its answer was checked: redirects are not followed, the size of the answer is
- * limited, and its texts are cleaned before a terminal shows them.
+ * The HTTP client for joining a mesh. The server is untrusted until its reply is verified, so redirects are not followed, the reply's
+ * size is limited, and its text is sanitised before it is shown in a terminal.
  */
 
 import { once } from 'node:events'
@@ -42,7 +42,7 @@ const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, '')
 export const listFacadeTargets = (url: string, proxy: ProxyRoute): readonly FacadeTarget[] =>
   listProxyRoutes(hostOf(new URL(url)), proxy).map((route) => ({ url, proxy: route }))
 
-/** @throws as `postToMesh` */
+/** Sends the enrolment request. @throws CodedError the server's refusal, `enrol.unreachable`, `operation.cancelled` */
 export const postEnrolRequest = (
   target: FacadeTarget,
   request: EnrolRequest,
@@ -105,7 +105,7 @@ async function send(
     headers: { 'content-type': 'application/json', connection: 'close' },
     ...(socket && { createConnection: () => (isSecure ? secured(socket) : socket) }),
   })
-  // Once the response has begun, errors are reported by the response stream.
+  // The empty listener prevents an unhandled `error` event after the response has begun. The response stream reports such errors itself.
   call.on('error', () => undefined).end(body)
   const [response] = await once(call, 'response')
   return response

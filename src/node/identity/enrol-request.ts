@@ -1,7 +1,6 @@
 /**
- * The request for enrolment. The new machine proves that it knows the secret of the invite and holds the key of its
- * peer id, and asks for a name. Both proofs cover the same list of fields, so none can be exchanged on the way. The
- * secret itself is not sent.
+ * Builds and verifies a request to join a mesh under a chosen name. The new machine proves that it knows the invite's secret, without
+ * sending it, and that it holds the key of its peer id. Both proofs cover the same fields, so none of those can be altered in transit.
  */
 import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { assert, CodedError, encode, type NodeId, PROTOCOL_FEATURES, type ScopeId } from '../../base/index.ts'
@@ -68,7 +67,7 @@ export function verifyEnrolRequest(
   if (record.expiresUnixMs <= nowUnixMs) throw new CodedError('enrol.invite_expired')
 }
 
-/** SHA-256 of the whole request. The answer contains it. */
+/** The SHA-256 of the request's signed fields. The reply includes it, which ties the reply to this request. */
 export function hashEnrolRequest(request: EnrolRequest): Uint8Array {
   return Uint8Array.from(createHash('sha256').update(transcriptOf(request)).digest())
 }

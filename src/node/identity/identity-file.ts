@@ -33,14 +33,13 @@ import { createPrivateFile, readPrivateFile } from './private-file.ts'
 import { scopeIdOfRoot } from './scope.ts'
 import { PUBLIC_KEY_BYTES, peerIdOfPublicKey, type SigningKey } from './signing-key.ts'
 
-/** The identity of this node. */
 export interface Identity {
   readonly scopeId: ScopeId
   readonly rootPublicKey: Uint8Array
   readonly nodeId: NodeId
   readonly peerId: PeerId
   readonly key: SigningKey
-  /** Only on machines that can admit others. */
+  /** The mesh's private root key. Set only on machines that hold it to admit new machines. */
   readonly rootKey: SigningKey | undefined
   readonly credential: Credential
   readonly signedCredential: SignedCredential

@@ -8,10 +8,7 @@ import { ensurePrivateFolder } from './private-file.ts'
 import { scopeIdOfRoot } from './scope.ts'
 import { peerIdOfPublicKey } from './signing-key.ts'
 
-/**
- * Initialises the stores for the identity that is about to be committed. Overwrites the leftovers of an interrupted attempt, which is
- * safe because the folder belongs to no scope until the commit.
- */
+/** Creates the node's stores before the identity file is written. May overwrite an interrupted attempt, since the folder belongs to no mesh yet. */
 export type PrepareStores = (identity: Identity) => Promise<void>
 
 /**
@@ -22,7 +19,7 @@ export type PrepareStores = (identity: Identity) => Promise<void>
  */
 export async function initScope(options: {
   readonly dataDir: string
-  /** Default: from the host name. */
+  /** The node's name. Defaults to a name derived from the host name. */
   readonly nodeId?: string | undefined
   readonly nowUnixMs: number
   readonly prepare: PrepareStores

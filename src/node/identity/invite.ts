@@ -37,7 +37,7 @@ import { base32, rootFingerprintOf, scopeIdOfFingerprint } from './scope.ts'
 /** The settings that `populi invite --like` copies to the new machine. They grant no rights, so the invite text can carry them. */
 export const traitsSchema = z.object({
   labels: z.array(z.string().max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly(),
-  /** `legacy` is not copied: the replacement for a machine that is being phased out is not legacy itself. */
+  /** The fleet role to copy. Never `legacy`, because the replacement for a machine that is being phased out is not legacy itself. */
   fleetRole: z.enum(['production', 'workstation']).optional().catch(undefined),
 })
 export type MachineTraits = z.output<typeof traitsSchema>
@@ -49,7 +49,7 @@ type Format = (typeof FORMATS)[number]
 const ID_BYTES = 16
 const SECRET_BYTES = 32
 
-/** The content of an invite for the new machine. It holds a secret and must not be logged. */
+/** A parsed invite, as the joining machine uses it. Contains a secret and must not be logged. */
 export interface Invite {
   readonly urls: readonly string[]
   readonly scopeId: ScopeId
@@ -59,12 +59,12 @@ export interface Invite {
   readonly hostKey?: Uint8Array
   readonly traits?: MachineTraits
   readonly inviteId: InviteId
-  /** 32 bytes, the same as in the authority's record. */
+  /** The 32-byte key derived from the invite's secret. The authority stores the same key in its `InviteRecord`. */
   readonly derivedKey: Uint8Array
   readonly expiresUnixMs: UnixMs
 }
 
-/** The authority's record of an invite. Its key is confidential, but the secret cannot be computed from it. */
+/** An invite as the authority stores it. `derivedKey` is confidential, although the invite's secret cannot be computed from it. */
 export interface InviteRecord {
   readonly inviteId: string
   readonly derivedKey: Uint8Array
@@ -102,9 +102,9 @@ type Content = z.output<(typeof contents)[Format]>
  */
 export function createInvite(init: {
   readonly rootPublicKey: Uint8Array
-  /** See `Invite`. */
+  /** The public key of the inviting machine. Omit it if the mesh admits machines with the root key. */
   readonly hostKey?: Uint8Array | undefined
-  /** Only together with `hostKey`. */
+  /** Settings to copy to the new machine. Ignored unless `hostKey` is set. */
   readonly traits?: MachineTraits | undefined
   readonly urls: readonly string[]
   readonly ttlMs: number
@@ -167,7 +167,7 @@ function pack(format: Format, content: Content): string {
   return `populi${format}.${toBase64url(Buffer.concat([body, checksum(format, body)]))}`
 }
 
-/** Reports the error of the last candidate, because the text around an invite may itself mention the form `populi1.…`. */
+/** Decodes the first valid invite in `text`. If none is valid, throws the last candidate's error, since surrounding prose may mention `populi1.…`. */
 function firstContent(text: string): Content {
   if (text.trim() === '') throw malformed('it is empty')
   if (text.length > LIMITS.inviteTextCharsMax)
@@ -217,7 +217,7 @@ function parseContent(format: Format, bytes: Uint8Array): Content {
   }
 }
 
-/** `http://10.0.0.2:9847` for any URL of that server. */
+/** Reduces an http(s) URL to its origin, such as `http://10.0.0.2:9847`. */
 function originOf(text: string): string {
   const url = URL.parse(text)
   const web = url?.protocol === 'http:' || url?.protocol === 'https:'

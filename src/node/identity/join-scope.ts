@@ -66,7 +66,7 @@ export async function joinScope(options: {
     const { backOff = systemBackOff(), signal } = options
     return withBackOff(() => tryEachUrl(targets, attempt, signal), backOff, signal)
   }
-  // A name that a person has chosen is never changed.
+  // If the name is taken, try numbered variants, but only if the user did not choose the name explicitly.
   const enrolled = await (options.nodeId === undefined ? withFreeName(wanted, enrolAs) : enrolAs(wanted))
   const { peerId, nodeId } = enrolled.credential
   const { scopeId } = invite
@@ -78,13 +78,13 @@ export async function joinScope(options: {
   return identity
 }
 
-/** A root key is never deleted, and a node that joins must not keep the root key of another scope. */
+/** Throws if an interrupted `init` left a root key in the folder. Joining must neither delete that key nor keep another mesh's root key. */
 async function refuseIfInitUnfinished(dataDir: string): Promise<void> {
   const rootKey = await loadKey(rootKeyPath(dataDir))
   if (rootKey !== undefined) throw new CodedError('store.unfinished_init', { path: dataDir })
 }
 
-/** A node id has at most 63 characters; this leaves space for the numeric suffix. */
+/** How many characters of a name to keep before adding a numeric suffix. A node id has at most 63. */
 const KEPT_CHARS = 60
 
 /**
@@ -99,7 +99,7 @@ async function withFreeName<Result>(name: NodeId, join: (name: NodeId) => Promis
       return await join(wanted)
     } catch (thrown) {
       if (!(thrown instanceof CodedError) || count > LIMITS.nodeNamesMax) throw thrown
-      // The mesh has admitted this machine before, and the answer was lost.
+      // `enrol.other_node_id` means that an earlier attempt succeeded but its response was lost. Retry with the name that was admitted then.
       const known = thrown.code === 'enrol.other_node_id' ? thrown.details['node'] : undefined
       if (typeof known === 'string') wanted = nodeId(known)
       else if (thrown.code === 'enrol.node_id_taken') wanted = nodeId(`${name.slice(0, KEPT_CHARS)}-${count}`)
@@ -156,5 +156,5 @@ function soonest(failures: readonly CodedError[]): ErrorDetails {
   return asked.length === 0 ? {} : { retryAfterMs: Math.min(...asked) }
 }
 
-/** Exit code 4 in the error registry means a refusal, so retrying is pointless. */
+/** Whether the mesh refused the request (exit code 4 in the error registry), so that a retry cannot succeed. */
 export const isFinalRefusal = (failure: CodedError): boolean => failure.exitCode === 4

@@ -3,9 +3,9 @@ import { CodedError } from '../../base/index.ts'
 import { createPrivateFile, readPrivateFile, removePrivateFile } from './private-file.ts'
 import { SEED_BYTES, SigningKey } from './signing-key.ts'
 
-/** The node's own key: a seed of 32 bytes and nothing else. */
+/** The path of the node's private key file, which contains only a 32-byte seed. */
 export const nodeKeyPath = (dataDir: string): string => join(dataDir, 'identity.key')
-/** The scope's root key, on the machines that hold it. */
+/** The path of the mesh's root key file. Only some machines have this file. */
 export const rootKeyPath = (dataDir: string): string => join(dataDir, 'scope-root.key')
 
 /**
@@ -24,7 +24,7 @@ export async function loadKey(path: string): Promise<SigningKey | undefined> {
   return SigningKey.fromSeed(seed)
 }
 
-/** The key in the file. If there is none, a new one is written first. An existing key is never replaced. */
+/** Loads the key at `path`, or generates and saves one if the file is missing. Never replaces an existing key. */
 export async function loadOrCreateKey(path: string): Promise<SigningKey> {
   const existing = await loadKey(path)
   if (existing !== undefined) return existing

@@ -54,7 +54,7 @@ export function markAsLeft(dataDir: string): void {
   try {
     writeFileSync(leftPath(dataDir), '', { mode: 0o600 })
   } catch {
-    // The marker only affects hints to the user. The stored admin orders are what keeps the node from starting.
+    // Ignore the failure: the marker only improves hints to the user. The stored admin orders still keep the node from starting.
   }
 }
 
@@ -92,7 +92,7 @@ async function isExpelled(
         return thrown.code === 'enrol.expelled'
       },
     )
-  // An enrolled node must be able to start while the inviting machine is offline.
+  // If no address responds, assume "not expelled": an enrolled node must be able to start while the inviting machine is offline.
   return Promise.any(invite.urls.flatMap((url) => listFacadeTargets(url, proxy)).map(ask))
     .catch(() => false)
     .finally(() => others.abort())

@@ -11,7 +11,7 @@ import { constants, link, mkdir, open, rm, stat, unlink } from 'node:fs/promises
 import { dirname } from 'node:path'
 import { CodedError } from '../../base/index.ts'
 
-/** Windows has access lists instead of modes. */
+/** File modes are not checked on Windows, which uses access control lists instead. */
 const HAS_POSIX_MODES = process.platform !== 'win32'
 
 /**

@@ -4,7 +4,7 @@ import { publicKeyOfPeerId, type SigningKey, verifySignature } from './signing-k
 
 export interface RecordSigner {
   sign(statement: Uint8Array): Uint8Array
-  /** Whether `peer` itself made the signature. Its peer id contains the public key. */
+  /** Checks that `peer` signed `statement`, using the public key embedded in the peer id. */
   verify(peer: PeerId, statement: Uint8Array, signature: Uint8Array): boolean
 }
 

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { type ScopeId, scopeId } from '../../base/index.ts'
 
 const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567'
-/** With 128 bits of the hash nobody can find a second root key with the same scope id. */
+/** How much of the root key's hash forms the scope id. 128 bits make it infeasible to find a second key with the same id. */
 const SCOPE_ID_BYTES = 16
 
 /** SHA-256 of the root public key. The invite carries it, so that a new machine can verify the root key that it receives. */
@@ -10,7 +10,7 @@ export function rootFingerprintOf(rootPublicKey: Uint8Array): Uint8Array {
   return Uint8Array.from(createHash('sha256').update(rootPublicKey).digest())
 }
 
-/** The scope's id is the beginning of the fingerprint, so the two always agree. */
+/** Derives the scope id from the first bytes of the root key's fingerprint, so the two always match. */
 export function scopeIdOfFingerprint(fingerprint: Uint8Array): ScopeId {
   return scopeId(base32(fingerprint.subarray(0, SCOPE_ID_BYTES)))
 }

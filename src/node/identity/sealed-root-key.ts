@@ -18,9 +18,9 @@ interface SealedRootKey {
   readonly box: Uint8Array
 }
 
-/** One request for the root key. */
+/** A single-use key pair for requesting the root key from another node and decrypting the response. */
 export class RootKeyRequest {
-  /** 32 bytes, sent to the node that holds the root key. */
+  /** The X25519 public key (32 bytes) to send to the node that holds the root key. */
   readonly publicKey: Uint8Array
   readonly #privateKey: KeyObject
 

@@ -64,7 +64,7 @@ export class SigningKey {
     return Uint8Array.from(ed25519Sign(null, forPurpose(purpose, message), this.#key))
   }
 
-  /** The secret itself, for the key file and for libp2p, which makes its own key object of it. */
+  /** Returns a copy of the secret seed, for writing the key file and for creating libp2p's key object. */
   exportSeed(): Uint8Array {
     return Uint8Array.from(this.#seed)
   }

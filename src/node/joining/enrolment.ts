@@ -63,7 +63,7 @@ interface EnrolmentInit {
 
 export class Enrolment {
   private readonly init: EnrolmentInit
-  /** Open invites created by this node. Log replication may deliver them late, or never in a very large mesh. */
+  /** Unexpired invites that this node created. Cached here because the Raft log may deliver them late, or never in a very large mesh. */
   private readonly made = new Map<string, InviteRecord>()
 
   constructor(init: EnrolmentInit) {
@@ -136,7 +136,7 @@ export class Enrolment {
     const audit = { inviteId: request.inviteId, peer: request.peerId, name: request.nodeId, remoteAddress }
     try {
       const record = this.verifiedInvite(request)
-      // A format 1 invite pins the root key.
+      // A format 1 invite (no `admits`) makes the joining machine expect a response signed with the root key.
       const signer = record.admits === undefined ? this.rootKey() : identity.key
       const nowUnixMs = this.init.clock.wall()
       const credential = await this.admit(request, record, nowUnixMs)
@@ -154,7 +154,7 @@ export class Enrolment {
     const { identity, driver, authorityNow, isOut, expulsions } = this.init
     if (isOut(request.peerId)) throw new CodedError('enrol.expelled')
     const found = driver.machine.invite(request.inviteId) ?? this.made.get(request.inviteId)
-    // Only an invite's creator answers it. Otherwise a machine without the right to invite could have an admin honour its invite.
+    // Accept only invites that this node created. Otherwise a machine without the right to invite could get an admin to honour its invite.
     const isAnswered = found?.admits === undefined || found.by === identity.peerId
     const record = isAnswered ? found : undefined
     verifyEnrolRequest(record, request, { scopeId: identity.scopeId, nowUnixMs: authorityNow() })
@@ -192,7 +192,7 @@ export class Enrolment {
     return rootKey
   }
 
-  /** Includes the addresses at which each node was last seen, because the new machine has to dial one of them. */
+  /** The roster to send to a new machine, with each node's last known addresses so that the new machine can dial them. */
   private roster() {
     const { identity, registry, addresses } = this.init
     return registry.list().map(({ peer, statement, signature }) => ({

@@ -23,7 +23,7 @@ const COMMANDS_MAX = 32
 const KEY = 'ended-invites'
 /** Store key of the invites that this node has created, which the next expulsion invalidates. */
 const KEY_OF_MADE = 'made-invites'
-/** The maximum of open invites in the replicated state, plus as many local ones that are not replicated yet. */
+/** How many invalidated invites to remember: the limit of open invites, plus as many again for those not replicated yet. */
 const ENDED_MAX = 2 * LIMITS.invitesMax
 
 /** Marks invites as invalidated in the store of a stopped node. */
@@ -56,7 +56,7 @@ export class ExpulsionDuties {
     this.made = new Set(loadSavedItems(init.meta, KEY_OF_MADE, schema, 'made invite', init.logger))
   }
 
-  /** Records an invite that this node is about to create. No other node can answer it (ADR 0048). */
+  /** Records an invite that this node is about to create, so that an expulsion can invalidate it. Only this node can accept it (ADR 0048). */
   inviting(inviteId: string): void {
     this.made.add(inviteId)
     keepNewest(this.made, LIMITS.invitesMax)
@@ -81,13 +81,13 @@ export class ExpulsionDuties {
   }
 
   /**
-   * The leader calls this before it proposes a command, because the admitting node may have learned of the expulsion before it received
-   * the invite.
+   * Rejects an admission with an invalidated invite. The leader checks this before proposing, because the admitting node may have learned
+   * of the expulsion before it received the invite.
    * @throws CodedError `enrol.invite_used`
    */
   refuseEnded(command: ClientCommand): void {
     if (command.type !== 'roster.admit' || !this.hasEnded(command.inviteId)) return
-    // Allow a machine that is already in the roster, because the leader consumes an invalidated invite by readmitting itself.
+    // Exempt machines that are already in the roster: the leader uses up an invalidated invite by admitting itself again with it.
     if (this.init.machine.rosterEntry(command.entry.peer) === undefined)
       throw new CodedError('enrol.invite_used')
   }
@@ -99,7 +99,7 @@ export class ExpulsionDuties {
     return machine.invites().filter(({ usedBy, expiresUnixMs }) => usedBy === undefined && expiresUnixMs > at)
   }
 
-  /** Called periodically on the leader. */
+  /** Revokes the leases of expelled machines and uses up invalidated invites. Called periodically on the leader. */
   tick(): void {
     if (this.isBusy) return
     const commands = this.commands().slice(0, COMMANDS_MAX)

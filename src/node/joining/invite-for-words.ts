@@ -27,12 +27,12 @@ import { listOwnIpv4Addresses, parseJoinAddress, SERVICE_TYPE } from './words-pl
 
 const BOUNDS = {
   attemptMsMax: LIMITS.wordsAttemptMsMax,
-  // The encrypted invite in base64, and the JSON around it.
+  // Twice the invite's size limit, to allow for base64 encoding and the surrounding JSON.
   answerBytesMax: 2 * LIMITS.wordsInviteBytesMax,
 }
 
 interface WordsOptions {
-  /** The data directory that is to join. */
+  /** The data directory of the joining node. */
   readonly dataDir: string
   /** The data directory is already enrolled; the caller only wants to know which mesh the words are for. */
   readonly isMember?: true
@@ -61,7 +61,7 @@ export async function exchangeWordsForInvite(
     })
   const failures: unknown[] = []
   const { proxy } = loadConfig({ dataDir, env: process.env, flags, features })
-  // One route at a time, because each exchange counts as a guess.
+  // Try the routes sequentially, because the inviting machine counts each exchange as one guess of the words.
   for (const target of listFacadeTargets(url, proxy)) {
     try {
       return await inviteFrom(target, words, new AbortController().signal)
@@ -100,7 +100,7 @@ async function inviteFrom(target: FacadeTarget, words: Words, signal: AbortSigna
   return invite
 }
 
-/** Tries the words with every machine that answers, because anybody on the network can answer first. */
+/** Finds inviting machines by mDNS and tries the words with each, because the first responder could be anybody on the network. */
 async function inviteFromNetwork(words: Words, addresses: readonly string[]): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>()
   const others = new AbortController()
@@ -144,7 +144,7 @@ const bestOf = (failures: readonly unknown[]): unknown =>
   failures.find((one) => isErrorWithCode(one, 'enrol.words_void')) ??
   failures.find((one) => !isUnreachable(one))
 
-/** `undefined` when a machine did answer. */
+/** Builds the `enrol.words_unanswered` error if no machine was reachable. Otherwise returns `undefined`. */
 function unansweredBy(failures: readonly unknown[], where: string): CodedError | undefined {
   if (!failures.every(isUnreachable)) return undefined
   const reasons = failures.map((one) => one.details.reason)

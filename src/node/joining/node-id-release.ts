@@ -22,7 +22,7 @@ import type { MemberRegistry } from '../members/member-registry.ts'
 
 const COMMIT_DEADLINE_MS = 5000
 const INVITE_TTL_MS = 60_000
-/** A node id has at most 63 characters; this leaves space for the suffix. */
+/** How many characters of a name to keep before adding the `-old` suffix. A node id has at most 63. */
 const KEPT_CHARS = 55
 
 interface NodeIdReleaseInit {
@@ -38,7 +38,7 @@ interface NodeIdReleaseInit {
 }
 
 /**
- * Does nothing unless the node id belongs to another peer that is retired or expelled.
+ * Frees the node id `wanted` by renaming the retired or expelled peer that holds it. Does nothing if there is no such peer.
  * @throws CodedError `enrol.node_id_not_free_yet`; as `AuthorityClient.execute`
  */
 export async function releaseNodeId(
@@ -66,7 +66,7 @@ export async function releaseNodeId(
   )
 }
 
-/** Older versions reject a peer whose node id they already know for another peer. */
+/** Throws if any node is too old to support reused node ids. Such a node would reject the new machine. */
 function refuseIfOutdated(wanted: NodeId, { members, isRetired }: NodeIdReleaseInit): void {
   const outdated = members().filter(
     ({ self, peer, status, record }) =>
@@ -81,7 +81,7 @@ function refuseIfOutdated(wanted: NodeId, { members, isRetired }: NodeIdReleaseI
   throw new CodedError('enrol.node_id_not_free_yet', { node: wanted, outdated: names })
 }
 
-/** `attic-old`, `attic-old-2`, … */
+/** Finds a free name for the retired machine: `attic-old`, then `attic-old-2`, and so on. */
 function unusedNodeId(wanted: NodeId, registry: MemberRegistry): NodeId {
   const stem = `${wanted.slice(0, KEPT_CHARS)}-old`
   for (let count = 1; ; count++) {

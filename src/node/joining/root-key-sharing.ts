@@ -41,7 +41,7 @@ interface RootKeySharingInit {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly registry: Pick<MemberRegistry, 'endRootKey'>
-  /** Writes the key to disk; `undefined` deletes it there. */
+  /** Writes the root key to disk, or deletes the key file if given `undefined`. */
   readonly keepRootKey: (rootKey: SigningKey | undefined) => Promise<void>
 }
 
@@ -123,7 +123,7 @@ export class RootKeySharing {
     const { logger } = this.init
     if (this.held === undefined || this.isOver) throw new CodedError('enrol.no_root_key')
     const { configuration, configurationIndex, commitIndex } = this.mesh.core.status
-    // A Raft configuration takes effect when it is appended, but can be rolled back until it is committed.
+    // Send the key only to a voter in a committed Raft configuration. An uncommitted one is already in effect but can be rolled back.
     if (configurationIndex > commitIndex || !configuration.voters.includes(from)) {
       logger.warn({ peer: from }, 'a node without a vote asked for the root key and was refused')
       throw new CodedError('enrol.no_root_key')

@@ -27,7 +27,7 @@ import type { Scheduler } from '../transport/ports.ts'
 import type { ExpulsionDuties } from './expulsion-duties.ts'
 import { formatJoinAddresses, listMdnsEndpoints, SERVICE_TYPE } from './words-places.ts'
 
-/** The longest that the node keeps answering discovery queries after the words become invalid. */
+/** How often to check whether the three words are still valid. Discovery queries may be answered for this long after they are not. */
 const POLL_MS = 1000
 const NAME_BYTES = 8
 
@@ -47,7 +47,7 @@ interface Shown {
   readonly words: WordExchangeResponder
   readonly until: BootMs
   readonly untilUnixMs: UnixMs
-  /** How often the words of this invite were replaced. */
+  /** How many times new words were generated for this invite after too many guesses. */
   readonly replaced: number
 }
 
@@ -139,7 +139,7 @@ export class WordInviteServer implements WordsHandler {
     }
   }
 
-  /** Why the words are not valid any more. */
+  /** Why the three words are no longer valid, or `undefined` if they still are. */
   private endOf({ invite, until, words }: Shown): WordsView['ended'] {
     const { clock, inviteState } = this.init
     const { usedBy, expiresUnixMs } = inviteState(invite)

@@ -66,7 +66,7 @@ function leaderBanner({ authority }: MeshFacts['status'], machines: readonly Mes
   return errorToBanner(new CodedError('authority.voters_missing', details))
 }
 
-/** One banner for each faulty GPU. Use by the machine's owner is not a fault. */
+/** Builds one banner per faulty GPU. A GPU that the machine's owner is using does not count as faulty. */
 function gpuBanners({ nodeId: node, gpus, gpusWithheld }: MeshMachineView): readonly BannerView[] {
   const faulty = gpus.flatMap(({ uuid, name, state, reason }) =>
     state === 'quarantined' || state === 'withheld' ? [{ uuid, name, reason }] : [],
@@ -90,7 +90,7 @@ function orderBanners({ nodeId: node, orders }: MeshMachineView): readonly Banne
   return codes.map((code) => ({ ...errorToBanner(new CodedError(code, { node })), node }))
 }
 
-/** Reports only small programs that hold a GPU, which are often forgotten daemons. A game or a training run is deliberate. */
+/** Builds a banner for each GPU held by a small program, often a forgotten daemon. Large ones, such as games or training runs, are deliberate. */
 function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly BannerView[] {
   return gpus.flatMap(({ name: subject, heldBy = '', isHolderSmall }) => {
     const [, pid, program = 'without a name'] = /^(\d+)(?: (.+))?$/.exec(heldBy) ?? []
@@ -102,7 +102,7 @@ function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly Ba
 const isReason = (code: string | undefined): code is Reason =>
   code !== undefined && Object.hasOwn(REASONS, code)
 
-/** @param travels one end is a laptop, for which a slower path is expected outside its home network. */
+/** Builds banners for a faulty or degraded connection. @param travels true if either end is a laptop, for which a slower path is normal. */
 function linkBanners({ nodeId: node, link }: MeshMachineView, travels: boolean): readonly BannerView[] {
   if (link === undefined) return []
   const { fault, path, downgradedFrom, losesLong } = link
@@ -122,14 +122,14 @@ function clockBanners({ nodeId: node, clockAheadMs = 0 }: MeshMachineView): read
   return [errorToBanner(new CodedError('clock.apart', { clocks }))]
 }
 
-/** No banner for a clock that is marked unreliable by configuration or because of WSL2. */
+/** Builds a banner if the machine's boot clock runs too slow or too fast, but not if it is only marked unreliable by configuration or WSL2. */
 function bootClockBanners({ nodeId: node, unreliableClock }: MeshMachineView): readonly BannerView[] {
   if (unreliableClock !== 'behind' && unreliableClock !== 'ahead') return []
   const fault = unreliableClock === 'behind' ? 'has stood still or runs slowly' : 'runs fast'
   return [{ ...errorToBanner(new CodedError('problem.clock_unreliable', { node, fault })), node }]
 }
 
-/** `node` stays unset, because the error message already names the machines concerned. */
+/** Converts an error to a banner. Leaves `node` unset, because the error message already names the affected machines. */
 export function errorToBanner(error: CodedError): BannerView {
   const { code, message, hint } = error.toShape()
   return { code, node: undefined, subject: undefined, fault: message, remedy: hint }

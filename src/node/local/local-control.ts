@@ -1,4 +1,4 @@
-/** The handlers of the core's control calls. */
+/** Handles the core (non-feature) calls of the node's local control API. */
 
 import {
   type Clock,
@@ -86,7 +86,7 @@ import {
 } from './views.ts'
 import { listNodeWarnings } from './warnings.ts'
 
-/** Ends a task when its reader disconnects. A task with a terminal or files survives if it was left open or this node is restarting. */
+/** Cancels a task when its client disconnects. A task with a terminal or files survives after `leaveOpen` or while this node restarts. */
 class TaskReaders {
   private readonly leftOpen = new Set<TaskId>()
 
@@ -131,7 +131,7 @@ const NO_FOLDERS: TaskFolders = {
 interface LocalControlInit {
   readonly devices: Pick<DeviceWatches, 'withheld' | 'renew'>
   readonly gpus: Pick<GpuManager, 'facts' | 'release'>
-  /** When a machine was last seen before this node started. */
+  /** Returns when `node` was last seen (Unix ms), according to data from before this process started. */
   readonly seenBefore: (node: NodeId) => number | undefined
   readonly node: MeshNode
   readonly registry: MemberRegistry
@@ -259,7 +259,7 @@ export class LocalControl implements CoreHandlers {
     return leaseViews(await this.init.node.client.view(VIEW_DEADLINE_MS), this.nameOf)
   }
 
-  /** Omits voters that are waiting to rejoin: they cannot vote, although the Raft configuration lists them. */
+  /** Returns the state of the Raft group, omitting voters that are waiting to rejoin. The configuration lists them, but they cannot vote. */
   private async authority(deadlineMs: number): Promise<AuthorityView> {
     const view = await this.configuredAuthority(deadlineMs)
     const barred = new Set(this.init.node.disks.barred().map((peer) => this.nameOf(peer)))
@@ -465,7 +465,7 @@ export class LocalControl implements CoreHandlers {
     stopWatching()
   }
 
-  /** Array members are detached tasks. They end with their array when its reader disconnects. */
+  /** Runs a task array and streams its members' output. The members are detached, but end with the array when the client disconnects. */
   private async runArray(request: RunRequest, report: Report<RunEvent>, signal: AbortSignal): Promise<void> {
     const { submitter } = this.init.node
     const submission = await this.admit(request, async (accepted, sent) => {

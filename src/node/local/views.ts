@@ -15,10 +15,10 @@ import type { WallClocks } from '../peers/wall-clocks.ts'
 
 type NameOf = (peer: PeerId) => NodeId | undefined
 
-/** A peer outside the roster is shown by its id. */
+/** Returns the peer's node name, or its peer id if the peer is not in the roster. */
 const named = (peer: PeerId, nameOf: NameOf): NodeId => nameOf(peer) ?? (peer as string as NodeId)
 
-/** The authority as a voter knows it from its own state. */
+/** Builds the view of the authority from this node's own Raft state. */
 export function authorityView(
   status: RaftStatus,
   appliedIndex: number,
@@ -109,7 +109,7 @@ export function leaseViews(view: AuthorityViewBody, nameOf: NameOf): readonly Le
   }))
 }
 
-/** Cores that are only held back for a waiting task do not count. */
+/** Counts the cores reserved by the node's tasks, excluding cores that are only set aside for a waiting task. */
 const reservedCoresOf = ({ reserved }: NodeRecord): number =>
   (reserved ?? []).reduce((sum, { cores, tasks }) => sum + (tasks > 0 ? cores : 0), 0)
 
@@ -213,7 +213,7 @@ function legacyNodeView(
   }
 }
 
-/** A neighbour's round-trip time and fault are shown even after its connection has closed. */
+/** Builds the view of the connection to a node. The round-trip time and fault remain visible after the connection has closed. */
 function linkView(member: MemberView, link: LinkState | undefined, losesLong: boolean): NodeView['link'] {
   const { rttMs, rttVariationMs, linkFault: fault } = member
   if (link === undefined && rttMs === undefined && fault === undefined) return undefined

@@ -1,11 +1,11 @@
-/** The warnings of a node, for `populi status` in one text, and for `populi doctor` with a code and a remedy. */
+/** A node warning. `populi status` prints `text`; `populi doctor` prints the code and the remedy separately. */
 import type { CodedError, NodeId, PeerId } from '../../base/index.ts'
 import { kindOfInterface } from '../../os/index.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 
 type Warning = Pick<CodedError, 'message' | 'hint'> & {
   readonly code: string
-  /** Whole sentences that say what to do. */
+  /** The complete warning in full sentences, including how to fix it. */
   readonly text: string
 }
 

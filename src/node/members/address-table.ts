@@ -69,7 +69,7 @@ export class AddressTable {
     return this.hints.get(peer) ?? NO_HINTS
   }
 
-  /** The addresses in a member's newest record replace its earlier ones. */
+  /** Updates a peer's addresses and hints from its latest node record, and saves the table if anything changed. */
   learn(peer: PeerId, record: NodeRecord): void {
     const before = { addresses: this.known.get(peer) ?? [], hints: this.hintsOf(peer) }
     const addresses = record.addresses?.length ? [...record.addresses] : before.addresses
@@ -94,12 +94,12 @@ export class AddressTable {
       .catch((error: unknown) => this.logger.error({ err: error }, 'the address table could not be saved'))
   }
 
-  /** Resolves when everything learnt so far is on disk. */
+  /** Resolves when all pending writes of the address table have finished. */
   saved(): Promise<void> {
     return this.saving
   }
 
-  /** If the stored table cannot be read, peers are dialled at the addresses of the roster. */
+  /** Loads a saved table. An unreadable table counts as empty, so peers are then dialled at their roster addresses. */
   private load<Row>(key: string, row: z.ZodType<Row>): [PeerId, Row][] {
     const saved = this.meta.get(key)
     if (saved === undefined) return []

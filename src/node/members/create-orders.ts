@@ -40,10 +40,7 @@ const KEY = 'orders'
 export const loadOrders = (meta: MetaStore, logger: Logger): readonly SignedOrder[] =>
   loadSavedItems(meta, KEY, signedOrderSchema, 'admin order', logger)
 
-/**
- * All orders are in one record: they are few, and change only when a person gives one. @throws CodedError
- * `store.write_failed`
- */
+/** Saves all admin orders under one store key, since they are few and change only on a user's command. @throws CodedError `store.write_failed` */
 export async function saveOrders(meta: MetaStore, orders: readonly SignedOrder[]): Promise<void> {
   await meta.put(KEY, encode([...orders]))
 }

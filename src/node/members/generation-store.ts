@@ -4,7 +4,7 @@ import type { MetaStore, NodeStores } from '../../store/index.ts'
 /** Store key of the generation: the count of this node's starts, from which its incarnations are derived. */
 const GENERATION_KEY = 'incarnation'
 
-/** If the stored generation was lost, continue from Unix time in seconds, which exceeds any count of restarts. */
+/** The generation (start counter) to use if the stored one was lost: Unix time in seconds, which exceeds any real count of restarts. */
 export const generationAfterLoss = (clock: Clock): number => Math.floor(clock.wall() / 1000)
 
 /** Increments the generation and persists it before any peer can see it. */

@@ -13,7 +13,7 @@ import {
   type OrderStatement,
 } from '../../membership/index.ts'
 
-/** The orders that this node knows. */
+/** Read access to the admin orders that this node has received. */
 interface OrdersInForce {
   readonly adminState: (subject: PeerId) => AdminState
   readonly says: (subject: PeerId, field: OrderField) => OrderStatement | undefined
@@ -26,7 +26,7 @@ export class LegacyOrderSubjects {
     this.machine = machine
   }
 
-  /** Whether the legacy node exists, or its join may not be applied here yet. `undefined` for a peer that is not a legacy node. */
+  /** True if the legacy node exists, or if its join entry has not been applied locally yet. `undefined` if `peer` is not a legacy node. */
   isThere(peer: PeerId): boolean | undefined {
     const since = parseLegacyJoinIndex(peer)
     if (since === undefined) return undefined
@@ -37,7 +37,7 @@ export class LegacyOrderSubjects {
     return this.machine.legacy.nodeOf(peer)?.nodeId
   }
 
-  /** The reason why the node with this name gets no work. */
+  /** Returns why the named node may not get new work (quarantine, retirement or maintenance), or `undefined` if it may. */
   blockerOf(nodeId: string, orders: OrdersInForce, now: UnixMs): AdminBlockReason | undefined {
     const peer = this.machine.peerOf(nodeId)
     if (peer === undefined) return undefined
@@ -45,7 +45,7 @@ export class LegacyOrderSubjects {
     if (ordered !== undefined) return ordered
     const node = this.machine.legacy.nodes.get(nodeId)
     if (node === undefined || !isInMaintenance(node, now)) return undefined
-    // Self-reported maintenance of a legacy node does not apply to a mesh machine with the same name.
+    // Ignore a legacy node's self-reported maintenance if the name belongs to a mesh machine, or if an admin order overrides it.
     const isOpen = parseLegacyJoinIndex(peer) === undefined || orders.says(peer, 'maintenance') !== undefined
     return isOpen ? undefined : 'maintenance'
   }

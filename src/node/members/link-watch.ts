@@ -11,9 +11,7 @@ import type { EventSink } from '../events/node-events.ts'
 import type { Transport } from '../transport/ports.ts'
 
 export interface LinkState extends LinkFacts {
-  /**
-   * The best path that the connection has had since this process started; `undefined` when the current one is as good.
-   */
+  /** The best network path to the peer since this process started. Set only if the current path is worse. */
   readonly downgradedFrom: LinkPath | undefined
 }
 
@@ -31,7 +29,7 @@ interface LinkWatchInit {
 
 export class LinkWatch {
   private readonly init: LinkWatchInit
-  /** Holds only admitted peers, so the roster bounds its size. */
+  /** The latest and the best network path of each peer. Holds only admitted peers, so the roster bounds its size. */
   private readonly paths = new Map<PeerId, Paths>()
   private neighbours: ReadonlySet<PeerId> = new Set()
 
@@ -43,7 +41,7 @@ export class LinkWatch {
     })
   }
 
-  /** Only neighbours get link up and down events, because connections to other peers open and close on demand. */
+  /** Sets the peers for which link up/down events are recorded. Connections to other peers open and close on demand, so they get no such events. */
   setNeighbours(peers: readonly PeerId[]): void {
     this.neighbours = new Set(peers)
   }

@@ -29,7 +29,7 @@ import type { Expulsion } from '../../membership/index.ts'
 /** The facts that a credential states about its holder. */
 export interface CredentialFacts {
   readonly role: Role
-  /** If a peer has two credentials, the one with the later value wins. */
+  /** When the credential becomes valid. If a peer has two credentials, the one with the later time wins. */
   readonly notBeforeUnixMs?: number
   /** When the credential, and with it the membership, expires. */
   readonly notAfterUnixMs?: number
@@ -61,7 +61,7 @@ export class MemberRegistry {
   private readonly conflicts = new Set<PeerId>()
   private readonly listeners: ((added: readonly RosterEntry[]) => void)[] = []
   private readonly goneListeners: ((gone: readonly PeerId[]) => void)[] = []
-  /** See `StoredRosterEntry`. */
+  /** Maps each unconfirmed peer to the peer that reported it (see `StoredRosterEntry.toldBy`). */
   private readonly toldBy = new Map<PeerId, PeerId>()
   private out: ReadonlySet<PeerId> = new Set()
   private expulsions: readonly Expulsion[] = []
@@ -109,7 +109,7 @@ export class MemberRegistry {
     return this.everyone().filter(({ peer }) => !this.isGone(peer))
   }
 
-  /** Includes expelled machines. */
+  /** Returns all roster entries, including expelled and expired machines, which `list` omits. */
   everyone(): readonly RosterEntry[] {
     return [...this.entries.values()]
   }
@@ -155,11 +155,11 @@ export class MemberRegistry {
   }
 
   /**
-   * Adds the entries that are new and valid. An invalid one is logged and left out, whichever peer sent it.
-   * @param toldBy the member that sent them; `undefined`: they come from the replicated state or from an enrolment.
+   * Adds the entries that are new and valid. Invalid ones are logged and skipped.
+   * @param toldBy the peer that sent the entries, or `undefined` if they come from the replicated state or an enrolment.
    */
   add(candidates: readonly RosterEntry[], toldBy?: PeerId): void {
-    // A message from a machine that was just expelled may still be in flight.
+    // Accept entries only from current admins. A message from a machine that was just expelled may still arrive.
     if (toldBy !== undefined && !(this.isAdmitted(toldBy) && this.isAdmin(toldBy))) return
     const added: RosterEntry[] = []
     for (const entry of candidates) {
@@ -229,12 +229,12 @@ export class MemberRegistry {
     return this.out.has(peer) || this.ended.has(peer)
   }
 
-  /** Whether an unconfirmed entry is acceptable. An unknown issuer passes, because a new machine may not know all admins yet. */
+  /** Whether to accept an entry that only a peer has reported. An unknown issuer is accepted, since a new machine may not know all admins yet. */
   private acceptsUnconfirmed({ issuer }: CredentialFacts): boolean {
     return issuer === undefined ? this.hasRootKey : (this.roleOf(issuer) ?? 'admin') === 'admin'
   }
 
-  /** @param work changes who belongs to the mesh. */
+  /** Applies a membership change, drops entries that are no longer trusted and notifies the listeners. @param work makes the change. */
   private change(work: () => void): void {
     const before = this.list().map(({ peer }) => peer)
     work()
@@ -343,7 +343,7 @@ function outlastsReporter(peer: PeerId, reporters: Reporters, expulsions: readon
   return chains.every((chain) => chain.has(reporter)) && chains.some((chain) => chain.has(peer))
 }
 
-/** The machine and its transitive reporters. */
+/** Returns `peer`, the peer that reported it, the peer that reported that reporter, and so on. */
 function chainOf(peer: PeerId, reporters: Reporters): ReadonlySet<PeerId> {
   const chain = new Set([peer])
   for (const link of chain) chain.add(reporters.get(link) ?? link)

@@ -39,10 +39,10 @@ interface MemberSearchInit {
 }
 
 export class PeerAddressDiscovery {
-  /** The last answer of Tailscale. */
+  /** The latest result of querying Tailscale for its machines. */
   tailnet: Tailnet | undefined
   private readonly init: MemberSearchInit
-  /** Where each member has last answered on the local network. */
+  /** The address at which multicast DNS last found each peer. */
   private readonly found = new Map<PeerId, string>()
   private answering: { readonly places: string; readonly stop: Promise<() => void> } | undefined
   private last = { atMs: Number.NEGATIVE_INFINITY, cause: '' }
@@ -88,7 +88,7 @@ export class PeerAddressDiscovery {
       .map(({ host, port }) => tcpAddress(host, port === undefined ? this.portOf(peer) : Number(port)))
   }
 
-  /** The machines of the tailnet that may be this member. */
+  /** Returns the Tailscale machines that match the peer by address or name. */
   machinesOf(peer: PeerId): readonly TailnetMachine[] {
     const { addresses, registry } = this.init
     const name = registry.nodeIdOf(peer)
@@ -112,10 +112,10 @@ export class PeerAddressDiscovery {
     if (before !== undefined || this.tailnet !== undefined) onChanged()
   }
 
-  /** The port on which the member has last listened. */
+  /** The peer's last known listening port, or the default port. */
   portOf(peer: PeerId): number {
     const endpoints = this.init.addresses.newestOf(peer).flatMap((address) => parseTcpEndpoint(address) ?? [])
-    // Take the last address: announced ones come first, and may have a router's port.
+    // Use the last address in the list. Explicitly announced addresses come first and may carry a router's port instead of the peer's.
     return endpoints.at(-1)?.port ?? SETTINGS.peerPort.default
   }
 
@@ -169,7 +169,7 @@ export class PeerAddressDiscovery {
     stop()
   }
 
-  /** Hashed with the scope id, so only nodes of this mesh can compute the name. A service label has at most 15 characters. */
+  /** Derives an mDNS label by hashing `what` with the scope id, so only this mesh can compute it. Service labels have at most 15 characters. */
   private nameOf(what: string): string {
     return hash('sha256', `populi/member-search ${this.init.identity.scopeId} ${what}`).slice(0, 15)
   }
@@ -191,7 +191,7 @@ const localAddresses = (): ReadonlyMap<string, string> =>
 
 interface KnownMember {
   readonly name: NodeId
-  /** Empty when it is not known. */
+  /** The machine's host name, or an empty string if unknown. */
   readonly hostname: string
   /** The hosts of all addresses that the node has announced. */
   readonly hosts: readonly (string | undefined)[]
@@ -208,7 +208,7 @@ export function matchTailnetMachines(
     [hostName, dnsName].some((name) => name !== '' && names.includes(nodeIdOfHost(name))),
   )
   const own = namesakes.filter(({ userId }) => userId === self?.userId)
-  // If the address matches are offline, try names too: a new Tailscale login changes the address and leaves a stale entry.
+  // If no machine matched by address is online, also match by name. A new Tailscale login changes the address and leaves a stale entry.
   const best = told.some(({ isOnline }) => isOnline) ? told : [...told, ...(own.length > 0 ? own : namesakes)]
   return [...new Set(best)]
     .toSorted((one, other) => Number(other.isOnline) - Number(one.isOnline))

@@ -42,7 +42,7 @@ import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import type { LinkWatch } from './link-watch.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
-/** How soon a change of this node's own record is noticed, for instance of its running tasks or its addresses. */
+/** How often to check this node's own record for changes, such as its running tasks or addresses. */
 const RECORD_POLL_MS = 1000
 /** Caps the timer delay to avoid overflow. In practice something is always due sooner. */
 const POLL_MS_MAX = 60_000
@@ -54,9 +54,9 @@ interface MembershipDriverInit {
   readonly scheduler: Scheduler
   readonly random: Random
   readonly logger: Logger
-  /** The generation of this run: persisted, and higher than that of every earlier run. */
+  /** This node's generation: a persisted counter that increases with every start. */
   readonly life: number
-  /** Resolves when the generation is on disk. */
+  /** Persists a new generation number and resolves once it is on disk. */
   readonly keepGeneration: (generation: number) => Promise<void>
   readonly options: MembershipOptions
   readonly farOptions?: MembershipOptions
@@ -65,7 +65,7 @@ interface MembershipDriverInit {
   readonly signer: RecordSigner
   readonly links: LinkWatch
   readonly ownRecord: () => NodeRecord
-  /** Called with the new record of another member, which may name better addresses than the known ones. */
+  /** Called when another node's record changes. The record may contain newer addresses. */
   readonly onRecord: (peer: PeerId, record: NodeRecord) => void
   /** Receives admin orders, which share the gossip topic but bypass the membership core. */
   readonly onOrders: (from: PeerId, message: OrdersGossip) => void
@@ -228,7 +228,7 @@ export class MembershipDriver {
     this.drain()
   }
 
-  /** Guards against re-entry, because an effect can trigger another decision. */
+  /** Executes the queued effects in order. Nested calls return at once, because an effect can cause more effects to be queued. */
   private drain(): void {
     if (this.isDraining) return
     this.isDraining = true
@@ -308,7 +308,7 @@ export class MembershipDriver {
     })
   }
 
-  /** A message that cannot be sent is like a lost probe: the core notices that no answer came. */
+  /** Sends a membership message, ignoring failures. The core treats an unsent message like a lost probe and times out. */
   private send({ peer, message, patienceMs: timeoutMs }: Extract<MembershipEffect, { type: 'send' }>): void {
     const { transport } = this.init
     const bytes = encodeStreamMessage(message)
@@ -317,10 +317,7 @@ export class MembershipDriver {
       this.outbox.hold(peer, bytes, timeoutMs)
   }
 
-  /**
-   * Persists the generation that the core chose after finding that the mesh knows a higher one than the disk. All other effects wait for
-   * the write, so that no generation is ever reused.
-   */
+  /** Persists a new generation, chosen because peers remember a higher one than the disk. Other effects wait, so no generation is ever reused. */
   private async takeGeneration(generation: number): Promise<void> {
     this.init.logger.warn(
       { life: generation },

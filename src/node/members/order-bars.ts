@@ -14,7 +14,7 @@ const CODES = {
   maintenance: 'lease.holder_in_maintenance',
 } as const satisfies Record<AdminBlockReason, ErrorCode>
 
-/** The admin order for which the authority refused a lease; `undefined` for other refusals. */
+/** Maps the error code of a refused lease to the admin order that caused it. Returns `undefined` for other errors. */
 export function blockerOfRefusal(code: ErrorCode): AdminBlockReason | undefined {
   return (['quarantined', 'retired', 'maintenance'] as const).find((blocker) => CODES[blocker] === code)
 }
@@ -42,7 +42,7 @@ export function refuseBarredHolder(from: PeerId, command: ClientCommand, orders:
       return refuse(orders.nameOf(from), findNewWorkBlocker(orders.adminState(from)))
     case 'lease.renew':
       return refuse(orders.nameOf(from), findRunningWorkBlocker(orders.adminState(from), orders.now))
-    // The legacy HTTP contract has no drain: a node in maintenance cannot renew either.
+    // The legacy HTTP API has no draining, so maintenance blocks renewals as well as new grants.
     case 'exec.grant':
     case 'exec.renew':
     case 'mail.claim':

@@ -18,7 +18,7 @@ import { ROLE_TABLE, type Roles } from '../roles/role-table.ts'
 import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
-/** Signs as this node, and checks the signatures of all nodes. It is passed in, because a simulation has no keys. */
+/** Signs this node's admin orders and verifies those of any node. Injected, because simulations have no real keys. */
 export interface OrderKeys {
   sign(statement: Uint8Array): Uint8Array
   verify(issuer: PeerId, statement: Uint8Array, signature: Uint8Array): boolean
@@ -63,7 +63,7 @@ export function rolesForOrder({
   return ROLE_TABLE.order[issuer === subject ? (`own ${field}` as const) : field]
 }
 
-/** `undefined` when the order cannot be read: it is damaged, or a version with other kinds of orders wrote it. */
+/** Decodes an admin order. Returns `undefined` if it is corrupt or of a kind that this version does not know. */
 export function tryReadOrder(signed: SignedOrder): Order | undefined {
   try {
     return decodeAdminOrder(signed)

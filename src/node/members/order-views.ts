@@ -6,10 +6,7 @@ import type { NodeOrdersView } from '../control/views/node-view.ts'
 import type { OrderRequest, OrderView } from '../control/views/order-view.ts'
 import type { NewOrder } from './new-order.ts'
 
-/**
- * The fields in which a node's record reports the orders that it follows. Legacy clients know no retired nodes, so these appear as
- * quarantined.
- */
+/** Builds the node record fields that report the admin state. A retired node appears as quarantined, since legacy clients have no retired state. */
 export function buildAdminStateFields({
   isQuarantined,
   isRetired,

@@ -52,9 +52,9 @@ import {
 } from './order-judge.ts'
 import { OrdersExchange } from './orders-exchange.ts'
 
-/** The reconciliation interval, which bounds the delay of an order that gossip and direct delivery missed. About as long as a user waits before checking again. */
+/** How often orders are reconciled with a random peer. Bounds the delay of a missed order to about as long as a user waits before checking again. */
 const COMPARE_EVERY_MS = 30_000
-/** The maximum relay jitter: long enough for the first relay to suppress most others, and well below the 5 s that an order may take. */
+/** The maximum random delay before relaying an order. Lets the first relay suppress most others, and stays well below the 5 s delivery limit. */
 const RELAY_SPREAD_MS = 500
 /**
  * Each kind of refusal is logged at most once a second, with a count, so that a peer that keeps sending invalid orders
@@ -62,7 +62,7 @@ const RELAY_SPREAD_MS = 500
  */
 const AUDIT_EVERY_MS = 1000
 
-/** An `Objection`, or: the order is unreadable, a newer order supersedes it, or the order table is full. */
+/** Why an order was refused: it is invalid, unreadable (`malformed`) or superseded (`older`), or the order table is `full`. */
 type Refusal = InvalidOrderReason | 'malformed' | 'older' | 'full'
 
 export interface OrdersDriverInit extends OrderValidationContext {
@@ -183,7 +183,7 @@ export class OrdersDriver {
   /** Whether the machine is expelled or its membership has expired. */
   readonly isOut = (peer: PeerId): boolean => this.registry.isOut(peer) || this.init.roster.hasEnded(peer)
 
-  /** Whether the machine has expelled itself. */
+  /** Whether the machine left the mesh voluntarily, which is recorded as expelling itself. */
   hasLeft(peer: PeerId): boolean {
     return this.expulsions().some(({ issuer, subject }) => issuer === peer && subject === peer)
   }
@@ -269,7 +269,7 @@ export class OrdersDriver {
     return this.saving
   }
 
-  /** @returns the orders that were new. */
+  /** Validates and stores orders received from a peer. @returns the orders that were new. */
   private take(from: PeerId, orders: readonly SignedOrder[]): readonly Order[] {
     const updates: Order[] = []
     for (const signed of orders) {
@@ -279,7 +279,7 @@ export class OrdersDriver {
       if (outcome !== undefined) updates.push(outcome)
     }
     if (updates.some(({ says }) => says.field === 'expel')) this.expel()
-    // If the disk fails, `fatal` has already been called.
+    // The rejection can be ignored, because `save` reports a disk failure through `fatal`.
     if (updates.length > 0) this.save().catch(() => undefined)
     return updates
   }
@@ -287,7 +287,7 @@ export class OrdersDriver {
   /** Applies expulsions to the roster. This node stays in its own roster even after it has left. */
   private expel(): void {
     const { roster, transport } = this.init
-    // The roster may drop unconfirmed machines, which voids the expulsions that they issued. So repeat until nothing changes.
+    // Repeat until stable: an expulsion can drop unconfirmed machines from the roster, which voids the expulsions that they issued.
     do {
       const out = [...this.registry.out].filter((peer) => peer !== transport.self)
       roster.expel(new Set(out), this.registry.expulsions())
@@ -382,7 +382,7 @@ export class OrdersDriver {
     }
   }
 
-  /** One write at a time; orders that arrive during a write go into the next write. Resolves when the current orders are on disk. */
+  /** Writes the current orders to disk. Writes run one at a time, and calls made during a write share the next one. */
   private save(): Promise<void> {
     if (this.nextSave !== undefined) return this.nextSave
     const write = (): Promise<void> => {

@@ -59,7 +59,7 @@ export class BootClockMonitor {
     return config.leaseClock === 'reliable' ? undefined : config.leaseClock
   }
 
-  /** Only admins serve as clock references, so that a less privileged machine cannot stop this node from getting tasks. */
+  /** Whether to use the peer as a clock reference. Only admins qualify, so a less privileged machine cannot stop this node from getting tasks. */
   private readonly isWitness = (peer: PeerId): boolean => {
     const { transport, registry } = this.init
     const { record } = this.node.membership.member(peer) ?? {}

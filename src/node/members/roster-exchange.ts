@@ -14,18 +14,15 @@ import type { Transport } from '../transport/ports.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
 const TIMEOUT_MS = 5000
-/** Entries in one message. Each has about 1 KiB, so this is far below the frame limit. */
+/** The maximum number of roster entries per message. At about 1 KiB each, this is far below the frame limit. */
 const ENTRIES_MAX = 200
 
 const idsSchema = z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.rosterMax)
 const requestSchema = z.object({
   known: idsSchema,
-  /**
-   * The node ids of `known`, in the same order. Version 0.1 does not send them, and accepts no other node id for a peer
-   * that it knows.
-   */
+  /** The node id of each peer in `known`, for detecting renames. Version 0.1 omits this field and does not accept renames. */
   nodeIds: idsSchema.optional(),
-  /** Also requests unconfirmed entries (see `toldBy`). A restore searches for those machines, but does not admit them. */
+  /** Also return unconfirmed entries (see `toldBy`). Used by a restore, which looks for those machines without admitting them. */
   withTold: z.boolean().optional(),
 })
 const entriesSchema = z.object({

@@ -14,7 +14,7 @@ const keptSchema = rosterEntrySchema.extend({
     .optional(),
 })
 
-/** The last known roster: the machines to admit and to dial before any other node can be asked. */
+/** Loads the saved roster, so that a starting node knows which machines to accept and dial before it has reached any peer. */
 export const loadRoster = (meta: MetaStore, logger: Logger): readonly StoredRosterEntry[] =>
   loadSavedItems(meta, KEY, keptSchema, 'roster entry', logger)
 

@@ -23,7 +23,7 @@ export class TraitTable {
   private readonly meta: MetaStore
   private readonly roster: MemberRegistry
   private readonly logger: Logger
-  /** At most one for each entry of the roster. */
+  /** Traits by peer id. The roster bounds the size of this map. */
   private readonly known: Map<string, z.output<typeof savedSchema>>
 
   constructor(meta: MetaStore, roster: MemberRegistry, logger: Logger) {
@@ -53,7 +53,7 @@ export class TraitTable {
       )
   }
 
-  /** `undefined` for a machine that this node has never heard of. */
+  /** The machine's last known GPU kinds, or `undefined` if this node has never received its record. */
   gpuKindsOf(peer: PeerId): readonly GpuKind[] | undefined {
     return this.known.get(peer)?.gpuKinds
   }

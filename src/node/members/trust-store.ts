@@ -8,7 +8,7 @@ const KEY = 'trusted-submitters'
 
 const peerSchema = z.string().transform((text): PeerId => peerId(text))
 
-/** Returns `undefined` for a data directory written by a version that did not sandbox tasks. */
+/** Loads the submitters whose tasks run without a sandbox. Returns `undefined` if the data directory predates sandboxing. */
 export const loadTrustedSubmitters = (meta: MetaStore, logger: Logger): readonly PeerId[] | undefined =>
   meta.get(KEY) && loadSavedItems(meta, KEY, peerSchema, 'trusted submitter', logger)
 

@@ -18,7 +18,7 @@ export function dispatchAuthorityEvent(
   registry: MemberRegistry,
   { authority: { machine }, orders, submitter, worker }: Parts,
 ): void {
-  /** Leases that began and ended in entries covered by a snapshot caused no event here. */
+  /** Reports ended leases to the submitter. Needed because log entries that arrive inside a snapshot emit no `lease-ended` events. */
   const reportMissing = (upTo: number): void =>
     submitter.leasesMissing((id) => id <= upTo && machine.lease(id) === undefined)
   switch (event.type) {
@@ -40,7 +40,7 @@ export function dispatchAuthorityEvent(
       orders.forgetGone()
       return
     case 'state-installed':
-      // After a takeover, a missing lease may still be in use until the wait is over.
+      // Do not report missing leases during the wait after a takeover, because their holders may still be using them.
       if (machine.takeoverWait === undefined) reportMissing(event.appliedIndex)
       orders.forgetGone()
       return

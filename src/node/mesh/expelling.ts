@@ -109,7 +109,7 @@ export class ExpulsionCommands {
     }
   }
 
-  /** Includes machines that are expelled already, because the command may have to be repeated. */
+  /** Resolves names or peer ids to peers. Also finds machines that are already expelled, because the command may have to be repeated. */
   private find(names: readonly string[]): readonly PeerId[] {
     const all = this.init.registry.everyone()
     const found = names.map((name) => {
@@ -157,7 +157,7 @@ export class ExpulsionCommands {
       .slice(0, NEWCOMERS_MAX)
   }
 
-  /** Expelled machines that expelling `subjects` would readmit. */
+  /** Lists the machines that would be readmitted, because expelling `subjects` voids the expulsions that they issued. */
   private returning(subjects: readonly PeerId[]): readonly NodeId[] {
     const { node, identity } = this.init
     const self = identity.peerId
@@ -206,8 +206,8 @@ export class ExpulsionCommands {
   }
 
   /**
-   * Whether the other nodes accept the expulsion. They ignore this machine if it was itself expelled, possibly without knowing. The owner
-   * must then repeat the command on a machine that they trust.
+   * Checks whether other nodes accept the expulsion. They ignore this machine if it was itself expelled, which it may not know.
+   * `repeatOn` then names an admin on which to repeat the command.
    */
   private reach(
     subjects: readonly PeerId[],
@@ -254,7 +254,7 @@ export class ExpulsionCommands {
   private async handVoteOver(self: PeerId): Promise<void> {
     const { node, scheduler, clock } = this.init
     const before = this.voters()
-    // Retire first: a retired voter is replaced at once, and still counts toward the quorum that its replacement needs.
+    // Retire this node before leaving. The leader replaces a retired voter at once, and its vote still counts toward the quorum for that change.
     await node.orders.give({ subject: self, field: 'retire', on: true, reason: undefined })
     const canAdmit = (peer: PeerId): boolean => before.includes(peer) || node.rootKeys.canAdmit(peer)
     const isReplaced = (): boolean => !this.voters().includes(self) && this.voters().some(canAdmit)

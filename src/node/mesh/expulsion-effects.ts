@@ -51,7 +51,7 @@ export function followExpulsions(
   registry.onGone((gone) => {
     gone.forEach(part)
     duties.heard()
-    // Restore entries of the replicated state that were dropped because an expelled machine had last reported them.
+    // Re-add the replicated roster: valid entries may have been dropped because the expelled machine was the last to report them.
     registry.add(machine.roster())
   })
   registry.add(machine.roster())

@@ -17,18 +17,18 @@ import type { TaskSecrets } from '../submitter/task-secrets.ts'
 import type { Executor, PrestartHook, TaskFiles } from '../worker/worker-context.ts'
 
 export interface Hooks {
-  /** The core has started and takes work. The façade does not listen yet. */
+  /** Called once the core has started and accepts work, before the HTTP façade listens. */
   readonly start?: () => void | Promise<void>
-  /** The node listens on its ports. */
+  /** Called once the node is listening on its ports. */
   readonly ready?: () => void | Promise<void>
-  /** Worker and submitter have read their journals. */
+  /** Called at startup, after the worker and the submitter have loaded their journals. */
   readonly onWorkStart?: () => void
-  /** The node stops, and is about to end its tasks. Called in reverse order. */
+  /** Called at shutdown, just before the node ends its tasks. Features are called in reverse order. */
   readonly onWorkStop?: () => void
-  /** Remote work was switched off, including for running tasks. */
+  /** Called when remote execution is switched off, including for tasks that are already running. */
   readonly onRemoteWorkEnded?: () => void
 
-  /** The Raft role, leader or log progress may have changed. */
+  /** Called when the Raft role, leader or log progress may have changed. `leads` is true if this node is the active leader. */
   readonly onAuthorityChanged?: (leads: boolean) => void
   readonly onAuthorityEvent?: (event: AuthorityEvent) => void
   /** Called regularly while this node leads. */
@@ -38,7 +38,7 @@ export interface Hooks {
 
   /** Fields that the feature adds to this node's record. */
   readonly recordFields?: () => Partial<NodeRecord>
-  /** Sentences for `populi status`. */
+  /** Returns warning messages to show in `populi status`. */
   readonly warnings?: () => readonly string[]
   readonly problems?: () => readonly BannerView[]
   /** Risks that are not faults, for `populi doctor`. */
@@ -54,7 +54,7 @@ export interface Hooks {
   /** Whether this node runs the schedules that `author` created. */
   readonly runsSchedulesOf?: (author: PeerId) => boolean
 
-  /** Checks or changes a request of `run` or `submit`. A dry run and a keeper call it again. @throws CodedError */
+  /** Validates or rewrites a `run` or `submit` request. Also runs for a dry run, and again on a machine that takes over the task. @throws CodedError */
   readonly admit?: (request: RunRequest) => RunRequest
   readonly filter?: PlacementFilter
   readonly prestart?: PrestartHook
@@ -63,7 +63,7 @@ export interface Hooks {
   readonly answerForTask?: (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
   /** Tasks that were submitted here and handed over to another machine. */
   readonly handedTasks?: () => readonly TaskView[]
-  /** The journal is about to drop these ended tasks. */
+  /** Called just before these finished tasks are removed from the journal. */
   readonly onTasksForgotten?: (records: readonly TaskRecord[]) => void
 
   // Each of the following hooks may be provided by at most one feature.
@@ -80,7 +80,7 @@ export interface Hooks {
   readonly secrets?: TaskSecrets
   readonly rankCommand?: SubmitterContext['rankCommand']
   readonly sleepers?: WakeableMachines
-  /** While `isCut` is set, the node neither listens nor connects. */
+  /** Lets a feature take this machine offline: while `isCut` is true, the node neither listens nor dials. */
   readonly absence?: { readonly isCut: boolean; warnings(): readonly CodedError[] }
 }
 
@@ -90,7 +90,7 @@ export interface GuestRules {
   refusal(submitter: PeerId): Reason | undefined
   /** Returns `spec` with the confinement that its submitter requires. @throws CodedError `guest.*` */
   confine(record: OfferRecord, spec: ExecutionSpec): ExecutionSpec
-  /** The machines whose tasks are confined here. */
+  /** Lists the guests: the submitters whose tasks are sandboxed on this machine. */
   list(): readonly PeerId[]
   /** Whether a connection on loopback may come from the task of a guest. Never rejects. */
   mayBeGuest(socket: Socket): Promise<boolean>

@@ -119,7 +119,7 @@ export interface MeshNodeInit {
   readonly savedLog: SavedLog
   readonly savedState: SavedState
   readonly transport: Transport
-  /** Absent in a simulation. */
+  /** Raw byte streams to other nodes. Absent in a simulation. */
   readonly streams?: ByteStreams
   /** Finds a TCP port for a command. Absent in a simulation. */
   readonly freePort?: () => Promise<number>
@@ -127,14 +127,14 @@ export interface MeshNodeInit {
   readonly images?: ContainerImages
   readonly survivors?: WorkerContext['survivors']
   readonly loginPath?: WorkerContext['loginPath']
-  /** Absent in a simulation, which enforces no limits. */
+  /** The reasons why this machine cannot enforce resource limits. Absent in a simulation, which enforces none. */
   readonly limitBlockers?: readonly LimitBlocker[]
-  /** Absent when no program embeds the node. */
+  /** Runs function tasks. Set only when the node is embedded in a program as a library. */
   readonly functions?: FunctionExecutor
   readonly volumes?: ContainerVolumes
-  /** Absent for a machine without GPUs. */
+  /** Assigns GPUs to tasks. Absent on a machine without GPUs. */
   readonly devices?: TaskDevices
-  /** Absent where nothing can be reserved, as in most simulations. */
+  /** Measures the machine's resources for reservations. Absent if nothing can be reserved, as in most simulations. */
   readonly machine?: MachineMeter | undefined
   /** Features add their hooks after the node is constructed. */
   readonly hooks: HookSet
@@ -144,22 +144,22 @@ export interface MeshNodeInit {
   readonly taskIds: TaskIdGenerator
   /** Overrides the defaults, so that a simulation can compact the log after a few entries. */
   readonly raftOptions?: Partial<RaftOptions>
-  /** Replaces the features of this version, so that tests can simulate other versions. */
+  /** Overrides the protocol features that this node supports, so that tests can simulate other versions. */
   readonly features?: LogFeatures
   readonly logger: Logger
   readonly events: EventSink
-  /** Absent in a simulation. */
+  /** The audit log. Absent in a simulation. */
   readonly audit?: Pick<Audit, 'record'>
-  /** The generation of this run: persisted, and higher than that of every earlier run. */
+  /** This node's generation: a persisted counter that increases with every start. */
   readonly life: number
-  /** Persists a higher generation. */
+  /** Persists a new, higher value of the generation (`life`). */
   readonly keepGeneration: (generation: number) => Promise<void>
   readonly recordSigner: RecordSigner
   readonly registry: MemberRegistry
-  /** Absent in a simulation. */
+  /** The last known labels, fleet role and GPU kinds of each machine. Absent in a simulation. */
   readonly traits?: TraitTable
   readonly ownRecord: (runningTasks: number) => NodeRecord
-  /** Replaces the identity's key, because a simulation has no keys. */
+  /** Overrides how admin orders are signed and verified. For simulations, which have no real keys. */
   readonly orderKeys?: OrderKeys
   /** Persists the root key, or deletes it when passed `undefined`. */
   readonly keepRootKey: (rootKey: SigningKey | undefined) => Promise<void>
@@ -310,7 +310,7 @@ export class MeshNode {
   /** Stops tasks first, while leases can still be released and results sent. */
   async stop(timeout: Promise<void>, keepsTasks = false): Promise<void> {
     this.stopping = true
-    // This comes first, because the features that collect a command's results stop next.
+    // Suspend the worker before `onWorkStop`, which stops the features that collect a command's results.
     if (keepsTasks) this.worker.suspend()
     for (const tell of this.hooks.all('onWorkStop').toReversed()) tell()
     this.restarting.stop()
@@ -397,7 +397,7 @@ export class MeshNode {
     this.events.authorityEvent(event)
     dispatchAuthorityEvent(event, this.init.registry, this)
     for (const tell of this.hooks.all('onAuthorityEvent')) tell(event)
-    // Another node may have free capacity now.
+    // An ended lease may have freed capacity, so retry placing the queued tasks.
     if (event.type === 'lease-ended') this.queue.changed()
   }
 
@@ -592,7 +592,7 @@ function guardedInit(given: MeshNodeInit): { readonly init: MeshNodeInit; readon
   return { init: { ...given, transport: guarded }, rights }
 }
 
-/** @param node only partly constructed at this point. */
+/** Creates the driver that manages Raft voters and learners. @param node still under construction, so some fields are unset. */
 function createAutopilot(
   { clock, logger, config, identity, registry }: MeshNodeInit,
   node: MeshNode,
@@ -615,7 +615,7 @@ function createAutopilot(
       deadVoterDelayMs: deadVoterMs,
       shrinkDelayMs: shrinkVotersMs,
     },
-    // A peer without a record, such as a client of the authority, cannot replicate the log.
+    // A peer without a node record, such as a mere client of the authority, cannot replicate the log and counts as disconnected.
     isConnected: (peer) => node.membership.isThere(peer) && node.features.canReadState(peer),
     wishOf,
     kindOf: (peer) =>

@@ -44,7 +44,7 @@ function pipeInBatches(from: Duplex, to: Duplex): void {
   from.resume()
 }
 
-/** An unhandled `error` event would crash the process. The `close` event that follows it is handled instead. */
+/** Ignores a stream's `error` events, which would otherwise crash the process. Callers handle the `close` event that follows. */
 export const ignoreStreamErrors = (end: Duplex): Duplex => end.on('error', () => undefined)
 
 /** Aborts a connection with a TCP reset, so that the other side does not mistake truncated data for a normal end. */

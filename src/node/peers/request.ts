@@ -5,7 +5,7 @@ import { CodedError, decode, encode, LIMITS } from '../../base/index.ts'
 import type { Roles } from '../roles/role-table.ts'
 import { fromJson, toJson } from '../transport/json.ts'
 
-/** The encoding of a request or an answer. A plain schema in its place means CBOR. */
+/** A codec for the body of a request or response. A request may declare a zod schema instead, which is then encoded as CBOR. */
 interface Body<Sent, Received = Sent> {
   encode(value: Sent): Uint8Array
   /** @throws CodedError `wire.malformed` */
@@ -19,10 +19,10 @@ export const EMPTY_BODY: Body<void> = { encode: () => new Uint8Array(), decode: 
 export const NO_FIELDS = z.object({})
 
 const errorText = z.string().max(LIMITS.errorTextBytesMax)
-/** A `CodedError` of another node. */
+/** The wire format of a `CodedError` sent by another node. */
 export const peerErrorSchema = z.object({ code: z.string().max(64), message: errorText, hint: errorText })
 
-/** For bodies that contain views, whose schemas read JSON. */
+/** Creates a codec that uses JSON instead of CBOR. Needed for bodies that contain views, whose schemas expect JSON. */
 export const jsonBodyCodec = <Value>(
   schema: z.ZodType<Value>,
   bytesMax = Number.POSITIVE_INFINITY,
@@ -35,7 +35,7 @@ export const jsonBodyCodec = <Value>(
 })
 
 export interface PeerRequest<Asked, Received, Given, Answer> {
-  /** The method on the wire. */
+  /** The RPC method name that is sent to the peer. */
   readonly name: string
   /** The roles that may send the request. Both nodes enforce this. */
   readonly roles: Roles

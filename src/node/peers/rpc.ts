@@ -57,9 +57,9 @@ export class Rpc {
   private readonly pending = new Map<number, Pending>()
   private readonly serving = new Map<PeerId, number>()
   private nextId = 1
-  /** Requests of other nodes wait for this promise. */
+  /** If set, incoming requests from other nodes are held until this promise resolves. */
   gate: Promise<void> | undefined
-  /** The name of a machine in errors. */
+  /** Returns a peer's name for use in error messages. */
   nameOf: (peer: PeerId) => string = String
   /** Writes the audit log entry of a request that declares `audit`. */
   audit: ((change: { who: string; action: string; subject: string }) => void) | undefined
@@ -110,7 +110,7 @@ export class Rpc {
       answer = await this.send(peer, request, body, timeoutMs)
     } catch (thrown) {
       if (request.isIdempotent !== true || toCodedError(thrown).code !== 'net.disconnected') throw thrown
-      // The retry fails at once unless the two nodes have switched to another network path.
+      // Retry once, in case the nodes have switched to another network path. If they have not, the retry fails immediately.
       answer = await this.send(peer, request, body, timeoutMs).catch((again: unknown) => {
         throw toCodedError(again).code === 'net.peer_unreachable' ? thrown : again
       })

@@ -14,7 +14,7 @@ export const STREAM_STATUS = { connected: 0, nothingListens: 1, unknown: 2, tooM
 export interface StreamKind {
   readonly name: string
   readonly roles: Roles
-  /** `STREAM_HEADER_CHARS` characters. The kind without a header is the fallback for unmatched streams. */
+  /** The prefix that identifies this kind of stream, `STREAM_HEADER_CHARS` long. `undefined` makes this kind the fallback for unmatched streams. */
   readonly header: string | undefined
 }
 

@@ -13,9 +13,9 @@ import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import type { Rpc } from './rpc.ts'
 import { READ_CLOCK } from './worker-clocks.ts'
 
-/** A clock that was changed is noticed within this time. */
+/** How often to sample each peer's clock, which bounds how long a clock change goes unnoticed. */
 const ASK_EVERY_MS = 5 * 60_000
-/** The second sample is taken early, because detecting a wrong clock rate needs two. */
+/** The delay from startup to the second clock sample. It is short because detecting a wrong clock rate takes two samples. */
 const ASK_AGAIN_MS = 60_000
 const TIMEOUT_MS = 10_000
 /** Smaller skews are ignored: unsynchronised clocks drift by seconds, and the round trip adds error. */
@@ -66,7 +66,7 @@ export class WallClocks {
     return Math.abs(aheadMs) < APART_MS_MIN ? 0 : aheadMs
   }
 
-  /** The time on this machine's clock when the peer's clock shows `time`. */
+  /** Converts a timestamp from the peer's wall clock to this machine's wall clock. */
   readonly here = (peer: PeerId, time: UnixMs): UnixMs => unixMs(time - this.aheadMs(peer))
 
   /** The time on the peer's clock now. */

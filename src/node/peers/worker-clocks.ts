@@ -15,17 +15,17 @@ export const READ_CLOCK = peerRequest('worker.clock', {
   roles: ALL,
   isIdempotent: true,
   input: EMPTY_BODY,
-  // Version 0.1 sends no `wallMs`, which `wall-clocks.ts` uses.
+  // `wallMs` is used by `wall-clocks.ts`. It is optional because version 0.1 does not send it.
   output: clockReadingSchema.extend({ wallMs: z.number().int().optional() }),
 })
-/** Long enough for a busy machine or a reconnecting router. After this timeout the task goes to the next node. */
+/** The timeout for reading a worker's clock, after which the task goes to the next node. Allows for a busy machine or a reconnecting router. */
 const TIMEOUT_MS = 10_000
 
 interface WorkerClocksInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly transport: Pick<Transport, 'onPeer'>
   readonly clock: Clock
-  /** The generation of this run of the node. */
+  /** This node's generation: a counter that increases with every start. */
   readonly life: number
 }
 
@@ -42,7 +42,7 @@ export class WorkerClocks {
     this.init = init
     const { rpc, transport, clock, life } = init
     rpc.handle(READ_CLOCK, () => ({ life, clockMs: clock.now(), wallMs: clock.wall() }))
-    // A reading is valid only until the peer restarts, which may happen while it is disconnected.
+    // Drop the cached reading on disconnect: the peer may restart meanwhile, which invalidates the reading.
     transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') this.known.delete(peer)
     })

@@ -19,7 +19,7 @@ import type { Scheduler, Transport } from '../transport/ports.ts'
 
 /** The rules are polled at this interval, because orders, settings and tasks have no common change notification. */
 export const ACCESS_CHECK_MS = 200
-/** How long a check keeps the peer connection open. Spans several checks, so that one missed check does not close it. */
+/** How long each access check keeps the peer connection alive. Longer than several check intervals, so one missed check does not close it. */
 export const KEEP_CONNECTED_MS = 5000
 
 /** The error codes for each kind of access. */
@@ -46,7 +46,7 @@ export interface PeerContext extends AccessRuleContext {
   readonly streams: StreamRouter
   readonly scheduler: Scheduler
   readonly events: EventSink
-  /** See `GuestRules`. Absent in a simulation. */
+  /** Whether a loopback connection may come from a sandboxed guest task (see `GuestRules`). Absent in a simulation. */
   readonly mayBeGuest?: GuestRules['mayBeGuest']
 }
 
@@ -56,7 +56,7 @@ const HOW = {
   maintenance: 'in maintenance',
 } as const satisfies Record<AdminBlockReason, string>
 
-/** The error, if any, that forbids this machine to access `owner`. @param isOpen whether the access has already begun. */
+/** Returns an error if this machine may not access the ports or files of `owner`. @param isOpen whether the access has already begun. */
 export function findOutboundAccessError(
   context: AccessRuleContext,
   use: Use,
@@ -68,7 +68,7 @@ export function findOutboundAccessError(
   return refusalByAdminOrder(context, use, { user: transport.self, owner }, isOpen)
 }
 
-/** The error, if any, that forbids `user` to access this machine. */
+/** Returns an error if the peer `user` may not access this machine's ports or files. */
 export function findInboundAccessError(
   context: AccessRuleContext,
   use: Use,

@@ -27,10 +27,7 @@ function listensOn({ peerOn, peerHost }: Listened, { name, addresses }: OwnInter
 const unusedOverlays = (config: Listened): readonly OwnInterface[] =>
   ownInterfaces().filter((one) => one.kind === 'overlay' && !listensOn(config, one))
 
-/**
- * This node's addresses on overlays that are not allowed yet. Peers store them in advance, as they may be
- * disconnected when an overlay is allowed.
- */
+/** Lists this node's addresses on overlays that are not allowed yet. Peers store them early, as they may be disconnected when the owner allows one. */
 export function listUnusedOverlayAddresses(config: Listened): readonly string[] {
   if (config.peerPort === 0) return []
   return unusedOverlays(config)
@@ -53,7 +50,7 @@ interface NetworksInit {
 
 interface UnusedOverlay {
   readonly error: CodedError
-  /** No machine involved is a laptop, and they are already connected by another path. */
+  /** True if the overlay is not needed: the machines are already connected by another path and none is a laptop. */
   readonly isOptional: boolean
 }
 
@@ -77,7 +74,7 @@ export class AllowedNetworks {
       }),
     }
     const isChanged = Object.keys(changed).length > 0
-    // A mistake elsewhere in the file is reported before anything changes.
+    // Parse the config file first, so that an unrelated error in it is reported before anything changes.
     readConfig()
     if (isChanged) writeSettings(dataDir, changed)
     Object.assign(config, { peerOn, memberAddresses })
@@ -88,7 +85,7 @@ export class AllowedNetworks {
     return { on: peerOn, addresses: given, isChanged, isKept }
   }
 
-  /** Puts the present `peer.on` and `peer.addresses` in force. */
+  /** Applies the current `peer.on` and `peer.addresses` settings to the running node. */
   apply(): Promise<void> {
     return this.init.apply()
   }
@@ -100,7 +97,7 @@ export class AllowedNetworks {
     return [...(proxyFault ? [proxyFault] : []), ...unused]
   }
 
-  /** Overlays that this machine shares with members, and on which neither side listens. */
+  /** Lists overlay networks that this machine shares with other nodes, but on which neither side listens. */
   unused(): readonly UnusedOverlay[] {
     const overlays = unusedOverlays(this.init.config)
     if (overlays.length === 0) return []
@@ -111,7 +108,7 @@ export class AllowedNetworks {
       if (others.length === 0) return []
       const names = others.map(({ nodeId }) => nodeId)
       const node = self?.nodeId ?? ''
-      // A laptop joins untrusted networks, so prefer that its peers listen. Name the laptop too, in case the peers are unreachable.
+      // On a laptop, which joins untrusted networks, suggest that the peers listen instead. Offer the laptop as a fallback in case they are unreachable.
       const where = self?.record?.laptop === true ? `${names.join(', ')}, or else on ${node}` : node
       const details = { node, where, others: names.join(', '), interface: overlay.name }
       const isOptional =
@@ -157,7 +154,7 @@ export class AllowedNetworks {
     return parseValueOrThrow(SETTINGS.peerOn.kind, '--on', [...new Set([...kept, ...added])])
   }
 
-  /** New addresses of a machine replace those that were given for it before. */
+  /** Merges `given` into the `peer.addresses` setting. A machine's new addresses replace its earlier ones. */
   private withAddresses(given: readonly string[]): readonly string[] {
     const { config, registry, identity } = this.init
     const names = given.map((entry) => parseMemberAddress(entry).name)

@@ -21,7 +21,7 @@ export interface SwitchControlInit extends Omit<SwitchOrdersInit, 'known' | 'obe
   readonly audit: Pick<Audit, 'record'>
   /** Propagates the switch states to placement, the worker and the other machines. */
   readonly followWork: () => void
-  /** Opens or closes ports and connections. */
+  /** Applies the `mesh` switch by opening or closing listeners and connections. */
   readonly followMesh: () => Promise<void>
   /** Ends this machine's remote tasks, and the tasks that it runs for other machines. */
   readonly endRemoteTasks: () => void

@@ -15,7 +15,7 @@ import { type SwitchOrder, switchOrderSchema } from './switches.ts'
 /** A machine that does not answer within this time is reported as `away`, but still applies the order on receipt. */
 const TIMEOUT_MS = 5000
 
-/** Returns the newest order that the responder knows. */
+/** Sends a mesh-wide switch order to a peer, which responds with the newest order that it knows. */
 export const SWITCH_ORDER = peerRequest('switch.order', {
   roles: ADMIN,
   input: switchOrderSchema,
@@ -35,7 +35,7 @@ export interface SwitchOrdersInit {
   readonly clock: Clock
   readonly isTooOld: (peer: PeerId) => boolean
   readonly known: () => SwitchOrder | undefined
-  /** Applies the order; `known` returns it immediately. @throws CodedError when the order cannot be saved. */
+  /** Applies the order. `known()` must return it as soon as this call is made. @throws CodedError when the order cannot be saved. */
   readonly obey: (order: SwitchOrder) => Promise<void>
 }
 
@@ -86,7 +86,7 @@ export class SwitchOrders {
     if (order !== undefined) for (const peer of peers) void this.tell(peer, order)
   }
 
-  /** Never rejects. Also sends to a machine whose version seems too old, because its record may predate an upgrade. */
+  /** Sends the order to one peer and returns the outcome; never rejects. Tries even peers that look too old, as their record may predate an upgrade. */
   private async tell(peer: PeerId, order: SwitchOrder): Promise<Answer> {
     const { rpc, registry, clock, isTooOld } = this.init
     try {

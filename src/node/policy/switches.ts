@@ -12,7 +12,7 @@ import { fromJson } from '../transport/json.ts'
 
 /** An order that switches remote work off, or back on, on all machines. */
 export const switchOrderSchema = z.object({
-  /** Higher than every serial that the issuer knew. */
+  /** The sequence number that decides which order is newest. The issuer picks one above every serial that it knows. */
   serial: z.int().positive(),
   by: z.string().max(LIMITS.idBytesMax),
   on: z.boolean(),
@@ -40,7 +40,7 @@ export class Switches {
   private readonly path: string
   /** The node's live configuration. Its `remote` and `isScored` are updated in place when a switch changes. */
   private readonly config: SwitchedConfig
-  /** The configuration without the switches. */
+  /** The settings as configured, before any switch restricts them. */
   private readonly settings: SwitchedConfig
   private state: State
   private on: ReadonlySet<SwitchName> = new Set()
@@ -87,13 +87,13 @@ export class Switches {
     this.apply()
   }
 
-  /** An "on" order only cancels an earlier "off" order. It never overrides a switch that was turned off locally. */
+  /** Applies a mesh-wide order. An "on" order only cancels an earlier "off" order; a switch that was turned off locally stays off. */
   obey(order: SwitchOrder): void {
     this.state = { off: this.state.off, order }
     this.apply()
   }
 
-  /** Changes take effect before they are saved, so that a full disk cannot keep a switch on. @throws CodedError `switch.not_kept` */
+  /** Saves the switch states. Changes apply before they are saved, so a full disk cannot prevent switching off. @throws CodedError `switch.not_kept` */
   save(): void {
     const { path } = this
     try {

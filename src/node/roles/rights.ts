@@ -2,7 +2,7 @@
 import { CodedError, type PeerId, type Role } from '../../base/index.ts'
 import type { Roles } from './role-table.ts'
 
-/** The subset of `Rights` for the parts that receive messages. */
+/** The role checks that message handlers need. */
 export type RoleGuard = Pick<Rights, 'refusal' | 'refusalHere'>
 
 /** A guard that allows everything, as if all machines were admins. */
@@ -10,7 +10,7 @@ export const FULL_RIGHTS: RoleGuard = { refusal: () => undefined, refusalHere: (
 
 interface RightsInit {
   readonly self: PeerId
-  /** `undefined`: the machine is not in the roster. */
+  /** Returns the peer's role, or `undefined` if the peer is not in the roster. */
   readonly roleOf: (peer: PeerId) => Role | undefined
   readonly nameOf: (peer: PeerId) => string | undefined
 }

@@ -22,7 +22,7 @@ export const EXECUTING_ROLES: Roles = ['admin', 'worker']
 /** The roles that submit commands. */
 export const SUBMITTING_ROLES: Roles = ['admin', 'submitter']
 
-/** Long-lived streams of messages between two nodes. Only admins keep the authority's log. */
+/** The roles that may use each peer protocol. `raft` and `snapshot` are for admins, because only admins replicate the authority's log. */
 const protocol = {
   raft: ADMIN,
   snapshot: ADMIN,
@@ -32,11 +32,11 @@ const protocol = {
 } as const satisfies Record<Protocol, Roles>
 
 const gossip = {
-  /** Records of machines, and admin orders, which have the signature of their issuer. */
+  /** The topic for node records and admin orders. Open to all roles, because these carry their issuer's signature. */
   members: ALL,
 } as const satisfies Record<string, Roles>
 
-/** Messages about one task. */
+/** The roles that may send each type of task message. */
 const task = {
   remote_task_envelope: SUBMITTING_ROLES,
   remote_task_renewed: SUBMITTING_ROLES,
@@ -56,7 +56,7 @@ const task = {
   remote_task_result: EXECUTING_ROLES,
 } as const satisfies Record<TaskMessage['type'], Roles>
 
-/** Commands of the authority's log. The state machine checks who holds a lease. */
+/** The roles that may propose each command to the authority's log. The state machine separately checks who holds a lease. */
 const command = {
   'session.open': ALL,
   'lease.grant': SUBMITTING_ROLES,
@@ -100,9 +100,7 @@ const order = {
   'own expel': ALL,
 } as const satisfies Record<OrderField | `own ${OrderField}`, Roles>
 
-/**
- * Routes of the façade, by the role of the machine that serves them. Those of the legacy contract need the replicated state, which only admins have.
- */
+/** The roles that a machine must have to serve each HTTP route. Legacy routes need the replicated state, which only admins have. */
 const route = {
   'GET /health': ALL,
   'GET /openapi.json': ALL,

@@ -50,7 +50,7 @@ export class TaskArrayDriver {
     this.self = self
   }
 
-  /** See `PlacementTask.overbooking`. A member with a folder holds its core for much longer than it runs. */
+  /** The overbooking factor for short array members (see `PlacementTask.overbooking`). None with a folder: such members hold a core far longer than they run. */
   get overbooking(): number | undefined {
     const { pace, record } = this
     if (pace === undefined || record.folder !== undefined || record.array?.atOnce !== undefined)
@@ -102,7 +102,7 @@ export class TaskArrayDriver {
       !this.hasWaitingMember()
     ) {
       const { open = [], next = 0, atOnce } = this.record.array ?? {}
-      // Re-evaluate after a folder scan, which takes long enough for the mesh to change.
+      // Choose the reservation kind again after each folder scan, because the mesh may have changed during the scan.
       if (kind === undefined || this.record.folder?.followsChanges === true) kind = this.kindOfNext()
       if (open.length >= (atOnce ?? (kind === 'few' ? SMALL_MESH_ARRAY_CONCURRENCY : LIMITS.arrayAtOnceMax)))
         break
@@ -117,7 +117,7 @@ export class TaskArrayDriver {
     return chooseMemberReservation(this.record, this.context.coresFor)
   }
 
-  /** Ignores members that wait for a retry or for a specific machine, because they do not indicate a lack of capacity. */
+  /** Whether an array member is waiting for capacity. Members that wait for a retry or for a specific machine do not count. */
   private hasWaitingMember(): boolean {
     if (this.record.array?.atOnce !== undefined) return false
     for (const member of this.members) {
@@ -155,7 +155,7 @@ export class TaskArrayDriver {
     await this.fill()
   }
 
-  /** Measures from offer to result, because on a busy machine an array member occupies its core much longer than it runs. */
+  /** Updates the average duration of array members. Measures from offer to result, since on a busy machine a member holds its core longer than it runs. */
   private recordDuration({ outcome, history, endedUnixMs }: TaskRecord): void {
     const offer = history.findLast(({ state }) => state === 'offered')
     if (outcome?.ranMs === undefined || offer === undefined || endedUnixMs === undefined) return

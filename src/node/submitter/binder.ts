@@ -1,6 +1,6 @@
 /**
- * Feeds this node's view of the mesh to `task/binding.ts`: when a task is offered, and then every second while a worker has a detached
- * task, because voters go online and offline.
+ * Decides when to bind a task to its worker, by the rules in `task/binding.ts`. Checks at the offer, and then every second while a worker
+ * has a detached task, because voters go online and offline.
  */
 
 import type { PeerId } from '../../base/index.ts'
@@ -20,10 +20,10 @@ import type { RollCall } from './roll-call.ts'
 import type { Submission } from './submission.ts'
 import { PEER_SETTLING_MS } from './submitter-context.ts'
 
-/** A task must be bound before its lease runs out, so a short lease is reviewed more often. */
+/** The longest interval between checks for tasks to bind. Short leases are checked more often, since a task must be bound before its lease expires. */
 const REVIEW_MS_MAX = 1000
 const REVIEWS_PER_LEASE = 8
-/** How long a node that stops or falls asleep waits for its workers to confirm. */
+/** How long a node that is stopping or going to sleep waits for workers to confirm that its tasks are bound. */
 const CONFIRM_MS = 1000
 const CONFIRM_POLL_MS = 20
 
@@ -62,7 +62,7 @@ export class TaskBinder {
     this.startedAt = init.scheduler.now()
   }
 
-  /** @returns `undefined` when an attempt of the task at this worker cannot be bound. */
+  /** Decides whether to bind the task to `worker`, and why. @returns `undefined` if binding to that worker is impossible. */
   judge(record: TaskRecord, worker: PeerId, hasLeader: boolean): Binding | undefined {
     if (!this.canBind(record, worker)) return undefined
     const { membership } = this.node
@@ -102,7 +102,7 @@ export class TaskBinder {
     )
   }
 
-  /** Starts the periodic reviews. Called when a worker has a detached task. */
+  /** Starts checking periodically whether tasks should be bound. Called when a worker has a detached task of this node. */
   watch(): void {
     const { scheduler, config } = this.init
     if (this.isStopped) return
@@ -145,7 +145,7 @@ export class TaskBinder {
     this.stopReviews = undefined
   }
 
-  /** Checks the worker first: it may be the voter that just went offline, and then its task must move instead of being bound. */
+  /** Binds the task only if its worker answers a ping. The worker may be the voter that just went offline, in which case the task must move instead. */
   private async bindIfAlive(submission: Submission): Promise<void> {
     const { attempt } = submission.task.record
     if (attempt === undefined || this.asking.has(submission)) return
@@ -170,7 +170,7 @@ export class TaskBinder {
       .filter(({ task: { record } }) => !record.attached && record.attempt?.mayExecute === true)
   }
 
-  /** Reports `unknown` until the roll call has settled, so that an undetected copy of this node cannot bind tasks. */
+  /** Whether the task's worker is connected or expelled. `unknown` until the roll call has settled, so an undetected copy of this node cannot bind tasks. */
   private stateOf({ task: { record } }: Submission): 'there' | 'unknown' | 'expelled' {
     const { transport, registry } = this.init
     const peer = record.attempt?.peer ?? transport.self

@@ -37,9 +37,9 @@ import { abbreviatePeerId } from '../worker/reservations.ts'
 
 /** The offline machines that can be woken. */
 export interface WakeableMachines {
-  /** `record` describes the machine when idle, and survives a restart of this node. */
+  /** Returns a wakeable machine's sleep state and its node record when idle. The record is kept across restarts of this node. */
   of(peer: PeerId): { readonly sleep: MachineSleepState; readonly record: NodeRecord } | undefined
-  /** Called repeatedly while work waits for the machine. */
+  /** Requests that the machine be woken. Called repeatedly while a task waits for it. */
   want(peer: PeerId): void
 }
 
@@ -54,7 +54,7 @@ export interface MeshFacts {
   readonly linkOf: (peer: PeerId) => LinkState | undefined
   readonly runningHere: number
   readonly runsNoCommandsHere?: boolean | undefined
-  /** This node's peer id. Its reservations in the workers' records are ignored, because its local count is more current. */
+  /** This node's peer id. Used to skip its own reservations in workers' records, because the local count is more up to date. */
   readonly self?: PeerId
   /** Functions that are registered at this node. */
   readonly functionsHere: readonly string[]
@@ -145,7 +145,7 @@ function capacityOf(record: NodeRecord, self: PeerId | undefined): Capacity | un
   }
 }
 
-/** Assumes a LAN until the first connection reveals the path. */
+/** Classifies the connection to a node as cloud, LAN or overlay. Assumes LAN while the network path is unknown. */
 function surfaceOf(record: NodeRecord | undefined, link: LinkState | undefined): ConnectionKind {
   if (typeof record?.provider === 'string') return 'cloud'
   const path = link?.path ?? 'lan'
@@ -186,6 +186,6 @@ export function readMachineFromRecord(record: NodeRecord): Machine {
   return machine
 }
 
-/** A newer node may send a reason that this version does not know. */
+/** Returns `reason` if it is a known reason code, otherwise `undefined`. Newer nodes may send codes that this version lacks. */
 export const parseKnownReason = (reason: string | null | undefined): Reason | undefined =>
   typeof reason === 'string' && Object.hasOwn(REASONS, reason) ? (reason as Reason) : undefined

@@ -39,7 +39,7 @@ export class CapacityClaims {
     this.init = init
   }
 
-  /** The tasks for which the worker holds cores and memory. */
+  /** This node's waiting tasks for which the worker has set aside cores and memory. */
   readyAt(peer: PeerId): readonly TaskId[] | undefined {
     return this.lines.get(peer)?.ready.map((id) => String(id) as TaskId)
   }
@@ -98,7 +98,7 @@ export class CapacityClaims {
     }
   }
 
-  /** Discards the worker's list of ready tasks, which is stale once it has refused an offer. */
+  /** Called when a worker refuses an offer. Clears the cached list of tasks for which that worker has capacity, since the list is stale. */
   refused(peer: PeerId): void {
     const line = this.lines.get(peer)
     if (line !== undefined) void this.keep(peer, { ...line, ready: [] })

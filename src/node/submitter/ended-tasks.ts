@@ -7,7 +7,7 @@ import type { Submission } from './submission.ts'
 /** Number of old tasks that are removed in one write, which costs one sync. */
 const DROPPED_AT_ONCE = 50
 
-/** Groups scheduled and model tasks, which the node starts repeatedly, so that they do not evict tasks submitted by users. */
+/** Returns the retention group of a scheduled or model task. These recur, so they are limited per group and cannot evict tasks submitted by users. */
 const seriesOf = ({ schedule, model }: TaskRecord): string | undefined =>
   schedule ? `schedule ${schedule.name}` : model && `model ${model}`
 
@@ -24,7 +24,7 @@ export class EndedTasks {
     this.all.add(submission)
   }
 
-  /** Removes and returns the tasks that exceed a retention limit after `ended` has ended. */
+  /** Removes and returns the old tasks that exceed a retention limit. `ended` is the task that has just finished. */
   takeSurplus(ended: TaskRecord): readonly Submission[] {
     const series = seriesOf(ended)
     const runs = series ? [...this.all].filter(({ task }) => seriesOf(task.record) === series) : []
@@ -34,7 +34,7 @@ export class EndedTasks {
       : [...oldRuns, ...this.takeOldest()]
   }
 
-  /** Prefers completed array members, so that a large array evicts neither other tasks nor its failed members, which users inspect. */
+  /** Evicts a batch of the oldest tasks. Prefers completed array members, so a large array pushes out neither other tasks nor its own failed members. */
   takeOldest(): readonly Submission[] {
     const all = [...this.all]
     const members = all.filter(({ task: { record } }) => record.partOf !== undefined)

@@ -46,7 +46,7 @@ export class LabelledLines {
     return this.open.length > LIMITS.groupLineBytesMax ? Buffer.concat([whole, this.end()]) : whole
   }
 
-  /** Ends the unfinished line. */
+  /** Flushes the buffered partial line, adding a newline. */
   end(): Uint8Array {
     return this.open === '' ? new Uint8Array() : this.take(Buffer.from('\n'))
   }

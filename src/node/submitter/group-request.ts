@@ -37,7 +37,7 @@ export function validateGroupRequest(
 
 const namesIn = (on: string): readonly string[] => on.split(/[\s,]+/).filter((name) => name !== '')
 
-/** The fields in which a group differs from another task. Its work type keeps it off overlay networks. */
+/** Builds the extra fields of a group (multi-machine) task. The work type `collectives` keeps the group off overlay networks. */
 export function buildGroupTaskFields(request: RunRequest): Partial<NewTask> {
   const { machines: size, on, demand } = request
   if (size === undefined) return {}

@@ -18,11 +18,11 @@ import { buildRankTask } from './group-request.ts'
 import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
-/** Polls back off exponentially: workers usually agree at once, but uploading files can take long. */
+/** The bounds of the exponential back-off when polling a group's workers. They usually agree at once, but uploading files can take long. */
 const PAUSE_MS_MIN = 10
 const PAUSE_MS_MAX = 500
 
-/** @param isRecovered the group comes from the journal. */
+/** Runs rounds of the group until it ends. @param isRecovered whether the group was restored from the journal after a restart. */
 export async function driveGroup(
   context: SubmitterContext,
   tasks: SubmissionTable,
@@ -161,7 +161,7 @@ class GroupRound {
       else submission.cancel()
   }
 
-  /** Resolves when this round's ranks, and their agreement if any, are on disk. */
+  /** Waits until the group's current state (its ranks, and whether they have agreed to start) is in the journal on disk. */
   private async written(): Promise<void> {
     while (this.group.onDisk?.group !== this.record.group) await this.group.nextChange()
   }

@@ -17,7 +17,7 @@ export class LateOutput {
     this.taskId = taskId
   }
 
-  /** @returns how many bytes of the attempt's output this node has. */
+  /** Appends a chunk of late output, skipping bytes that are already stored. @returns the total bytes of the attempt's output that this node has. */
   take(of: EarlierAttempt, { stream, offset, chunk }: OutputPiece): Promise<number> {
     const taken = Promise.resolve(this.kept).then(async () => {
       const log = await this.logs.open(lateLogKey(this.taskId, of))

@@ -4,7 +4,7 @@
  */
 import type { Scheduler } from '../transport/ports.ts'
 
-/** The batching window: too short for the delay to matter, yet a busy worker ends ten tasks in it. */
+/** How long lease releases are collected into one batch. The delay is negligible, yet a busy worker finishes ten tasks in this time. */
 const COLLECT_MS = 10
 
 export class LeaseReleaseBatcher {

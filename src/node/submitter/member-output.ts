@@ -22,10 +22,10 @@ import { readNextLogPart } from './task-log-reader.ts'
 
 /** How often a reader polls for an array member that has not been created yet. */
 const POLL_MS = 50
-/** A log drops its oldest bytes at `outputLogBytesMax`, so a new shard starts well below that size. */
+/** The size at which array output moves on to a new log (shard). Well below `outputLogBytesMax`, where a log drops its oldest bytes. */
 const SHARD_BYTES = LIMITS.outputLogBytesMax / 2
 
-/** The bytes from `begin` to `end` of a member's output lie at `offset` of the log `shard`. The index has these fields as doubles. */
+/** An index entry: bytes `begin` to `end` of an array member's output are stored at `offset` in the log `shard`. Saved as five doubles. */
 type Entry = readonly [position: number, shard: number, offset: number, begin: number, end: number]
 const ENTRY_BYTES = 5 * Float64Array.BYTES_PER_ELEMENT
 
@@ -55,7 +55,7 @@ export class ArrayMemberOutput {
   private readonly logs: OutputLogs
   private readonly scheduler: Scheduler
   private readonly find: (id: TaskId) => Submission | undefined
-  /** Each array's current shard in this run of the node. A shard is numbered by the position of its first array member. */
+  /** The shard that each array is currently writing to, and its end offset. In memory only. A shard's number is the position of its first member. */
   private readonly shards = new Map<TaskId, { readonly shard: number; readonly end: number }>()
 
   constructor(logs: OutputLogs, scheduler: Scheduler, find: (id: TaskId) => Submission | undefined) {
@@ -64,7 +64,7 @@ export class ArrayMemberOutput {
     this.find = find
   }
 
-  /** Resolves when the copies are on disk. Calls must not overlap. */
+  /** Copies the array members' output into their array's logs, and resolves once it is on disk. Calls must not overlap. */
   async keep(members: readonly Submission[]): Promise<void> {
     try {
       await this.copy(members)
@@ -139,7 +139,7 @@ export class ArrayMemberOutput {
     }
   }
 
-  /** @returns the offset reached if the node has dropped the array member; `undefined` when nothing is left to read. */
+  /** Streams an array member's own log. @returns the offset at which to continue in the array's copy if the member was evicted, else `undefined`. */
   private async readKnown(
     whole: Submission,
     position: number,
@@ -177,7 +177,7 @@ export class ArrayMemberOutput {
       at = await readNextLogPart(log, at, last, report)
   }
 
-  /** Tracks end offsets itself, because a log's `end` advances only once a write is on disk. */
+  /** Allocates space in a shard for an array member's output. Tracks end offsets here, because a log's `end` only advances once a write is on disk. */
   private async placeFor(
     array: TaskId,
     position: number,
@@ -245,7 +245,7 @@ function skipping(bytes: number, report: Report): Report {
 }
 
 function labelled(label: string, report: Report): { readonly report: Report; end(): Promise<void> } {
-  // The lines are handled as Latin-1, which keeps every byte.
+  // Convert the label to Latin-1, because the lines are processed in that encoding to preserve every byte.
   const start = Buffer.from(`[${label}] `).toString('latin1')
   const lines = { stdout: new LabelledLines(start), stderr: new LabelledLines(start) }
   const pass = async (stream: 'stdout' | 'stderr', chunk: Uint8Array): Promise<void> => {

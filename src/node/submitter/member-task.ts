@@ -59,7 +59,7 @@ export function buildArrayMemberTask(
   }
 }
 
-/** Without a placeholder the line is the last argument, as with `xargs`. */
+/** Substitutes the array member's input line into the command. Without a placeholder, appends it as the last argument, like `xargs`. */
 function withLine(command: Command, line: string | undefined, index: number): Command {
   if (line === undefined) return command
   const [program, ...rest] = command.argv

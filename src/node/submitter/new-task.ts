@@ -10,7 +10,7 @@ import { SMALL_MESH_ARRAY_CONCURRENCY } from './placing.ts'
 type Batch = Pick<TaskRecord, 'retries' | 'after' | 'array'>
 
 export interface NewTask extends TaskSpec {
-  /** Set when the task must have the same id and idempotency key on any node that submits it. Otherwise both are random. */
+  /** A fixed task id and idempotency key, for a task that must be identical whichever node submits it. Random if omitted. */
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey?: string } | undefined
 }
 
@@ -53,7 +53,7 @@ function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): Tas
     throw new CodedError('input.invalid', { field: '--queue', got: `${demand.queue}`, accepts })
   }
   const { indices, lines, machines } = array
-  // An array member with a reservation never falls back to this node.
+  // Whether array members may each reserve a core. Not if they must be able to fall back to this node, which tasks with a reservation never do.
   const mayFill = on === undefined || fallback !== 'local' || mayBind === true
   const atOnce = array.atOnce ?? machines?.length ?? (mayFill ? undefined : SMALL_MESH_ARRAY_CONCURRENCY)
   return newArray({

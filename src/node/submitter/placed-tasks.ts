@@ -37,7 +37,7 @@ export function withPlacedTasks(
   return Array.from(nodes.values(), (node) => {
     const capacity = capacities.get(node.peer)
     if (capacity === undefined) return node
-    // Take the maximum, because the record's count may include this node's tasks. Older workers also count array members as plain tasks.
+    // Take the maximum, not the sum: the worker's reported count may already include this node's tasks. Older workers also count array members in it.
     const recorded = (node.capacity?.plainTasks ?? 0) - (capacity.isCounted ? 0 : capacity.reservingTasks)
     return { ...node, capacity: { ...capacity, plainTasks: Math.max(capacity.plainTasks, recorded) } }
   })
@@ -72,7 +72,7 @@ function groupSimilarTasks(
   return [...singles, ...many]
 }
 
-/** While a group acquires its machines, it also occupies those of the ranks that it has not created yet. */
+/** Lists the machines that a task occupies. A group that is still acquiring machines also occupies those of the ranks it has not created yet. */
 function placesOf(
   record: TaskRecord,
   unfinished: readonly TaskRecord[],
@@ -86,7 +86,7 @@ function placesOf(
 const isHeldBy = ({ state, heldBy }: Device, taskId: TaskId): boolean =>
   (state === 'leased' || state === 'shared') && heldBy?.split(' ').includes(taskId) === true
 
-/** The node as it would be without the task. */
+/** Returns a copy of the node with the task's GPUs marked as free. */
 function freedOf<Node extends Candidate>(node: Node, taskId: TaskId): Node {
   const { machine } = node
   const gpus = machine?.gpus.map((device) =>

@@ -86,7 +86,7 @@ const REFUSAL_MS = 30_000
 /** The session key of tasks that have no session. */
 const COMMON_SESSION = ''
 
-/** A refusal, and the worker's record at that time. */
+/** A worker's refusal of a task. It applies until the time `until`, or until the worker's node record differs from `record`. */
 interface Refusal {
   readonly record: NodeRecord | undefined
   readonly until: number
@@ -106,7 +106,7 @@ interface PlacementQueueInit extends Pick<MeshFacts, 'traits'> {
   readonly registry: Pick<MemberRegistry, 'roleOf'>
 }
 
-/** The parts of the node that know the mesh and the tasks. */
+/** The node components from which placement reads the state of the mesh and the tasks. */
 interface PlacementParts {
   readonly rpc: Rpc
   readonly submitter: Submitter
@@ -127,14 +127,14 @@ export class PlacementQueue {
   /** Workers that have refused a task for lack of free cores or memory. */
   private readonly shortages = new Map<PeerId, Refusal & Shortage>()
   private readonly claims: CapacityClaims
-  /** Nodes that are reserved for a task that has waited for long. */
+  /** Maps each reserved node to the long-waiting task for which it is kept free. */
   private reserved: ReadonlyMap<PeerId, TaskId> = new Map()
   private basis = new ScanBasis()
   private readonly lastTurns = new Map<string, number>()
   private turn = 0
-  /** GPUs that waiting tasks would get if the models on them were unloaded. */
+  /** The GPUs, by peer, whose models should be unloaded so that waiting tasks can use them. */
   private toClear: ReadonlyMap<PeerId, readonly string[]> = new Map()
-  /** Sleeping machines that waiting tasks would get. */
+  /** The sleeping machines to wake, because waiting tasks could run on them. */
   private toWake: readonly PeerId[] = []
   /** The next scan; `undefined` while no task waits. */
   private next: { readonly at: number; readonly cancel: StopTimer } | undefined
@@ -165,7 +165,7 @@ export class PlacementQueue {
     const before = runsInSessionOrder(record)
       ? findSessionPredecessors(this.records()).get(record.taskId)
       : undefined
-    // A scheduled run queues despite `noWait`, because a large array may never leave a core free.
+    // Let a scheduled run queue even with `noWait`. Otherwise a large array that keeps every core busy would starve it.
     const isInLine = record.schedule !== undefined && findNearestBusyNode(choice) !== undefined
     const isHeldBack = hold !== undefined && hold.reason !== 'array_at_work'
     const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
@@ -177,7 +177,7 @@ export class PlacementQueue {
     ) {
       const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)
       const plan = planPlacement(task, candidates, policy)
-      // The standard texts of these reasons lack the sizes and names that the user needs.
+      // Add the unmet conditions for these two reasons, because their standard messages lack the sizes and names that the user needs.
       const facts = plan.verdicts.flatMap(({ reasons, conditions }) =>
         reasons.every((one) => one === 'gpu_too_small' || one === 'option_unmet') ? conditions : [],
       )
@@ -205,7 +205,7 @@ export class PlacementQueue {
       const canMakeSpace = candidates.some((node) => hasModelOnGpu(node) || node.sleep !== undefined)
       this.scanIn(canMakeSpace ? SOON_MS : reservationOf(task.resources) ? CLAIM_AFTER_MS : SCAN_MS)
     }
-    // Fairness between sessions matters only while other tasks wait.
+    // Record the placement for fair sharing between sessions, but only if other tasks are waiting.
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
     const event = eventOf(choice)
     if (event.type !== 'placed' || choice.reason !== 'local_queue_default') return event
@@ -213,7 +213,7 @@ export class PlacementQueue {
     return { ...event, detail: missing && `runs here, because ${missing}` }
   }
 
-  /** The cores of the machines that could run the task now, if they were idle. */
+  /** Counts the cores, busy or not, of all machines that are eligible to run the task. */
   coresFor(about: PlacementFields): number {
     return countEligibleCores(this.taskOf(about), this.members(), this.policy())
   }
@@ -258,7 +258,7 @@ export class PlacementQueue {
     return mayRunOn(this.taskOf(about), this.members(), this.policy(), isAsked)
   }
 
-  /** The kind of connection to the node of a task. */
+  /** Returns how this node is connected to the task's worker: local, LAN, overlay or cloud. */
   surfaceOf({ attempt }: Pick<TaskRecord, 'attempt'>): ConnectionKind | undefined {
     return this.members().find(({ peer }) => peer === attempt?.peer)?.surface
   }
@@ -311,7 +311,7 @@ export class PlacementQueue {
     if (!this.basis.isNew(records, unreserved, this.init.clock.wall()) && !isAnyLifted)
       return this.goOnWaiting()
     this.reserved = new Map()
-    // A task that waits for its session may have reached its deadline.
+    // Also notify tasks that wait behind another task of their session, so that they notice a passed deadline.
     for (const [held, before] of findSessionPredecessors(records))
       this.node.submitter.find(held).handle(behind(before))
     const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
@@ -446,7 +446,7 @@ export class PlacementQueue {
     return this.init.scheduler.now() < until && record === this.recordOf(peer)
   }
 
-  /** Forgets the refusals of tasks that no longer wait. @returns whether a node can be asked again */
+  /** Drops expired refusals and those of tasks that no longer wait. @returns whether a waiting task can try a worker again. */
   private dropRefusals(): boolean {
     let isAnyLifted = false
     for (const [taskId, refusals] of this.refusals) {
@@ -463,7 +463,7 @@ export class PlacementQueue {
     return this.node.membership.member(peer)?.record
   }
 
-  /** All nodes as placement sees them. */
+  /** Returns all nodes of the mesh as placement candidates. */
   members(): readonly Candidate[] {
     const { membership, links, worker, orders, features } = this.node
     return buildPlacementCandidates({
@@ -551,11 +551,11 @@ class ScanBasis {
   }
 }
 
-/** Records are immutable and compared by identity. A running task's record changes with all output, so only its node is compared. */
+/** The value compared to detect a changed task: the immutable record if queued, else only id and worker, since output keeps changing the record. */
 const taskPart = (record: TaskRecord): TaskRecord | string =>
   record.state === 'queued' ? record : `${record.taskId} ${record.attempt?.peer}`
 
-/** Omits round-trip times and notices about sleeping machines, which change constantly and never make a task wait. */
+/** A JSON replacer that omits round-trip times and sleep notices. They change constantly and never decide whether a task waits. */
 const withoutNoise = (key: string, value: unknown): unknown =>
   key === 'rttMs' || key === 'notice' ? undefined : value
 

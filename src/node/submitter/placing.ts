@@ -68,7 +68,7 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
   }
 }
 
-/** A retry prefers a free node on which the task has not failed, because the machine may have caused the failure. */
+/** Adds the nodes where the task has failed to the policy's exclusions, if another remote node is free. The machine may have caused the failure. */
 export function excludeFailedNodes(
   { retries }: Pick<TaskRecord, 'retries'>,
   task: PlacementTask,
@@ -108,13 +108,10 @@ export function checkRequestedNode(on: string | undefined, known: readonly NodeI
   if (on !== undefined && !known.includes(nodeId(on.toLowerCase()))) throw noSuchNode(on, known)
 }
 
-/** Array concurrency on a mesh with fewer cores than this. It exceeds the core count because many tasks wait for disk or network. */
+/** How many array members run at once on a mesh with fewer cores than this. Exceeding the cores pays off, since many tasks wait for I/O. */
 export const SMALL_MESH_ARRAY_CONCURRENCY = 4
 
-/**
- * The reservation of an array member. `asked`: the requested resources. `filler`: one core in addition. `few`: no core, because the
- * mesh is too small.
- */
+/** How an array member reserves resources. `asked`: as requested. `filler`: one core on top of that. `few`: no core, as the mesh is too small. */
 export type MemberReservation = 'asked' | 'filler' | 'few'
 
 /** Decides what the next array member reserves. Members with exclusive GPUs are already limited by the number of GPUs. */

@@ -5,7 +5,8 @@ import { type Command, commandOf, listIncompleteIndices, type TaskRecord } from 
 import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
 
 /**
- * The deadline and the dependencies are left out, because a past deadline or a failed dependency would end the new task too.
+ * Builds a request that repeats a finished task. Omits the deadline and dependencies, since a past deadline or failed dependency would
+ * end the new task too.
  * @throws CodedError `task.no_retry`
  */
 export function buildRetryRequest(
@@ -21,7 +22,7 @@ export function buildRetryRequest(
   if (blocker !== undefined) throw refused(blocker)
   if (onlyFailed && record.state === 'completed') throw refused('it has completed')
   const { argv, cwd, env, timeout_ms: timeoutMs, files } = command
-  // The new task gets a token of its own.
+  // Drop the launcher token from the secrets, because the new task gets a fresh one.
   const { [LAUNCHER_TOKEN]: _, ...secrets } = command.secrets ?? {}
   const { inside, setup, checkpoint } = files ?? {}
   return {

@@ -40,7 +40,7 @@ export class ResultDownload {
   private readonly init: ResultDownloadInit
   private trying: Promise<void> | undefined
   private placingCheckpoints: Promise<DownloadState | undefined> | undefined
-  /** One download at a time, because they share the folder. */
+  /** The tail of the download queue. Downloads run one at a time because they write to the same folder. */
   private earlierTry: Promise<unknown> = Promise.resolve()
 
   constructor(init: ResultDownloadInit) {
@@ -54,7 +54,7 @@ export class ResultDownload {
     return isMissing && (outcome?.files !== undefined || hasUncountedFiles(this.init.record()))
   }
 
-  /** Earlier attempts that may have been the last to use a shared copy, and so may hold the results of other array members. */
+  /** Earlier attempts whose files may include other array members' results, because they may have been the last users of a shared folder copy. */
   get sharedAttempts(): readonly EarlierAttempt[] {
     const { work, earlier = [] } = this.init.record()
     if (readUploadedFolder(work)?.shared === undefined) return []
@@ -106,7 +106,7 @@ export class ResultDownload {
     return this.placingCheckpoints
   }
 
-  /** Resolves when the download has finished or failed. @param isAsked a user requested files that would otherwise stay on the worker. */
+  /** Downloads the result files; resolves on success or failure. @param isAsked also download files that stay on the worker unless a user asks. */
   try(isAsked = false): Promise<void> {
     this.trying ??= this.bring(isAsked).finally(() => {
       this.trying = undefined
@@ -144,7 +144,7 @@ export class ResultDownload {
     told(buildDownloadState({ state: 'home' }), earlier?.number)
   }
 
-  /** Selects whose files to use. Without `attempt`: the final result's, or else those of the newest earlier attempt that has any. */
+  /** Finds the attempt whose files to download or delete. Defaults to the final result, or else the newest earlier attempt that has files. */
   private selectAttempt(attempt: number | undefined): EarlierAttempt | 'result' | undefined {
     const record = this.init.record()
     const { outcome, attempt: newest, earlier = [], folder, state } = record
@@ -175,7 +175,7 @@ export class ResultDownload {
     })
   }
 
-  /** The fallback when no worker has reported files: local checkpoints, or files of a command whose termination was not confirmed. */
+  /** Gets files when no worker has reported any: already fetched checkpoints, or the files of a command whose termination was never confirmed. */
   private async getUnreported(attempt: number | undefined): Promise<DownloadState> {
     const { attempt: newest, folder, state } = this.init.record()
     const absence = this.noFilesError(attempt)
@@ -222,10 +222,7 @@ export class ResultDownload {
     return done
   }
 
-  /**
-   * Releases the files once the download state is on disk. An earlier release is unsafe, because after a crash this node would request
-   * the files again.
-   */
+  /** Releases the worker's result files. Call only once the download state is on disk, or this node would request them again after a crash. */
   recorded(attempt?: number): void {
     const { context } = this.init
     const record = this.init.record()

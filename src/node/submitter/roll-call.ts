@@ -17,7 +17,7 @@ import type { Scheduler, Transport } from '../transport/ports.ts'
 import { PEER_SETTLING_MS } from './submitter-context.ts'
 
 const ANSWER_MS = 2000
-/** Two processes with one identity displace each other's connections until one exits, which takes less than this (ADR 0027). */
+/** The time within which a second process with this node's identity is noticed. The two displace each other's connections until one exits (ADR 0027). */
 const COPY_NOTICED_MS = 30_000
 /** Store key of a flag that is set when peers reveal that this disk is an older copy, and cleared once every machine has answered. */
 const RESTORED_KEY = 'restored'
@@ -78,14 +78,14 @@ export class RollCall {
     this.setRestored(true)
   }
 
-  /** Whether a second process on a copy of this journal would have been noticed by now. */
+  /** Whether enough time has passed since startup to rule out a second process that runs this task from a copy of the journal. */
   isSettled(task: TaskId): boolean {
     if (!this.isInherited(task)) return true
     const sinceMs = this.init.scheduler.now() - this.startedAt
     return sinceMs >= (this.hasLostConnection ? COPY_NOTICED_MS : PEER_SETTLING_MS)
   }
 
-  /** @returns what a new attempt of the task has to wait for, as text for people. */
+  /** @returns a message that explains why a new attempt of the task must wait, or `undefined` if it may start. */
   async blockerOf(task: TaskId): Promise<string | undefined> {
     if (!this.isInherited(task)) return undefined
     if (!this.isSettled(task)) return 'waiting for the connections to settle after the restart of this node'
@@ -130,7 +130,7 @@ export class RollCall {
       // Ignore tasks that are new since the first answer: this process started them, so they are in its journal.
       this.running.set(peer, new Set(now.filter((id) => before?.has(id) !== false)))
     } catch {
-      // The waiting task retries the request.
+      // Ignore the failure. The request is repeated the next time the waiting task calls `blockerOf`.
     }
     this.asking.delete(peer)
   }

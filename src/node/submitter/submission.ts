@@ -64,10 +64,7 @@ export interface SubmissionContext extends SubmitterContext {
   readonly find: (id: TaskId) => Submission | undefined
 }
 
-/**
- * An array member that was never offered needs no journal write, because its array recreates it after a restart. The exception is a
- * member that follows edits, which would lose its snapshot.
- */
+/** Whether the journal write can be skipped. An array recreates never-offered members after a restart, but one that follows edits would lose its snapshot. */
 const canBeMadeAgain = ({ partOf, work, attempts, folder, state }: TaskRecord): boolean =>
   partOf !== undefined &&
   attempts === 0 &&
@@ -88,7 +85,7 @@ export class Submission {
   readonly accepted: Promise<void>
   /** Resolves when the final result and all output are on disk. */
   readonly ended: Promise<void>
-  /** Resolves when the reader has received the result, too. */
+  /** Resolves after `ended`, once the result download is over and the client has received the result. */
   readonly done: Promise<void>
   private readonly context: SubmissionContext
   private readonly logger: Logger
@@ -97,7 +94,7 @@ export class Submission {
   /** Events that arrived while another one was being handled. */
   private readonly events: SubmitterEvent[] = []
   private isHandling = false
-  /** Effects that wait for the disk. */
+  /** Effects queued in order behind a pending journal write. */
   private readonly waiting: OrderedEffect[] = []
   private isWriting = false
   private writing: Promise<void> | undefined
@@ -108,7 +105,7 @@ export class Submission {
   private readonly acceptedNow = Promise.withResolvers<void>()
   private readonly endedNow = Promise.withResolvers<void>()
 
-  /** @param reader limits the speed of the output. Without a reader, output flows as fast as the disk takes it. */
+  /** @param reader receives the task's events and applies backpressure to its output. Without one, only the disk limits the output rate. */
   constructor(context: SubmissionContext, task: SubmittedTask, reader?: RunEventListener) {
     this.context = context
     this.task = task
@@ -118,7 +115,7 @@ export class Submission {
     this.lease = new TaskLease({
       context,
       record: () => task.record,
-      // A terminal gets the maximum TTL, so it survives almost an hour without the authority, as when the only voter sleeps.
+      // A terminal task gets the maximum lease TTL, so it survives almost an hour without a leader, for instance while the only voter sleeps.
       ttlMs: hasTerminal(task.record.work) ? LIMITS.leaseTtlMsMax : context.leaseTtlMs,
       logger: this.logger,
       tell: (event) => this.handle(event),
@@ -170,7 +167,7 @@ export class Submission {
     await this.resultDownload.afterEnd()
   }
 
-  /** Records a download. Also updates the array if the download is late or from an earlier attempt; `member-ended` covers the rest. */
+  /** Records a result download. Also updates the parent array for late downloads and earlier attempts, which `member-ended` does not report. */
   private recordHome(home: DownloadState, attempt: number | undefined): void {
     const { partOf, folder, taskId, attempt: newest, earlier } = this.task.record
     const whole = partOf && this.context.find(partOf)
@@ -217,7 +214,7 @@ export class Submission {
   }
 
   handle(event: SubmitterEvent): void {
-    // A stored secret may have been removed while the task waited.
+    // Check the secrets again on placement, because a stored secret may have been removed while the task waited.
     this.events.push(event.type === 'placed' ? (this.missingSecret() ?? event) : event)
     if (this.isHandling || this.context.isStopped()) return
     this.isHandling = true
@@ -275,7 +272,7 @@ export class Submission {
     this.handle({ type: 'interrupt-requested' })
   }
 
-  /** The reader is gone. The task continues, and nothing waits for the reader. */
+  /** Detaches the client that reads the output. The task keeps running without waiting for that client. */
   leave(): void {
     this.reader.leave()
     if (hasTerminal(this.task.record.work)) this.endUnseen()
@@ -390,8 +387,8 @@ export class Submission {
   }
 
   /**
-   * Coalesces queued journal writes and returns the newest record. Stops at an effect that a restart could lose. An array's output only
-   * has to be written before its final record.
+   * Merges queued journal writes into one and returns the newest record. Does not merge past an effect that a restart could lose, except
+   * for an array's output, which only has to precede the final record.
    */
   private coalesceWrites(record: TaskRecord): TaskRecord {
     let newest = record
@@ -411,7 +408,7 @@ export class Submission {
     return newest
   }
 
-  /** One write at a time. Changes during a write go into the next write. */
+  /** Writes the record to the journal, then resumes the queued effects. Changes made meanwhile go into the next write. */
   private async write(record: TaskRecord): Promise<void> {
     this.isWriting = true
     // Persist the output first: once the final record is written, output is never requested from the worker again.
@@ -521,8 +518,7 @@ export class Submission {
     this.input?.close()
     this.stopUnseen?.()
     const { attempt, outcome } = this.task.record
-    // A worker that has renewed the lease returns it itself, or keeps it until the result is acknowledged
-    // (`worker-attempt.ts`).
+    // Release the lease here only if the worker holds it until the result is acknowledged. Otherwise the worker releases it (`worker-attempt.ts`).
     const isKept = outcome?.quiet === true && (outcome.cause !== 'cancelled' || outcome.isCancelledHere)
     if (isKept && attempt?.leaseId !== undefined) this.lease.giveBack(attempt.leaseId)
     const sayResult = (): void => void this.reader.say({ type: 'result', task: taskView(this.task.record) })

@@ -37,7 +37,7 @@ export type FolderGitState = NonNullable<TaskRecord['folder']>['git']
 
 /** Downloads the files that tasks have made or changed. */
 export interface ResultDownloads {
-  /** Calls back after the retry delay for downloads, unless the node stops. */
+  /** Runs `callback` after the download retry delay, unless the node stops first. */
   later(callback: () => void): void
   /** Downloads the result files. @param of an earlier attempt to use instead of the final one. @throws CodedError */
   bringHome(
@@ -68,7 +68,7 @@ export interface ResultDownloads {
   forget(record: TaskRecord): void
 }
 
-/** See `TaskBinder`. */
+/** The methods of `TaskBinder` that submissions use to decide whether a task is bound to its worker. */
 interface Bindings {
   judge(record: TaskRecord, worker: PeerId, hasLeader: boolean): Binding | undefined
   canBind(record: TaskRecord, worker: PeerId): boolean
@@ -88,7 +88,7 @@ export interface SubmitterContext {
   readonly rpc: Rpc
   readonly clock: Clock
   readonly clocks: WorkerClocks
-  /** See `SuspendDetector.recentMs`. */
+  /** How long this machine was recently suspended, if at all (see `SuspendDetector.recentMs`). */
   readonly sleptMs: () => number | undefined
   readonly scheduler: Scheduler
   readonly logger: Logger
@@ -97,10 +97,10 @@ export interface SubmitterContext {
   readonly returns: LeaseReleaseBatcher
   /** Asks placement where the task should run. */
   readonly place: (record: TaskRecord, exclude: readonly PeerId[], short?: Shortage) => SubmitterEvent
-  /** The cores of the machines that could run the task now, if they were idle. */
+  /** Counts the cores, busy or not, of all machines that are eligible to run the task. */
   readonly coresFor: (about: PlacementFields) => number
   readonly isRemoteOff: () => boolean
-  /** Whether the node passes standard input to commands. */
+  /** Whether the peer's version supports passing standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean
   readonly runsSchedulesOf: (author: PeerId) => boolean
   readonly resultDownloads: () => ResultDownloads
@@ -108,14 +108,14 @@ export interface SubmitterContext {
   /** Replaces the command of one rank of a group, before it is sent to its node. */
   readonly rankCommand?: (group: TaskRecord, command: Command, node: string) => Command | undefined
   readonly binder: Bindings
-  /** See `RollCall`. */
+  /** Holds back tasks recovered from the journal until the workers confirm that they are not running them (see `roll-call.ts`). */
   readonly rollCall: {
     start(unfinished: readonly TaskRecord[]): void
     isSettled(task: TaskId): boolean
     blockerOf(task: TaskId): Promise<string | undefined>
   }
   readonly fatal: (error: CodedError) => void
-  /** The stores are about to be closed, so nothing new may begin. */
+  /** Returns true once the submitter has stopped. No new work may begin then, because the stores are about to close. */
   readonly isStopped: () => boolean
 }
 
@@ -131,7 +131,7 @@ export function maySendTaskMessage(
   return !isHeldBack && transport.canReach(to)
 }
 
-/** For a node without the feature `files`, whose tasks have no folder. */
+/** A stub for nodes without the `files` feature. Their tasks have no folder, so there is nothing to download. */
 export const NO_RESULT_DOWNLOADS: ResultDownloads = {
   bringHome: async () => present<never>(undefined, 'the feature files'),
   bringSoFar: async () => undefined,

@@ -55,7 +55,7 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'f
   readonly scope: string
   readonly taskIds: TaskIdGenerator
   readonly random: Random
-  /** The authority's `expirySpanMs`, with this mesh's drift bound. */
+  /** How long to wait before a lease with this TTL has certainly expired, allowing for clock drift (see `expirySpanMs`). */
   readonly spanMs: (ttlMs: number) => number
   readonly rights: Pick<Rights, 'role'>
   readonly runsNoCommands?: boolean | undefined
@@ -84,9 +84,9 @@ export class Submitter {
   private openMembers = 0
   readonly memberOutput: ArrayMemberOutput
   private keepingOutput: Promise<void> = Promise.resolve()
-  /** Size of the commands of all submissions. */
+  /** The total size of the commands of all retained tasks, finished or not. */
   private commandBytes = 0
-  /** The number of refused results of tasks that were dropped from the journal. */
+  /** Counts late results that were refused for tasks no longer in the journal, so that `refusedResults` never decreases. */
   private refusedBefore = 0
   private stage: 'running' | 'stopping' | 'stopped' = 'running'
 
@@ -253,12 +253,12 @@ export class Submitter {
     return known.reduce((sum, count) => sum + count, this.refusedBefore)
   }
 
-  /** In the order of their creation. */
+  /** Returns the unfinished tasks, oldest first. */
   unfinished(): readonly Submission[] {
     return [...this.open.values()]
   }
 
-  /** See `PlacementTask.overbooking`. */
+  /** The overbooking factor for the members of a running array (see `PlacementTask.overbooking`). */
   overbookingOf(array: TaskId): number | undefined {
     return this.arrays.get(array)?.overbooking
   }
@@ -293,7 +293,7 @@ export class Submitter {
     return this.openWith(key)?.task.record.attempts === 0
   }
 
-  /** Reports ended leases in bulk, when it is no longer known how each of them ended. */
+  /** Treats every task lease that `isMissing` selects as expired. Used when leases are known to have ended, but not how. */
   leasesMissing(isMissing: (leaseId: LeaseId) => boolean): void {
     for (const submission of this.open.values()) {
       const leaseId = submission.task.record.attempt?.leaseId
@@ -382,7 +382,7 @@ export class Submitter {
     const submission = this.byKey.get(message.idempotency_key)
     if (submission === undefined) return this.stage === 'stopped' ? undefined : this.dismiss(from, message)
     const { taskId, attempt } = submission.task.record
-    // Ignore renewals of a bound attempt until the roll call settles, so a copy of this node cannot extend its only lease. The worker retries.
+    // Ignore renewals of a bound attempt until the roll call settles, so a duplicate of this node cannot keep the attempt alive. The worker retries.
     const isOnlyLease = message.type === 'remote_task_renew' && attempt?.bound !== undefined
     if (!isOnlyLease || this.init.rollCall.isSettled(taskId))
       submission.handle({ type: 'message', from, message })
@@ -483,7 +483,7 @@ async function failureOf(
   const { state } = earlier.task.record
   if (state !== 'completed' && !anyEnd)
     return `task ${taskId} ${state === 'failed' ? 'has failed' : 'was cancelled'}`
-  // The later task usually needs the files that the earlier one has made.
+  // Wait for the dependency's result download, because the dependent task usually needs those files.
   await earlier.home()
   const { folder } = later.task.record
   for (const { resultDownload, task } of [earlier, ...tasks.membersOf(taskId)]) {

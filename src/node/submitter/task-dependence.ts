@@ -6,7 +6,7 @@ import type { TaskView } from '../control/views/task-view.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { Submission } from './submission.ts'
 
-/** Longer than the wait for a first lease. */
+/** The longest time to wait for a task to start. Exceeds the timeout for its first lease. */
 const START_MS_MAX = 6000
 
 interface Voters {
@@ -15,7 +15,7 @@ interface Voters {
   readonly there: readonly PeerId[]
 }
 
-/** @param leaseTtlMs how long a lease is valid without renewal. */
+/** Reports whether a detached task needs this node to stay online, and why. @param leaseTtlMs how long a lease is valid without renewal. */
 export function describeSubmitterDependence(
   { state, attempt, group }: TaskRecord,
   self: PeerId,

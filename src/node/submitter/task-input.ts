@@ -12,7 +12,7 @@ type Piece = Pick<Extract<TaskMessage, { type: 'remote_task_input' }>, 'offset' 
 export class TaskInput {
   private kept: Uint8Array[] = []
   private keptBytes = 0
-  /** Unsent input that follows `kept`. */
+  /** Input that is being batched and has not been sent yet. It comes after `kept`, which is sent but unread. */
   private gathered: Uint8Array[] = []
   private gatheredBytes = 0
   /** The total number of bytes that the command has read. */
@@ -48,10 +48,7 @@ export class TaskInput {
     if (!this.isTyped) this.end()
   }
 
-  /**
-   * Whether the sender may still need read progress reports. The sender's last peek can begin just below `inputPeekBytesMax`, so
-   * reports continue up to twice that offset.
-   */
+  /** Whether the client still needs reports of how much input was read. Its last peek can start just below `inputPeekBytesMax`, hence twice that limit. */
   get isPeekedAt(): boolean {
     return this.readBytes < 2 * LIMITS.inputPeekBytesMax
   }
@@ -103,7 +100,7 @@ export class TaskInput {
     if (this.isEnded && this.gatheredBytes === 0) this.sendEnd()
   }
 
-  /** @param bytes the total that the command has read. */
+  /** Discards buffered input that the command has consumed. @param bytes the total number of bytes that the command has read. */
   read(bytes: number): void {
     let left = bytes - this.readBytes
     if (left <= 0) return

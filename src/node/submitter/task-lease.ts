@@ -16,11 +16,11 @@ import type { LeaseTerms, SubmitterEvent, TaskRecord } from '../../task/index.ts
 import { blockerOfRefusal } from '../members/order-bars.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
-/** Longer than an election. After this time a task that was offered to no node may run on the submitting node. */
+/** The timeout for a lease request, longer than a Raft election. After it, a task that was never offered may run on the submitting node. */
 const FIRST_LEASE_DEADLINE_MS = 4000
 /** The maximum age of a cached clock reading, as a fraction of the first lease's TTL. The lease is shortened by that age. */
 const READING_AGE_PART = 1 / 12
-/** Exponential back-off for nodes that follow no log. Other nodes see in their log when the awaited lease ends. */
+/** The back-off bounds for lease retries. They matter on nodes without the Raft log; others retry as soon as the log shows that the old lease ended. */
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 8000
 /** The first pauses give a release that is under way time to arrive, so that the next attempt usually has a lease. */
@@ -55,7 +55,7 @@ export class TaskLease {
   private tries = 0
   private takenBack: Promise<void> = Promise.resolve()
   private endPause: (() => void) | undefined
-  /** A lease of the same key has ended since the last request was sent. */
+  /** True if a lease for this task ended after the last request was sent. The next request then skips the back-off. */
   private isWoken = false
 
   constructor(init: TaskLeaseInit) {
@@ -67,7 +67,7 @@ export class TaskLease {
     void this.run(++this.request, holder)
   }
 
-  /** Ends the pause before the next try. */
+  /** Cuts the back-off short, so that the lease request is retried at once. */
   wake(): void {
     this.isWoken = true
     this.endPause?.()
@@ -117,7 +117,7 @@ export class TaskLease {
       return await this.unavailable(holder, new CodedError('authority.no_leader').message)
     try {
       context.returns.flush()
-      // The lease may be granted from here on, so the worker's clock must have been read before this point.
+      // The worker's clock must be read (in `termsFor`) before this request is sent, so that the reading predates the grant.
       const command =
         schedule === undefined
           ? ({ type: 'lease.grant', scopeKey, holder, ttlMs } as const)
@@ -153,7 +153,7 @@ export class TaskLease {
     return await this.unavailable(holder, detail, true)
   }
 
-  /** Reads the worker's clock again, because even a bound attempt must start within the first lease's TTL. */
+  /** Builds the `lease-unavailable` event. If the task can run bound instead, rereads the worker's clock: it must still start within the first lease's TTL. */
   private async unavailable(holder: PeerId, detail: string, hasLeader = false): Promise<SubmitterEvent> {
     const cause = this.init.context.binder.judge(this.init.record(), holder, hasLeader)?.cause
     if (cause === undefined) return { type: 'lease-unavailable', detail }
@@ -161,7 +161,7 @@ export class TaskLease {
     return 'type' in terms ? terms : { type: 'lease-unavailable', detail, unleased: { ...terms, cause } }
   }
 
-  /** Reads the worker's clock. A worker that does not answer is treated as lost, since it could not use a lease either. */
+  /** Computes the lease terms from a reading of the worker's clock. A worker that does not answer counts as lost, since it could not use a lease. */
   private async termsFor(holder: PeerId): Promise<LeaseTerms | SubmitterEvent> {
     const { context, ttlMs } = this.init
     const firstTtlMs = Math.min(ttlMs, LIMITS.firstLeaseTtlMsMax)

@@ -11,19 +11,19 @@ import type { ReadableLog } from './late-output.ts'
 
 /** The task whose output is read. */
 export interface FollowableTask {
-  /** All of the task's output is in its log. */
+  /** True once the task has ended and all of its output is in the log. */
   readonly isSettled: boolean
   /** Resolves when the log has grown or the task has changed. */
   nextChange(): Promise<void>
 }
 
 const LINE_FEED = 0x0a
-/** How far back the search for the last lines begins. The distance doubles each time. */
+/** How many bytes from the end of the log to search first for the last lines. Doubled until enough lines are found. */
 const TAIL_SEARCH_BYTES = 64 * 1024
 
 /**
- * Without `follow`, reads what was printed until now, and nothing that the task prints meanwhile.
- * @throws CodedError `node.stopping` when `signal` aborted before the end
+ * Streams a task's log to `report`. Without `follow`, stops at the end that the log had when the call began.
+ * @throws CodedError `node.stopping` if `signal` aborts first
  */
 export async function readTaskLog(
   log: ReadableLog,
@@ -32,7 +32,7 @@ export async function readTaskLog(
   report: (event: LogEvent) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
-  // Each wait has its own promise. A race against one long-lived abort promise would leak a reaction per wait.
+  // Use a new promise for each wait. Racing against one long-lived abort promise would leak a callback per wait.
   let wake: (() => void) | undefined
   signal.addEventListener('abort', () => wake?.(), { once: true })
   const moment = log.end
@@ -77,10 +77,7 @@ export async function readNextLogPart(
   return next
 }
 
-/**
- * The position to read from. If the tail reaches further back than the log does, the position lies before the log's beginning, so
- * that the reader is told about the gap.
- */
+/** Finds the log offset at which `tail` starts. The offset may precede the oldest retained byte, so that the reader is told about the missing output. */
 export async function findTailOffset(
   log: ReadableLog,
   end: number,
@@ -99,10 +96,7 @@ export async function findTailOffset(
   }
 }
 
-/**
- * The starts of at least the last `count` lines: after every line feed before the last byte, and at the first byte that
- * the task printed.
- */
+/** Returns the start offsets of the last `count` lines between `from` and `end`. A trailing line feed does not start a new line. */
 async function lineStarts(log: ReadableLog, from: number, end: number, count: number): Promise<number[]> {
   const starts = from === 0 ? [0] : []
   for (let at = from; at < end; ) {

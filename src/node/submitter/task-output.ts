@@ -47,8 +47,9 @@ export class TaskOutput {
   }
 
   /**
-   * @param read settles when the reader has the output.
-   * @param acknowledge is called in output order, once both the reader and the log have the chunk.
+   * Appends a chunk to the log.
+   * @param read settles when the client has received the chunk.
+   * @param acknowledge called in output order, once both the client and the log have the chunk.
    */
   take({ stream, chunk }: TaskOutputChunk, read: Promise<void>, acknowledge: () => void): void {
     const kept = chunk.length === 0 ? Promise.resolve() : this.change((log) => log.append(stream, chunk))
@@ -62,7 +63,7 @@ export class TaskOutput {
     void this.change((log) => log.skip(bytes))
   }
 
-  /** The log keeps the order of the calls, so they need not wait for each other. */
+  /** Runs a write on the log and tracks it in `kept`. Writes need not await each other, because the log preserves call order. */
   private change(work: (log: OutputLog) => Promise<unknown>): Promise<void> {
     const done = this.open().then(work).then(this.init.grown)
     this.keptSoFar = Promise.all([this.keptSoFar, done]).then(() => undefined)

@@ -9,7 +9,7 @@ export class TaskReader {
   private read: RunEventListener | undefined
   private readonly logger: Logger
   private reports: Promise<void> = Promise.resolve()
-  /** Resolves the report that the reader is receiving now. */
+  /** Resolves the pending delivery of the current event, so that `leave` can unblock the task. */
   private endReport: (() => void) | undefined
 
   constructor(read: RunEventListener | undefined, logger: Logger) {
@@ -31,7 +31,7 @@ export class TaskReader {
     this.endReport?.()
   }
 
-  /** Reports events in order, no faster than the reader takes them. A reader that is gone delays nothing. */
+  /** Queues an event for the client and resolves once it is delivered, in order. Does not wait for a client that has disconnected. */
   say(event: RunEvent): Promise<void> {
     if (this.read !== undefined) this.reports = this.reports.then(() => this.report(event))
     return this.reports

@@ -4,7 +4,7 @@ import { CodedError, type TaskId } from '../../base/index.ts'
 import { commandOf, type SecretValues, type TaskRecord } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 
-/** A request with secrets, and its task if there is one yet. */
+/** The secret-related fields of a request, plus the task id if the task already exists. */
 export type SecretsOwner = Pick<RunRequest, 'secrets' | 'secretValues'> & { readonly taskId?: TaskId }
 
 export interface TaskSecrets {
@@ -26,7 +26,7 @@ function refuseAny({ secrets = {} }: SecretsOwner): SecretValues {
   throw new CodedError('wire.unknown_type', { what: 'option', got: 'secrets' })
 }
 
-/** For a node without the feature `secrets`. */
+/** A stub for nodes without the `secrets` feature. It rejects any request that has secrets. */
 export const NO_SECRETS: TaskSecrets = {
   has: () => false,
   valuesOf: refuseAny,
@@ -37,7 +37,7 @@ export const NO_SECRETS: TaskSecrets = {
   release: () => undefined,
 }
 
-/** Array members and ranks use the secrets of their array or group. */
+/** Looks up a task's secret values, returning any `CodedError` instead of throwing it. Array members and ranks use their parent's secrets. */
 export function secretsOfTask(
   store: TaskSecrets,
   { taskId, partOf, work }: TaskRecord,

@@ -17,7 +17,7 @@ import {
 } from '../../task/index.ts'
 import type { TaskDetailView, TaskView } from '../control/views/task-view.ts'
 
-/** A task as the owner sees it. */
+/** Converts a task record to the summary that is shown to the user. */
 export function taskView(record: TaskRecord): TaskView {
   const { attempt, outcome, partOf, typedOn, array } = record
   const usage = array?.usage ?? outcome?.usage

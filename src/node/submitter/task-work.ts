@@ -6,7 +6,7 @@ import { CodedError, type Demand, hasLimits, KiB, LIMITS, refuseUnstorable } fro
 import type { Command, UploadedFolder, Work } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 
-/** The input is JSON within JSON, which may double its size. */
+/** The size limit of a function call. Under half the envelope limit, because escaping JSON inside JSON can double its size. */
 const CALL_BYTES_MAX = LIMITS.envelopeBytesMax / 2 - KiB
 
 /** @throws CodedError `input.invalid` if the program is missing, or if text cannot be sent to the worker unchanged. */

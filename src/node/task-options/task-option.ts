@@ -3,18 +3,18 @@
 import { featureNameForOption, type ProtocolFeature } from '../../base/index.ts'
 import type { ValueKind } from '../../base/values/index.ts'
 
-/** A way to start a task. The Python package uses `submit`, and `mesh.toml` uses `schedule`. */
+/** An entry point through which tasks are started. The Python package counts as `submit`, and `mesh.toml` as `schedule`. */
 export type TaskEntry = 'run' | 'submit' | 'shell' | 'schedule' | 'mcp' | 'exec'
 
 export const DEFAULT_ENTRIES: readonly TaskEntry[] = ['run', 'submit', 'shell', 'schedule', 'mcp']
 
 export interface TaskOption {
-  /** Such as `--gpus <n>`. */
+  /** The command-line flag with its value placeholder, such as `--gpus <n>`. */
   readonly flag: string
   readonly help: string
   /** The path of the option's value in a request. New options use `demand.resources.extra.NAME`, which needs no schema change. */
   readonly field: string
-  /** Default: `DEFAULT_ENTRIES`. */
+  /** The entry points that accept this option. Defaults to `DEFAULT_ENTRIES`. */
   readonly entries?: readonly TaskEntry[]
   /** `kind`, `choices` or `parse` parses the value. Without any of them, the value stays a string. */
   readonly kind?: ValueKind<unknown>
@@ -25,19 +25,19 @@ export interface TaskOption {
   /** The command line computes the field from several options, instead of copying the value. */
   readonly isDerived?: true
   readonly isDroppedByRetry?: true
-  /** The oldest version of the local node that reads the field. */
+  /** The minimum version that the local node must run to understand this option. */
   readonly since?: '0.2' | '0.3' | '0.4'
-  /** The protocol feature without which a keeper or the leader would drop the field. */
+  /** The protocol feature that the leader, or a machine that takes over the task, must support. Without it the field would be dropped. */
   readonly needs?: ProtocolFeature
-  /** Limits `since` and `needs` to some values of the field. */
+  /** If set, `since` and `needs` apply only to the values for which this returns true. */
   isUsed?(value: unknown): boolean
-  /** How errors name the usage that `isUsed` matches, if the flag alone would mislead. */
+  /** The text that names this option in errors, such as `--fallback wait`. For options where `isUsed` matches only some values. */
   readonly usedAs?: string
   /** Exposes the option as an argument of the MCP tools. Otherwise an agent's tasks get it only from the project file. */
   readonly tool?: { readonly type: 'text' | 'texts' | 'number'; readonly help: string }
 }
 
-/** Such as `gpus`. */
+/** Returns the option's flag without dashes or placeholder: `gpus` for `--gpus <n>`. */
 export const optionName = ({ flag }: TaskOption): string => flag.slice(2).replace(/ .*/, '')
 
 export const entryAcceptsOption = (entry: TaskEntry, { entries = DEFAULT_ENTRIES }: TaskOption): boolean =>

@@ -38,7 +38,7 @@ export function readTextFile(path: string, bytesMax: number): string {
   }
 }
 
-/** @param path names the file in the error, which never contains its bytes. */
+/** Decodes UTF-8, or UTF-16 with a byte-order mark. @param path names the file in errors, which never include its content. */
 export function decodeText(path: string, bytes: Uint8Array): string {
   const encoding = UTF_16_MARKS.find(([, first, second]) => first === bytes[0] && second === bytes[1])?.[0]
   const text = decoded(encoding ?? 'utf-8', bytes)
@@ -70,7 +70,7 @@ function decoded(encoding: string, bytes: Uint8Array): string | undefined {
   return tryOrUndefined(() => new TextDecoder(encoding, { fatal: true }).decode(bytes))
 }
 
-/** In UTF-8 a line feed is never a part of another character, so each line can be checked alone. */
+/** Finds the number of the first line that is not valid UTF-8. Lines can be checked separately, as no multi-byte character contains a line feed. */
 function brokenLine(bytes: Uint8Array): number {
   let line = 1
   for (let begin = 0; begin < bytes.length; line += 1) {

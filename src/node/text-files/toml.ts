@@ -3,7 +3,7 @@ import { type CodedError, LIMITS } from '../../base/index.ts'
 
 interface TomlFlaw {
   readonly line: number
-  /** The text of that line. */
+  /** The text of the offending line. */
   readonly got: string
   readonly why: string
   /** The expected syntax, if the cause is known and is not a matter of quotes. */
@@ -38,7 +38,7 @@ export function parseToml(text: string, refused: (flaw: TomlFlaw) => CodedError)
   )
 }
 
-/** The parser limits the depth of values, but not that of dotted keys. */
+/** Whether tables are nested beyond the limit. Needed because the parser's own depth limit does not cover dotted keys. */
 function isTooDeep(table: TomlTable): boolean {
   let level: readonly unknown[] = [table]
   for (let depth = 0; depth <= LIMITS.tomlDepthMax && level.length > 0; depth++)

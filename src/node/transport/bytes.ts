@@ -1,6 +1,6 @@
 /** Reads byte streams within limits. */
 
-/** Stops after the chunk that exceeds `bytesMax`. A result longer than `bytesMax` means that the stream was too long. */
+/** Reads a stream into a buffer, stopping once it exceeds `bytesMax`. A result longer than `bytesMax` means that the stream was too long. */
 export async function readUpTo(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   bytesMax: number,
@@ -17,7 +17,7 @@ export async function readUpTo(
 
 const HEADER_BYTES = 5
 
-/** A frame has a kind (1 byte), a length (4 bytes, big-endian) and its content. */
+/** Encodes the header that precedes a frame's payload: kind (1 byte), then length (4 bytes, big-endian). */
 export function frameHeader(code: number, length: number): Buffer {
   const header = Buffer.allocUnsafe(HEADER_BYTES)
   header.writeUInt32BE(length, header.writeUInt8(code))
@@ -34,7 +34,7 @@ export function frameSplitter<Kind>(
   let unread: Buffer[] = []
   let unreadBytes = 0
   let header: { readonly kind: Kind; readonly length: number } | undefined
-  /** Copies only if the bytes lie in several chunks. */
+  /** Consumes the next `count` buffered bytes, copying only if they span several chunks. */
   const take = (count: number): Buffer => {
     const [first = Buffer.alloc(0)] = unread
     const last = unread.at(-1) ?? first

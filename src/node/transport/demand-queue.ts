@@ -6,7 +6,7 @@ import { LIMITS, type PeerId } from '../../base/index.ts'
 import type { Protocol } from '../../net/index.ts'
 import type { Scheduler, SendResult, StopTimer, Transport } from './ports.ts'
 
-/** A dial and its handshakes take a few round trips. A peer that takes longer than this counts as unreachable. */
+/** How long a message waits for a peer to be dialled before the peer counts as unreachable. A dial takes only a few round trips. */
 export const ON_DEMAND_DIAL_TIMEOUT_MS = 2000
 
 interface Waiting {

@@ -6,7 +6,7 @@ import type { PeerId } from '../../base/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
 import type { Scheduler, StopTimer, Transport } from './ports.ts'
 
-/** How soon a change of the Raft group or of a task is noticed. A message sent before then dials on demand. */
+/** How often the set of required connections is recomputed. A message to a newly required peer dials on demand until then. */
 const POLL_MS = 1000
 /** How long one poll keeps a connection open. It spans several polls, so that one missed poll closes no connection. */
 const WANTED_MS = 5 * POLL_MS
@@ -14,7 +14,7 @@ const WANTED_MS = 5 * POLL_MS
 interface RequiredConnectionsInit {
   readonly transport: Transport
   readonly scheduler: Scheduler
-  /** Each returns the peers that one part of the node needs now. */
+  /** One function per node component, returning the peers to which that component currently needs a connection. */
   readonly needs: readonly (() => Iterable<PeerId>)[]
 }
 

@@ -27,7 +27,7 @@ export interface Transport {
   /** Tries to replace the connection to a suspected neighbour. Absent in simulated networks. */
   doubt?(peer: PeerId): void
   onPeer(handler: (event: PeerEvent) => void): void
-  /** `undefined` without a connection, or where the network knows no addresses. */
+  /** Returns the network path and addresses of the peer's connection. `undefined` if disconnected, or if the transport has no addresses. */
   linkOf(peer: PeerId): LinkFacts | undefined
   publish(message: Uint8Array): Promise<void>
   onGossip(handler: (from: PeerId, message: Uint8Array) => void): void

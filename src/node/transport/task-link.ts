@@ -14,7 +14,7 @@ import { DialOnDemandQueue, ON_DEMAND_DIAL_TIMEOUT_MS } from './demand-queue.ts'
 import type { Scheduler, Transport } from './ports.ts'
 
 const RETRY_MS = 20
-/** How long a non-urgent message may wait to be batched with the next one. The worker keeps its attempt that much longer. */
+/** How long a non-urgent message may wait to be batched with the next. A delayed result acknowledgement keeps the worker's attempt that much longer. */
 const HOLD_MS = 10
 
 type TaskMessageHandler = (from: PeerId, message: TaskMessage) => void
@@ -59,10 +59,7 @@ export class TaskLink {
     this.opened.resolve()
   }
 
-  /**
-   * Like `send`, for a message that no peer waits for: it shares a frame with the next message if there is one within
-   * some milliseconds.
-   */
+  /** Sends a non-urgent message: together with the next message to that peer, or after `holdMs` at the latest. */
   sendSoon(to: PeerId, message: TaskMessage, holdMs = HOLD_MS): void {
     const held = this.held.get(to)
     if (held !== undefined) return void held.push(message)

@@ -1,4 +1,4 @@
-/** The single execution that an attempt can have, from the last check before the start to the outcome. */
+/** Runs an attempt's command or function at most once, from the final pre-start check to the outcome. */
 
 import { bootMs, CodedError, type Logger, present, toCodedError } from '../../base/index.ts'
 import { expandNamedPath, pathVariableName } from '../../base/values/index.ts'
@@ -70,12 +70,12 @@ interface AttemptExecutionInit {
   readonly isDetached: boolean
   /** `undefined` if the node's grace period applies. */
   readonly graceMs: number | undefined
-  /** `undefined` for a command that reads from `/dev/null`. */
+  /** The command's standard input, or `undefined` if the command reads from `/dev/null`. */
   readonly input: AttemptInput | undefined
-  /** `undefined`: the task runs on the node that it was submitted to, without a lease, until that node ends it. */
+  /** The leases that limit the execution. `undefined` if the task runs without a lease on its own submitter, until that node ends it. */
   readonly leases: AttemptLeases | undefined
   readonly watch: AttemptWatch
-  /** `undefined` for a command without files. */
+  /** The task's uploaded folder and result files, or `undefined` if the task has no folder. */
   readonly files: AttemptFiles | undefined
   readonly onPull: (pull: ImagePullProgress) => void
   readonly onStarted: (pid: number) => Promise<void>
@@ -121,7 +121,7 @@ export class AttemptExecution {
   /** Starts the execution, unless its leases are nearly over. */
   begin(record: OfferRecord): void {
     const { context, leases } = this.init
-    // The offer may have been delayed so long that the work would have to stop as soon as it began.
+    // Check the leases first: a delayed offer may leave so little time that the work would have to stop right after starting.
     const now = context.clock.now()
     const lost = leases?.isOfferStale(now) === true ? 'lease-lost' : leases?.tick(now)
     if (lost !== undefined) return this.notStarted(lost, 'the offer came too late: its lease is nearly over')
@@ -203,7 +203,7 @@ export class AttemptExecution {
     if (this.seat !== undefined) this.init.context.groups?.leave(this.seat, isCompleted)
   }
 
-  /** Takes over a command that has outlived the last node. */
+  /** Reattaches to a command that kept running while the node process restarted. */
   resume(
     record: OfferRecord,
     { deadline, endedAt }: Survivor,
@@ -243,7 +243,7 @@ export class AttemptExecution {
     else if (command.inside !== undefined && around === undefined) stop('task-ended')
   }
 
-  /** Leaves the command to the next node. @returns false if it would not survive. */
+  /** Detaches from the command, so that the next node process can reattach after a restart. @returns false if the command cannot survive one. */
   suspend(): boolean {
     this.isSuspended =
       this.execution !== undefined && this.init.context.survivors?.detach(this.execution.executionId) === true
@@ -305,7 +305,7 @@ export class AttemptExecution {
     if (warnable === undefined || this.piecesUnderWay > 0 || context.clock.now() - warnable.since < afterMs)
       return
     this.warnable = undefined
-    // Inserting the line could split a secret in two, and the halves would not be masked.
+    // Skip the warning if a task with secrets has written to stderr: the inserted line could split a secret, whose halves would not be masked.
     if (warnable.hasSecrets && lastErrorByte !== undefined) return
     const start = (lastErrorByte ?? LINE_FEED) === LINE_FEED ? '' : '\n'
     const bytes = new TextEncoder().encode(`${start}${line}\n`)
@@ -313,7 +313,7 @@ export class AttemptExecution {
     this.started = this.warning
   }
 
-  /** An interrupted rank stops watching the other ranks, so that their exit does not kill it while it saves its work. */
+  /** Interrupts the command. A group rank also stops watching the other ranks, so that their exit does not kill it while it saves its work. */
   interrupt(): void {
     if (this.execution?.interrupt === undefined) return this.end('cancelled')
     this.files?.stop('cancelled')
@@ -411,7 +411,7 @@ export class AttemptExecution {
     }
   }
 
-  /** A container renumbers its GPUs, so NVIDIA GPUs in a container are always selected by UUID. */
+  /** Returns the environment variables that select the task's GPUs. In a container, which renumbers GPUs, NVIDIA GPUs are selected by UUID. */
   private devicesOf(record: OfferRecord, env: Command['env']): Readonly<Record<string, string>> {
     const { devices, config } = this.init.context
     return record.resources?.image === undefined
@@ -419,7 +419,7 @@ export class AttemptExecution {
       : renumberRocmDevices(devices.environmentOf(executionIdOf(record)))
   }
 
-  /** The task inside which the command runs. @throws CodedError `task.ended` */
+  /** Returns the running task that this command is to run inside, if any. @throws CodedError `task.ended` */
   private around({ work, submitter }: OfferRecord): OfferRecord | undefined {
     const inside = work && commandOf(work)?.inside
     if (inside === undefined) return undefined
@@ -494,7 +494,7 @@ export class AttemptExecution {
       inputBytes,
       sleptMs: this.init.context.sleptMs(),
     }
-    // The guardian may be the first to notice that a lease has ended.
+    // The guardian may notice an expiry first and reports it only as `lease-lost`. Work out which lease ended, and why.
     const lost = leases?.first === 'submitter-lost' ? 'submitter-lost' : watch.leaseLost
     const told: Outcome = outcome.cause === 'lease-lost' ? { ...outcome, cause: lost } : outcome
     if (this.files === undefined) this.init.onEnded(told)

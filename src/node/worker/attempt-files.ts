@@ -12,7 +12,7 @@ import {
 } from '../../task/index.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-/** Stop causes that end the task for good. After any other cause it may run elsewhere, so the attempt does not wait for disk space. */
+/** Stop causes after which the task never runs again. After other causes it may rerun elsewhere, so saving its files does not wait for disk space. */
 const FINAL_STOP_CAUSES: ReadonlySet<StopCause | 'stopped'> = new Set([
   'cancelled',
   'timeout',
@@ -21,7 +21,7 @@ const FINAL_STOP_CAUSES: ReadonlySet<StopCause | 'stopped'> = new Set([
   'member-silent',
 ])
 
-/** Errors that another worker would run into as well. */
+/** Folder copy errors that would recur on any worker, so trying another worker is pointless. */
 const PERMANENT_FOLDER_ERRORS: ReadonlySet<string> = new Set([
   'files.changed',
   'files.forgotten',
@@ -65,7 +65,7 @@ export class AttemptFiles {
     return this.settled.promise
   }
 
-  /** @param failed also receives the abort error when the attempt is stopped during the copy. */
+  /** Copies the task's folder from the submitter, then calls `ready`. @param failed called on any error, including a stop during the copy. */
   bring(ready: () => void, failed: (error: CodedError, isAboutTheTask: boolean) => void): void {
     const { context, record, report } = this.init
     const { signal } = this.leaving

@@ -12,7 +12,7 @@ type Piece = Pick<Extract<TaskMessage, { type: 'remote_task_input' }>, 'offset' 
 export class AttemptInput implements InputSource {
   private readonly tell: (bytes: number) => void
   private command: CommandInputSink | undefined
-  /** Where the next piece begins. */
+  /** The number of input bytes accepted so far, which is the offset expected next. */
   private takenBytes = 0
   private isEnded = false
   /** The total number of bytes that the command has read. */
@@ -46,7 +46,7 @@ export class AttemptInput implements InputSource {
     this.tell(bytes)
   }
 
-  /** The submitter sends input only after it has learned that the command has started. */
+  /** Passes a chunk of input to the command, skipping duplicate bytes. The submitter sends none before it knows that the command has started. */
   take({ offset, chunk, end }: Piece): void {
     const known = this.takenBytes - offset
     const isTooMuch = offset + chunk.length - this.readBytes > LIMITS.inputWindowBytesMax

@@ -42,16 +42,16 @@ interface AttemptLeasesInit {
   /** Whether the known admin orders allow this node to renew leases. */
   readonly mayRenew: () => boolean
   readonly askSubmitter: (sequence: number) => void
-  /** Called on each renewal retry while the authority has not renewed the lease of a detached, unbound attempt. */
+  /** Called each time a lease renewal has to be retried. Only for attempts that are detached and not bound. */
   readonly unrenewed: () => void
   /** Called when the execution may run until a later deadline. */
   readonly extended: (deadline: ExecutionDeadline) => void
 }
 
 export const NEVER_DUE = bootMs(Number.MAX_SAFE_INTEGER)
-/** A task that still runs after this time gets its full lease. A shorter task costs the authority no renewal. */
+/** The delay before the short initial lease is renewed to its full TTL. A task that ends sooner needs no renewal. */
 const FULL_LEASE_AFTER_MS = 250
-/** The timeout of each try to renew an overdue lease. Short, because the quorum may be offline all night. */
+/** The timeout for each attempt to renew a lease that has expired locally. Short, because the quorum may be offline all night. */
 const OVERDUE_TRY_MS = 2000
 
 export class AttemptLeases {
@@ -82,12 +82,12 @@ export class AttemptLeases {
     if (attachedTtlMs !== undefined) this.submitter = this.held(clockMs, attachedTtlMs)
   }
 
-  /** A worker remembers finished attempts only for `finishedOfferKeptMs`, so only an offer's age reveals a late duplicate. */
+  /** Whether the offer is too old to start. This catches late duplicates, since a worker forgets finished attempts after `finishedOfferKeptMs`. */
   isOfferStale(now: BootMs): boolean {
     return now >= this.staleAt
   }
 
-  /** Continues the lease of an earlier node. It ends at the guardian's deadline unless the renewal, which is due at once, succeeds. */
+  /** Resumes the lease after a node restart. A renewal is due at once; if it fails, the lease ends at the guardian's existing deadline. */
   resume({ killAt }: ExecutionDeadline, ttlMs: number): void {
     const { leaseId, now, driftRatio, stopBudget } = this.init
     if (leaseId === undefined) return
@@ -112,14 +112,14 @@ export class AttemptLeases {
     this.authority = this.held(sentAt, ttlMs)
   }
 
-  /** The submitter has renewed its lease. */
+  /** Extends the submitter's lease when the submitter answers the renewal request `sequence`. */
   answered(sequence: number): void {
     if (sequence > this.lastSequence || this.submitter === undefined) return
     this.submitter.renewed(bootMs(sequence), this.submitter.ttlMs)
     this.tellDeadline()
   }
 
-  /** The earlier end of the leases; `undefined` before they have started. */
+  /** When the execution must stop, set by whichever lease ends first. `undefined` before the leases have started. */
   get deadline(): ExecutionDeadline | undefined {
     const [one, other] = [this.authority?.plan, this.submitter?.plan]
     if (this.isBound)
@@ -131,7 +131,7 @@ export class AttemptLeases {
     }
   }
 
-  /** The lease that ends first. The guardian may notice the end before this node does. */
+  /** The stop cause for whichever lease ends first. Needed because the guardian may notice the expiry before this node does. */
   get first(): 'lease-lost' | 'submitter-lost' {
     const { authority, submitter } = this
     const authorityEndsAt = this.isBound ? NEVER_DUE : (authority?.plan.termAt ?? NEVER_DUE)
@@ -139,7 +139,7 @@ export class AttemptLeases {
     return isSubmitters ? 'submitter-lost' : 'lease-lost'
   }
 
-  /** `tick` has nothing to do before this time. */
+  /** The earliest time at which `tick` needs to be called again. */
   get dueAt(): BootMs {
     if (this.isOver) return NEVER_DUE
     const authorityAt = this.authority?.dueAt ?? this.overdue?.tryAt ?? NEVER_DUE
@@ -156,7 +156,7 @@ export class AttemptLeases {
       this.authority = undefined
       this.overdue = { ttlMs: authority.ttlMs, tryAt: now }
     }
-    // A quarantined node may use the rest of its lease, and no more.
+    // On a quarantined or retired node, even a bound attempt must stop once its lease has run out.
     if (this.isBound && this.authority === undefined && !this.init.mayRenew()) return this.lost('lease-lost')
     if (this.overdue !== undefined && now >= this.overdue.tryAt)
       void this.renewOverdue(now, this.overdue.ttlMs)
@@ -184,7 +184,7 @@ export class AttemptLeases {
     this.isOver = true
   }
 
-  /** Whether the lease was renewed, or may have been. If so, only this node can release it. */
+  /** Whether a renewal was ever requested, even if unanswered. After a renewal only this worker can release the lease. */
   get isRenewed(): boolean {
     return this.wasRenewed
   }
@@ -252,7 +252,7 @@ export class AttemptLeases {
   }
 }
 
-/** The authority says that this node does not hold the lease, or that it cannot be renewed. */
+/** Whether the authority's error means that the lease is lost for good: unknown, revoked or held by another node. */
 function isGone({ code }: CodedError): boolean {
   return code === 'lease.unknown' || code === 'lease.not_holder' || code === 'lease.revoked'
 }

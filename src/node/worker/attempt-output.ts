@@ -7,21 +7,21 @@ import type { OutputPiece } from '../../task/index.ts'
 export interface AttemptOutput {
   /** All bytes that the command has printed, including dropped ones. The submitter sees a gap in the offsets. */
   readonly totalBytes: number
-  /** The output before this offset outlasts a crash of this node. */
+  /** The number of output bytes that are safely stored and would survive a crash of this node. */
   readonly storedBytes: number
-  /** Continues the output of an earlier node, which had stored at least this many bytes. */
+  /** Continues the output after a node restart. The previous process had stored at least `storedBytes` bytes. */
   resumeAt(storedBytes: number): Promise<void>
   /** Takes a piece of output; resolves when the command may continue. */
   take(stream: OutputPiece['stream'], chunk: Uint8Array): Promise<void>
-  /** The submitter has received this many bytes in total. */
+  /** Records the submitter's acknowledgement that it has received the first `bytes` bytes. */
   acknowledge(bytes: number): void
-  /** The submitter has reconnected: sends again what it may have missed. Callers of `whenSent` must call it again. */
+  /** Resends unacknowledged output after the submitter reconnects. Clears the `whenSent` callback, which must be registered again. */
   repeat(): void
   /** Calls `done` as soon as all buffered output has been sent. A later call replaces the callback. */
   whenSent(done: () => void): void
-  /** The execution is being stopped: the command no longer waits for the submitter. */
+  /** Turns off backpressure, so that a command that is being stopped never blocks on the submitter. */
   close(): void
-  /** The submitter wants no more output: nothing more is sent, and nothing waits to be sent. */
+  /** Stops sending and discards pending output. Called when the submitter no longer wants it. */
   giveUp(): void
 }
 

@@ -46,7 +46,7 @@ export class AttemptTable {
   hasEnded(attempt: WorkerAttempt): void {
     if (!this.live.delete(attempt)) return
     this.ended.add(attempt)
-    // Results are relayed in the order of their ends, so the attempt also moves to the end of its submitter's list.
+    // Move the attempt to the end of its submitter's set, because results are sent in the order in which attempts ended.
     const siblings = this.bySubmitter.get(attempt.task.submitter)
     siblings?.delete(attempt)
     siblings?.add(attempt)

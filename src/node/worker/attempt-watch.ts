@@ -13,7 +13,7 @@ type OrderedEnd = 'drain-deadline' | 'quarantined'
 export class AttemptWatch {
   private readonly clock: Clock
   private readonly adminState: () => AdminState
-  /** `tick` has nothing to do before this time, unless an admin order arrives. */
+  /** The task's deadline. `tick` need not be called earlier, unless an admin order arrives. */
   readonly dueAt: BootMs
 
   constructor(clock: Clock, adminState: () => AdminState, { deadlineAt = NEVER_DUE }: OfferRecord) {
@@ -33,22 +33,22 @@ export class AttemptWatch {
     return this.mayRenew ? 'lease-lost' : 'quarantined'
   }
 
-  /** The reason why nothing may start now. */
+  /** The admin order, if any, that currently forbids work on this node: a passed drain deadline, or quarantine. */
   private get barredBy(): OrderedEnd | undefined {
     if (isDrainOver(this.adminState(), this.clock.wall())) return 'drain-deadline'
     return this.mayRenew ? undefined : 'quarantined'
   }
 
-  /** @param isUnderWay whether an execution has started. */
+  /** Returns why the attempt must stop, if it must. @param isUnderWay whether the execution has started. */
   tick(now: BootMs, { record, isSaving }: OfferedTask, isUnderWay: boolean): StopCause | undefined {
     if (record.stopCause !== undefined && !isSaving) return undefined
     if (now >= this.dueAt) return 'deadline'
     if (!isUnderWay) return undefined
     const cause = this.barredBy
-    // A quarantined node renews nothing, but work under a lease may use the rest of that lease.
+    // Quarantine only stops renewals, so a leased task without a terminal may run until its lease expires.
     return cause === 'quarantined' && record.leaseId !== undefined && !isOpenTo(record) ? undefined : cause
   }
 }
 
-/** A terminal lets its user start new work at any time, so quarantine ends terminal tasks at once. */
+/** Whether the task has a terminal. Quarantine ends such tasks at once, because their user could start new work at any time. */
 const isOpenTo = ({ work }: OfferRecord): boolean => work !== undefined && hasTerminal(work)

@@ -103,7 +103,7 @@ export function buildContainerSpec(
   }
 }
 
-/** A line for each variable of `--env` that the node has replaced. Values stay out, because they may be secret. */
+/** Formats one notice per `--env` variable that the node has overridden. Omits the values, which may be secret. */
 export function formatEnvOverrideNotices(
   asked: Readonly<Record<string, string>>,
   given: Readonly<Record<string, string>>,
@@ -180,7 +180,7 @@ function memoryFailure(
   return { outOfMemory: true, error }
 }
 
-/** Describes the surviving processes and how to kill them. The caller's sentence names the node. */
+/** Describes the processes that could not be killed, and how to kill them. The text says "there", so the caller must name the node. */
 function remainingText(remaining: readonly UnkillableProcess[]): string {
   const barred = remaining.filter(({ isProtected }) => isProtected)
   const named = barred.length === 0 ? remaining : barred

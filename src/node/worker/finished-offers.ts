@@ -13,7 +13,7 @@ interface Finished {
  */
 export class FinishedOffers {
   private readonly journal: OfferJournal
-  /** Oldest first. */
+  /** Finished attempts by key, oldest first. */
   private readonly keys = new Map<string, Finished>()
 
   constructor(journal: OfferJournal) {

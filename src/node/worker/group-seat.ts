@@ -1,6 +1,6 @@
 /**
- * A seat is one rank of a group on its worker. It holds the command back until the submitter reports that all ranks have agreed. It then
- * watches the other ranks, so that the group ends as a whole even while its submitter is offline.
+ * Manages one rank of a group (a "seat") on its worker. Holds the command back until the submitter reports that all ranks are ready. Then
+ * watches the other ranks, so that the whole group ends together even if the submitter is offline.
  */
 
 import { CodedError, LIMITS, type PeerId, present } from '../../base/index.ts'
@@ -86,7 +86,7 @@ export class GroupSeat {
     this.launch = launch
   }
 
-  /** @returns whether a command was still held back, in which case it never starts. */
+  /** Stops watching the group. @returns true if the command was still waiting to start; it then never starts. */
   close(): boolean {
     const wasHeld = this.launch !== undefined
     this.launch = undefined

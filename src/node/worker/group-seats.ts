@@ -13,7 +13,7 @@ interface GroupSeatsInit extends SeatContext {
 
 export class GroupSeats {
   private readonly init: GroupSeatsInit
-  /** Keyed by task id, which is unique because a rank is offered only once. */
+  /** The ranks on this worker by task id. The id is unique here because a rank is offered only once. */
   private readonly seats = new Map<string, GroupSeat>()
   private readonly completed = new Set<string>()
 

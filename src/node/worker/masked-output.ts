@@ -50,7 +50,7 @@ export class MaskedOutput {
     const passed = mask.take(chunk)
     for (const name of mask.found) this.output.masked.add(name)
     await this.pass(stream, passed)
-    // Start the idle timer only here, because a command that is blocked by a slow reader is not idle.
+    // Start the timer that flushes held bytes only after the write: a command blocked by a slow reader is not idle.
     this.timers.get(stream)?.()
     if (!mask.holdsLittle) return
     const release = (): void => void this.pass(stream, mask.release()).catch(() => undefined)
@@ -69,7 +69,7 @@ export class MaskedOutput {
       const notice = `${this.isLineOpen ? lineEnd : ''}populi: the output has asterisks in place of the value of ${names.join(', ')}${lineEnd}`
       if (names.length > 0) await this.pass('stderr', Buffer.from(notice))
     } catch {
-      // Report the result even if the spool cannot be opened.
+      // Ignore the error: the result must be reported even if the output log cannot be opened.
     }
     const masked = (text: string): string => maskSecretsInText(this.patterns, text)
     const { error, unproven, left } = outcome

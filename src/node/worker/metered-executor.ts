@@ -29,7 +29,7 @@ interface MeteredExecutorInit {
 
 interface Metered {
   pid: number | undefined
-  /** A container's processes do not descend from `pid`, which is only the container engine's client. */
+  /** Whether the command runs in a container. If so, `pid` is only the engine's client, and the command's processes do not descend from it. */
   readonly isContainer: boolean
   usedMib: number
   usage: CommandUsage | undefined

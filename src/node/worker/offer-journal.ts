@@ -16,7 +16,7 @@ export class OfferJournal {
     this.store = store
   }
 
-  /** Durable when it resolves. @throws CodedError `store.write_failed` */
+  /** Writes the value together with all buffered changes, and resolves once they are on disk. @throws CodedError `store.write_failed` */
   write(key: string, value: Uint8Array): Promise<void> {
     this.buffered.delete(key)
     return this.callWaiters(this.store.write([{ key, value }, ...this.takeBuffered()]))

@@ -33,7 +33,7 @@ export class OutputSpool implements AttemptOutput {
   private printedBytes = 0
   private unwrittenBytes = 0
   private sentBytes = 0
-  /** There is nothing left to send between `sentBytes` and this offset. */
+  /** The end of a gap in the log: the range from `sentBytes` up to this offset has no data to send. */
   private emptyBytes = 0
   private acknowledgedBytes = 0
   private trimmedBytes = 0
@@ -42,7 +42,7 @@ export class OutputSpool implements AttemptOutput {
   /** Incremented whenever the send offset is reset, so that reads in flight are discarded. */
   private epoch = 0
   private done: (() => void) | undefined
-  /** The submitter acknowledges no more output of this attempt. */
+  /** True once the submitter no longer wants this attempt's output, so nothing more is sent. */
   private isUnwanted = false
 
   constructor(init: OutputSpoolInit) {
@@ -54,7 +54,7 @@ export class OutputSpool implements AttemptOutput {
     return this.printedBytes
   }
 
-  /** Whether there is a log to remove. */
+  /** Whether this attempt has a log on disk, which must be removed later. */
   get isUsed(): boolean {
     return this.init.isOnDisk || this.opening !== undefined
   }
@@ -63,7 +63,7 @@ export class OutputSpool implements AttemptOutput {
     return this.log?.end ?? 0
   }
 
-  /** The log ends earlier if a full disk has dropped output. */
+  /** Reopens the log after a restart. If a full disk has dropped output, pads the log with a gap up to `storedBytes`. */
   async resumeAt(storedBytes: number): Promise<void> {
     const log = await this.opened()
     if (log.end < storedBytes) await log.skip(storedBytes - log.end)
@@ -79,7 +79,7 @@ export class OutputSpool implements AttemptOutput {
     if (this.unwrittenBytes > LIMITS.outputWindowBytesMin) await written
   }
 
-  /** After a restart of this node, `bytes` may exceed `sentBytes`. */
+  /** Records that the submitter has the first `bytes` bytes, and sends more. After a node restart, `bytes` may exceed `sentBytes`. */
   acknowledge(bytes: number): void {
     const { log } = this
     if (log === undefined) return
@@ -125,7 +125,7 @@ export class OutputSpool implements AttemptOutput {
     }
   }
 
-  /** Unacknowledged output has no durability guarantee, so the command need not wait for each sync. */
+  /** Appends a chunk and triggers sending. The command need not wait for each sync, as unacknowledged output has no durability guarantee. */
   private async write(log: OutputLog, stream: OutputPiece['stream'], chunk: Uint8Array): Promise<void> {
     await log.append(stream, chunk)
     this.unwrittenBytes -= chunk.length
@@ -176,7 +176,7 @@ export class OutputSpool implements AttemptOutput {
     try {
       await this.sendFrom(await this.opened())
     } catch (thrown) {
-      // The submitter notices the gap. Output that cannot be read must not delay the result.
+      // Skip output that cannot be read, so that it does not delay the result. The submitter sees it as a gap.
       this.init.onProblem(thrown)
       this.emptyBytes = this.log?.end ?? 0
     }

@@ -30,7 +30,7 @@ export class OutputWindow implements AttemptOutput {
     return this.acknowledgedBytes
   }
 
-  /** The submitter drops the bytes that it gets a second time. */
+  /** Resumes at the last acknowledged offset after a restart. The submitter discards any bytes that it receives twice. */
   async resumeAt(storedBytes: number): Promise<void> {
     this.takenBytes = storedBytes
     this.acknowledgedBytes = storedBytes
@@ -41,7 +41,7 @@ export class OutputWindow implements AttemptOutput {
       await new Promise<void>((resolve) => this.waiters.push(resolve))
     }
     const piece = { stream, offset: this.takenBytes, chunk }
-    // While a command is being stopped, its last output is taken only as far as the window has space.
+    // The window can still be full only if the command is being stopped. Drop the chunk then, instead of blocking.
     const isDropped = !this.hasSpace(chunk.length)
     this.takenBytes += chunk.length
     if (isDropped) return
@@ -79,7 +79,7 @@ export class OutputWindow implements AttemptOutput {
     this.close()
   }
 
-  /** A single piece always fits, however large it is. */
+  /** Whether `bytes` more fit into the send window. An empty window accepts a chunk of any size. */
   private hasSpace(bytes: number): boolean {
     const inFlight = this.takenBytes - this.acknowledgedBytes
     return inFlight === 0 || inFlight + bytes <= this.window.bytes

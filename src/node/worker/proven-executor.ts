@@ -16,7 +16,7 @@ import type {
 import type { ProcessIdentity } from '../../os/index.ts'
 import type { Executor } from './worker-context.ts'
 
-/** See `DeviceWatch`. */
+/** Confirms that the GPU driver has released the given processes (see `DeviceWatch`). */
 interface DeviceRelease {
   prove(processes: readonly ProcessIdentity[], by: BootMs | undefined): Promise<boolean>
 }

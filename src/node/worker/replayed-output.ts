@@ -1,7 +1,7 @@
 /**
- * Makes each byte of a surviving command appear once in the task's output, wherever the node crashes (ADR 0102). The task's output mixes
- * two streams and the node's own lines, so the guardian is told of each change of the source before that output is stored. The next node
- * then computes from the length of the stored output how much of each replayed stream to skip.
+ * Ensures that the output of a command that survives a node crash is neither lost nor duplicated (ADR 0102). The task's output
+ * interleaves stdout, stderr and the node's own messages, so each switch between them is reported to the guardian before that output is
+ * stored. After a restart, the node uses the stored length to compute how much of each replayed stream to skip.
  */
 import { KiB } from '../../base/index.ts'
 import {
@@ -14,15 +14,15 @@ import {
 import type { OutputPiece } from '../../task/index.ts'
 import type { AttemptOutput } from './attempt-output.ts'
 
-/** The guardian frees its copy of stored output in steps of this size. */
+/** Progress is reported to the guardian each time this many more bytes are stored, so that it can free its copy of them. */
 const REPORT_BYTES = 64 * KiB
 
 export class ReplayedOutput {
-  /** The names of the secrets that were masked, also by earlier nodes. */
+  /** The names of the secrets masked so far, including before a node restart. */
   readonly masked = new Set<string>()
   private readonly output: AttemptOutput
   private readonly report: (progress: OutputProgress) => void
-  /** The position of the next byte, with the source of the last one. */
+  /** The offset of the next output byte, and the source (stdout, stderr or the node) of the previous byte. */
   private next = FIRST_OUTPUT_SPAN
   private skipped = { stdout: 0, stderr: 0 }
   private reported = { storedBytes: 0, masked: 0 }
@@ -44,7 +44,7 @@ export class ReplayedOutput {
       stderr: this.next.stderr - replayFrom.stderr,
     }
     for (const name of masked) this.masked.add(name)
-    // This span replaces the later ones, whose output the last node announced and never stored.
+    // Report the current span, so the guardian drops later spans whose output was announced before the restart but never stored.
     this.tell([this.next])
   }
 
@@ -54,7 +54,7 @@ export class ReplayedOutput {
     return known === chunk.length ? Promise.resolve() : this.write(stream, chunk.subarray(known))
   }
 
-  /** Writes a line of the node to stderr. */
+  /** Inserts a message from the node itself into the task's stderr. */
   notify(line: Uint8Array): Promise<void> {
     return this.write('node', line)
   }

@@ -31,7 +31,7 @@ export interface ReservationTicket extends Request {
 interface LinePosition {
   /** The tickets whose resources are available. */
   readonly ready: ReadonlySet<ReservationTicket>
-  /** The resources that ready and due tickets withhold from later tickets. */
+  /** The resources set aside for each waiting ticket that is ready or may no longer be overtaken. Later tickets cannot use them. */
   readonly heldBack: ReadonlyMap<ReservationTicket, ResourceAmount>
   /** The resources left for a task at the end of the queue. */
   readonly free: ResourceAmount
@@ -68,7 +68,11 @@ export class ReservationQueue {
     if (!this.holders.delete(ticket)) this.waiting = this.waiting.filter((one) => one !== ticket)
   }
 
-  /** @param available the machine's total for all reservations. @returns the lacking resource, if the ticket is not ready. */
+  /**
+   * Dequeues the ticket and grants its resources if it is ready.
+   * @param available the machine's total for all reservations.
+   * @returns the resource that is short, or `undefined` on success.
+   */
   take(ticket: ReservationTicket, available: ResourceAmount): 'cores' | 'memory' | undefined {
     const { ready, free } = this.position(available, ticket)
     this.leave(ticket)
@@ -77,7 +81,7 @@ export class ReservationQueue {
     return undefined
   }
 
-  /** @param last stop evaluating the queue at this ticket. */
+  /** Computes which waiting tickets are ready and how much stays free. @param last stop evaluating the queue at this ticket. */
   position(available: ResourceAmount, last?: ReservationTicket): LinePosition {
     const ready = new Set<ReservationTicket>()
     const heldBack = new Map<ReservationTicket, ResourceAmount>()

@@ -39,7 +39,7 @@ const claimSchema = z.object({
 })
 export type CapacityClaim = z.output<typeof claimSchema>
 
-/** Replaces the submitter's claims. A long poll: returns the ready claims as soon as they differ from `ready`. */
+/** Replaces the submitter's claims on this worker. Long poll: responds with the ids of the tasks that can start once they differ from `ready`. */
 export const CLAIM_CAPACITY_RPC = peerRequest('worker.claim', {
   roles: SUBMITTING_ROLES,
   input: z.object({
@@ -55,11 +55,11 @@ export const abbreviatePeerId = (peer: PeerId): string => peer.slice(-12)
 export interface MachineMeter {
   /** The cores and memory that the machine offers to tasks. */
   readonly total: ResourceAmount
-  /** Memory that a new program could have. */
+  /** The memory that is currently available to a new process. */
   availableMib(): number
   /** The memory that the execution currently uses, which `availableMib` excludes. */
   usedMibOf(execution: ExecutionId): number
-  /** Averaged over the last few seconds. */
+  /** The number of busy CPU cores, averaged over the last few seconds. */
   busyCores(): number
   isOnBattery(): boolean
 }
@@ -116,7 +116,7 @@ export class Reservations {
       this.offers.delete(ticket)
       resolve()
     }
-    // Wait for only a fraction of the first lease's TTL, which is already counting down.
+    // Limit the wait for resources to a fraction of the first lease's TTL, because that lease is already counting down.
     const waitMs = Math.min(LIMITS.offerWaitMsMax, (record.leaseStart?.ttlMs ?? Number.POSITIVE_INFINITY) / 8)
     const stopTimer = this.init.scheduler.after(waitMs, end)
     this.offers.set(ticket, end)
@@ -144,7 +144,7 @@ export class Reservations {
     this.advance()
   }
 
-  /** Restores the reservation of a command that has outlived the last node. */
+  /** Restores the reservation of a command that kept running while the node restarted. */
   resume(record: OfferRecord): void {
     const { submitter, taskId, priority = LIMITS.taskPriorityDefault } = record
     const need = reservationOf(record.resources)
@@ -195,7 +195,7 @@ export class Reservations {
     }
   }
 
-  /** `undefined` for a task that reserves nothing, or more than the machine has. */
+  /** Gets or enqueues the attempt's ticket. Returns `undefined` if the task reserves nothing, or more than the machine has. */
   private ticketOf(record: OfferRecord): ReservationTicket | undefined {
     const { submitter, taskId, resources, priority = LIMITS.taskPriorityDefault } = record
     const need = reservationOf(resources)
@@ -214,7 +214,7 @@ export class Reservations {
     return isAsked ? { ...total, memoryMib: this.usableMib } : total
   }
 
-  /** Adds back reserved memory that is in use, so that it is not subtracted twice. */
+  /** The memory available for all reservations: free memory plus reserved memory in use, which would otherwise be subtracted twice. */
   private get usableMib(): number {
     const { machine } = this.init
     if (machine === undefined) return 0

@@ -10,7 +10,7 @@ export interface SecretPattern {
   readonly bytes: Buffer
 }
 
-/** The lines of a value are masked separately too, because terminals and loggers change line breaks. */
+/** Builds the byte patterns to mask: each secret value and each of its lines, because terminals and loggers change line breaks. */
 export function buildSecretPatterns(
   secrets: readonly (readonly [string, string])[],
 ): readonly SecretPattern[] {
@@ -34,13 +34,13 @@ export class SecretMask {
     this.patterns = patterns
   }
 
-  /** Whether bytes are held back but match at most half of any secret, as the last character of a prompt might. */
+  /** Whether the held-back bytes match at most half of any secret. Such a match is probably chance, such as a prompt's last character. */
   get holdsLittle(): boolean {
     const { tail, held, patterns } = this
     return held.length > 0 && patterns.every(({ bytes }) => beginningAtEnd(tail, bytes) * 2 <= bytes.length)
   }
 
-  /** @returns the bytes that can be passed on. */
+  /** Masks a chunk, holding back trailing bytes that could be the start of a secret. @returns the bytes that are safe to emit. */
   take(chunk: Uint8Array): Uint8Array {
     const raw = Buffer.concat([this.tail, chunk])
     const passed = this.tail.length - this.held.length

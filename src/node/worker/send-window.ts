@@ -4,7 +4,7 @@ import { type Clock, LIMITS } from '../../base/index.ts'
 const ROUND_TRIPS_IN_FLIGHT = 4
 /** Throughput is the maximum of this many samples, because a lost packet delays acknowledgements for a few round trips although the link is no slower. */
 const MEASUREMENTS = 8
-/** A floor for the measured round trip, whose minimum comes from small pieces on idle machines. Full pieces need this long to pass all processes and the disk. */
+/** A lower bound for the round-trip estimate. Small chunks on idle machines are faster, but full ones need this long through all processes and the disk. */
 const ROUND_TRIP_MS_MIN = 8
 
 /**
@@ -34,12 +34,12 @@ export class SendWindow {
     this.measured = undefined
   }
 
-  /** @param total all bytes that were sent so far. */
+  /** Records a send, and starts a round-trip measurement if none is running. @param total all bytes sent so far. */
   sent(total: number): void {
     this.measured ??= { end: total, sentAt: this.clock.now(), before: this.acknowledged }
   }
 
-  /** @param total all bytes that the submitter has so far. */
+  /** Records an acknowledgement and adapts the window size. @param total all bytes that the submitter has acknowledged. */
   received(total: number): void {
     this.acknowledged = total
     const { measured } = this

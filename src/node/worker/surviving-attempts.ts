@@ -1,4 +1,4 @@
-/** Joins the journal of a restarted worker with the commands that its guardians still have (ADR 0102). */
+/** After a worker restart, matches the attempts in the journal with the commands that guardian processes kept running (ADR 0102). */
 
 import type { Logger } from '../../base/index.ts'
 import { tryOrUndefined } from '../../base/index.ts'
@@ -14,8 +14,10 @@ interface SurvivingAttempt {
 const keyOf = (record: OfferRecord): string => attemptKey(record.idempotencyKey, record)
 
 /**
- * Releases the survivors whose end is in the journal, and those of a newer version that cannot be read.
- * @returns the others in the order of their starts, so that a task precedes the shells inside it, and the records without a survivor.
+ * Pairs commands that survived a restart with their journal records. Releases those that the journal lists as ended or whose state this
+ * version cannot read.
+ * @returns `surviving` in start order, so that a task precedes the shells inside it; `others` are the records without a surviving
+ * command.
  */
 export function findSurvivingAttempts(
   journal: readonly OfferRecord[],
@@ -32,7 +34,7 @@ export function findSurvivingAttempts(
       logger.error({ executionId }, 'a running task cannot be taken over by this version, and is ended')
       unreadable.push(survivor)
     }
-    // The journal is written lazily, so it may lack the attempt, or a binding that the guardian knows of.
+    // Fall back to the guardian's copy of the record. The journal is written lazily, so it may lack the attempt or the fact that it is bound.
     const known = state && (records.get(keyOf(state.record)) ?? state.record)
     if (state === undefined || known === undefined || known.state === 'ended' || known.state === 'finished') {
       survivors?.release(executionId)

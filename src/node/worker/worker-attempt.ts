@@ -76,7 +76,7 @@ export class WorkerAttempt {
   private readonly execution: AttemptExecution
   private chain: Promise<void> = Promise.resolve()
   private readonly replayed: ReplayedOutput
-  /** When the command started and ended, if that was before this node started. */
+  /** The command's start and end times from before a node restart. Empty unless the attempt was resumed. */
   private earlier: { readonly startedAt?: BootMs; readonly endedAt?: BootMs | undefined } = {}
   private isSuspended = false
   private keptUntil = NEVER_DUE
@@ -116,12 +116,12 @@ export class WorkerAttempt {
     return state === 'ended' || state === 'finished'
   }
 
-  /** Whether `tick` matters: the attempt has not ended, or its lease is kept until its result is acknowledged. */
+  /** Whether `tick` must still be called: the attempt is unfinished, or holds its lease until the result is acknowledged. */
   get isTimed(): boolean {
     return !this.ended || (this.task.keepsLease && this.leases?.isKept === true)
   }
 
-  /** `tick` has nothing to do before this time, unless an order arrives. */
+  /** The earliest time at which `tick` needs to be called, unless an admin order arrives first. */
   get dueAt(): BootMs {
     const own = this.ended ? this.keptUntil : this.watch.dueAt
     return bootMs(Math.min(own, this.leases?.dueAt ?? NEVER_DUE))
@@ -138,7 +138,7 @@ export class WorkerAttempt {
   /** @param isTerminated whether all processes started before the restart have provably terminated. */
   async recover(isTerminated: boolean): Promise<void> {
     await this.spool?.recover()
-    // A command can have written files before its start was in the journal.
+    // Recover files even if the journal shows no start: the command may have written some before its start was recorded.
     const files =
       isTerminated && this.task.record.state !== 'new' ? await this.execution.recoverFiles() : undefined
     await this.handle({ type: 'recovered', quiet: isTerminated, outputBytes: this.output.totalBytes, files })
@@ -151,10 +151,10 @@ export class WorkerAttempt {
     return isKept ? await this.spool.opened() : { begin: end, end, read: async () => [] }
   }
 
-  /** Takes over the attempt's command, which has outlived the last node. */
+  /** Reattaches to the attempt's command, which kept running while the node restarted. */
   async resume(survivor: Survivor, state: ReattachState): Promise<void> {
     this.earlier = { startedAt: state.startedAt, endedAt: survivor.endedAt }
-    // Events wait in the chain, because a stop needs the execution.
+    // Resume inside the event queue, so that a stop event is not handled before the execution exists.
     this.chain = this.chain.then(async () => {
       await this.replayed.resume(survivor.output)
       this.input?.resume(survivor.input)
@@ -226,7 +226,7 @@ export class WorkerAttempt {
   }
 
   stop(cause: StopCause): Promise<void> {
-    // Applies to ended attempts too: the submitter acknowledges no more output, so the result would wait behind it forever.
+    // Drop unsent output even if the attempt has ended. The submitter will not acknowledge it, so it would block the result forever.
     if (cause === 'given-up') this.output.giveUp()
     this.output.close()
     this.execution.cutGraceIfUrgent(cause)
@@ -252,7 +252,7 @@ export class WorkerAttempt {
     if (lost !== undefined) void this.stop(lost === 'lease-lost' ? this.watch.leaseLost : lost)
   }
 
-  /** Continues to hold the lease that this node held before its restart. */
+  /** After a node restart, renews the lease of an ended attempt whose result has not been acknowledged yet. */
   async keepAgain(): Promise<void> {
     if (!this.task.keepsLease) return
     try {
@@ -281,7 +281,7 @@ export class WorkerAttempt {
       given.type === 'ended' && this.masked !== undefined && !this.isSuspended
         ? { ...given, outcome: await this.masked.end(given.outcome, this.hasTerminal ? '\r\n' : '\n') }
         : given
-    // The guardian forgets the output once the end is in the journal.
+    // Finish writing the output first, because the guardian discards its copy once the attempt's end is in the journal.
     if (event.type === 'ended' && this.spool?.lastWrite !== undefined)
       await this.spool.lastWrite.catch(() => undefined)
     // The next node reports the end, with the output that this one no longer sends. A stop takes effect, because not all are repeated.
@@ -355,7 +355,7 @@ export class WorkerAttempt {
     else link.send(submitter, message)
   }
 
-  /** Whether reports may be batched into one frame and one write at the submitter. Queued offers keep the cores busy meanwhile. */
+  /** Whether start and result messages may be delayed for batching. Only while queued offers keep the cores busy in the meantime. */
   private get mayBatchReports(): boolean {
     return (
       this.context.reservations.hasWorkAhead && this.isDetached && this.task.record.stopCause === undefined
@@ -395,7 +395,7 @@ export class WorkerAttempt {
     this.execution.begin(record)
   }
 
-  /** Releases the lease, so that the task can run elsewhere at once. After an acknowledged result, the submitter releases an unrenewed lease. */
+  /** Releases the lease so that the task can run elsewhere at once. Left to the submitter if the result is acknowledged and the lease was never renewed. */
   private giveBack(leaseId: LeaseId): void {
     const isAcknowledged = this.task.record.state === 'finished'
     if (!isAcknowledged || this.leases?.isRenewed === true) void this.release(leaseId)
@@ -474,7 +474,7 @@ export class WorkerAttempt {
       onPull: (pull) => this.send({ type: 'remote_task_files', ...this.names(), ...NO_FILE_PROGRESS, pull }),
       onStarted: (pid) => this.handle({ type: 'started', pid, agoMs: since(this.earlier.startedAt) }),
       onEnded: (outcome) => {
-        // Close the output only here: an interrupt leaves it open, so that nothing is dropped while the command saves its work.
+        // Close an interrupted command's output only when it ends, so that nothing it prints while saving its work is dropped.
         if (this.task.isSaving) this.output.close()
         void this.handle({ type: 'ended', outcome, agoMs: since(this.earlier.endedAt) })
       },
@@ -482,7 +482,7 @@ export class WorkerAttempt {
     })
   }
 
-  /** Whether the submitter may go offline, so that nothing may block on it. */
+  /** Whether the task is detached. Its submitter may then go offline, so the attempt must never block on the submitter. */
   private get isDetached(): boolean {
     const { attachedTtlMs, isDetachedAtHome = false } = this.task.record
     return this.task.submitter === this.context.transport.self
@@ -490,7 +490,7 @@ export class WorkerAttempt {
       : attachedTtlMs === undefined
   }
 
-  /** A command that runs inside another task also has the enclosing task's secrets. */
+  /** Creates the filter that masks secrets in the output, if any. A command inside another task also has that task's secrets masked. */
   private createMask(output: ReplayedOutput): MaskedOutput | undefined {
     const { work, submitter } = this.task.record
     const inside = work && commandOf(work)?.inside

@@ -59,7 +59,7 @@ export interface FunctionExecutor {
   run(spec: FunctionSpec, onOutput: OutputReader): Execution
 }
 
-/** For a node that no program embeds. */
+/** An executor without functions, for a node that is not embedded in a program. */
 export const NO_FUNCTIONS: FunctionExecutor = {
   names: [],
   run: ({ name }) => present<Execution>(undefined, `function ${name}`),
@@ -71,7 +71,7 @@ export interface TaskDevices {
   renewFor?(record: OfferRecord): Promise<void> | undefined
   /** Assigns devices to the attempt until `giveBack`. @returns the reason if they are unavailable, otherwise `undefined`. */
   take(record: OfferRecord): Reason | undefined
-  /** Releases the attempt's devices, which become free or are withheld from other tasks. */
+  /** Releases the attempt's GPUs. Each then becomes free, unless it has to be withheld from other tasks. */
   giveBack(execution: ExecutionId): void
   uuidsOf?(execution: ExecutionId): readonly string[]
   /** Assigns the devices that the attempt had before this node restarted. */
@@ -125,7 +125,7 @@ export interface TaskFiles {
   /** Collects the results of a task with `--restart always` that has ended, and frees its copy. */
   releaseCopy?(task: Pick<OfferRecord, 'taskId' | 'idempotencyKey'>): Promise<void>
   copyOf?(record: OfferRecord): ReattachState['copy']
-  /** Called instead of `bring` for a command that has outlived the last node. */
+  /** Called instead of `bring` for a command that kept running while the node restarted. */
   resume?(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void
 }
 
@@ -155,11 +155,11 @@ export const NO_FILES: TaskFiles = {
 /** The parts of the node that all attempts share. */
 export interface WorkerContext {
   readonly executor: Executor
-  /** Without it, every command ends with the node. */
+  /** Lets commands keep running across a node restart. If absent, every command ends when the node stops. */
   readonly survivors?: Survivors | undefined
-  /** Absent in a simulation. */
+  /** Pulls container images. Absent in a simulation. */
   readonly images?: ContainerImages | undefined
-  /** Absent in a simulation, and when the owner has set `PATH`. */
+  /** Provides the `PATH` of the owner's login shell. Absent in a simulation, or if the owner has configured `PATH`. */
   readonly loginPath?: Pick<LoginPath, 'refresh' | 'markStale'> | undefined
   readonly isGuest?: (submitter: PeerId) => boolean
   /** Confines a command, as the last step before it starts. @throws CodedError */
@@ -183,7 +183,7 @@ export interface WorkerContext {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly events: EventRecorder
-  /** See `SuspendDetector.recentMs`. */
+  /** How long this machine was recently suspended, if at all (see `SuspendDetector.recentMs`). */
   readonly sleptMs: () => number | undefined
   readonly driftRatio: number
   readonly stopBudget: StopBudget

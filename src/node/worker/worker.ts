@@ -45,9 +45,9 @@ import { findSurvivingAttempts } from './surviving-attempts.ts'
 import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
 import type { TaskFiles } from './worker-context.ts'
 
-/** Precise enough for lease renewals, which are due after a third of a TTL of at least one second. */
+/** The worker's timer interval. Short enough for lease renewals, which are due after a third of a TTL of at least one second. */
 const TICK_MS = 50
-/** Until an offer is accepted, its submitter only repeats, binds or cancels it. Messages beyond this limit are not deferred. */
+/** How many follow-up messages are buffered for a deferred offer. Few are needed, as the submitter can only repeat, bind or cancel the offer. */
 const DEFERRED_MESSAGES_MAX = 16
 
 type CancelMessage = Extract<TaskMessage, { type: 'remote_task_cancel' }>
@@ -70,7 +70,7 @@ interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget'
   /** Whether this node is frozen and the submitter's version is too old to respect that. */
   readonly ignoresFreeze?: (submitter: PeerId) => boolean
   readonly isAdmin?: (peer: PeerId) => boolean
-  /** Why a command of this submitter cannot be confined here. */
+  /** Returns the reason if this submitter's commands need a sandbox that this machine cannot provide. */
   readonly guestRefusal?: (submitter: PeerId) => Reason | undefined
 }
 
@@ -85,7 +85,7 @@ export class Worker {
     string,
     { readonly execution: ExecutionId; readonly later: TaskMessage[] }
   >()
-  /** Attempts whose results are being collected, and which no command may enter any more. */
+  /** Attempts whose result files are being collected. No further command may be started inside them. */
   private readonly closed = new WeakSet<WorkerAttempt>()
   private lastEndNumber = 0
   /** Executions from before the restart whose processes may still be running. */
@@ -171,7 +171,7 @@ export class Worker {
       if (attempt.isSubmitterConnected()) attempt.submitterBack()
     }
     if (surviving.length > 0 && !this.init.remote.lends) this.lendingEnded()
-    // If an attempt cannot be read, one of these logs may be its output, so none is removed.
+    // Delete orphaned output logs only if every journal record was readable. Otherwise a log may belong to an unreadable attempt.
     if (unreadable.length === 0) for (const orphan of spools) await this.init.outputs.remove(orphan)
     for (const attempt of attempts) {
       if (!attempt.ended) continue
@@ -213,7 +213,7 @@ export class Worker {
       void (attempt.ended ? attempt.handle({ type: 'acknowledged' }) : attempt.stop('given-up'))
   }
 
-  /** The attempts that admins may ask this node about: they run, or their results wait for the submitter. */
+  /** Lists the attempts that are visible to admins (shared) and are still running or have an unacknowledged result. */
   shared(): readonly WorkerAttempt[] {
     return [...this.attemptTable.ended, ...this.attemptTable.live].filter(
       ({ task }) => task.record.shared !== undefined,
@@ -225,7 +225,7 @@ export class Worker {
     return this.shared().findLast(({ task }) => String(task.record.taskId) === id)
   }
 
-  /** Resolves when the attempt has ended, and its end is on disk. */
+  /** Cancels an attempt on this worker, and resolves once its end is in the journal on disk. */
   async cancelHere(attempt: WorkerAttempt): Promise<void> {
     await attempt.shutDown('cancelled-here')
     await this.flush()
@@ -244,12 +244,12 @@ export class Worker {
       if (executionIdOf(attempt.task.record) === execution) void attempt.stop('gpu-yielded')
   }
 
-  /** Leaves the detached commands to the next node. */
+  /** Prepares for a restart: detached commands keep running, and the next node process reattaches to them. */
   suspend(): void {
     for (const attempt of this.attemptTable.live) attempt.suspend()
   }
 
-  /** Ends all executions and reports their results, because the node is stopping. @param keepsTasks leaves detached commands to the next node. */
+  /** Ends all executions and reports their results at node shutdown. @param keepsTasks lets detached commands keep running across a restart. */
   async stop(keepsTasks = false): Promise<void> {
     this.stage = 'stopping'
     this.init.reservations.stop()
@@ -262,7 +262,7 @@ export class Worker {
     await this.flush()
   }
 
-  /** Stops a guest's `populi exec` commands first: they could swap a folder for a symlink while the node moves results out of it. */
+  /** Wraps `TaskFiles` to stop a guest's `populi exec` commands before results are collected. They could otherwise swap a folder for a symlink. */
   private filesAfterInnerCommands(): TaskFiles {
     const files = this.init.files()
     const endInner = async ({ submitter, ...name }: OfferRecord): Promise<void> => {
@@ -366,7 +366,7 @@ export class Worker {
     }
   }
 
-  /** @param waited the record of an offer that was deferred. */
+  /** Accepts, defers or refuses a task offer. @param waited the offer's record, if it was deferred and is being handled a second time. */
   private onEnvelope(from: PeerId, envelope: Envelope, waited?: OfferRecord): void {
     const known = this.attemptOf(from, envelope)
     if (known !== undefined) return void known.handle({ type: 'offered' })
@@ -385,7 +385,7 @@ export class Worker {
     if (noSandbox !== undefined) return this.refuse(from, envelope, noSandbox)
     if (waited === undefined && this.deferred.has(`${from} ${keyOf(envelope)}`)) return
     const mayWait = waited === undefined && this.deferred.size < LIMITS.waitingOffersMax
-    // The owner may have taken a GPU since the last poll of the driver.
+    // Wait for cores and for fresh GPU state, because the owner may have started using a GPU since the driver was last polled.
     const waits = mayWait ? [reservations.wait(record), devices.renewFor?.(record)] : []
     if (waits.some((one) => one !== undefined)) return void this.defer(envelope, record, Promise.all(waits))
     const lack =
@@ -398,7 +398,7 @@ export class Worker {
     this.refuse(from, envelope, lack)
   }
 
-  /** `undefined` if the offer is unreadable, such as one from a newer version. It is then refused, and the submitter can try another node. */
+  /** Decodes an offer. Returns `undefined` if it is unreadable, as from a newer version; it is then refused so the submitter can try another node. */
   private recordOf(from: PeerId, envelope: Envelope): OfferRecord | undefined {
     const { clock, logger } = this.init
     try {
@@ -445,12 +445,12 @@ export class Worker {
     const { task_id: taskId, exec_lease_id: leaseId } = envelope
     this.init.events.offerRefused({ submitter: from, taskId, leaseId }, reason)
     this.sendRefusal(from, envelope, reason)
-    // The submitter returns the lease, so nothing may start under it, even if it is offered again.
+    // Remember the refusal: the submitter will release the lease, so a duplicate of this offer must not start.
     if (isOfOneGeneration(envelope))
       this.finished.add(keyOf(envelope), { at: this.init.clock.wall(), mayBeLeft: false })
   }
 
-  /** A refusal guarantees that the attempt is not running here, so none is sent if processes may be left. */
+  /** Refuses a message about a finished attempt. Stays silent if processes may remain, because a refusal promises that nothing is running. */
   private answerFinished(to: PeerId, message: TaskMessage, { mayBeLeft }: { mayBeLeft: boolean }): void {
     if (!mayBeLeft) this.sendRefusal(to, message, 'lease_expired')
   }
@@ -478,7 +478,7 @@ export class Worker {
     // A lease allows only one attempt, so refuse an offer that reuses an attempt's key or lease.
     if (this.attemptTable.get(keyOf(envelope)) !== undefined) return 'lease_expired'
     if (leaseId !== undefined && this.attemptTable.underLease(leaseId) !== undefined) return 'lease_expired'
-    // The execution id gives access to a folder and GPUs, and without a lease the submitter could choose another submitter's id.
+    // Refuse an unleased offer that reuses another submitter's execution id, which would give access to that execution's folder and GPUs.
     if (remote && leaseId === undefined && this.isExecutionTaken(from, envelope)) return 'attempt_running'
     // Bound tasks have no lease, so a submitter with a restored journal could offer the same task twice.
     if (this.runningFor(from).includes(envelope.task_id)) return 'attempt_running'
@@ -503,7 +503,7 @@ export class Worker {
     return start?.life !== this.init.life || start.clockMs > this.init.clock.now()
   }
 
-  /** Whether the attempt may still be running from before the restart, with no journal record. A refusal would then be a false guarantee. */
+  /** Whether an attempt without a journal record may still be running from before the restart. If so, a refusal would falsely say that it is not. */
   private mayBeLeft(message: Envelope | CancelMessage): boolean {
     const id = executionIdOf({ taskId: message.task_id, ...readAttemptName(message) })
     return this.unterminated.some(({ executionId }) => executionId === id || isFunctionHost(executionId))
@@ -535,7 +535,7 @@ export class Worker {
     return attempt
   }
 
-  /** Only the submitter of an attempt may control it. */
+  /** Finds the attempt that a message refers to, but only if the sender is its submitter. No other node may control it. */
   private attemptOf(from: PeerId, message: TaskMessage): WorkerAttempt | undefined {
     const attempt = this.attemptTable.get(keyOf(message))
     return attempt?.task.submitter === from ? attempt : undefined
@@ -565,10 +565,7 @@ export class Worker {
   }
 }
 
-/**
- * After a restart the node does not know which call a function host was running, so any surviving host counts as a leftover of every
- * function call.
- */
+/** Whether the attempt may have processes left from before the restart. For a function call, any surviving host counts, as its call is unknown. */
 function isLeft(record: OfferRecord, unterminated: readonly LeftoverExecution[]): boolean {
   const isCall = record.work !== undefined && functionOf(record.work) !== undefined
   return unterminated.some(({ executionId }) =>
@@ -576,7 +573,7 @@ function isLeft(record: OfferRecord, unterminated: readonly LeftoverExecution[])
   )
 }
 
-/** Whether the offer is valid only for the incarnation of this node that it names. */
+/** Whether the offer has a lease or serial number. Such an offer becomes invalid when this node restarts. */
 const isOfOneGeneration = ({ exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean =>
   (leaseId ?? serial) !== undefined
 

@@ -8,7 +8,7 @@ export function hasMount(pid: number, part: string): boolean {
   try {
     return tryReadProcFile(() => readFileSync(`/proc/${pid}/mountinfo`, 'latin1'))?.includes(part) === true
   } catch (error) {
-    // A process that is ending has no mounts any more.
+    // EINVAL means that the process is exiting and no longer has mounts.
     if ((error as NodeJS.ErrnoException).code === 'EINVAL') return false
     throw error
   }

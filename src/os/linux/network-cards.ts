@@ -11,7 +11,7 @@ export interface NetworkCard {
   readonly mayWake: boolean | undefined
 }
 
-/** The interface itself if it is a card, or the cards below a bridge, a bond or a VLAN. */
+/** Returns the physical network cards behind an interface: the interface itself, or the cards under a bridge, bond or VLAN. */
 export function findPhysicalCards(name: string, system = '/sys/class/net'): readonly NetworkCard[] {
   const entries = listKernelFolder(join(system, name))
   if (!entries.includes('device'))
@@ -23,7 +23,7 @@ export function findPhysicalCards(name: string, system = '/sys/class/net'): read
   return [
     {
       name,
-      // The cards of a bond share one address, and get their own back when the machine shuts down.
+      // Prefer the permanent MAC address. Bonded cards share one address while running, but revert to their own at shutdown.
       mac: read('bonding_slave/perm_hwaddr') || read('address'),
       isWireless: entries.includes('phy80211') || entries.includes('wireless'),
       mayWake: wakeup === '' ? undefined : wakeup === 'enabled',

@@ -12,7 +12,7 @@ export type InterfaceKind = 'hardware' | 'overlay' | 'containers' | 'other'
 
 const SYSTEM = '/sys/class/net'
 
-/** macOS names every tunnel `utun`. ZeroTier's device looks like that of a virtual machine. */
+/** Overlay interfaces that are recognised by name. macOS calls every tunnel `utun`, and ZeroTier's device otherwise looks like a virtual machine's. */
 const OVERLAY_NAME = /^(wg|tailscale|utun|zt)/
 const CONTAINERS_NAME = /^(docker|br-|veth|virbr|cni|podman|lxc|lxd|incusbr|flannel|cali|vnet|vmnet|vboxnet)/
 /** `IFF_TUN` of `linux/if_tun.h`: a TUN device (IP packets), as used by VPNs. Virtual machines use TAP devices (Ethernet frames). */
@@ -30,7 +30,7 @@ export function kindOfInterface(name: string, system: string = SYSTEM): Interfac
   const entries = listKernelFolder(folder)
   if (entries.includes('device')) return 'hardware'
   if (type !== 'bridge') return 'other'
-  // A home server with virtual machines has its network card in a bridge, which then has the address.
+  // Count a bridge that contains a physical card as hardware. On a server with virtual machines, that bridge holds the LAN address.
   const ports = listKernelFolder(join(folder, 'brif'))
   return ports.some((port) => listKernelFolder(join(system, port)).includes('device'))
     ? 'hardware'
@@ -44,7 +44,7 @@ function kindOnMacos(name: string): InterfaceKind {
   return /^bridge1\d\d/.test(name) || CONTAINERS_NAME.test(name) ? 'containers' : 'other'
 }
 
-/** `undefined` on systems without these files. `/proc` comes first because in a container `/sys` can describe the host. */
+/** Reads the interface's MTU, or `undefined` if unavailable. Tries `/proc` first, because in a container `/sys` can describe the host. */
 export function mtuOf(name: string): number | undefined {
   const text =
     readKernelFile(`/proc/sys/net/ipv6/conf/${name}/mtu`) || readKernelFile(`${SYSTEM}/${name}/mtu`)
@@ -57,7 +57,7 @@ export function readDefaultRouteInterfaces(): ReadonlySet<string> {
   return new Set([...routes].map(([, name = '']) => name))
 }
 
-/** `ATF_COM` of `linux/if_arp.h`: the neighbour has answered. */
+/** The flag of a completed ARP entry, whose host has answered (`ATF_COM` in `linux/if_arp.h`). */
 const ANSWERED = 0x2
 
 /** Linux's ARP table: MAC addresses by IPv4 address. Empty on other systems, which therefore skip checks of the local network. */

@@ -3,13 +3,13 @@
 import { constants, readFileSync, readlinkSync, realpathSync } from 'node:fs'
 import { listKernelFolder } from './kernel-files.ts'
 
-/** Access mode bits of `open`: 0 is reading only. */
+/** The mask for the access mode in `open` flags. A mode of 0 means read-only. */
 const ACCESS_MODE = 0o3
 
-/** Keyed by path. */
+/** Maps the path of each file that is open for writing to its write mode. */
 export type OpenFiles = ReadonlyMap<string, 'writes' | 'appends'>
 
-/** Covers only this account's processes, and only on Linux. To detect other writers, callers must rely on the modification time. */
+/** Lists files under `folder` that are open for writing. Sees only this account's processes, on Linux; use modification times for other writers. */
 export function filesOpenForWriting(folder: string): OpenFiles {
   const real = realpathSync(folder)
   const open = new Map<string, 'writes' | 'appends'>()

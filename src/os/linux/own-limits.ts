@@ -11,9 +11,9 @@ interface MemoryGroup {
 }
 
 export class OwnCgroupLimits {
-  /** Infinite without a limit. */
+  /** The lowest memory limit of the enclosing cgroups, or `Infinity` if there is none. */
   readonly memoryBytes: number
-  /** May be a fraction. Infinite without a limit. */
+  /** The CPU quota in cores, possibly fractional, or `Infinity` if there is none. */
   readonly cores: number
   private readonly memoryGroups: readonly MemoryGroup[]
   private readonly cpuFolder: string | undefined
@@ -72,7 +72,7 @@ function groupFolders(controller: string, root: string): readonly string[] {
 const unescaped = (path: string): string =>
   path.replace(/\\([0-7]{3})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 8)))
 
-/** `memory.high` counts because programs almost stall above it. cgroup v1 also reports the limit of ancestors hidden from a container. */
+/** Reads a cgroup's lowest memory limit. Includes `memory.high`, above which programs nearly stall, and v1 limits of ancestors hidden from a container. */
 function memoryLimitIn(folder: string): number {
   const limits = [
     ...['memory.max', 'memory.high', 'memory.limit_in_bytes'].map((name) => numberIn(folder, name)),
@@ -89,7 +89,7 @@ function quotaIn(folder: string): number {
   return Number(quota) / Number(period) || Number.POSITIVE_INFINITY
 }
 
-/** `undefined` for a missing file, and for `max` and `-1`, which mean no limit. */
+/** Reads a number from a cgroup file. Returns `undefined` if the file is missing or says `max` or `-1` (no limit). */
 function numberIn(folder: string, name: string): number | undefined {
   const text = readKernelFile(join(folder, name)).trim()
   return /^\d+$/.test(text) ? Number(text) : undefined

@@ -10,7 +10,7 @@ type Supply = (attribute: string) => string
 
 export const hasBattery = (folder: string = SUPPLIES): boolean => suppliesIn(folder).some(isBattery)
 
-/** Chargers are checked first, because a battery also discharges while a weak charger is plugged in. */
+/** Whether the machine runs on battery. Checks chargers first, because a battery also discharges while a weak charger is plugged in. */
 export function isOnBattery(folder: string = SUPPLIES): boolean {
   const supplies = suppliesIn(folder)
   const batteries = supplies.filter(isBattery)

@@ -22,7 +22,7 @@ export function ancestryOf(pid: number): readonly Ancestor[] {
   return found
 }
 
-/** Always false for a process of another account, whose descriptors cannot be read. */
+/** Whether the process has the socket with this inode open. Always false for another account's process, whose descriptors are unreadable. */
 export function hasSocket(pid: number, inode: string): boolean {
   const files = listKernelFolder(`/proc/${pid}/fd`)
   return files.some(
@@ -39,10 +39,10 @@ export function canSeeSocketsOf(pid: number): boolean {
 export const pathSeenBy = (pid: number, path: string): string =>
   `/proc/${pid}/${path.startsWith('/') ? 'root' : 'cwd/'}${path}`
 
-/** `PROC_PID_INIT_INO` of the Linux kernel. */
+/** The fixed id of the host's initial pid namespace (`PROC_PID_INIT_INO` in the Linux kernel). */
 const FIRST_PID_NAMESPACE = 'pid:[4026531836]'
 
-/** The GPU driver reports pids as seen in the initial pid namespace. */
+/** Whether this process is in the host's initial pid namespace. Only then do the pids reported by the GPU driver match ours. */
 export const isInFirstPidNamespace = (): boolean => readlinkSync('/proc/self/ns/pid') === FIRST_PID_NAMESPACE
 
 /** Builds a shell command that fails if the process is alive; a zombie counts as dead. @param pid a shell expression. */

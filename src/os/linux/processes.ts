@@ -11,7 +11,7 @@
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { CodedError, LIMITS } from '../../base/index.ts'
 
-/** Pids are reused. Together with its start time, a pid names one process for good. */
+/** Identifies a process by pid and start time. The pid alone is not enough, because pids are reused. */
 export interface ProcessIdentity {
   readonly pid: number
   /** Field 22 of `/proc/PID/stat`: clock ticks from boot to the start of the process. */
@@ -82,7 +82,7 @@ function listFew(since: readonly number[]): ProcessInfo[] | undefined {
 
 const FEW_PIDS_MAX = 32
 
-/** Threads have pids too, which `/proc` serves but does not list. Field 38, the exit signal, is -1 for a thread. */
+/** Whether a `stat` text belongs to a thread: field 38, the exit signal, is then -1. `/proc` serves thread ids although it does not list them. */
 const isThread = (stat: string): boolean => stat.slice(stat.lastIndexOf(')') + 2).split(' ')[38 - 3] === '-1'
 
 /** The last pid that was assigned: the last field of `/proc/loadavg` (proc(5)). */
@@ -96,13 +96,12 @@ function isBetween(first: number, pid: number, last: number): boolean {
   return first <= last ? first <= pid && pid <= last : first <= pid || pid <= last
 }
 
-/** A limit for machines on which processes appear faster than they can be listed. The next search sees the rest. */
+/** How often `listProcesses` repeats its listing if new processes keep appearing. The next call finds any that were missed. */
 const LISTINGS_MAX = 20
 
-/** `undefined` when there is no such process, not even as a zombie. */
+/** Reads a process's ids and state. Returns `undefined` if the process does not exist, not even as a zombie. */
 export function readProcess(pid: number | string): ProcessInfo | undefined {
-  // Node reads text in half the time that it needs for bytes, and this file is read for every process. A name that is
-  // not valid UTF-8 comes out garbled, which is harmless because no caller reads it.
+  // Read as text, which is twice as fast as bytes in Node and matters across all processes. A non-UTF-8 name is garbled, but no caller uses it.
   const stat = readProcessFile(pid, 'stat')
   return stat === undefined ? undefined : parseStat(stat)
 }
@@ -154,16 +153,13 @@ export function readProcessVariables(pid: number, prefix: string): readonly stri
     .filter((variable) => variable.startsWith(prefix))
 }
 
-/**
- * Whether the main thread of this process has children that have not ended or were not waited for yet. Returns true
- * where the kernel does not tell (it was built without `CONFIG_PROC_CHILDREN`).
- */
+/** Whether this process's main thread has running or unreaped children. Assumes true on kernels built without `CONFIG_PROC_CHILDREN`. */
 export function hasChildren(): boolean {
   const children = tryReadProcFile(() => readFileSync(`/proc/self/task/${process.pid}/children`))
   return children === undefined || children.length > 0
 }
 
-/** Changes with each boot of the machine. The pid and start time of a process mean nothing in another boot. */
+/** Returns an id that changes with every boot. A saved pid and start time are valid only under the same boot id. */
 export function bootId(): string {
   return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()
 }
@@ -226,7 +222,7 @@ export function isSignalForbidden(pid: number): boolean {
   }
 }
 
-/** Identifies a folder on this machine, also among containers that share the processes but not the files. */
+/** Identifies a folder by device and inode. Unlike a path, this also works across containers that share processes but not files. */
 export function folderIdentity(path: string): string {
   const { dev, ino } = statSync(path)
   return `${dev}:${ino}`

@@ -22,7 +22,7 @@ const ESTABLISHED = '01'
 const LISTENS = '0A'
 const MAPPED = /^0{16}FFFF0000/
 const IPV6_LOOPBACK = `${'0'.repeat(24)}01000000`
-/** Addresses that a connection to 127.0.0.1 or ::1 reaches. */
+/** The listen addresses (wildcard and loopback, in kernel hex) that accept connections to 127.0.0.1 or ::1. */
 const LOOPBACK = new Set(['00000000', '0100007F', '0'.repeat(32), IPV6_LOOPBACK])
 
 /** `undefined` if `/proc` has no readable socket table. */
@@ -72,7 +72,7 @@ export async function clientPortsOf(port: number): Promise<readonly number[]> {
   return ((await tcpSockets()) ?? []).flatMap(({ state, local, remote }) => {
     if (state !== ESTABLISHED) return []
     if (local.port === port) return [remote.port]
-    // The server's end is not listed if it is in a container.
+    // Also match the client's socket, because the server's socket is not listed if the server runs in a container.
     return remote.port === port && LOOPBACK.has(remote.address) ? [local.port] : []
   })
 }
@@ -89,7 +89,7 @@ export async function findClientSocket(
 ): Promise<Pick<TcpSocket, 'uid' | 'inode'> | undefined> {
   const isAt = (end: SocketEnd, address = '', port = 0): boolean =>
     end.port === port && end.address === hexOf(address)
-  // The kernel lists a closed socket as owned by root, with inode 0.
+  // Skip sockets with inode 0: they are closed, and the kernel lists them as owned by root.
   return (await tcpSockets())?.find(
     ({ inode, local, remote }) =>
       inode !== '0' &&
@@ -136,13 +136,13 @@ export async function describeSocketHolder(inode: string | undefined): Promise<s
   if (pid === undefined) return 'another program'
   if (pid === process.pid) return 'populi'
   const name = (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => 'a program')).trim()
-  // Node.js gives its main thread this name.
+  // Node.js processes appear under their main thread's name, `MainThread`.
   return `${name === 'MainThread' ? 'node' : name} (pid ${pid})`
 }
 
-/** X servers and D-Bus accept every process of an account, and let the process start programs or inject keystrokes. */
+/** Matches the abstract sockets of X11 and D-Bus. Through them, any process of the account can start programs or inject keystrokes. */
 const DESKTOP_SOCKET = / (@\S*(?:\.X11-unix\/|dbus-)\S*)$/m
 
-/** An abstract socket of a desktop. Such a socket has no file, so every process in the network namespace reaches it. */
+/** Finds an abstract X11 or D-Bus socket. It has no file to hide, so every process in the network namespace can connect to it. */
 export const findDesktopSocket = (table = readFileSync('/proc/self/net/unix', 'utf8')): string | undefined =>
   DESKTOP_SOCKET.exec(table)?.[1]

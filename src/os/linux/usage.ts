@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import { readKernelFile } from './kernel-files.ts'
 
-/** `USER_HZ` is 100 on every Linux that Node supports. */
+/** The length of a kernel clock tick. `USER_HZ` is 100 on every Linux that Node supports. */
 const MS_PER_TICK = 10
 
 /** CPU ticks since boot, summed over all cores; zeros if `/proc/stat` is unavailable. */

@@ -13,7 +13,7 @@ export interface PeekableInput {
   take(bytes: number): void
 }
 
-/** `undefined` if this kind of input does not support peeking, and on macOS, which has neither tee(2) nor `/proc`. */
+/** Opens a file, pipe or socket for peeking. Returns `undefined` for other inputs, and on macOS, which has neither tee(2) nor `/proc`. */
 export async function openPeekableInput(descriptor: number): Promise<PeekableInput | undefined> {
   if (process.platform !== 'linux') return undefined
   const stat = fstatSync(descriptor)

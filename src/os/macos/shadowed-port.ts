@@ -1,11 +1,11 @@
 /**
- * macOS lets a program listen on a loopback address while another one holds the port on all addresses, and then gives the newcomer
- * the local connections (nodejs/node#26274). Linux refuses that.
+ * Detects port conflicts that macOS permits. Unlike Linux, it lets a program listen on a loopback port that another program holds on all
+ * addresses, and then sends local connections to the new listener (nodejs/node#26274).
  */
 import { LIMITS } from '../../base/index.ts'
 import { isMacos } from './programs.ts'
 
-/** Call this before listening. @throws an error with the code EADDRINUSE, as `listen` does on Linux. */
+/** On macOS, checks before listening that no other program serves this loopback port. @throws an EADDRINUSE error, as `listen` does on Linux. */
 export async function refusePortShadowing(host: string, port: number): Promise<void> {
   if (!isMacos() || port === 0 || !/^(127\.|::1$|localhost$)/.test(host)) return
   const socket = process

@@ -9,7 +9,7 @@
 import { getSystemErrorName } from 'node:util'
 import koffi from 'koffi'
 
-/** Large enough for both opaque types of spawn.h, which take 336 and 80 bytes. */
+/** The buffer size for `posix_spawnattr_t` (336 bytes) and `posix_spawn_file_actions_t` (80 bytes), with a margin. */
 const OPAQUE_BYTES = 1024
 const SETSIGDEF_SETSIGMASK_SETSID = 0x04 | 0x08 | 0x80
 const O_CLOEXEC = 0o2000000
@@ -28,10 +28,7 @@ const TERMIOS_BYTES = 64
 const TCSANOW = 0
 const IUTF8 = 0x4000
 
-/**
- * Both ends are close-on-exec. Otherwise another command would inherit them, and the reader would never see the end of
- * the pipe.
- */
+/** The descriptors of a pipe. Both are close-on-exec, or other commands would inherit them and the reader would never see EOF. */
 export interface Pipe {
   readonly readEnd: number
   readonly writeEnd: number
@@ -41,7 +38,7 @@ interface Program {
   /** Path of the executable file; `PATH` is not searched. */
   readonly path: string
   readonly argv: readonly string[]
-  /** As `NAME=value`. */
+  /** The environment variables, each as `NAME=value`. */
   readonly environment: readonly string[]
   readonly cwd: string | undefined
   /** The descriptors that become stdin, stdout and stderr; `undefined` for the terminal. The program inherits no others. */
@@ -54,7 +51,7 @@ interface Program {
 export interface ProcessExit {
   readonly pid: number
   readonly exitCode?: number
-  /** The number of the signal. */
+  /** The number of the signal that killed the process. */
   readonly signal?: number
   /** The CPU time of the process and of all descendants that were waited for. */
   readonly cpuMs: number
@@ -84,12 +81,12 @@ export class CLibrary {
   private readonly ioctl: Call
   private isAdopting = false
   private readonly actions: Readonly<Record<'init' | 'open' | 'dup' | 'close' | 'destroy', Call>>
-  /** Missing before glibc 2.29. */
+  /** The spawn action that sets the child's working directory. `undefined` before glibc 2.29, which lacks it. */
   private readonly addChdir: Call | undefined
   private readonly terminals: Readonly<
     Record<'open' | 'grant' | 'unlock' | 'name' | 'modes' | 'setModes', Call>
   >
-  /** The process gets a session of its own, with no signal blocked or ignored. */
+  /** The `posix_spawn` attributes: each child gets its own session, with no signals blocked or ignored. */
   private readonly attributes = Buffer.alloc(OPAQUE_BYTES)
 
   /** @throws when this system has no FFI. */
@@ -136,7 +133,7 @@ export class CLibrary {
     return { readEnd, writeEnd }
   }
 
-  /** Opens a new terminal, in which the backspace key removes a whole character. @throws SystemCallError */
+  /** Opens a pseudo-terminal in UTF-8 mode, so that backspace erases a whole multi-byte character. @throws SystemCallError */
   openTerminal(): { readonly master: number; readonly path: string } {
     const { open, grant, unlock, name, modes, setModes } = this.terminals
     const master = open(O_RDWR | O_NOCTTY | O_CLOEXEC)
@@ -154,7 +151,7 @@ export class CLibrary {
     this.ioctl(terminal, TIOCSWINSZ, new Uint16Array([rows, columns, 0, 0]))
   }
 
-  /** How many bytes wait in a pipe, seen from either end. */
+  /** Returns the number of unread bytes in a pipe. Works on either end. */
   waitingIn(descriptor: number): number {
     const bytes = new Int32Array(1)
     return this.ioctl(descriptor, FIONREAD, bytes) === 0 ? (bytes[0] ?? 0) : 0
@@ -203,10 +200,7 @@ export class CLibrary {
     this.isAdopting = this.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) === 0
   }
 
-  /**
-   * Returns which of `pids`, and which adopted orphans, have ended. The system may reuse a pid once it was returned
-   * here.
-   */
+  /** Reaps any of `pids`, and any adopted orphans, that have exited, and returns their exit status. Their pids may be reused afterwards. */
   endsOf(pids: Iterable<number>): readonly ProcessExit[] {
     if (!this.isAdopting) return [...pids].flatMap((pid) => this.endOf(pid) ?? [])
     const ends: ProcessExit[] = []
@@ -226,7 +220,7 @@ export class CLibrary {
   }
 }
 
-/** The functions of spawn.h return the error number instead of setting `errno`. */
+/** Throws if the error number is not 0. The spawn.h functions return this number instead of setting `errno`. */
 function succeed(errno: number): void {
   if (errno !== 0) throw new SystemCallError(getSystemErrorName(-errno))
 }

@@ -7,9 +7,9 @@ import koffi from 'koffi'
 
 /** As in sys/inotify.h: IN_MODIFY, IN_ATTRIB, IN_CLOSE_WRITE, IN_MOVED_FROM, IN_MOVED_TO, IN_CREATE and IN_DELETE. */
 const CHANGED = 0x3ce
-/** IN_DELETE_SELF and IN_MOVE_SELF. */
+/** The events for a watched folder that was deleted or moved: IN_DELETE_SELF and IN_MOVE_SELF. */
 const GONE = 0xc00
-/** IN_UNMOUNT, IN_Q_OVERFLOW and IN_IGNORED, which need no subscription. */
+/** The events that mean changes may have been missed: IN_UNMOUNT, IN_Q_OVERFLOW and IN_IGNORED. They arrive without a subscription. */
 const LOST = 0xe000
 const IN_IGNORED = 0x8000
 const IN_DONT_FOLLOW = 0x2000000
@@ -63,10 +63,7 @@ export class FolderWatch {
     else this.prefixes.set(watch, folder && `${folder}/`)
   }
 
-  /**
-   * The watch of a folder misses a write through a hard link elsewhere, so each file needs its own watch.
-   * @returns false if too few watches are left.
-   */
+  /** Watches each file itself, because a folder's watch misses writes through a hard link elsewhere. @returns false if too few watches are left. */
   addFiles(paths: readonly string[]): boolean {
     if (paths.length > freeWatches) return false
     for (const path of paths) {

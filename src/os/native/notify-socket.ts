@@ -32,7 +32,7 @@ export class NotifySocket {
     this.send = (message) => void sendto(fd, message, message.length, MSG_NOSIGNAL, address, address.length)
   }
 
-  /** @param fields such as `READY: 1`. */
+  /** Sends a status notification to the service manager. @param fields such as `READY: 1`. */
   tell(fields: Readonly<Record<string, string | number>>): void {
     const lines = Object.entries(fields).map(
       ([name, value]) => `${name}=${String(value).replaceAll('\n', ' ')}`,

@@ -42,17 +42,17 @@ export class OwnProcess {
   /** Marks every open file except the standard streams as close-on-exec. */
   passOnlyStandardStreams(): void {
     const fcntl = this.library.func('fcntl', 'int', ['int', 'int', 'int'])
-    // Node.js marks the standard streams as close-on-exec, and LevelDB does not mark its files.
+    // Set the flag on every descriptor explicitly: Node.js marks the standard streams close-on-exec, while LevelDB leaves its files unmarked.
     for (const file of readdirSync('/proc/self/fd').map(Number))
       fcntl(file, F_SETFD, file > 2 ? FD_CLOEXEC : 0)
   }
 
-  /** The signal stays ignored after `exec`. */
+  /** Makes this process ignore the signal, also after `exec`. */
   ignore(signal: number): void {
     this.library.func('signal', 'intptr', ['int', 'intptr'])(signal, SIG_IGN)
   }
 
-  /** Returns only by throwing. @param environment as `NAME=value`. */
+  /** Replaces this process with another program. Never returns; throws on failure. @param environment variables as `NAME=value`. */
   exec(argv: readonly [string, ...string[]], environment: readonly string[]): void {
     const execve = this.library.func('execve', 'int', ['str', 'str *', 'str *'])
     checked(execve(argv[0], [...argv, null], [...environment, null]))

@@ -8,7 +8,7 @@ const [RENAME_NOREPLACE, RENAME_EXCHANGE] = [1, 2]
 const [RENAME_SWAP, RENAME_EXCL] = [2, 4]
 export type NativeRename = (from: string, to: string, how: 'new' | 'exchange') => string | undefined
 
-/** The returned function gives the errno name on failure, and `undefined` on success. */
+/** Binds the C library's rename call. The returned function yields the errno name on failure and `undefined` on success. */
 export function bindRename(): NativeRename {
   try {
     const library = koffi.load(null)

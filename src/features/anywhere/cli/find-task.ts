@@ -11,7 +11,7 @@ export function ignoreUnknownCallError(thrown: unknown): undefined {
   return undefined
 }
 
-/** @returns `undefined` if `typed` must be treated as a full task id. */
+/** Resolves a task name, id prefix or `last` to a task id. @returns `undefined` if `typed` should be used as a full id. */
 export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined> {
   if (isFullTaskId(typed) || typed === '') return undefined
   const found = await cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends }).catch(ignoreUnknownCallError)

@@ -25,7 +25,7 @@ import { ignoreUnknownCallError } from './find-task.ts'
 
 /** The default number of ended tasks to list, chosen to fit on a screen. */
 const ENDED_LISTED = 20
-/** The limit with --all or --state. It exceeds the journal's capacity, so that these options list the whole journal. */
+/** The default limit with `--all` or `--state`. It exceeds the task journal's capacity, so the whole journal is listed. */
 const MANY_LISTED = 1000
 const SINCE_MS_MAX = 366 * 24 * 3_600_000
 const ENDED: readonly TaskState[] = ['completed', 'failed', 'cancelled']

@@ -1,4 +1,4 @@
-/** Answers calls about an attempt on its worker while the submitter is unreachable. */
+/** Lets a worker answer calls (status, logs, wait, cancel) about a task that it runs, while the task's submitter is unreachable. */
 
 import { CodedError, type NodeId, restartsAlways, type TaskId } from '../../../base/index.ts'
 import type { LogEvent, LogRequest, Report, TaskDetailView, TaskView } from '../../../node/control/index.ts'
@@ -27,7 +27,7 @@ export class WorkerTaskCalls {
     this.host = host
   }
 
-  /** Omits tasks that this node submitted, because those are listed from its journal. */
+  /** Lists the tasks that this node runs for other machines. Its own submissions are listed from its journal instead. */
   views(): readonly TaskView[] {
     const { node, identity } = this.host
     return node.worker
@@ -147,7 +147,7 @@ export class WorkerTaskCalls {
     return new CodedError('task.submitter_away', { taskId, submitter: this.host.node.rpc.nameOf(submitter) })
   }
 
-  /** @throws CodedError `task.unknown` once the submitter is reachable again, so that the caller retries there. */
+  /** Waits one poll interval. @throws CodedError `task.unknown` once the submitter is reachable again, so that the caller retries at the submitter. */
   private async pause({ task }: WorkerAttempt, signal: AbortSignal): Promise<void> {
     const { scheduler, node } = this.host
     await sleep(scheduler, POLL_MS)

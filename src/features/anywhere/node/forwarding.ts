@@ -35,7 +35,7 @@ const CHECK_MS = 500
 const OPEN_TIMEOUT_MS = 5000
 const SEARCH_AGAIN_MS = 1000
 
-/** After these errors, another machine may have the task. */
+/** Whether the error suggests locating the task again, because another machine may be able to answer for it. */
 const isMoved = ({ code }: CodedError): boolean =>
   /^(net\.|control\.interrupted|node\.stopping|task\.(unknown|not_found|submitter_away))/.test(code)
 
@@ -50,7 +50,7 @@ export class TaskCallForwarder {
     this.mesh = mesh
   }
 
-  /** Call this after the journals have been loaded. */
+  /** Starts serving task calls forwarded by other machines. Call after the journals have been loaded. */
   start(): void {
     const { node, control, fatal } = this.host
     node.streams.handle(CALL_STREAM, (from, stream) => {
@@ -69,7 +69,7 @@ export class TaskCallForwarder {
     })
   }
 
-  /** Makes a call about a task that is not in this node's journal. */
+  /** Forwards a call about a task that is not in this node's journal to a machine that knows the task. */
   forward(call: Call, args: unknown[]): Promise<unknown> {
     if (call.route === CORE_CALLS.logs.route) return this.logs(args)
     if (call.route !== CORE_CALLS.wait.route) return this.locateAndCall(call, args)
@@ -107,7 +107,7 @@ export class TaskCallForwarder {
     this.mesh.refuseBarred(from)
     if (call.isLocal?.(...args))
       throw new CodedError('wire.unknown_type', { what: 'control call', got: call.route })
-    // Sending keystrokes to a shell amounts to running commands, which requires lending to be on.
+    // Input to a shell on this machine amounts to running commands here, so require that it accepts other machines' tasks (`remote.lend`).
     if (call.input === BYTES && !config.remote.lends) {
       const { node = identity.nodeId } = this.known.get(taskId, 'other machine') ?? {}
       if (node === identity.nodeId) throw new CodedError('task.no_input_from_others', { taskId, node })
@@ -122,13 +122,13 @@ export class TaskCallForwarder {
       if (unasked.length === 0) throw new CodedError('task.unknown', { taskId })
       throw new CodedError('task.not_found', { typed: taskId, unasked: formatUnaskedNodes(unasked) })
     }
-    // Calls for terminal tasks are not retried: keystrokes would not be rerouted, so the client must see the interruption.
+    // `onFound` enables retries. Skip it for tasks with a terminal: keystrokes would not be rerouted, so the client must see the interruption.
     if (holder.task.source !== 'note' && holder.task.terminal !== true) onFound?.()
     if (holder.peer === this.host.identity.peerId) return this.known.answer(call, args, 'mesh')
     return this.callAt(holder.peer, call, args)
   }
 
-  /** Tracks the log position, so that a follower gets each byte once while its source switches between submitter and worker. */
+  /** Forwards a `logs` call. When following, it tracks the offset, so that no byte is lost or repeated on a switch between submitter and worker. */
   private logs([id, asked, report, signal]: unknown[]): Promise<unknown> {
     const request = asked as LogRequest
     if (!request.follow) return this.locateAndCall(CORE_CALLS.logs, [id, asked, report, signal])

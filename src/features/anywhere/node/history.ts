@@ -18,16 +18,16 @@ import {
   type TaskPageSlice,
 } from '../listing.ts'
 
-/** A key combines the submission time and a serial number, so every index is already in list order. */
+/** A row's key is its submission time in ms times this factor, plus a serial number. Every index is then sorted by submission time. */
 const KEYS_PER_MS = 4096
 /** Counting rows is slower than inserting, so the limits are enforced only once per this many inserts. */
 const TRIM_EVERY = 500
-/** The index of trigrams cannot find shorter words. */
+/** The shortest search word that the trigram index can find. */
 const INDEXED_CHARS_MIN = 3
 /** SQLITE_CORRUPT and SQLITE_NOTADB. */
 const DAMAGED = [11, 26]
 
-/** A task's duration. Its maximum bounds how far back a search for recently ended tasks must scan. */
+/** SQL for a task's duration. The longest duration limits how far back a search for recently ended tasks must scan. */
 const DURATION = `ended - key / ${KEYS_PER_MS}`
 
 const SCHEMA = `
@@ -89,7 +89,7 @@ export class TaskHistory {
       for (const { key = null } of prepareWithBigInts(database, sql).iterate(...values)) {
         const { data: task } = taskSchema.safeParse(JSON.parse(String(view.get(key)?.['json'])))
         if (task === undefined || !matchesTaskQuery(task, query)) continue
-        // Read all tasks of the last millisecond, because keys within one millisecond are not in list order.
+        // Past the limit, still read the tasks created in the same millisecond, because their keys are not in listing order.
         if (tasks.length > query.limit && task.createdUnixMs !== tasks.at(-1)?.createdUnixMs) break
         tasks.push(task)
       }
@@ -147,7 +147,7 @@ function moveDamagedFile(path: string): void {
     renameSync(path, `${path}.damaged`)
     for (const suffix of ['-wal', '-shm']) rmSync(path + suffix, { force: true })
   } catch {
-    // The damaged file stays in place, so the next database access fails and is logged again.
+    // If the rename fails, the damaged file stays. The next database access then fails and is logged again.
   }
 }
 
@@ -202,7 +202,7 @@ function buildSelect(query: TaskQuery, since: number, id?: TaskId): { sql: strin
     ...splitSearchWords(query).map((word) => ['instr(tasks.text, ?)', word] as const),
     isFolded && [`${plus}part_of IS NULL`],
     partOf && ['part_of = ?', partOf],
-    // The `by_state` index is in list order only for a single state with array members excluded.
+    // Use the `by_state` index only for one state without array members. Only then does it return the rows in listing order.
     states && [
       `${isFolded && states.length === 1 ? plus : '+'}state IN (${states.map(() => '?').join()})`,
       ...states,

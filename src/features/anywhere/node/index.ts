@@ -12,7 +12,7 @@ import { findTask } from './task-names.ts'
 // Exported for benchmarks.
 export { TaskHistory } from './history.ts'
 
-/** The service that the keeper feature uses. */
+/** Task lookup and call forwarding, exposed to the keeper feature. */
 export interface TaskLookupService {
   readonly history: Pick<TaskHistory, 'add' | 'get'>
   readonly forwarding: Pick<TaskCallForwarder, 'forward' | 'callAt'>

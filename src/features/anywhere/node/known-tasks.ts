@@ -15,7 +15,7 @@ import { buildEmptyTaskDetail, mergeTaskPages, selectTaskPage, type TaskPageSlic
 import { WorkerTaskCalls } from './at-worker.ts'
 import type { TaskHistory } from './history.ts'
 
-/** The origin of a query. `mesh` means this machine, collecting its own part of a mesh-wide listing. */
+/** The origin of a query: this machine for a local listing (`here`) or a mesh-wide one (`mesh`), or another machine. */
 type Asker = 'here' | 'mesh' | 'other machine'
 
 export class KnownTasks {
@@ -51,7 +51,7 @@ export class KnownTasks {
     return handed.find((task) => task.taskId === id && this.isShown(task, asker))
   }
 
-  /** Answers from local data only. */
+  /** Answers a call about a task from this machine's own data, without forwarding it. */
   async answer(call: Call, args: unknown[], asker: Asker): Promise<unknown> {
     const id = args[0] as TaskId
     const task = this.get(id, asker)
@@ -77,7 +77,7 @@ export class KnownTasks {
     }
   }
 
-  /** `hasPrivateTasks` hides only tasks that originated on this machine. */
+  /** Whether `asker` may see the task. `hasPrivateTasks` hides the tasks created on this machine from other machines. */
   private isShown({ typedOn }: TaskView, asker: Asker): boolean {
     const { config, identity } = this.host
     const isOfAnother = typedOn !== undefined && typedOn !== identity.nodeId

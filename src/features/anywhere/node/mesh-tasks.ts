@@ -55,7 +55,7 @@ export class MeshTasks {
     this.known = known
   }
 
-  /** Call this after the journals have been loaded. */
+  /** Starts answering other machines' task queries. Call after the journals have been loaded. */
   start(): void {
     const { node, config } = this.host
     node.rpc.handle(LIST, (query, from) => {

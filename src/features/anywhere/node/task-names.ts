@@ -15,7 +15,7 @@ const LISTED_MAX = 10
 const UNFINISHED = TASK_STATES.filter((state) => !isFinal(state))
 
 interface NameSources {
-  /** Whether this machine may ask the others. */
+  /** Whether this machine is allowed to search the tasks of other machines. */
   readonly mesh: boolean
   search(query: TaskQuery): Promise<TaskPage>
   own(id: TaskId): TaskView | undefined
@@ -39,7 +39,7 @@ export async function findTask(sources: NameSources, { typed, ends }: TaskNameRe
   if (isNumber) {
     const [page, all, named] = await Promise.all([
       search({ idPrefix: typed }),
-      // Also search array members, because a short number may be the full random id of one.
+      // Also search array members, because even a short number may be the complete id of a member task.
       search({ idPrefix: typed, members: 'all' }),
       search({ name: typed, limit: 1 }),
     ])

@@ -31,7 +31,7 @@ export function addArtifacts(cli: Cli, program: Command): void {
     .option('--add <file>', 'keep a file of this machine with the task')
 }
 
-/** Falls back to the local file for an older node (not restarted since an update), which cannot send content and has only local artifacts. */
+/** Fetches an artifact's content. An older node cannot send it but has only local artifacts, so the fallback reads the file directly. */
 const contentOf = (cli: Cli, id: TaskId, view: ArtifactsView, name: string): Promise<Buffer> =>
   fetchArtifact(cli.clientOf(ARTIFACT_CALLS), id, name).catch((thrown: unknown) => {
     if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown

@@ -94,7 +94,7 @@ export class Artifacts {
     })
   }
 
-  /** Call this after the submitter has loaded its journal. Any earlier, workers would be told that their tasks are unknown. */
+  /** Starts the artifact transfers. Call after the submitter's journal is loaded, or workers would be told that their tasks are unknown. */
   start(): Promise<void> {
     const { rpc } = this.node
     rpc.handle(PUT, (piece, from) => this.receive(from, piece))
@@ -134,7 +134,7 @@ export class Artifacts {
     return this.store.countTasks()
   }
 
-  /** @returns why artifacts may be missing. */
+  /** Asks the task's worker to send its pending artifacts. @returns a warning if some may still be missing. */
   private async fetch({ taskId: id, attempt }: TaskRecord): Promise<string | undefined> {
     if (attempt?.started !== true) return undefined
     const { rpc, features } = this.node
@@ -145,7 +145,7 @@ export class Artifacts {
     return isAll ? undefined : `${nodeId} may have more artifacts, and sends them as soon as it can`
   }
 
-  /** Fencing: only the worker of the newest attempt changes the artifacts of a task. */
+  /** Stores a chunk of an artifact. Only the worker of the task's newest attempt is accepted (fencing). */
   private async receive(
     from: PeerId,
     { execution, ...piece }: ArtifactPiece & { execution: string },

@@ -10,7 +10,7 @@ import type { ArtifactPiece } from './piece.ts'
 interface TaskArtifacts {
   readonly files: Map<string, ArtifactView>
   bytes: number
-  /** Identifies the next expected piece, by offset, size and name. */
+  /** The offset, file size and name that the next chunk must have, for detecting chunks that arrive out of order. */
   next: string | undefined
 }
 
@@ -25,7 +25,7 @@ const nameOf = (fileName: string): string => fileName.replace(/%(?:2e|25|2f|00)/
 export class ArtifactStore {
   private readonly folder: string
   private readonly knownTasks: () => ReadonlySet<string>
-  /** Loaded on first use. Ordered from least to most recently written. */
+  /** The artifacts by task id, least recently written first. Loaded from disk on first use. */
   private tasks: Map<string, TaskArtifacts> | undefined
   private lastWork: Promise<unknown> = Promise.resolve()
 
@@ -48,8 +48,8 @@ export class ArtifactStore {
   }
 
   /**
-   * The last piece makes the artifact durable, and replaces its earlier version.
-   * @throws CodedError `limit.exceeded`, `wire.malformed` for a piece out of order, `store.write_failed`
+   * Writes chunks of an artifact. The final chunk syncs the file and replaces any earlier version.
+   * @throws CodedError `limit.exceeded`, `wire.malformed` for a chunk out of order, `store.write_failed`
    */
   put(task: TaskId, pieces: readonly ArtifactPiece[]): Promise<void> {
     return this.inTurn(async (tasks) => {

@@ -34,7 +34,7 @@ interface Box {
   readonly execution: ExecutionId
   readonly submitter: PeerId
   readonly path: string
-  /** The version of each file that was delivered or permanently refused. */
+  /** By file name, the version (inode, size, ctime) that was delivered or permanently refused, and so is not sent again. */
   sent: ReadonlyMap<string, string>
   isEnded: boolean
   delivery: Promise<boolean> | undefined
@@ -55,7 +55,7 @@ export class Outbox {
     this.init = init
   }
 
-  /** Resumes delivery from folders left by the previous node process. Those of surviving commands are open again by now. */
+  /** Resumes delivery from folders left by the previous node process. Skips those of surviving commands, which have already been reopened. */
   async start(): Promise<void> {
     for (const name of await readdir(this.init.folder).catch(() => [])) {
       const [execution, submitter] = name.split('.') as [ExecutionId, PeerId?]
@@ -69,7 +69,7 @@ export class Outbox {
     this.deleteSpares()
   }
 
-  /** @returns the folder for a command. A full disk does not keep the command from starting. */
+  /** Creates a command's artifact folder. Errors, such as a full disk, are only logged, so the command still starts. @returns the folder's path. */
   open(execution: ExecutionId, submitter: PeerId): string {
     const { path } = this.add(execution, submitter)
     try {
@@ -91,9 +91,9 @@ export class Outbox {
   }
 
   private takeSpare(path: string): boolean {
-    // A command that has outlived the last node has its folder, and a container has mounted it.
+    // Keep an existing folder: it belongs to a command that survived a node restart, and a container may have it mounted.
     if (!this.spares.includes(path) && existsSync(path)) return true
-    // A task without a lease restarts under the same execution id, so `path` itself may be a spare. Take that spare, or the next poll deletes it.
+    // Prefer `path` itself if it is a spare, or the next poll would delete it. That happens when a task without a lease restarts under the same id.
     const [spare] = this.spares.splice(Math.max(0, this.spares.indexOf(path)), 1)
     try {
       if (spare !== undefined) renameSync(spare, path)
@@ -113,7 +113,7 @@ export class Outbox {
     }
   }
 
-  /** @returns whether the submitter has everything that the folder holds at this moment. */
+  /** Sends an execution's pending artifacts now. @returns whether the submitter has received all current files. */
   async flush(execution: string, asker: PeerId): Promise<boolean> {
     const box = this.boxes.get(execution)
     if (box?.submitter !== asker) return true
@@ -152,7 +152,7 @@ export class Outbox {
     })
   }
 
-  /** Never rejects. After a failure, the next poll tries again. */
+  /** Sends a folder's changed files, or joins the delivery in progress. Never rejects; the next poll retries after a failure. */
   private deliver(box: Box): Promise<boolean> {
     box.delivery ??= this.deliverNow(box).finally(() => {
       box.delivery = undefined
@@ -207,7 +207,7 @@ function isUntouched(path: string): boolean {
   }
 }
 
-/** The versions of all regular, non-hidden files. Stops one file past the limit, so that the submitter refuses it and reports the excess. */
+/** Maps each regular, non-hidden file to a version stamp. Lists at most one file over the limit, so that the submitter can report the excess. */
 async function versionsIn(root: string): Promise<ReadonlyMap<string, string>> {
   const versions = new Map<string, string>()
   const folders = ['']

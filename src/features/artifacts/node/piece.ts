@@ -5,7 +5,7 @@ import { bytesSchema, CodedError, LIMITS } from '../../../base/index.ts'
 import { isOpenFileInFolder } from '../../../os/index.ts'
 
 export const artifactPieceSchema = z.object({
-  /** Names the task and its lease. */
+  /** The execution id, which consists of the task id and the lease id. */
   execution: z.string().max(LIMITS.idBytesMax),
   name: z.string().min(1),
   size: z.int().nonnegative(),

@@ -31,7 +31,7 @@ export async function readBackupPassphrase(
   return first
 }
 
-/** The file can be a pipe, as in `<(pass show mesh)`. Errors omit the file name, in case the user passed the passphrase itself. */
+/** Reads the first line of a file or pipe, such as `<(pass show mesh)`. Errors omit the name, in case the user passed the passphrase by mistake. */
 async function firstLine({ io }: Cli, file: string | undefined): Promise<string> {
   if (file === undefined) throw refusal('is missing')
   const chunks = file === '-' ? io.stdin : createReadStream(absolutePath(io, file))

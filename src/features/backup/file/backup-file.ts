@@ -49,7 +49,7 @@ export async function writeBackup(path: string, init: NewBackup): Promise<Backup
   return summary
 }
 
-/** @throws CodedError `input.invalid`, or as `unseal` */
+/** Reads and decrypts a backup file. @throws CodedError `input.invalid`, or as `decryptBackup` */
 export async function readBackup(path: string, passphrase: () => Promise<string>): Promise<Backup> {
   const flaw = await flawOf(path)
   if (flaw !== undefined) throw invalidFile(path, `a file of \`populi backup\` (${flaw})`)
@@ -62,7 +62,7 @@ export async function readBackup(path: string, passphrase: () => Promise<string>
   return { mesh, files: contents.files, summary: summarizeBackup(path, mesh) }
 }
 
-/** Resolves symlinks in `path`. An existing file must be a backup or empty, such as one from `mktemp`. */
+/** Returns the path to write the backup to, with symlinks resolved. Refuses to overwrite a file unless it is a backup or empty (`mktemp`). */
 async function targetOf(path: string): Promise<string> {
   if (!existsSync(dirname(path))) throw invalidFile(path, 'a file in a folder that exists')
   if (!existsSync(path)) return path

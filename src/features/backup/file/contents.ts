@@ -5,7 +5,7 @@ import { z } from 'zod'
 import { bytesSchema, encode } from '../../../base/index.ts'
 import { nodeIdField, peerIdField, scopeIdField, unixMsField } from '../../../node/control/index.ts'
 
-/** Order matters: a data directory counts as set up as soon as the last of these files exists. */
+/** The data directory's files that a backup includes. `identity.cbor` must be last, because its presence marks the directory as set up. */
 export const BACKUP_FILE_NAMES = [
   'populi.toml',
   'switches.json',
@@ -23,7 +23,7 @@ const machineSchema = z.object({
 })
 export type BackupMachine = z.output<typeof machineSchema>
 
-/** The part of a backup that the running node supplies. It contains none of the machine's keys. */
+/** The mesh state in a backup, as supplied by the running node. It contains no private keys. */
 export const meshCopySchema = z.object({
   scopeId: scopeIdField,
   rootPublicKey: bytesSchema,

@@ -17,7 +17,7 @@ const NONCE_AT = SALT_AT + 16
 export const BACKUP_HEADER_BYTES = NONCE_AT + 12
 const TAG_BYTES = 16
 const HASH_BYTES = 32
-/** Each passphrase attempt needs 128 MiB of memory, which even a small machine can spare. */
+/** The scrypt parameters. Each passphrase attempt needs 128 MiB of memory, which even a small machine can spare. */
 const COST = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 }
 
 export const isBackup = (bytes: Uint8Array): boolean => MARK.equals(bytes.subarray(0, MARK.length))
@@ -51,7 +51,7 @@ export async function decryptBackup(
   }
 }
 
-/** Keyboards differ in whether `é` is one character or two, so the passphrase is normalised. */
+/** Derives the key from the passphrase. It is NFC-normalized first, because keyboards differ in whether `é` is one code point or two. */
 const keyOf = (passphrase: string, head: Buffer): Promise<Buffer> =>
   new Promise((resolve, reject) =>
     scrypt(passphrase.normalize('NFC'), head.subarray(SALT_AT, NONCE_AT), 32, COST, (error, key) =>

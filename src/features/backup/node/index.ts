@@ -5,7 +5,7 @@ import { readMeshCredential } from '../../../node/index.ts'
 import type { BackupMachine, MeshCopy } from '../file/contents.ts'
 import type { BACKUP_CALLS } from '../spec.ts'
 
-/** Long enough to wait out a leader election. */
+/** The timeout for reading the replicated state. It is long enough to wait out a leader election. */
 const READ_TIMEOUT_MS = 10_000
 
 export const create = (host: Host): FeatureParts<typeof BACKUP_CALLS> => ({

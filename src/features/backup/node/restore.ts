@@ -65,7 +65,7 @@ export interface RestorePlan {
   readonly silent: readonly string[]
   /** Machines that joined after the backup, and have to join again. */
   readonly newer: readonly string[]
-  /** Schedules that were written on the expelled machines. */
+  /** The schedules that stop running, because the machine that authored them is expelled. */
   readonly stoppedSchedules: readonly string[]
   /** How long schedules and previously running tasks must wait after the node starts. */
   readonly waitMs: number
@@ -73,7 +73,7 @@ export interface RestorePlan {
 
 export interface PreparedRestore {
   readonly plan: RestorePlan
-  /** @returns the fingerprint of the rows read back from disk. @throws CodedError `backup.damaged`, `store.*`, `node.ended` */
+  /** Performs the restore. @returns the fingerprint of the rows read back from disk. @throws CodedError `backup.damaged`, `store.*`, `node.ended` */
   carryOut(): Promise<Fingerprint>
 }
 
@@ -121,7 +121,7 @@ function refuseUsed(dataDir: string): void {
   if (used.some(existsSync)) throw new CodedError('backup.folder_used', { path: dataDir })
 }
 
-/** Stages the files inside the data directory, because it may be a mount point and renames cannot cross file systems. */
+/** Restores into a temporary subfolder, then renames the files into place. A sibling folder would fail if the data directory is a mount point. */
 async function restore(
   dataDir: string,
   backup: Backup,
@@ -205,7 +205,7 @@ async function withStores<Result>(
   return work(stores).finally(() => stores.close())
 }
 
-/** The orders that `populi expel` would give about the other voters. */
+/** Builds signed orders that expel and retire all other voters, as `populi expel` would. */
 function expulsions({ key, peerId: issuer, scopeId }: Identity, mesh: MeshCopy, now: UnixMs): SignedOrder[] {
   const registry = new OrderTable()
   for (const signed of mesh.orders) registry.merge(decodeAdminOrder(signed))

@@ -20,7 +20,7 @@ import type { BackupMachine, MeshCopy } from '../file/contents.ts'
 interface Survivors {
   /** Machines in the backup that are still running. None of them is an admin. */
   readonly answering: readonly BackupMachine[]
-  /** Machines that joined after the backup, as far as the answering ones know. */
+  /** Machines that joined after the backup was made, as reported by the machines that are still running. */
   readonly newer: readonly BackupMachine[]
 }
 
@@ -29,7 +29,7 @@ export async function findSurvivors(backup: Backup): Promise<Survivors> {
   const { mesh } = backup
   const answering = await probeAndRefuseAdmins(mesh, [mesh.self, ...mesh.others])
   if (answering.length === 0) return { answering, newer: [] }
-  // The backup's key is used only now that the original machine is known to be down. Otherwise this process could take over its connections.
+  // Connect with the backup's key only after checking that the original machine is down, or this process could hijack its connections.
   const { newer, located } = await askSurvivors(backup, answering)
   await probeAndRefuseAdmins(mesh, located)
   return { answering, newer }

@@ -31,7 +31,7 @@ interface Options {
 }
 
 const LINK_OPTIONS = ['link', 'on', 'via', 'may', 'port']
-/** The default rights for other devices exclude commands and output, which can contain secrets, because a phone is easily lost. */
+/** The default rights of a browser on another device. A phone is easily lost, so it may not see command lines or output, which can contain secrets. */
 const COMPANION_RIGHTS = 'see,artifacts,stop'
 
 export function addDashboard(cli: Cli, program: Command): void {

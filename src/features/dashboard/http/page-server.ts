@@ -1,4 +1,4 @@
-/** Serves the files of the page to any browser, and passes the page's calls to the node, which checks their key. */
+/** Serves the dashboard's static files without authentication, and passes its API calls to the node, which checks the sign-in key. */
 
 import { once } from 'node:events'
 import { readdir, readFile } from 'node:fs/promises'
@@ -20,7 +20,7 @@ import { checkPageHostHeader, checkSameOrigin, PAGE_SECURITY_HEADERS } from './o
 
 export interface PageRequest {
   readonly call: string
-  /** JSON that was not checked yet. */
+  /** The raw JSON body, not yet validated. */
   readonly body: string
   /** The browser's sign-in key. Empty if the browser is not signed in. */
   readonly key: string
@@ -30,9 +30,9 @@ export interface PageRequest {
 
 interface PageServerInit {
   readonly files: ReadonlyMap<string, Content>
-  /** The addresses of the page besides loopback. */
+  /** The allowed origins of the dashboard, in addition to loopback. */
   readonly origins: () => readonly string[]
-  /** @throws CodedError, which is sent to the browser. */
+  /** Handles an API call. @throws CodedError, which is sent to the browser. */
   readonly answer: (request: PageRequest) => Promise<object>
   readonly logger: Logger
 }
@@ -151,7 +151,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.css': 'text/css',
 }
 
-/** @returns the files by their path in a request. @throws CodedError `page.not_built` */
+/** Loads the dashboard's static files. @returns the files keyed by URL path. @throws CodedError `page.not_built` */
 export async function readPageFiles(folder: string): Promise<ReadonlyMap<string, Content>> {
   try {
     const read = (await readdir(folder)).map(async (name): Promise<[string, Content]> => {

@@ -35,10 +35,10 @@ interface Code extends PageLinkRequest {
 
 interface Visitor {
   readonly code: string
-  /** The key that the browser has from an earlier visit; empty without one. */
+  /** The browser's sign-in key from an earlier visit; empty if it has none. */
   readonly key: string
   readonly name: string
-  /** The account of the browser, if it runs on this machine. */
+  /** Looks up the uid of the browser process, if it runs on this machine. */
   readonly account: () => Promise<number | undefined>
 }
 
@@ -68,7 +68,7 @@ export class BrowserSessions {
     }
   }
 
-  /** The port of the most recent link. The dashboard reuses it, because a browser stores its key per port. */
+  /** The port of the latest sign-in link. It is reused, because a browser stores its key per port and would otherwise be signed out. */
   get port(): number {
     return this.saved.port
   }
@@ -117,7 +117,7 @@ export class BrowserSessions {
     return key
   }
 
-  /** The browser that has this key. @throws CodedError `page.signed_out` */
+  /** Authenticates a browser by its key, and updates its last-used time. @throws CodedError `page.signed_out` */
   use(key: string): BrowserView {
     const browser = this.find(key)
     if (browser === undefined) throw new CodedError('page.signed_out')
@@ -127,7 +127,7 @@ export class BrowserSessions {
     return browser
   }
 
-  /** `all` also revokes unused links. @throws CodedError `input.invalid` */
+  /** Signs out one browser, or all. `all` also revokes unused sign-in links. @throws CodedError `input.invalid` */
   async signOut(which: number | 'all'): Promise<void> {
     const { browsers } = this.saved
     if (which === 'all') this.codes = []
@@ -154,11 +154,11 @@ export class BrowserSessions {
   }
 }
 
-/** Order matters, because a browser's user agent also names browsers later in this list. */
+/** User-Agent patterns; the first match wins. Order matters: Edge's header also names Chrome, and Chrome's also names Safari. */
 const PROGRAMS = { Edge: /Edg\w*\//, Firefox: /Firefox|FxiOS/, Chrome: /Chrome|CriOS/, Safari: /Safari/ }
 const SYSTEMS = ['Android', 'iPhone', 'iPad', 'Windows', 'Mac', 'Linux']
 
-/** Such as `Firefox on Android`. Built only from fixed strings, because the header is untrusted. */
+/** Describes a User-Agent, such as `Firefox on Android`. The result uses only fixed strings, because the header is untrusted. */
 export function browserName(userAgent: string): string {
   const [program = 'a browser'] = Object.entries(PROGRAMS).find(([, sign]) => sign.test(userAgent)) ?? []
   const system = SYSTEMS.find((name) => userAgent.includes(name))

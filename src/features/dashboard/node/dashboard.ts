@@ -39,7 +39,7 @@ interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger
 
 const LOOPBACK = '127.0.0.1'
 const FILES = new URL('dist/page/', PACKAGE_URL)
-/** Adds a margin, because a timer may fire slightly before the link has expired by the clock. */
+/** The delay after which an unused sign-in link has certainly expired. It has a margin, because timers can fire slightly early. */
 const LINK_ENDED_MS = LIMITS.pageCodeMsMax + 1000
 
 const signInSchema = z.object({ code: z.string() })
@@ -57,7 +57,7 @@ export class Dashboard {
     this.browsers = new BrowserSessions(init.stores.meta, init.clock, init.logger)
   }
 
-  /** Never rejects, because a dashboard failure must not keep the node from starting. */
+  /** Starts listening if any browser is signed in. Never rejects, because a dashboard failure must not keep the node from starting. */
   async start(): Promise<void> {
     if (this.browsers.list().length === 0) return
     await this.inTurn(() => this.listen(undefined)).catch(this.warn)
@@ -175,7 +175,7 @@ export class Dashboard {
     this.overlays = { wanted, listening }
   }
 
-  /** The page has no TLS of its own, so its keys may only cross a network that encrypts. */
+  /** The encrypted overlay interfaces. The dashboard has no TLS, so sign-in keys must not travel over any other network. */
   private overlayInterfaces(): readonly OwnInterface[] {
     return (this.init.interfaces ?? ownInterfaces)().filter(({ kind }) => kind === 'overlay')
   }

@@ -10,7 +10,7 @@ const AXES = ['step', 'global_step', 'steps', 'iteration', 'iter', 'epoch']
 const NOT_FINITE = '(?:nan|inf|infinity)'
 const NUMBER = String.raw`[-+]?(?:${NOT_FINITE}\b|(?:(?:[1-9]\d{0,2}(?:,\d{3})+(?!\d)|\d+)\.?\d*|\.\d+)(?:e[-+]?\d+)?)`
 const NOT_FINITE_CELL = new RegExp(`^[-+]?${NOT_FINITE}$`, 'i')
-/** Such as `loss=0.31`, `'eval_loss': 0.31`, `val loss 0.31` and `Epoch [3/10]`. */
+/** Matches a metric in a line of output, such as `loss=0.31`, `'eval_loss': 0.31`, `val loss 0.31` or `Epoch [3/10]`. */
 const PRINTED = new RegExp(
   String.raw`(?<![\w/-])((?:(?:train|training|val|valid|validation|eval|test) )?[\w/-]{0,30}loss[\w/-]{0,30}|${AXES.join('|')})['"]?(?: ?[:=] *| +)['"[]?(${NUMBER})`,
   'gi',
@@ -20,7 +20,7 @@ interface Samples {
   readonly axis: string | undefined
   readonly steps: number[]
   readonly values: number[]
-  /** Where the trailing run of non-finite values began, if there is one. */
+  /** If the latest values are NaN or infinite, the position at which that began, such as `step 120`. */
   nanSince?: string | undefined
 }
 
@@ -52,7 +52,7 @@ export class MetricReader {
     }
   }
 
-  /** Omits metrics with fewer than two values, unless the training has diverged. */
+  /** One curve per metric. Metrics with fewer than two values are omitted, unless they have become NaN or infinite. */
   curves(): ReadonlyMap<string, Curve> {
     return new Map(
       [...this.metrics].flatMap(([name, samples]) =>

@@ -154,7 +154,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   'stop-lending': async (asked) => allowed(asked, 'lend').lend({ on: false }),
 }
 
-/** Task and lease events are excluded, because they would drown out the machine's own events. */
+/** The event kinds shown for a machine. Task and lease events are excluded, because they would drown out the rest. */
 const MACHINE_EVENTS = ['node', 'member', 'link', 'admin', 'gpu'] as const
 
 /** @throws CodedError `page.unknown_path`, `page.no_right`, `wire.malformed`, `role.not_allowed`, and the errors of the call. */

@@ -1,4 +1,4 @@
-/** The task details that require the `output` right. */
+/** Fetches the task details that only a browser with the `output` right may see. */
 
 import { formatSize, toCodedError } from '../../../base/index.ts'
 import {

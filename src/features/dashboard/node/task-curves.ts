@@ -69,7 +69,7 @@ async function find(
   }
 }
 
-/** Never rejects, so that one unreachable machine does not hide the other tasks' curves. */
+/** Reads a task's metric curves. Never rejects, so that one unreachable machine does not hide the curves of other tasks. */
 async function readTask(
   sources: Sources,
   { taskId, name, failure }: Named,

@@ -1,4 +1,4 @@
-/** Reads the output of a task for the page: its end, pieces for a download, and the lines that contain a text. */
+/** Reads a task's output for the dashboard: the last lines, chunks for a download, and search matches. */
 
 import { stripVTControlCharacters } from 'node:util'
 import { LIMITS, type TaskId } from '../../../base/index.ts'

@@ -20,12 +20,12 @@ import { Dialog, TextWithCode } from './parts.tsx'
 import type { Action, DashboardContext } from './scene.ts'
 import { Tasks } from './tasks.tsx'
 
-/** Long enough to read an error with its remedy. */
+/** How long an action's result stays on screen. It is long enough to read an error and its hint. */
 const NOTICE_MS = 10_000
 
 const VIEWS = ['Overview', 'Tasks', 'Schedules', 'Models'] as const
 
-/** @param refusal why the link with which the page was opened did not work. */
+/** The dashboard's root component. @param refusal the error, if the page was opened with a sign-in link that failed. */
 export function App({ refusal }: { refusal: PageCallFailure | undefined }): VNode {
   const { value, failure, heardAt } = usePolledCall('look', {})
   const isOut = failure?.code === 'page.signed_out'

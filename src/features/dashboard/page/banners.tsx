@@ -7,7 +7,7 @@ import type { PageCallFailure } from './calls.ts'
 import { buildDialogLink } from './live.ts'
 import { TextWithCode } from './parts.tsx'
 
-/** More banners would push the machines off the screen. */
+/** How many banners are shown before the rest are collapsed. More would push the machine list off the screen. */
 const UNFOLDED_MAX = 3
 
 export function Banners({ banners }: { banners: readonly BannerView[] }): VNode | null {

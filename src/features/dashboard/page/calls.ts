@@ -1,8 +1,8 @@
-/** The page's calls to its node, and the key that they carry. */
+/** The dashboard's API client: calls the node, and stores the browser's sign-in key. */
 import type { PageCalls } from '../spec.ts'
 
 export interface PageCallFailure {
-  /** Absent if the node did not respond. */
+  /** The node's error code. Absent if the node did not respond. */
   readonly code?: string
   readonly message: string
   readonly hint: string
@@ -13,7 +13,7 @@ export type PageCallResult<Name extends keyof PageCalls> =
   | { readonly value?: undefined; readonly failure: PageCallFailure }
 
 const KEY_NAME = 'populi-key'
-/** Long enough to stop a task that ignores its first signal. */
+/** The default timeout of an API call. It allows for stopping a task that ignores its first signal. */
 const TIMEOUT_MS = 15_000
 const NO_ANSWER: PageCallFailure = {
   message: 'the node behind this page does not answer',
@@ -31,7 +31,7 @@ function storedKey(): string {
   }
 }
 
-/** Never rejects. */
+/** Calls the node's dashboard API. Never rejects: errors are returned as `failure`. */
 export async function callNode<Name extends keyof PageCalls>(
   name: Name,
   asks: PageCalls[Name]['asks'],
@@ -53,7 +53,7 @@ export async function callNode<Name extends keyof PageCalls>(
   }
 }
 
-/** Exchanges a link's code for a key. @returns the failure, if any. */
+/** Exchanges a sign-in link's one-time code for a key, and stores the key. @returns the failure, if any. */
 export async function signIn(code: string): Promise<PageCallFailure | undefined> {
   const { value, failure } = await callNode('sign-in', { code })
   if (value === undefined) return failure

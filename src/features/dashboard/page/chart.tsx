@@ -12,7 +12,7 @@ interface ChartProps {
   readonly values: readonly (number | null | undefined)[]
   readonly max: number
   readonly text: (value: number) => string
-  /** Whether each bar shows its value on hover. */
+  /** Renders the large variant, with a caption, an axis and a tooltip on each bar. */
   readonly isLarge?: boolean
 }
 

@@ -8,7 +8,7 @@ const POLL_MS = 2000
 const PAUSE_MS_MIN = 500
 const COSTLY_PAUSE_FACTOR = 10
 const TICK_MS = 1000
-/** Detects dead connections after a phone changes networks. Even a node without a leader answers within two seconds. */
+/** The poll timeout, which detects dead connections after a phone changes networks. Even a node without a leader answers within two seconds. */
 const TIMEOUT_MS = 6000
 const CHANGED = 'populi-changed'
 
@@ -24,7 +24,7 @@ interface Polling<Name extends keyof PageCalls> {
   readonly timeoutMs?: number
   /** Set for a call that keeps the node busy: the longer the call takes, the longer the pause before the next poll. */
   readonly isCostly?: boolean
-  /** Whether this answer needs no further poll. */
+  /** Returns true if the response can no longer change, which stops the polling. */
   readonly isFinal?: (value: PageCalls[Name]['gets']) => boolean
 }
 
@@ -72,7 +72,7 @@ export function usePolledCall<Name extends keyof PageCalls>(
   return live
 }
 
-/** Renders again every second, because ages advance even when no response comes. */
+/** Returns the current time and re-renders every second, so that displayed ages advance even without new responses. */
 export function useNow(): number {
   const [, setTick] = useState(0)
   useLayoutEffect(() => {

@@ -1,15 +1,15 @@
 import type { MeshMachineView } from '../../overview/spec.ts'
 import type { PageCalls } from '../spec.ts'
 
-/** A change that the user has asked for. */
+/** An operation that a button triggers, such as stopping a task. */
 export interface Action {
   /** The button text. */
   readonly label: string
   /** A confirmation prompt, for changes that the page cannot undo. */
   readonly question?: string
-  /** The change destroys nothing. */
+  /** Set for a non-destructive action, so that its confirm button is not styled as dangerous. */
   readonly isHarmless?: boolean
-  /** Resolves to the result message. */
+  /** Performs the action, and resolves to the message to show to the user. */
   readonly run: () => Promise<string>
 }
 

@@ -30,7 +30,7 @@ export function findUnreachableCauses(
       ? []
       : [{ text: `the firewall of ${node}`, remedy: `on ${node}, run ${command}`, likelihood: 'likely' }]
   if (trial.isTailscale === true) {
-    // ufw cannot be the cause: Tailscale's accept rules come before ufw's in the same table.
+    // Rule out ufw for Tailscale addresses, because Tailscale's accept rules precede ufw's in the same table.
     return tailnetCauses(trial.port, barriers, firewall?.kind === 'ufw' ? [] : wall)
   }
   const router = findSubnetRouter(routers, trial.host, node)
@@ -86,7 +86,7 @@ export function formatCauseAndRemedy(causes: readonly UnreachableCause[]): {
   }
 }
 
-/** The machine of the tailnet that offers a route to the host. */
+/** The name of the Tailscale subnet router whose advertised route covers `host`, ignoring the machine `except`. */
 export const findSubnetRouter = (
   routers: TailscaleView['routers'],
   host: string,

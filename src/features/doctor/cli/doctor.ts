@@ -67,7 +67,7 @@ async function writeReport(
   facts: DoctorFacts | undefined,
 ): Promise<void> {
   const { buildDoctorReport } = await import('./report.ts')
-  // Unreadable settings are already a finding and must not prevent the report.
+  // Leave out the GPUs if the settings cannot be read. That problem is already a finding, and must not prevent the report.
   const gpus = await captureLocalGpus(cli).catch((thrown: unknown) => {
     if (!(thrown instanceof CodedError)) throw thrown
   })
@@ -84,7 +84,7 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis 
     return { findings, checked: ['the node of this machine'], notes: [] }
   }
   const first = await examine(cli, about, status)
-  // A node that has just started may reach its peers before it knows the leader.
+  // If peers are reachable, wait briefly for a leader: a node that has just started may not know it yet.
   const mayBeStarting = first.examined.members.some(({ there }) =>
     there.some(({ outcome }) => outcome === 'works'),
   )
@@ -129,7 +129,7 @@ async function examine(
   }
 }
 
-/** Reports the underlying cause instead of "no node is running", because the cause needs a different fix. */
+/** Finds out why the local node does not answer. The underlying cause is more useful than "no node is running", because it needs its own fix. */
 async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
   const here = 'this machine'
   if (error.code !== 'node.not_running') return findingFromError(here, await withLocalAdvice(cli, error))
@@ -151,7 +151,7 @@ async function wslFindingsAtRest(): Promise<readonly Finding[]> {
   return checkWslMachine({ ...(await readWslSettings()), node: 'this machine', trials: [] })
 }
 
-/** Ignores a service that uses another data directory, because it runs a different node. */
+/** Reads the status of this node's service. A service with another data directory is ignored, because it runs a different node. */
 async function serviceOf({ deps, dataDir }: Cli): Promise<DoctorFacts['service']> {
   if (deps.service.blocker() !== undefined) return undefined
   const view = await deps.service.status()
@@ -172,7 +172,7 @@ function renderDiagnosis({ display: { paint } }: Cli, { findings, checked, notes
   ].join('')
 }
 
-/** Lists what was checked, so that "nothing is wrong" means something. */
+/** Lists the checks that ran, so that the user knows what "Nothing is wrong" covers. */
 function checkedText({ examined, about, status }: DoctorFacts): readonly string[] {
   const both = examined.members.filter(({ back }) => back !== undefined).map(({ node }) => node)
   const close = examined.members.some(({ machine }) => machine !== undefined)

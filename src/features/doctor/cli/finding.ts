@@ -19,7 +19,7 @@ export interface DoctorFacts {
   readonly isMeshOff: boolean
 }
 
-/** This machine and another one. */
+/** This machine's name and one peer, with the results of the connection probes between the two. */
 export interface MachinePair {
   readonly self: string
   readonly member: ExaminedMember

@@ -11,7 +11,7 @@ import { pathFindings } from './path-findings.ts'
 import { wslFindings } from './wsl-findings.ts'
 
 const DAY_MS = 24 * 3_600_000
-/** Two weeks leave time to react, even during a holiday. */
+/** How many days ahead an expiring Tailscale key is reported. Two weeks leave time to react, even during a holiday. */
 const KEY_NOTICE_DAYS = 14
 
 export function collectFindings(facts: DoctorFacts): readonly Finding[] {
@@ -34,7 +34,7 @@ export function collectFindings(facts: DoctorFacts): readonly Finding[] {
   return [...examinedHere, ...problemFindings(facts, examinedHere), ...serviceFindings(facts)]
 }
 
-/** Problem codes that are skipped in the node's status, because the doctor has more detailed checks for them. */
+/** Matches the status problems that the doctor does not repeat, because it has more detailed checks of its own. */
 const EXAMINED = /^(authority\.|clock\.|link_)/
 
 function problemFindings({ status, about }: DoctorFacts, found: readonly Finding[]): readonly Finding[] {
@@ -44,7 +44,7 @@ function problemFindings({ status, about }: DoctorFacts, found: readonly Finding
     )
     if (isFound || EXAMINED.test(code) || (about !== undefined && node !== about && node !== status.nodeId))
       return []
-    // A warning has its remedy after the first semicolon.
+    // Without a separate remedy, split the text at the first semicolon: warnings have the form "message; hint".
     const [message = '', hint = '`populi status` shows whether it lasts'] =
       remedy === undefined ? fault.split(/; (.*)/s) : [fault, remedy]
     return { code, node, message: subject === undefined ? message : `${subject}: ${message}`, hint }
@@ -80,7 +80,7 @@ function machineFindings(
   { dataDir, isDiskFull, tailscale, sleepLockDeniedTo: user, wake }: MachineView,
 ): readonly Finding[] {
   const withheld = nodes.find(({ nodeId }) => nodeId === node)?.gpusWithheld ?? []
-  // A node of a newer version may have reasons that are unknown here, and `populi nodes` shows them.
+  // Skip reason codes that only a newer version knows. `populi nodes` still shows them.
   const reasons = [...new Set(withheld.map(({ reason }) => reason))].filter(isReason)
   const days = daysBetween(nowUnixMs, tailscale?.keyExpiresUnixMs)
   return [
@@ -121,7 +121,7 @@ const stoppedTailscale = (node: string, state: string, days: number): Finding =>
     state,
   })
 
-/** Cards with wake-on-LAN off are reported only if no card has it on. */
+/** Findings about wake-on-LAN and suspend. A network card with wake-on-LAN off is reported only if no card has it on. */
 function wakeFindings(node: string, { cards, suspendDeniedTo: user }: WakeCheck): readonly Finding[] {
   const off = cards.some(({ state }) => state === 'on') ? [] : cards.filter(({ state }) => state === 'off')
   return [

@@ -31,8 +31,8 @@ export function adaptFindingsToMacos(facts: DoctorFacts, found: readonly Finding
 export const LOCAL_NETWORK = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/
 
 /**
- * macOS returns EHOSTUNREACH to a program that may not use the local network; launch daemons are exempt. A machine that is off causes the
- * same error, so machines not known to be running count only if no other machine is.
+ * Detects that macOS denies the node access to the local network, which shows as EHOSTUNREACH. Launch daemons are exempt. A powered-off
+ * peer gives the same error, so if any peers are known to be running, only those count.
  */
 function deniedNetwork({ examined, nodes, service, status }: DoctorFacts): Finding | undefined {
   if (typeof service === 'object' && service.pid === status.pid) return undefined

@@ -1,4 +1,4 @@
-/** Checks run by `populi up` and `populi lend on`, while the owner is present, for faults that would otherwise show much later. */
+/** Permission checks for `populi up` and `populi lend on`. They warn while the user is at the terminal, long before a task would fail. */
 import { CodedError } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { joinWithAnd, printable } from '../../../cli/render/index.ts'
@@ -6,7 +6,7 @@ import { isMacos } from '../../../os/index.ts'
 import { sleepRuleAdvice } from '../polkit-rules.ts'
 import { DOCTOR_CALLS, type MachineView } from '../spec.ts'
 
-/** A check that fails must not fail the command. */
+/** Returns warnings about missing permissions. Errors of the checks are ignored, so that they do not fail the calling command. */
 export async function adviseOwner(cli: Cli, lends: boolean): Promise<readonly string[]> {
   try {
     if (isMacos()) {
@@ -38,7 +38,7 @@ async function gpuYieldNotices({ dataDir, features, client }: Cli): Promise<read
   ]
 }
 
-/** A notice instead of a finding, because the owner may deny access to these folders on purpose. */
+/** Warns about folders that macOS hides from the node. This is not reported as a problem, because the user may deny access on purpose. */
 export function deniedFolderNotices(node: string, { deniedFolders }: MachineView): readonly string[] {
   if (deniedFolders === undefined) return []
   const { names, program } = deniedFolders

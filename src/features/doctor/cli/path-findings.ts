@@ -35,7 +35,7 @@ export function pathFindings(facts: DoctorFacts): readonly Finding[] {
   ]
 }
 
-/** An isolated node suspects its peers for minutes (ADR 0010), so a suspect peer counts as running only if it is reachable. */
+/** Whether the peer's node is running. A `suspect` peer counts only if reachable, as an isolated node keeps peers `suspect` for minutes (ADR 0010). */
 export const isPeerRunning = (pair: Pick<MachinePair, 'view' | 'member'>): boolean =>
   pair.view.status === 'alive' || (pair.view.status === 'suspect' && !isCutOff(pair))
 
@@ -44,7 +44,7 @@ const trialsOf = ({ member }: MachinePair): readonly AddressProbeView[] => [
   ...(member.back?.trials ?? []),
 ]
 
-/** One finding per interface, because all machines behind an interface share the cause. */
+/** Reports paths that drop large packets (MTU problems). There is one finding per interface, because all peers behind it share the cause. */
 function longMessagesLost(pairs: readonly MachinePair[]): readonly Finding[] {
   const lossy = pairs.filter((pair) => trialsOf(pair).some(isLossy))
   const byInterface = Map.groupBy(lossy, (pair) => interfaceOf(pair)?.name ?? '')
@@ -71,7 +71,7 @@ const MTU_STEP = 100
 
 const isLossy = ({ outcome }: AddressProbeView): boolean => outcome === 'long_lost'
 
-/** The local interface, or the peer's interface if only the peer's long messages are lost. */
+/** The interface on which large packets are lost: the local one, or the peer's if only the peer's probes failed. */
 const interfaceOf = (pair: MachinePair): AddressProbeView['via'] =>
   (pair.member.there.find(isLossy) ?? trialsOf(pair).find(isLossy))?.via
 
@@ -79,10 +79,10 @@ const FAILED: ReadonlySet<AddressProbeView['outcome']> = new Set(['silent', 'ref
 const blockedAmong = (trials: readonly AddressProbeView[]): readonly AddressProbeView[] =>
   trials.filter(({ isNear, isGuess, outcome }) => isNear && isGuess !== true && FAILED.has(outcome))
 
-/** Two machines in one network should reach each other there in both directions. */
+/** Reports blocked connections. Two machines on the same network should be able to connect in both directions. */
 function connectionFindings(facts: DoctorFacts, pairs: readonly MachinePair[]): readonly Finding[] {
   const blockedPairs = pairs.flatMap((pair): readonly BlockedPair[] => {
-    // Without an answer from the peer, a laptop cannot know whether both are on the same network.
+    // Skip a silent peer if either machine is a laptop, because the two may simply be on different networks.
     if (mayBeOnOtherNetwork(facts, pair)) return []
     const [there] = blockedAmong(pair.member.there)
     const [back] = blockedAmong(pair.member.back?.trials ?? [])
@@ -113,7 +113,7 @@ export const mayBeOnOtherNetwork = (
 const isUnresponsive = ({ back, isTooOld, there }: MachinePair['member']): boolean =>
   back === undefined && !isTooOld && !there.some(({ outcome }) => outcome === 'works')
 
-/** A pair with the first failed probe of a same-network address in each direction. */
+/** Two machines with a connection problem. `there` (to the peer) and `back` (from it) are the first failed probes of a same-network address. */
 interface BlockedPair {
   readonly pair: MachinePair
   readonly there: AddressProbeView | undefined
@@ -146,7 +146,7 @@ function apartFinding(facts: DoctorFacts, { pair, there, back }: BlockedPair): F
   const own = back ?? { host: '0.0.0.0', ...there, port: portOf(facts) }
   const causes = [
     ...causesAt(facts, own, barriersHere(facts)),
-    // One open direction is enough, so causes on the peer are listed only if they are certain or concern a Tailscale address.
+    // Opening this machine would be enough to connect, so list causes on the peer only if they are certain or concern a Tailscale address.
     ...(there === undefined ? [] : causesAt(facts, there, barriersThere(pair))).filter(
       ({ likelihood }) => likelihood === 'certain' || there?.isTailscale === true,
     ),
@@ -160,7 +160,7 @@ function apartFinding(facts: DoctorFacts, { pair, there, back }: BlockedPair): F
   })
 }
 
-/** This machine blocks all peers for the same reason, so one finding lists them all. */
+/** Reports the peers that cannot connect to this machine. They share one finding, because the cause is the same. */
 function blockedHere(facts: DoctorFacts, oneWay: readonly BlockedPair[]): readonly Finding[] {
   const kept = oneWay.filter(({ back }) => back !== undefined)
   const [first] = kept
@@ -199,7 +199,7 @@ function consequenceOf(
   return `so their connection takes a longer way (${path})`
 }
 
-/** A machine that is off is reported only if the user asks about that machine. */
+/** Findings about a peer whose node is not running. A powered-off machine is reported only if the user asked about it by name. */
 function notRunningFindings(facts: DoctorFacts, pair: MachinePair): readonly Finding[] {
   const { about, status } = facts
   const { member, view } = pair
@@ -227,7 +227,7 @@ function notRunningFindings(facts: DoctorFacts, pair: MachinePair): readonly Fin
   ]
 }
 
-/** A refused connection at the node's known address shows that its machine is on, unless Tailscale reports it offline. */
+/** Finds a refused connection at the peer's known address. That shows that the machine is on, unless Tailscale reports it offline. */
 export const findRefusedProbe = ({ there, tailnet }: MachinePair['member']): AddressProbeView | undefined =>
   there.find(
     ({ isNear, isGuess, isTailscale, outcome }) =>
@@ -270,8 +270,8 @@ function relay(facts: DoctorFacts, { self, member, view }: MachinePair): readonl
 const TAILSCALE_PORT = 41_641
 
 /**
- * Finds a VPN that captures traffic for the local network of both machines. Another household can use the same
- * subnet, and then the VPN route is right. So the other side must have found this machine on its own local network.
+ * Detects a VPN route that diverts traffic between two machines on the same LAN. Two different LANs can use the same subnet, and then the
+ * route is correct, so the other side must also see this address on its own LAN.
  */
 function capturedRoute(facts: DoctorFacts, { self, member }: MachinePair): Finding | undefined {
   const there = member.there

@@ -23,7 +23,7 @@ function wslMachines({ status, examined }: DoctorFacts): readonly WslMachine[] {
 export const wslFindings = (facts: DoctorFacts): readonly Finding[] =>
   wslMachines(facts).flatMap(checkWslMachine)
 
-/** NAT is not reported if a VPN or a forwarded port makes the node reachable. */
+/** Checks a machine's WSL2 setup: NAT, idle shutdown and systemd. NAT is fine if a VPN or a forwarded port makes the node reachable. */
 export function checkWslMachine(machine: WslMachine): readonly Finding[] {
   const { node, networking, trials, staysOn, hasSystemd } = machine
   const isHidden = trials.length > 0 && !trials.some(({ outcome }) => outcome === 'works')

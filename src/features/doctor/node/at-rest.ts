@@ -14,7 +14,7 @@ import { isDiskFull, requireDatabaseUnlocked } from '../../../store/index.ts'
 /** An error as the node has reported it, or would report it. */
 type Blocker = Pick<CodedError, 'code' | 'message' | 'hint'>
 
-/** `undefined` when nothing keeps the node from starting. */
+/** Finds the error that keeps the node from starting or that ended its last run; `undefined` if there is none. */
 export async function findStartupBlocker(
   folder: string,
   features: readonly SettingsOwner[],
@@ -33,7 +33,7 @@ export async function findStartupBlocker(
   }
 }
 
-/** A running node keeps its settings when populi.toml becomes invalid, but would not start again. */
+/** Validates populi.toml. A running node is not affected by an invalid file, but would fail at its next start. */
 export function findSettingsError(dataDir: string, features: readonly SettingsOwner[]): Blocker | undefined {
   try {
     readConfigFile(dataDir, features)
@@ -43,7 +43,7 @@ export function findSettingsError(dataDir: string, features: readonly SettingsOw
   }
 }
 
-/** Briefly binds the peer port and the façade port, which is the only reliable test of whether the node could. */
+/** Checks that the peer port and the HTTP port are free by binding them briefly, which is the only reliable test. */
 async function portTaken(config: WholeConfig): Promise<CodedError | undefined> {
   const { peerOn, peerHost, peerPort, facadeHost, facadePort } = config
   const agreed = ownInterfaces()
@@ -62,7 +62,7 @@ async function portTaken(config: WholeConfig): Promise<CodedError | undefined> {
   return undefined
 }
 
-/** An address that the machine does not have yet is no failure, because the node would start and wait for the address. */
+/** Tries to listen and returns the error, if any. An address that is not assigned yet is no error, because the node would wait for it. */
 async function failureToListen(
   host: string,
   port: number,
@@ -99,7 +99,7 @@ async function lastFailure(dataDir: string): Promise<Blocker | undefined> {
   return { code: reason, message: String(detail?.['message']), hint: hintOf(reason, dataDir) }
 }
 
-/** Must cover the last events of a failed run: the failure, the stop request and the stop. */
+/** How many recent node events to read. It must cover the end of a failed run: the failure, the stop request and the stop. */
 const LAST_RUN_EVENTS = 4
 
 /** Events store no hints, so the hint is rebuilt. A hint that needs more details than the folder is replaced with a generic one. */

@@ -28,7 +28,7 @@ interface Called {
 
 export class CallBacks {
   private readonly init: CallBacksInit
-  /** The last call-back to each peer that requested one recently. */
+  /** The latest reverse probe for each peer that recently asked this node to connect back. A repeated request gets the same result. */
   private readonly called = new Map<PeerId, Called>()
   private running = 0
 
@@ -43,7 +43,7 @@ export class CallBacks {
     return this.try(peer, this.init.addressesOf(peer))
   }
 
-  /** @throws CodedError as `Rpc.request` */
+  /** Asks the peer to probe this node's addresses. @throws CodedError as `Rpc.request` */
   ask(peer: PeerId): Promise<CallBackView> {
     return this.init.rpc.request(peer, CALL_BACK, {}, LIMITS.callBackMsMax)
   }

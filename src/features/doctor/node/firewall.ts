@@ -13,7 +13,7 @@ interface FirewallHost {
   read(path: string): Promise<string | undefined>
 }
 
-/** Ordinary accounts seldom have these folders on their PATH, and `firewall-cmd` and `nft` are there. */
+/** Added to PATH to find `firewall-cmd` and `nft`, because ordinary accounts seldom have these folders on it. */
 const SYSTEM_FOLDERS = '/usr/sbin:/sbin'
 
 export const LOCAL_FIREWALL_HOST: FirewallHost = {
@@ -41,7 +41,7 @@ async function firewallOfLinux(host: FirewallHost): Promise<FirewallView | undef
   ])
   if (ufw !== undefined && /^ENABLED=yes\b/m.test(ufw)) return { kind: 'ufw', chains: [] }
   if (firewalld !== undefined) return { kind: 'firewalld', chains: [] }
-  // Only root may list the rules. Every current Linux has nftables, even as the backend of iptables.
+  // Listing the rules needs root. If it failed, still assume nftables, which every current Linux uses, even behind iptables.
   if (chains !== undefined) return { kind: 'nft', chains: inputChains(chains) }
   return process.platform === 'linux' ? { kind: 'nft', chains: [] } : undefined
 }
@@ -64,7 +64,7 @@ const rulesetSchema = z.object({
   ),
 })
 
-/** Chains that can drop incoming IPv4 packets. Each of them must accept a packet. */
+/** The nftables input chains that can drop IPv4 packets. Opening a port needs an accept rule in each of them. */
 function inputChains(json: string): readonly string[] {
   let found: z.infer<typeof rulesetSchema>['nftables']
   try {
@@ -81,7 +81,7 @@ function inputChains(json: string): readonly string[] {
     for (const chain of reached) {
       const text = JSON.stringify(rules.get(`${table} ${chain}`)?.map(({ expr }) => expr) ?? [])
       if (/"(drop|reject)":|"REJECT"/.test(text)) return true
-      // The chains of Tailscale drop only packets with forged addresses.
+      // Follow jumps to other chains, except Tailscale's (`ts-`), which drop only packets with forged addresses.
       for (const [, target = ''] of text.matchAll(/"target":"(?!ts-)([^"]+)"/g)) reached.add(target)
     }
     return false

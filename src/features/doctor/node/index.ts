@@ -125,7 +125,7 @@ async function examine(
     macs: undefined,
     trials: answer.trials.map((trial) => classifyProbe(trial, localMacAddresses())),
   }
-  // Machine details are requested only over a healthy connection: the long answer could block one that loses long messages.
+  // Request machine details only over a healthy connection. On one that drops large packets, the large response could stall it.
   const isHealthy =
     back !== undefined && ![...there, ...back.trials].some(({ outcome }) => outcome === 'long_lost')
   const machine = inDetail && isHealthy ? await callBacks.askMachine(peer).catch(ignoreCoded) : undefined
@@ -152,7 +152,7 @@ function inTailnet({ search }: Host, peer: PeerId): ExaminedMember['tailnet'] {
   return { host, isOnline: machine.isOnline, keyExpiresUnixMs: machine.keyExpiresUnixMs }
 }
 
-/** Probes the unannounced addresses at which a disconnected peer is also dialled. */
+/** Probes a disconnected peer at addresses that it has not announced: those configured by the user or found in the tailnet. */
 async function tryGuesses(host: Host, peer: PeerId): Promise<readonly AddressProbeView[]> {
   const { node, search, network, config } = host
   if (network.isConnected(peer)) return []

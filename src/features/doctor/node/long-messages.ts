@@ -16,7 +16,7 @@ interface LongMessagesInit {
   readonly scheduler: Scheduler
   readonly events: EventSink
   readonly nameOf: (peer: PeerId) => NodeId | undefined
-  /** Whether long messages arrive at the other end of the connection; `undefined` when that cannot be tried. */
+  /** Probes whether large messages reach the peer; `undefined` if the probe is not possible. */
   readonly arrive: (peer: PeerId) => Promise<boolean | undefined>
 }
 

@@ -7,7 +7,7 @@ import { findMissingPolkitRule } from './sleep-lock.ts'
 import { askTailscale } from './tailscale.ts'
 import { readWslSettings } from './wsl.ts'
 
-/** @param hasToStayAwake work relies on this machine, and its owner allows sleep locks. */
+/** @param hasToStayAwake whether to check the permission to block sleep. Set if work depends on this machine and sleep locks are enabled. */
 export async function inspectLocalMachine(
   dataDir: string,
   hasToStayAwake: boolean,

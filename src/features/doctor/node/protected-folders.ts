@@ -13,7 +13,7 @@ const PROTECTED: Readonly<Record<string, string>> = {
   'iCloud Drive': 'Library/Mobile Documents',
 }
 
-/** A node in a terminal waits while macOS asks its user, and blocks a thread meanwhile. So only one probe runs at a time. */
+/** The probe in progress. Only one runs at a time, because it can block a thread while macOS shows a permission dialog. */
 let running: Promise<MachineView['deniedFolders']> | undefined
 
 export function findDeniedFolders(open: typeof opendir = opendir): Promise<MachineView['deniedFolders']> {

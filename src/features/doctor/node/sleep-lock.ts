@@ -10,11 +10,11 @@ import { machineSchema } from '../spec.ts'
 
 export interface MissingRule {
   readonly user: string
-  /** `false`: polkit allows the lock while the account is logged in at the machine, and the rule is not known to exist. */
+  /** `true`: polkit denies the sleep lock. `false`: polkit allows it, but perhaps only because the account is logged in at the screen. */
   readonly isDenied: boolean
 }
 
-/** Polkit decides per session, so the result applies only to this process. */
+/** Checks whether this account needs a polkit rule to block sleep. Polkit decides per session, so the result holds only for this process. */
 export async function findMissingPolkitRule(dataDir: string): Promise<MissingRule | undefined> {
   const user = needsPolkitRule() ? plainAccountName() : undefined
   if (user === undefined) return undefined

@@ -1,4 +1,4 @@
-/** Reads the state of the local Tailscale that can slow connections down or end them soon, such as relays and key expiry. */
+/** Reads the local Tailscale state that affects connections, such as relayed (slow) peers and the key's expiry. */
 import { LIMITS } from '../../../base/index.ts'
 import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
 import type { TailscaleView } from '../spec.ts'

@@ -52,7 +52,7 @@ function sourceOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
   throw refused('source', typed, 'a file or folder, such as attic:notes.txt; attic:~ is the home folder')
 }
 
-/** As with `cp`, a source that is missing does not hold back the others. */
+/** Copies each source in turn. As with `cp`, a missing source is reported but the remaining ones are still copied. */
 async function copyAll(cli: Cli, sources: readonly End[], to: End): Promise<void> {
   for (const [name, same] of Map.groupBy(sources, ({ path }) => posix.basename(path)))
     if (same.length > 1)

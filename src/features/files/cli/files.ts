@@ -121,7 +121,7 @@ async function sayResults(
   await cli.io.stdout.write(`task ${id}: ${text}\n`)
 }
 
-/** Selects the same attempt as the node: without a number, the final result takes precedence over the newest earlier attempt. */
+/** Finds the earlier attempt whose files are requested, by the node's rule: `attempt` if given, else the newest, unless a final result exists. */
 function earlierMeant(task: TaskDetailView, attempt: number | undefined): EarlierAttemptView | undefined {
   if (attempt === undefined && task.folder?.home !== undefined) return undefined
   return task.earlierAttempts?.findLast(

@@ -1,4 +1,4 @@
-/** Describes what a node keeps of the folders and results of tasks. */
+/** Formats the table of folder copies and task results that a node stores. */
 
 import { formatSize } from '../../../base/index.ts'
 import { formatLocalTime as moment } from '../../../base/values/index.ts'
@@ -21,7 +21,7 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: 'KEPT', cell: ({ kept }) => kept },
 ]
 
-/** @param now the time of this machine. */
+/** @param now this machine's Unix time in ms, used to compute the expiry dates. */
 export function formatKeptFiles(
   { node, copies, results, roomBytes, deleted, stored }: KeptView,
   now: number,

@@ -1,4 +1,4 @@
-/** Decides which files in the folder of the checkpoints are complete. A program may be writing the newest one at this moment. */
+/** Decides which files in a task's checkpoint folder are complete. The task may still be writing the newest one. */
 import { LIMITS } from '../../../base/index.ts'
 import { parentOf } from './entry.ts'
 

@@ -29,7 +29,7 @@ interface Kept {
   readonly disk: Disk
 }
 
-/** @param copiesMin the number of copies to delete even if there is enough free space. */
+/** Picks expired results and, if space is short, idle folder copies to delete. @param copiesMin how many copies to delete even if there is space. */
 export function chooseDeletions(
   { copies, results, disk }: Kept,
   nowUnixMs: number,
@@ -47,14 +47,14 @@ export function chooseDeletions(
   return { copies: chosen, results: due.map(({ id }) => id) }
 }
 
-/** The space left for kept files. They get a share of the disk and never its reserve. Copies that can be evicted count as free. */
+/** Bytes still available for folder copies and results, within their disk quota and the free-space reserve. Evictable copies count as free. */
 export function spaceAvailable({ copies, results, disk }: Kept): number {
   const taken = copies.filter(({ isTaken }) => isTaken)
   const freeBytes = disk.freeBytes + sizeOf(copies) - sizeOf(taken)
   return Math.max(0, -excessBytes({ copies: taken, results, disk: { ...disk, freeBytes } }))
 }
 
-/** The number of bytes that may be written to a user's disk. A reserve stays free, or half of the free space if that is less. */
+/** How many bytes a download may write: the free space minus a reserve, but at least half of the free space. */
 export function usableBytes({ totalBytes, freeBytes }: Disk): number {
   const reserve = Math.min(totalBytes * LIMITS.keptFilesDiskReserve, LIMITS.downloadReserveBytesMax)
   return Math.max(freeBytes - reserve, freeBytes / 2)

@@ -1,10 +1,10 @@
 import type { Entry, FileEntry, Stamps } from './entry.ts'
 
-/** The stamps of a transferred file: at the source, and locally right after it was written. */
+/** The `stat` values of a transferred file, on the sender and on this machine right after writing. Used to skip unchanged files. */
 export interface PlacedFile {
   readonly source: Stamps
   readonly local: Stamps
-  /** The source file was old enough that any change after the transfer also changes its stamps. */
+  /** The source was not modified just before the transfer, so its `stat` values will reveal any later change. */
   readonly isSettled: boolean
 }
 
@@ -20,12 +20,12 @@ export interface FolderChanges {
 }
 
 export interface WantedFile {
-  /** The index in the list of wanted entries. */
+  /** This file's index in the list of wanted entries. */
   readonly index: number
   readonly entry: FileEntry
   /** An existing local file that may have some of the content: an older version, or a partial transfer. */
   readonly present: FileEntry | undefined
-  /** The path of `present`, if that differs from the path being written. The file there is only read. */
+  /** The path of the `present` file, if it is not the destination path. That file is read for reusable content and never modified. */
   readonly basis?: string
 }
 
@@ -68,12 +68,12 @@ export const haveSameStamps = (left: Stamps, right: Stamps): boolean =>
   left.ctimeMs === right.ctimeMs &&
   left.ino === right.ino
 
-/** The stamps that are comparable between machines. Transfers preserve the modification time to within a millisecond. */
+/** The `stat` fields that can be compared across machines. Transfers preserve the modification time to within a millisecond. */
 export type FileVersion = Pick<Stamps, 'size' | 'mtimeMs'>
 export const isSameVersion = (one: FileVersion, other: FileVersion): boolean =>
   one.size === other.size && Math.abs(one.mtimeMs - other.mtimeMs) < 1
 
-/** A write counts as a change even if it leaves the same content, as when a user empties a table before each sweep. */
+/** Compares entries by metadata, not content. Rewriting the same content counts as a change, as when a user resets a table before each sweep. */
 export function isSameEntry(one: Entry | undefined, other: Entry | undefined): boolean {
   if (one?.kind === 'file' && other?.kind === 'file') return isSameVersion(one, other)
   return one?.kind === 'link' && other?.kind === 'link'

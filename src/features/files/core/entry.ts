@@ -1,4 +1,4 @@
-/** The `stat` fields that identify a version of a file. If all four match, so does the content, unless the file is fresh. */
+/** The `stat` fields that identify a file version. If all four are unchanged, so is the content (except see `FileEntry.isFresh`). */
 export interface Stamps {
   readonly size: number
   readonly mtimeMs: number
@@ -10,11 +10,11 @@ export interface FileEntry extends Stamps {
   readonly kind: 'file'
   readonly path: string
   readonly isExecutable: boolean
-  /** The file was modified just before the scan, so it may change again without any change to its stamps. */
+  /** The file was modified just before the scan, so a second write might leave its size and timestamps unchanged. */
   readonly isFresh: boolean
-  /** Only its owner has any permission. */
+  /** The file's mode grants no permissions to group or others. */
   readonly isPrivate?: true
-  /** A large result of an earlier command. It is updated in folder copies that already have it, and not downloaded to others. */
+  /** Marks a large result of an earlier command. The file is transferred only to folder copies that already have a version of it. */
   readonly isOptional?: true
 }
 
@@ -29,10 +29,10 @@ export type Entry =
 
 export const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
-/** Empty for a name at the top of the tree. */
+/** Returns the parent folder's path, or `''` for a top-level entry. */
 export const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')))
 
-/** All folders above the paths. */
+/** Returns every ancestor folder of the given paths. */
 export function foldersAbove(paths: Iterable<string>): Set<string> {
   const folders = new Set<string>()
   for (const path of paths)
@@ -46,7 +46,7 @@ export const isAtOrBelow = (path: string, root: string): boolean =>
 export const areNested = (one: string, other: string): boolean =>
   one.startsWith(`${other}/`) || other.startsWith(`${one}/`)
 
-/** The files and links that pass the test, with the folders above them. */
+/** Returns the files and links that match `passes`, plus their ancestor folders. */
 export function filterEntries(entries: readonly Entry[], passes: (entry: Entry) => boolean): Entry[] {
   const chosen = new Set(entries.filter((entry) => entry.kind !== 'folder' && passes(entry)))
   const folders = foldersAbove(Array.from(chosen, ({ path }) => path))
@@ -67,7 +67,7 @@ export function linkStaysInside(path: string, target: string): boolean {
   return !names.includes('..') && levels <= path.split('/').length - 1
 }
 
-/** Finds the folder that a person should leave out when there are too many files: the deepest one that still has most of them. */
+/** Picks the folder to suggest ignoring when there are too many files: the deepest one that still contains most of them. */
 export function largestFolder(paths: readonly string[]): string {
   const counts = new Map<string, number>()
   for (const path of paths)
@@ -83,7 +83,7 @@ export function largestFolder(paths: readonly string[]): string {
     .reduce((a, b) => (b[0].startsWith(`${a[0]}/`) ? b : a))[0]
 }
 
-/** The smallest items that fit into a budget together. */
+/** Selects items, smallest first, while their total size stays within `bytesMax`. */
 export function smallestWithin<Item extends { readonly size: number }>(
   items: readonly Item[],
   bytesMax: number,
@@ -99,7 +99,7 @@ export function smallestWithin<Item extends { readonly size: number }>(
   return chosen
 }
 
-/** Sorts entries as a walk finds them. */
+/** Sorts entries depth-first: each folder before its content, and siblings by name. */
 export const inWalkOrder = (entries: Iterable<Entry>): Entry[] =>
   Array.from(entries, (entry) => ({ entry, key: entry.path.replaceAll('/', '\0') }))
     .sort((one, other) => (one.key < other.key ? -1 : 1))

@@ -4,7 +4,7 @@
  * four times as long.
  */
 
-/** One step of a pattern. `set` has a 1 for each byte that it matches. */
+/** One token of a parsed glob. `set` is a lookup table with a 1 for each matching byte value. */
 type Step =
   | { readonly kind: 'byte'; readonly byte: number }
   | { readonly kind: 'set'; readonly set: Uint8Array }
@@ -21,11 +21,11 @@ const SLASH = 0x2f
 const ANY_BYTE = new Uint8Array(256).fill(1)
 ANY_BYTE[SLASH] = 0
 
-/** Leaves text as it is when it has only ASCII characters, which is the usual case. */
+/** Converts text to a string with one character per UTF-8 byte. ASCII text, the usual case, is returned unchanged. */
 export function toByteString(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the range of ASCII begins with them.
   if (/^[\x00-\x7f]*$/.test(text)) return text
-  // URI percent escapes are the UTF-8 bytes.
+  // `encodeURIComponent` yields one `%XX` per UTF-8 byte; turn each into one character.
   return encodeURIComponent(text).replace(/%(..)/g, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   )
@@ -76,10 +76,7 @@ function starStep(pattern: string, start: number, end: number): { step: Step; ne
     : { step: { kind: 'deep' }, next: end }
 }
 
-/**
- * Backtracks only to the latest wildcard of each kind: the steps before it have matched, and retrying them cannot leave it more input. So
- * the time is at most proportional to the product of both lengths.
- */
+/** Matches a path in O(pattern × path) time. Backtracks only to the latest wildcard of each kind, because retrying earlier ones cannot help. */
 export function matchesGlob(glob: Glob, path: string): boolean {
   let [step, at] = [0, 0]
   let run: { readonly step: number; at: number } | undefined
@@ -115,7 +112,7 @@ export function matchesGlob(glob: Glob, path: string): boolean {
 const matchesByte = (step: Step, byte: number): boolean =>
   step.kind === 'byte' ? step.byte === byte : step.kind === 'set' && step.set[byte] === 1
 
-/** The classes that git knows, for ASCII only. */
+/** The POSIX character classes that git supports, such as `[:alpha:]`. ASCII only. */
 const CLASSES: Readonly<Record<string, RegExp>> = {
   alnum: /[0-9A-Za-z]/,
   alpha: /[A-Za-z]/,
@@ -132,12 +129,12 @@ const CLASSES: Readonly<Record<string, RegExp>> = {
   xdigit: /[0-9A-Fa-f]/,
 }
 
-/** Reads what follows `[`. Returns undefined when the bracket is not closed, or names an unknown class. */
+/** Parses a bracket expression such as `[a-z]`, starting after `[`. Returns undefined if it is unclosed or names an unknown class. */
 function parseBracket(pattern: string, start: number): { set: Uint8Array; next: number } | undefined {
   const isNegated = /[!^]/.test(pattern.charAt(start))
   const set = new Uint8Array(256)
   const first = isNegated ? start + 1 : start
-  /** The previous character, which can start a range. The end of another range or a character class cannot. */
+  /** The previous byte, as the possible start of a range such as `a-z`. Undefined after a range or a character class. */
   let low: number | undefined
   let at = first
   while (at === first || pattern.charAt(at) !== ']') {

@@ -4,18 +4,18 @@ import { type Glob, matchesGlob, parseGlob, toByteString } from './glob.ts'
 interface IgnoreRule {
   /** The line as it was written. */
   readonly text: string
-  /** The line starts with `!`, so the matching paths are uploaded after all. */
+  /** The line starts with `!`, which re-includes matching paths in the upload. */
   readonly isNegated: boolean
   readonly isForFolders: boolean
   /** The pattern has no slash, except at the end, so it matches names at any depth. Other patterns match a path. */
   readonly isForNames: boolean
   /** The pattern up to its first special character. */
   readonly literal: string
-  /** The rest of the pattern. */
+  /** The parsed part of the pattern that follows `literal`. */
   readonly glob: Glob
-  /** For patterns like `*.log`, which are common: the end of the name. */
+  /** The suffix of a pattern like `*.log`, so that this common case needs only `endsWith`. */
   readonly ending: string | undefined
-  /** The one path that the line names, if it has no wildcard. */
+  /** The exact path that the pattern matches. Undefined if the pattern has a wildcard. */
   readonly spelled: string | undefined
   /** The maximum number of slashes in a matching path. */
   readonly slashesMax: number
@@ -25,7 +25,7 @@ interface IgnoreRule {
 export class IgnoreFile {
   readonly name: string
   readonly rules: readonly IgnoreRule[]
-  /** Rules without special characters are looked up by name. The value is the index of the last rule for that name. */
+  /** Fast lookup for rules that are plain names: maps a name to the index of its last rule. */
   private readonly fileNames = new Map<string, number>()
   private readonly folderNames = new Map<string, number>()
   private readonly others: readonly (readonly [number, IgnoreRule])[]
@@ -49,7 +49,7 @@ export class IgnoreFile {
     this.others = others
   }
 
-  /** Whether a `!` line may match something below `folder`, which ends with a slash. Lines that match names at any depth do not count. */
+  /** Whether a `!` rule could re-include a path inside `folder` (given with a trailing slash). Name-only rules are not considered. */
   mayBringBackBelow(folder: string): boolean {
     return this.rules.some(
       ({ isNegated, isForNames, literal, slashesMax }) =>

@@ -1,4 +1,4 @@
-/** The folder of a task: its snapshot, with the results of other commands on top (promise P12). Earlier revisions stay readable. */
+/** A task's working folder: its snapshot, overlaid with the results of other commands (promise P12). Earlier revisions stay readable. */
 import {
   type Entry,
   type FileEntry,
@@ -9,27 +9,27 @@ import {
   parentOf,
 } from './entry.ts'
 
-/** A submission's position among all submissions from the same folder. */
+/** How a task relates to the other tasks submitted from the same folder: its sequence number, dependencies and the user's edits. */
 interface Submitted {
   readonly task: string
   readonly order: number
-  /** The first and last ids of the tasks in `--after`, and of their ancestors. */
+  /** Inclusive id ranges `[first, last]` of the tasks that this task depends on through `--after`, directly or indirectly. */
   readonly after: readonly (readonly number[])[]
-  /** Paths that the user changed, each with the `order` of the submission after its last edit, and after its last non-append edit. */
+  /** The paths that the user edited. Each has the `order` of the first submission after its last edit, and after its last non-append edit. */
   readonly edited: readonly (readonly [path: string, edited: number, rewritten: number])[]
-  /** Paths at which the snapshot has results of the tasks in `--after`. */
+  /** The snapshot paths that already contain results of the `--after` tasks. */
   readonly pinned: readonly string[]
 }
 
 interface Layer {
   readonly revision: number
   readonly task: string
-  /** The task itself, or its array. */
+  /** The id of the task's array, or the task's own id if it is not in an array. */
   readonly submission: string
   readonly order: number
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
-  /** Merges the lines of both versions, if each only had lines appended. */
+  /** Merges two versions of a file if both only had lines appended. Otherwise returns `undefined`. */
   merge(current: FileEntry, result: FileEntry): FileEntry | undefined
   hasSeen(current: Entry): boolean
 }
@@ -38,9 +38,9 @@ export const isInIdRanges = (task: string | number, ranges: Submitted['after']):
   ranges.some(([first = 0, last = 0]) => first <= Number(task) && Number(task) <= last)
 
 export class LayeredFolder {
-  /** Paths at which a result replaces another result that its command never saw. */
+  /** Paths where one command's result overwrote another's, without the later command having seen the earlier result. */
   readonly collisions = new Set<string>()
-  /** Paths at which a result of a task in `--after` hides a later edit of the user. */
+  /** Paths where the result of an `--after` task overrides an edit that the user made later. */
   readonly hiddenEdits = new Set<string>()
   /** Keyed by `order`: the revision of each earlier submission's newest layer, and the modification time of its newest file. */
   private readonly earlier = new Map<number, { revision: number; mtimeMs: number }>()
@@ -77,7 +77,7 @@ export class LayeredFolder {
       const isEdited = (this.edited.get(path) ?? 0) > order
       const mayMerge = isNamed || (this.rewritten.get(path) ?? 0) <= order
       const merged = mayMerge && isFile(current) && isFile(entry) ? merge(current, entry) : undefined
-      // A folder that the user deleted is recreated: the deletion covers the files it had then, not later results.
+      // The user's later edit wins over this result. A deleted folder is still recreated, because the deletion did not cover later results.
       if (!isNamed && isEdited && !merged && (entry?.kind !== 'folder' || current !== undefined)) return
       if (!isNamed && this.pinned.has(path) && merged === undefined) return
       const hidesResult = current && !merged && (isAfter ? this.pinned : this.versions).has(path)

@@ -1,12 +1,12 @@
 /**
- * Machine-specific files, which would be wrong or useless on another machine. They are copied only on request, in
- * either direction, so this list is short: `.gitignore` names the rest.
+ * Recognizes machine-specific files, such as caches and virtual environments. They are uploaded or downloaded only on request, so the
+ * list is kept short; `.gitignore` covers the rest.
  */
 
 /** Populi's own folder, which holds files in transit. */
 export const OWN_FOLDER = '.populi'
 
-/** The file beside a copy that records its last setup. It must not have the name of the copy. */
+/** The path of the file that records a folder copy's last setup: `setup` next to the copy, or `setup~` if the copy has that name. */
 export const setupFileOf = (copy: string): string =>
   copy.replace(/[^/]*$/, (name) => (name === 'setup' ? 'setup~' : 'setup'))
 
@@ -16,7 +16,7 @@ export const SETUP_BEGUN = 'begun'
 /** Version control tools run programs configured in these folders, so no other machine may write into them. */
 const REPOSITORIES: ReadonlySet<string> = new Set(['.git', '.hg', '.jj', '.svn'])
 
-/** Tools recreate these automatically, so nothing is lost without them. */
+/** Caches that tools recreate automatically, so skipping them loses nothing. */
 const DISPOSABLE: ReadonlySet<string> = new Set([
   '__pycache__',
   '.mypy_cache',
@@ -39,7 +39,7 @@ export const isMachineSpecificName = (name: string): boolean => MACHINE_NAMES.ha
 
 export const isDisposableCacheName = (name: string): boolean => DISPOSABLE.has(name)
 
-/** Many file systems ignore case, and those of Windows also ignore trailing dots and spaces. */
+/** Whether `name` is `.git` or similar. Ignores case and trailing dots or spaces, as some file systems do. */
 export function isRepositoryName(name: string): boolean {
   return name.startsWith('.') && REPOSITORIES.has(name.toLowerCase().replace(/[. ]+$/, ''))
 }

@@ -18,7 +18,7 @@ const NUMBERS = 4
 
 const columnsSchema = z.strictObject({
   kinds: bytesSchema,
-  /** Each path and the target of each link, with a zero byte after it. */
+  /** All paths and link targets, each NUL-terminated. */
   texts: bytesSchema,
   /** Size, modification time, change time and inode of each file, as 64-bit floats. */
   numbers: bytesSchema,
@@ -81,8 +81,8 @@ export function readManifestColumns(bytes: Uint8Array): ManifestColumns {
 }
 
 /**
- * Reads a manifest that another machine has written.
- * @throws CodedError `wire.malformed` when a path could lie outside of its tree, also through a link, or when the order is wrong.
+ * Decodes and validates a manifest from another machine.
+ * @throws CodedError `wire.malformed` if a path or link could escape the tree, or the entries are out of order.
  */
 export function decodeManifest(bytes: Uint8Array): Entry[] {
   const { kinds, flags, texts, numbers } = readManifestColumns(bytes)
@@ -131,7 +131,7 @@ function textOf(bytes: Uint8Array): string {
 
 /** Checks that entries are in walk order, which ensures that each follows its parent folder and that paths are unique. */
 class WalkOrder {
-  /** The stack of open folders, root first. `last` is the last name seen in each. */
+  /** The stack of ancestor folders of the current entry, root first. `last` is the latest child name seen in each. */
   private readonly open: { readonly prefix: string; last: string }[] = [{ prefix: '', last: '' }]
 
   take(path: string, isFolder: boolean): void {

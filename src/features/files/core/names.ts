@@ -1,10 +1,10 @@
-/** File names that collide, that a file system rejects, or that mark the second version of a result. */
+/** Handles problematic file names: collisions, names that a file system rejects, and the names of conflict copies. */
 import { type Entry, nameOf, parentOf } from './entry.ts'
 
 /** Whether a file system distinguishes names by case and by Unicode form. Linux usually does both, and macOS neither. */
 export interface NameSensitivity {
   readonly hasCases: boolean
-  /** Unicode normalization forms: an `é` can be one character, or an `e` followed by a combining accent. */
+  /** Whether Unicode normalization forms count as different names, such as `é` and `e` plus a combining accent. */
   readonly hasForms: boolean
 }
 
@@ -49,10 +49,10 @@ export function withDistinctNames(
   })
 }
 
-/** On disks made for Windows, and on encrypted ones, names have at most this many bytes. */
+/** A file name length that Windows-formatted and encrypted disks also accept. */
 const SHORT_NAME_BYTES_MAX = 140
 
-/** A name for a result whose own name the disk does not accept. Characters that Windows forbids become `%` and their code, as in a URL. */
+/** Escapes and shortens a file name that the disk rejected. Characters that Windows forbids are percent-encoded. */
 export function escapedName(name: string): string {
   const escaped = name.replace(/\p{Cc}|["*:<>?\\|]|[. ]$/gu, (char) => {
     const code = char.charCodeAt(0).toString(16).toUpperCase()
@@ -61,7 +61,7 @@ export function escapedName(name: string): string {
   return shortenedName(escaped, '', SHORT_NAME_BYTES_MAX)
 }
 
-/** The name for a result whose own name is not valid UTF-8. Bytes above the range of ASCII become `%` and their value. */
+/** Decodes a file name. If it is not valid UTF-8, its non-ASCII bytes are percent-encoded. */
 export function escapeNonUtf8Name(name: Buffer): string {
   const text = name.toString()
   if (name.equals(Buffer.from(text))) return text
@@ -79,17 +79,17 @@ function shortenedName(name: string, added: string, bytesMax: number): string {
   return characters.join('') + added + extension
 }
 
-/** A node id and the label of its attempt, and a counter if several results need the same name. */
+/** Matches the suffix of a conflict copy: `.from-NODE-ATTEMPT`, then an optional `~COUNT` and extension. */
 const ORIGIN = /\.from-[a-z0-9][a-z0-9-]*-n?[0-9]+(~[0-9]+)?(\.[^.]*)?$/
 
-/** The origin label of results that were downloaded from a keeper. */
+/** The label in the name of a conflict copy when the result was downloaded from the task's keeper. */
 export const KEEPER_LABEL = 'keeper-1'
 
 const NAME_BYTES_MAX = 255
 
-/** Conflict files (see `conflictName`) are uploaded only on request. */
+/** Whether this is the name of a conflict copy, such as `notes.from-attic-98.md`. Such files are uploaded only on request. */
 export const isConflictName = (name: string): boolean => name.includes('.from-') && ORIGIN.test(name)
 
-/** A conflicting result is saved beside the user's file, with its origin in the name: `notes.from-attic-98.md`. `count` starts at 1. */
+/** Names the conflict copy that is saved next to the user's file, such as `notes.from-attic-98.md`. `count` starts at 1. */
 export const conflictName = (name: string, label: string, count: number): string =>
   shortenedName(name, `.from-${label}${count === 1 ? '' : `~${count}`}`, NAME_BYTES_MAX)

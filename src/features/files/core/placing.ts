@@ -3,7 +3,7 @@
 /** How the local content relates to the result. */
 export type ContentRelation =
   | 'same'
-  /** One content is a prefix of the other, as with a growing log. */
+  /** The local file is a prefix of the result, as with a growing log. `continues_result` is the reverse. */
   | 'beginning_of_result'
   | 'continues_result'
   | 'other'
@@ -12,17 +12,14 @@ export type ContentRelation =
 interface HereNow {
   readonly isAsSent: () => boolean
   readonly relation: () => ContentRelation
-  /** The command saw a version of the file, and the local version is at least as long. */
+  /** The command started with a version of this file, and the local file is no shorter than that version. */
   readonly mayHaveGrown: boolean
 }
 
-/**
- * `place`: the name is free. `replace`: the local file may be overwritten. `drop`: the local file is identical.
- * `beside`: both are kept.
- */
+/** How to save a result. `place`: no local file exists. `replace`: overwrite it. `drop`: it is identical. `beside`: keep both. */
 type Placing = 'place' | 'replace' | 'drop' | 'beside'
 
-/** A file is replaced only by a command that has seen it. */
+/** Decides how to save a downloaded file. A result overwrites a local file only if the command had seen that file. */
 export function decidePlacing(here: HereNow | undefined): Placing {
   if (here === undefined) return 'place'
   if (here.isAsSent()) return 'replace'
@@ -38,8 +35,8 @@ export const isConfigOrGitFileName = (name: string): boolean =>
   CONFIG_FILES.has(name.toLowerCase()) || GIT_FILES.has(name.toLowerCase())
 
 /**
- * Whether a result that is a config or git file may be saved under its own name. Many tools write a `.gitignore`, and lines without `!`
- * only exclude more.
+ * Whether a downloaded config or git file is safe to save under its own name. Many tools append to `.gitignore`, which is safe without
+ * `!` lines.
  * @param here the current text of the local file.
  */
 export function isHarmlessConfigResult(name: string, here: string | undefined, result: string): boolean {

@@ -9,7 +9,7 @@ import type { IgnoreFile } from './ignore-file.ts'
 import { isMachineSpecificName, OWN_FOLDER } from './machine.ts'
 import { isConflictName } from './names.ts'
 
-/** Why a name is not uploaded. */
+/** Why a file or folder is excluded from the upload. */
 export interface LeftOutReason {
   readonly because: 'machine' | 'ignored'
   /** The ignore file that excludes the name, and the matching line. */
@@ -25,25 +25,25 @@ export interface IgnoreFiles {
 
 interface PlacedFile {
   readonly file: IgnoreFile
-  /** The length of the path of the folder that contains the ignore file. */
+  /** How much to cut from the start of a path to make it relative to the ignore file's folder. */
   readonly base: number
 }
 
 interface Place {
-  /** A byte string that is empty or ends with a slash, relative to the folder with the outermost ignore files. */
+  /** This folder's path as a byte string, relative to the folder of the outermost ignore files. Empty, or ends with a slash. */
   readonly path: string
   readonly git: readonly PlacedFile[]
   readonly populi: readonly PlacedFile[]
-  /** The paths of `--with`. */
+  /** The `--with` paths, parsed as ignore-file rules. */
   readonly asked: PlacedFile
-  /** Set below a `--with` path, where `.gitignore` does not apply. */
+  /** Whether this folder is within a `--with` path, where `.gitignore` does not apply. */
   readonly isAsked: boolean
-  /** Set in an excluded folder that is entered only for a path below it. */
+  /** Why this folder is excluded. Set when the scan enters an excluded folder only to find re-included paths. */
   readonly inherited: LeftOutReason | undefined
 }
 
 export const MACHINE_SPECIFIC_REASON: LeftOutReason = { because: 'machine' }
-/** The reason for a conflict copy such as `notes.from-attic-98.md`, which is excluded without an ignore file. */
+/** The exclusion reason for conflict copies such as `notes.from-attic-98.md`. It names no ignore file, because the rule is built in. */
 const SECOND_VERSION: LeftOutReason = { because: 'ignored' }
 
 export class FolderRules {
@@ -73,7 +73,7 @@ export class FolderRules {
     }, start)
   }
 
-  /** Drops the inherited rules, which would exclude everything in a folder that its repository (such as one for dotfiles) ignores. */
+  /** Drops the ancestors' ignore rules. They would exclude everything if an enclosing repository (say, for dotfiles) ignores this folder. */
   private withoutFiles(): FolderRules {
     return new FolderRules({ ...this.place, git: [], populi: [] })
   }
@@ -104,7 +104,7 @@ export class FolderRules {
     return file.rules.length > 0 && file.spellsOut((this.place.path + toByteString(name)).slice(base), below)
   }
 
-  /** Whether a path below an excluded folder may be uploaded anyway. */
+  /** Whether `--with` or `.populiignore` could re-include a path inside the excluded subfolder `name`. */
   leadsToMore(name: string): boolean {
     const path = `${this.place.path}${toByteString(name)}/`
     return [this.place.asked, ...this.place.populi].some(({ file, base }) =>

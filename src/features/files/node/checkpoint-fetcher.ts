@@ -37,9 +37,9 @@ type Asked = Pick<Attempt, 'peer' | 'number' | 'leaseId' | 'serial'>
 
 export class CheckpointFetcher {
   private readonly init: CheckpointFetcherInit
-  /** By task: the stamp of each checkpoint that has come from a worker of version 0.2. */
+  /** The checkpoints already downloaded from version 0.2 workers: task id → checkpoint name → version stamp. */
   private readonly kept = new Map<string, Map<string, string>>()
-  /** One transfer at a time for each task. */
+  /** The download in progress for each task id. A task has at most one. */
   private readonly busy = new Map<string, Promise<void>>()
   /** By waiting task: the attempt whose last checkpoints were requested. */
   private readonly caughtUp = new WeakMap<object, number>()
@@ -139,7 +139,7 @@ export class CheckpointFetcher {
   }
 }
 
-/** Answers submitters of version 0.2. @param folderOf where the execution has its checkpoints. */
+/** Serves the list of complete checkpoints to version 0.2 submitters. @param folderOf returns an execution's checkpoint folder. */
 export function serveCheckpoints(
   { rpc, client }: Pick<CheckpointFetcherInit, 'rpc' | 'client'>,
   folderOf: (execution: string) => string | undefined,

@@ -67,7 +67,7 @@ export class CopyCoordinator {
     }
   }
 
-  /** A machine name takes precedence over a task id. */
+  /** Resolves a `TASK:PATH` endpoint to a node and path. If the prefix is also a machine name, the machine wins. */
   private async resolved(end: CopyEndpoint, use: 'source' | 'target'): Promise<CopyEndpoint> {
     if (end.node === undefined || this.init.peerOf(end.node) !== undefined) return end
     return (await this.init.inTask(end.node, end.path, use)) ?? end
@@ -99,7 +99,7 @@ export class CopyCoordinator {
     }
   }
 
-  /** @returns `undefined` when the target is unreachable but may be back soon. @param heardAt the time of the target's last answer. */
+  /** Polls the target once. @param heardAt when the target last answered. @returns `undefined` if it is unreachable but worth retrying. */
   private async ask(
     { id, source, target, path, to }: Copy,
     place: string | undefined,

@@ -1,6 +1,6 @@
 /**
- * Copies to this machine, for its own user and for other nodes. A job lasts as long as the requesting node polls it. Polling a job that
- * has ended starts it again, and only the missing data is transferred.
+ * Runs the file copies whose destination is this machine. A job lives as long as the requesting node polls it. Polling a removed job
+ * restarts it, and only the missing data is transferred.
  */
 
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId, toCodedError } from '../../../base/index.ts'
@@ -24,7 +24,7 @@ import {
 } from './file-links.ts'
 import { COPY, type CopyAnswer, type CopyJob, END_COPY, type PathRequest } from './messages.ts'
 
-/** An answer waits this long for the end of the copy, so that small files need no second request. */
+/** How long a poll waits for the copy to finish before replying, so that a small copy takes only one request. */
 const LONG_POLL_MS = 250
 
 type CopyJobsInit = IncomingCopyInit & AccessRuleContext & { readonly events: EventSink }
@@ -123,7 +123,7 @@ interface IncomingCopyInit extends FileLinks {
 }
 
 class IncomingCopy {
-  /** Resolves when the copy has ended in any way. */
+  /** Resolves when the copy has succeeded, failed or been stopped. */
   readonly ended: Promise<void>
   state: CopyAnswer
   private readonly init: IncomingCopyInit
@@ -171,7 +171,7 @@ class IncomingCopy {
     return { kind: 'path', path: this.job.path, copy: this.job.id }
   }
 
-  /** @returns `undefined` when the connection was lost, and another attempt follows. */
+  /** Tries the transfer once. @returns `undefined` if the connection was lost and the caller should retry. */
   private async attempt(): Promise<CopySummary | undefined> {
     const { signal } = this.ending
     const { client, disk, scheduler, transport, nameOf } = this.init

@@ -4,7 +4,7 @@ import { homedir } from 'node:os'
 import { basename, dirname, join, posix, resolve } from 'node:path'
 import { CodedError, describeFileError } from '../../../base/index.ts'
 
-/** Relative paths begin in the home folder, as with `scp`. */
+/** Resolves a user-supplied path on this machine. Relative paths start at the home folder, as with `scp`. */
 function pathHere(typed: string): string {
   const below = typed === '~' || typed.startsWith('~/') ? `.${typed.slice(1)}` : typed
   return resolve(homedir(), below)
@@ -48,13 +48,13 @@ async function placeOfCopy(
   throw new CodedError('files.no_target', { node, path: dirname(place) })
 }
 
-/** Whether `placeOfCopy` chose to update the target itself, where `scp -r` would copy into it. */
+/** Whether the target is a folder named like the source, which is updated directly. `scp -r` would create a subfolder in it instead. */
 export const updatesTargetInPlace = (typed: string, place: string, name: string): boolean =>
   pathHere(typed) === place && basename(place) === name
 
 /**
- * Validates the name that the source node reports, which could otherwise redirect the copy. Only for `~`, `.` and `..` is the expected
- * name unknown here.
+ * Checks that the source node reported the requested file name; another name could redirect the write. For `~`, `.` and `..` the name is
+ * unknown here, so any without a leading dot passes.
  * @throws CodedError `wire.malformed`
  */
 export function requireMatchingSourceName(typed: string, name: string): void {
@@ -77,6 +77,6 @@ const isDirectory = (path: string): Promise<boolean> =>
 const isAbsent = (cause: unknown): boolean =>
   cause instanceof Error && 'code' in cause && (cause.code === 'ENOENT' || cause.code === 'ENOTDIR')
 
-/** These calls access the disk, which may be slow or remote. */
+/** The path lookups of a copy. They access the disk, which may be slow or a network mount. */
 export const COPY_PATHS = { findSource, placeOfCopy }
 export type CopyPaths = typeof COPY_PATHS

@@ -1,4 +1,4 @@
-/** Asks other nodes to serve and release trees of files, and finds the addresses of their files processes. */
+/** Asks other nodes to start or stop serving a file tree, and resolves the address from which to download it. */
 
 import { CodedError, type PeerId } from '../../../base/index.ts'
 import type { Transport } from '../../../node/index.ts'
@@ -9,7 +9,7 @@ import type { FileTunnels } from './file-tunnels.ts'
 import { RELEASE, SERVE, type ServeAnswer, type TreeRequest } from './messages.ts'
 
 const LOOPBACK = '127.0.0.1'
-/** The other node may have to start its files process, and to read a large folder. */
+/** Generous, because the other node may first have to start its files process and scan a large folder. */
 const SERVE_TIMEOUT_MS = 60_000
 const RELEASE_TIMEOUT_MS = 5000
 
@@ -21,7 +21,7 @@ export interface FileLinks {
   readonly tunnels?: Pick<FileTunnels, 'portTo'> | undefined
 }
 
-/** Asks a node for a tree of files. @throws CodedError of that node, `net.peer_unreachable`, … */
+/** Asks a peer to serve a file tree, and returns where to download it. @throws CodedError from the peer, `net.peer_unreachable`, … */
 export async function askForFiles(
   links: FileLinks,
   peer: PeerId,
@@ -41,7 +41,7 @@ export async function askForFilesWithMetadata(
   return { from: await resolveTransferSource(links, peer, served), name, isFolder, warnings, resumes }
 }
 
-/** Adds the addresses at which a tree that `peer` serves is reached. @throws CodedError `net.peer_unreachable` */
+/** Adds the peer's host address and a fallback tunnel port to `served`, ready for a download. @throws CodedError `net.peer_unreachable` */
 export async function resolveTransferSource(
   { rpc, transport, tunnels }: FileLinks,
   peer: PeerId,
@@ -53,7 +53,7 @@ export async function resolveTransferSource(
   return { ...served, hosts: [host], tunnelPort }
 }
 
-/** Notifies the peer that the tree has arrived and is no longer needed. Without this message, the peer deletes it later. */
+/** Notifies the peer that a served tree is no longer needed. Errors are ignored, because the peer eventually deletes the tree anyway. */
 export function releaseFiles(links: FileLinks, peer: PeerId, tree: TreeRequest): void {
   dropFiles(links, peer, tree).catch(() => undefined)
 }

@@ -1,7 +1,6 @@
 /**
- * A fallback for firewalls that let only the nodes connect: a loopback port that tunnels through the connection between
- * the nodes to the other files process. It passes through both nodes and is slower, so the direct connection is tried
- * first.
+ * Tunnels file transfers from a loopback port through the node-to-node connection, for firewalls that block other ports. This is slower,
+ * so a direct connection is tried first.
  */
 
 import { once } from 'node:events'
@@ -25,7 +24,7 @@ export class FileTunnels {
     this.streams = streams
   }
 
-  /** The port stays open, because the next transfer needs it again. */
+  /** Returns the loopback port that tunnels to `peer`. It is opened on first use and stays open for later transfers. */
   async portTo(peer: PeerId): Promise<number> {
     const listening = this.servers.get(peer) ?? this.listen(peer)
     this.servers.set(peer, listening)

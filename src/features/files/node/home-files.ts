@@ -42,7 +42,7 @@ import {
 } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 
-/** Ten minutes of retries. */
+/** How often to try asking a worker to release downloaded results. This adds up to ten minutes. */
 const RELEASE_TRIES_MAX = 60
 const DOWNLOAD_RETRY_MS = 30_000
 const RELEASE_AGAIN_MS = 10_000
@@ -61,7 +61,7 @@ interface HomeFilesInit extends FileLinks {
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
 
-/** The free space for files on other nodes. */
+/** Looks up how many bytes another node has free for task files. */
 export interface FreeSpaces {
   /** The free space advertised in the node's record. */
   told(node: string): number | undefined
@@ -77,8 +77,9 @@ export class SubmitterFiles implements ResultDownloads {
   }
 
   /**
-   * Scans the folder of a new task, and records its current state.
-   * @returns the request with the task's id and idempotency key in `names`. `sent` is missing without a folder.
+   * Scans and snapshots a new task's folder.
+   * @returns the request, with the task's id and idempotency key in `names`, and the scan summary `sent` (undefined if the task has no
+   * folder).
    * @throws CodedError `files.stays_here`, `files.no_room_there`, …
    */
   async scan(
@@ -131,7 +132,7 @@ export class SubmitterFiles implements ResultDownloads {
     try {
       if (seen.hasStart !== true && !isLater) requireStart(start, folder, seen)
       const folderBytes = await this.sizeFor(on, seen.bytes)
-      // Paths created only on the target machine are already there, so they are not reported as left out.
+      // Do not report an excluded path that was created only on the target machine: that machine already has it.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
       const warnings = [
         ...(seen.warnings ?? []),
@@ -163,13 +164,14 @@ export class SubmitterFiles implements ResultDownloads {
   }
 
   /**
-   * @returns the size that placement compares with the free space of nodes. It is missing when the requested node was
-   * asked directly, because its record may be stale.
+   * Checks that the folder fits on the requested node.
+   * @returns the size that placement must check, or `undefined` if the node itself confirmed the space, since its advertised value may be
+   * stale.
    */
   private async sizeFor(node: string | undefined, bytes: number): Promise<number | undefined> {
     const { freeSpaces } = this.init
     if (node === undefined || bytes <= (freeSpaces.told(node) ?? bytes)) return bytes
-    // Assume that the folder fits: placement rejects an unresponsive node for other reasons, which may be temporary.
+    // If the node does not answer, assume that the folder fits. Placement handles unreachable nodes, which may come back.
     const space = await freeSpaces.ask(node).catch(() => bytes)
     if (bytes <= space) return undefined
     throw new CodedError('files.no_room_there', { node, room: formatSize(space), needed: formatSize(bytes) })
@@ -268,7 +270,7 @@ export class SubmitterFiles implements ResultDownloads {
   private readonly notDeleted = (thrown: unknown): void =>
     this.init.logger.warn({ err: toCodedError(thrown) }, 'files of an ended task were not deleted')
 
-  /** Retries, because a worker that misses the release keeps the results for a month. */
+  /** Tells a worker that its results were downloaded. Retries, because the worker would otherwise store them for a month. */
   private releaseAt(peer: PeerId, execution: string, triesLeft = RELEASE_TRIES_MAX): void {
     const { logger, scheduler } = this.init
     dropFiles(this.init, peer, { kind: 'held', execution, isHome: true }).catch((thrown: unknown) => {
@@ -289,7 +291,7 @@ function originOf(
     task,
     partOf,
     ...(folder?.snapshot && { poolCopy: `${readUploadedFolder(work)?.shared ?? task} ${node}` }),
-    // The next round of a group starts from scratch, unless it has checkpoints.
+    // A restarted group must not see the results of its previous round, unless it uses checkpoints.
     submission: isGroupRankWork(work) && readUploadedFolder(work)?.checkpoint === undefined ? task : partOf,
     folder: present(folder, 'the folder of the task').path,
     node,
@@ -297,7 +299,7 @@ function originOf(
   }
 }
 
-/** The id ranges (first, last) that cover the tasks, their array or group members, and their ancestors. */
+/** Returns inclusive id ranges that cover the tasks, their array members or group ranks, and their `--after` dependencies. */
 function rangesOf(tasks: readonly TaskView[]): readonly (readonly [number, number])[] {
   const ranges = tasks.flatMap(({ taskId, folder, array, members = [] }) => [
     ...(folder?.after ?? []),
@@ -307,7 +309,7 @@ function rangesOf(tasks: readonly TaskView[]): readonly (readonly [number, numbe
   return [...new Map(ranges)].slice(-LIMITS.resultsNeededTasksMax)
 }
 
-/** Results are layered only on snapshots of their own folder, so those from a folder above or below need a later scan. */
+/** Whether a task may still download results to a parent or subfolder of `path`. Those are not layered onto the snapshot, so a rescan is needed. */
 const writesInto = ({ folder, state, outcome }: TaskRecord, path: string): boolean =>
   folder !== undefined &&
   areNested(folder.path, path) &&
@@ -323,15 +325,15 @@ function unlessForgotten(thrown: unknown): undefined {
 
 type Folder = NonNullable<RunRequest['folder']>
 
-/** The path that must be uploaded: the program if given as a relative path (others come from the worker's `PATH`), else the working folder. */
+/** The path that the command needs in order to start: its program if that is a relative path, otherwise its working folder. */
 function startOf([program = '']: readonly string[], { inside = '' }: Folder): string {
   return join(inside, program.includes('/') && !isAbsolute(program) ? program : '')
 }
 
-/** @throws CodedError `files.of_this_machine`, `files.stays_here` when the command needs something that is not uploaded. */
+/** Checks that the command's program or working folder will be uploaded. @throws CodedError `files.of_this_machine`, `files.stays_here` */
 function requireStart(needed: string, { inside: start = '', setup }: Folder, { leftOut }: ScanSummary): void {
   const stays = leftOut.find(({ path }) => isAtOrBelow(needed, path))
-  // The path may exist on the worker: a setup can create a virtual environment, and an earlier command a cache or a kept path.
+  // An excluded path may still exist on the worker, created by the setup (a virtual environment) or an earlier command (a cache or kept path).
   const isMade = stays?.because === 'machine' && (setup !== undefined || stays.by !== undefined)
   if (stays === undefined || isMade) return
   const path = relative(`/${start}`, `/${stays.path}`) || '.'

@@ -1,4 +1,4 @@
-/** Connects both halves of a node's files with the core: those of tasks that it runs, and those of tasks that it has submitted. */
+/** Wires the files feature into the node, for both of the node's roles: worker and submitter. */
 
 import { join } from 'node:path'
 import { LIMITS, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
@@ -41,7 +41,7 @@ import { TaskInputs } from './task-inputs.ts'
 import { createTaskPathResolver, type TaskPathResolver, type TaskPlace } from './task-paths.ts'
 import { WorkerFiles } from './worker-files.ts'
 
-/** Moves single files for another feature, which decides who may read them. */
+/** Lets other features transfer single files. The calling feature is responsible for access control. */
 export interface FileTransfers {
   readonly client: Pick<FilesClient, 'serve' | 'stopServing' | 'relay' | 'endRelay'>
   readonly sourceAt: (peer: PeerId, served: ServedTreeAccess) => Promise<TransferSource>
@@ -194,7 +194,7 @@ function serveTaskFiles(
   serveCheckpoints(parts, checkpointsOf)
 }
 
-/** Serves files on the node's listen addresses, and moves transfers off a network path when the node's connection leaves it. */
+/** Keeps the files process in step with the network: passes on the node's listen addresses, and flags a peer's old address when it changes. */
 function followNetwork({ listening, network }: Host, client: FilesClient): void {
   listening.onPeerHosts((hosts) => client.listenOn(hosts))
   const hosts = new Map<PeerId, string>()
@@ -241,7 +241,7 @@ async function results(
   return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
 }
 
-/** Tasks that still need the scan of their folder. */
+/** The ids of the tasks whose folder scan must be kept, because they are unfinished or their results are not downloaded yet. */
 const tasksWithFiles = (records: readonly TaskRecord[]): readonly TaskId[] =>
   records
     .filter(({ folder, state }) => folder !== undefined && (folder.home?.state !== 'home' || !isFinal(state)))

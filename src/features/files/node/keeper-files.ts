@@ -1,4 +1,4 @@
-/** The files of a task that is handed to a keeper: the upload to the keeper, and the download of the results collected there. */
+/** Transfers the files of a task that is handed to a keeper: uploads its folder, and later downloads the results that the keeper collected. */
 
 import {
   CodedError,
@@ -15,7 +15,7 @@ import type { FilesClient } from '../process/index.ts'
 import { askForFiles, dropFiles, type FileLinks, type ReportProgress, releaseFiles } from './file-links.ts'
 import { qualifyWorkspaceId } from './worker-files.ts'
 
-/** Limits the rounds of one download from a keeper of version 0.3. Later results wait for the next download. */
+/** The most batches of results fetched in one download from a version 0.3 keeper. The rest wait for the next download. */
 const ROUNDS_MAX = 3
 
 interface Upload {
@@ -25,13 +25,13 @@ interface Upload {
   readonly name: string
   readonly spared: readonly string[]
   readonly wanted: readonly string[]
-  /** If false, the owner expects the keeper to hold a copy of its folder, as in version 0.3. */
+  /** `true`: the keeper stores a snapshot for this task. `false`: it updates one copy of the owner's folder, as in version 0.3. */
   readonly isSnapshot: boolean
 }
 
 export class KeeperFiles {
   private readonly init: FileLinks & { readonly client: FilesClient }
-  /** The tasks whose snapshots a keeper may fetch from this node. */
+  /** The tasks being handed to a keeper, each mapped to the keeper that may fetch its snapshot from this node. */
   offered: () => ReadonlyMap<TaskId, PeerId> = () => new Map()
   /** The tasks whose results may still come from a keeper. */
   handed: () => readonly TaskId[] = () => []
@@ -44,7 +44,7 @@ export class KeeperFiles {
     this.init = init
   }
 
-  /** Runs on the keeper. `use` gets the copy's folder, which is not deleted until the promise of `use` has settled. */
+  /** On the keeper: fetches a task's folder from its owner and calls `use` with the local path. Cleanup skips the folder until `use` settles. */
   async receive<Result>(
     { owner, taskId, workspace, name, spared, wanted, isSnapshot }: Upload,
     report: ReportProgress,
@@ -67,7 +67,7 @@ export class KeeperFiles {
     }
   }
 
-  /** @param task the task to which the results are attributed. @throws CodedError */
+  /** Downloads the results that a keeper holds for `folder`. @param task the task to which they are attributed. @throws CodedError */
   async download(
     keeper: { readonly peer: PeerId; readonly name: NodeId },
     {

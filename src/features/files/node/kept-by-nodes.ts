@@ -1,7 +1,4 @@
-/**
- * The copies of folders and the results that nodes keep. `populi files` lists them for any node, and each node
- * periodically deletes its own expired ones.
- */
+/** Manages the folder copies and results stored on nodes: lists them for `populi files`, and periodically deletes this node's expired ones. */
 
 import { type Logger, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import { type EventSink, findInboundAccessError, type Scheduler } from '../../../node/index.ts'
@@ -16,10 +13,10 @@ import { findWorkspaceOwner, type WorkerFiles } from './worker-files.ts'
 /** The first cleanup waits until the node has finished starting up. */
 const FIRST_POLL_MS = 60_000
 const POLL_EVERY_MS = 3_600_000
-/** A large folder takes a while to be measured. */
+/** Generous, because measuring the size of a large folder is slow. */
 const TIMEOUT_MS = 60_000
 const ALL_COPIES = Number.MAX_SAFE_INTEGER
-/** The results of a task have usually been downloaded this long after its end. */
+/** The delay between a task's end and re-measuring free space. By then its results have usually been downloaded. */
 const MEASURE_AGAIN_MS = 30_000
 
 interface KeptByNodesInit extends FilePeersInit {
@@ -33,7 +30,7 @@ interface KeptByNodesInit extends FilePeersInit {
   /** The tasks of this node whose results have not been downloaded yet. */
   readonly openTasks: () => readonly TaskId[]
   readonly unfinishedTasks: () => readonly TaskId[]
-  /** The folders or ids of the keeper's copies that tasks still need. */
+  /** The folder copies held as a keeper that cleanup must skip because tasks need them, each given by path or id. */
   readonly foldersInUse?: () => readonly string[]
 }
 
@@ -42,7 +39,7 @@ export class KeptFilesManager {
   private readonly nodes: FilePeers
   /** The free space that this node advertises in its record; `undefined` until it has been measured. */
   roomBytes: number | undefined
-  /** Running tasks or waiting results occupied space at the last measurement. */
+  /** Whether free space may increase: running tasks or unfetched results were using some at the last measurement. */
   private mayGrow = false
   private isMeasuringSoon = false
 
@@ -86,7 +83,7 @@ export class KeptFilesManager {
     return { copies: done?.copies ?? 0, bytes: done?.bytes ?? 0 }
   }
 
-  /** Called when a task with files ends on this node, which may free space. */
+  /** Schedules a new measurement of free space after a task with files has ended on this node. */
   taskEnded(): void {
     if (!this.mayGrow || this.isMeasuringSoon) return
     this.isMeasuringSoon = true

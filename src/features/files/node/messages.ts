@@ -1,4 +1,4 @@
-/** The requests between nodes about files. The content itself is transferred between their files processes. */
+/** The node-to-node requests that coordinate file transfers. The content itself flows between the nodes' files processes. */
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
@@ -17,10 +17,10 @@ const name = z
   .max(LIMITS.fileNameBytesMax)
   .regex(/^(?!\.{0,2}$)[^/\0]+$/)
 
-/** A path within a folder. */
+/** A path that cannot leave its folder through `..`. */
 const inside = path.refine((text) => !text.split('/').includes('..'), 'must not lead out of the folder')
 
-/** A path may begin with `../`, because commands write beside their folder too. */
+/** Asks where a task's file is on the worker. One leading `../` is allowed, because commands may write next to their folder. */
 const locateRequest = z.object({
   workspace: id,
   execution: id,
@@ -36,17 +36,17 @@ const checkpointsAnswer = z.object({
 })
 
 const treeRequest = z.discriminatedUnion('kind', [
-  /** The folder uploaded with a task of the serving node. `ended` lists executions whose end reports may arrive after this request. */
+  /** The input folder of a task that the serving node submitted. `ended` lists finished executions whose end reports may still be in transit. */
   z.object({
     kind: z.literal('sent'),
     task: id,
     ended: z.array(id).max(LIMITS.workspaceCopiesMax).optional(),
   }),
-  /** The keeper's next result for a folder of the requesting node. `after` is the last result that the requester has stored. */
+  /** The next result that a keeper holds for the requester's folder. `after` is the id of the last result that the requester saved. */
   z.object({ kind: z.literal('pending'), workspace: id, after: id.optional() }),
-  /** The results of an execution on the serving node. */
+  /** The results of a finished execution, stored on its worker. */
   z.object({ kind: z.literal('held'), execution: id, isHome: z.boolean().optional() }),
-  /** The results of a running execution so far. */
+  /** The files that a running execution has created or changed so far. */
   z.object({ kind: z.literal('made'), execution: id }),
   /** The complete checkpoints of an execution. */
   z.object({ kind: z.literal('complete'), execution: id, below: inside }),
@@ -54,7 +54,7 @@ const treeRequest = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('checkpoint'), execution: id, name }),
   /** The checkpoints that the serving node stores for a task that it submitted. */
   z.object({ kind: z.literal('checkpoints'), task: id }),
-  /** The results in the keeper's copy of the requesting node's folder. `hash` acknowledges a download. */
+  /** The results that a keeper has collected in its copy of the requester's folder. On release, `hash` confirms what was downloaded. */
   z.object({ kind: z.literal('gathered'), workspace: id, hash: id.optional() }),
   /** A file or folder on the serving node. `copy` is the id of the `populi cp` operation. */
   z.object({ kind: z.literal('path'), path, copy: id }),
@@ -64,10 +64,10 @@ export type PathRequest = Extract<TreeRequest, { kind: 'path' }>
 
 const serveAnswer = z.object({
   ...servedSchema.shape,
-  /** The base name of the path, and whether it is a folder. */
+  /** Only for a `path` request: the source's base name, and whether it is a folder. */
   name: name.optional(),
   isFolder: z.boolean().optional(),
-  /** For a task's folder: warnings for the task's output, and the execution from whose files the task resumes. */
+  /** Only for a task's input folder: `warnings` go to the task's output, and `resumes` is the earlier execution whose files are restored. */
   warnings: z.array(z.string()).max(LIMITS.folderWarningsMax).optional(),
   resumes: id.optional(),
 })
@@ -75,7 +75,7 @@ export type ServeAnswer = z.output<typeof serveAnswer>
 
 const copyRequest = z.object({
   id,
-  /** The node that has the files. */
+  /** The peer id of the source node. */
   from: id,
   path,
   to: path,
@@ -87,11 +87,11 @@ export type CopyJob = z.output<typeof copyRequest>
 const copyAnswer = z.object({
   place: path.optional(),
   progress: progressSchema.optional(),
-  /** The node that has the files cannot be reached now. */
+  /** The copy is paused because the source node is unreachable. */
   isWaiting: z.boolean(),
   /** The amount that was transferred. It is absent while the copy runs, and after a failure. */
   copied: progressSchema.pick({ files: true, bytes: true }).optional(),
-  /** With `copied`: how many files were up to date, and what cannot be copied. */
+  /** Set on success: `unchanged` counts the files that were already up to date, and `skipped` lists the paths that cannot be copied. */
   unchanged: z.int().min(0).optional(),
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
   error: peerErrorSchema.optional(),
@@ -112,11 +112,11 @@ export const TREE_ROLES = {
   pending: ADMIN,
   /** Any file, for `populi cp`. */
   path: ADMIN,
-  /** A file that the serving machine's user is copying to the requesting machine. */
+  /** A path that the serving machine's own user is sending to the requester, so any role may fetch it. */
   'given path': ALL,
 } as const satisfies Record<string, Roles>
 
-/** Asks the node that has the files to serve them. */
+/** Asks a node to make a file tree available for download. */
 export const SERVE = peerRequest('files.serve', {
   roles: ALL,
   isIdempotent: true,
@@ -125,7 +125,7 @@ export const SERVE = peerRequest('files.serve', {
 })
 /** Confirms that the requesting node has received the files. */
 export const RELEASE = peerRequest('files.release', { roles: ALL, input: treeRequest, output: NO_FIELDS })
-/** Asks a worker to resolve a path of an execution to its location on disk. */
+/** Asks a worker for the absolute location of a path in an execution's folder. */
 export const LOCATE = peerRequest('files.locate', {
   roles: ADMIN,
   input: locateRequest,

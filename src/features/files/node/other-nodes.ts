@@ -18,7 +18,7 @@ export class FilePeers {
     this.init = init
   }
 
-  /** @param node `undefined` for the local node. @throws CodedError `task.no_such_node` */
+  /** Resolves a node name to its peer id. @param node `undefined` for the local node. @throws CodedError `task.no_such_node` */
   at(node: string | undefined): PeerId {
     if (node === undefined) return this.init.transport.self
     const peer = this.init.peerOf(node)
@@ -26,7 +26,7 @@ export class FilePeers {
     return peer
   }
 
-  /** @throws CodedError `files.off_here`, `files.barred`, `files.too_old`, `net.peer_unreachable` */
+  /** Checks that files can be exchanged with `peer`. @throws CodedError `files.off_here`, `files.barred`, `files.too_old`, `net.peer_unreachable` */
   require(peer: PeerId): void {
     const { transport, isTooOld } = this.init
     this.requireAllowed(peer, false)
@@ -35,7 +35,11 @@ export class FilePeers {
     if (isTooOld(peer)) throw new CodedError('files.too_old', { node: this.nameOf(peer) })
   }
 
-  /** @param isOpen whether the access is already in progress. @throws CodedError `files.off_here`, `files.barred` */
+  /**
+   * Checks that this node may access the peer's files.
+   * @param isOpen whether the access is in progress.
+   * @throws CodedError `files.off_here`, `files.barred`
+   */
   requireAllowed(peer: PeerId, isOpen: boolean): void {
     const isHere = peer === this.init.transport.self
     const refusal = isHere ? undefined : findOutboundAccessError(this.init, 'files', peer, isOpen)

@@ -1,4 +1,4 @@
-/** Answers the control call `snapshot`, with which the processes of a pool get the same files (promise P12). */
+/** Handles the control call `snapshot`. All processes of a pool share one folder snapshot, so they see the same files (promise P12). */
 
 import { CodedError, present } from '../../../base/index.ts'
 import { describePaths } from '../core/index.ts'

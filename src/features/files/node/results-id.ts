@@ -13,8 +13,8 @@ interface Task {
 }
 
 /**
- * Names the results of an execution on its worker. The idempotency key is random, and only the submitter and the worker
- * know it. The name therefore works as a capability, and the worker needs no list of owners.
+ * Builds the id under which a worker stores an execution's results. It derives from the random idempotency key, which only submitter and
+ * worker know. Knowing the id thus grants access, and the worker needs no list of owners.
  */
 export function resultsIdOf(task: Task, attempt: AttemptName): string {
   const isShared = restartsAlways(task.resources ?? task.demand?.resources)

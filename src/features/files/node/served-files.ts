@@ -26,11 +26,11 @@ interface ServedFilesInit {
   readonly onReleased: (execution: string) => void
   /** The keeper to which this node is handing the task. */
   readonly keeperOf?: (task: string) => PeerId | undefined
-  /** Where a running execution has its checkpoints. */
+  /** Returns the checkpoint folder of a running execution. */
   readonly checkpointsOf: (execution: string) => string | undefined
-  /** The folder copy of a running execution whose submitter is not an admin, and so may read only that copy. */
+  /** Returns a running execution's folder copy if its submitter is not an admin. Such a submitter may read only inside that folder. */
   readonly guestCopyOf?: (execution: string) => string | undefined
-  /** Whether the execution has taken a folder copy since this node last started. */
+  /** Whether the execution is using or receiving a folder copy, as tracked since this node last started. */
   readonly isAtWork: (execution: string) => boolean
   /** Fetches the latest checkpoints of the previous attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
@@ -40,7 +40,7 @@ interface ServedFilesInit {
 
 export function serveFiles(init: ServedFilesInit): void {
   const { rpc, transport, rights, client, paths, checkpointsOf, isAtWork, catchUp, findTask } = init
-  /** The ids of trees that are served now. */
+  /** The id of each tree being served, keyed by requester and request. */
   const served = new Map<string, string>()
   const refuseRole = (from: PeerId, what: keyof typeof TREE_ROLES): void => {
     const refusal = from === transport.self ? undefined : rights.refusal(from, TREE_ROLES[what])
@@ -60,7 +60,7 @@ export function serveFiles(init: ServedFilesInit): void {
     const within = init.guestCopyOf?.(execution)
     return { kind: 'path', path: join(folder, name), ...(within !== undefined && { within }) }
   }
-  /** A crash can leave results in a copy before the journal knows of their execution. */
+  /** Serves a tree. Missing results are collected first: a crash can leave them in the folder copy before the execution is journaled. */
   const serve = (tree: Tree): Promise<ServedTreeAccess> =>
     client.serve(tree).catch(async (thrown: unknown) => {
       if (tree.kind !== 'held' || toCodedError(thrown).code !== 'files.forgotten' || isAtWork(tree.execution))
@@ -98,7 +98,7 @@ export function serveFiles(init: ServedFilesInit): void {
     if (id !== undefined) await client.stopServing(id)
     if (tree.kind === 'complete') init.lastCheckpoints?.onReleased(tree.execution)
     if (tree.kind === 'held') init.onReleased(tree.execution)
-    // The record of the uploaded folder is kept, because the download of the results needs it.
+    // Only results are deleted on release. The record of an uploaded folder is still needed to download the task's results.
     if (tree.kind === 'held') await client.forget({ execution: tree.execution, isHome: tree.isHome })
     return {}
   })
@@ -114,6 +114,6 @@ function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' }>, from: PeerId): T
   return tree.kind === 'held' ? { kind: 'held', execution: tree.execution } : tree
 }
 
-/** The key includes the peer, so a node can release only what was served to it, even after a short task has ended. */
+/** The key of a served tree. It includes the peer, so a node can release only its own trees, even after the task has ended. */
 const keyOf = (tree: TaskTree, from: PeerId): string =>
   JSON.stringify([from, tree.kind === 'checkpoint' ? tree : plain(tree, from)])

@@ -1,4 +1,4 @@
-/** Files and folders of this machine that other nodes copy with `populi cp`, or that its own user copies to them. */
+/** Serves this machine's files as the source of `populi cp`, whether another node pulls them or the local user pushes them. */
 
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import {
@@ -34,12 +34,12 @@ interface Offer {
 export class ServedPaths {
   private readonly init: ServedPathsInit
   private readonly offers = new Map<string, Offer>()
-  /** The paths that this machine's user copies to other nodes. Each may be read by one node, also when this machine does not lend itself. */
+  /** The paths that the local user is sending, keyed by peer and copy id. That peer may read the path even if lending is off. */
   private readonly outgoing = new Map<string, string>()
 
   constructor(init: ServedPathsInit) {
     this.init = init
-    // Withdraws the offers to a disconnected peer. The peer asks again, and gets the files in their state at that time.
+    // Stop serving a peer that disconnects. After reconnecting it asks again and gets a fresh scan of the files.
     init.transport.onPeer(({ type, peer }) => {
       if (type !== 'disconnected') return
       for (const [key, offer] of [...this.offers]) if (offer.peer === peer) this.withdraw(key)
@@ -56,12 +56,12 @@ export class ServedPaths {
     }
   }
 
-  /** Whether this machine's user copies this path to `peer`. */
+  /** Whether the local user is sending this path to `peer` (see `allow`). */
   isGiven(peer: PeerId, { copy, path }: Omit<PathRequest, 'kind'>): boolean {
     return this.outgoing.get(keyOf(peer, copy)) === path
   }
 
-  /** @throws CodedError `files.not_lent`, `files.barred`, `files.absent`, … */
+  /** Checks the peer's access and starts serving the requested path. @throws CodedError `files.not_lent`, `files.barred`, `files.absent`, … */
   async serve(from: PeerId, request: PathRequest): Promise<ServeAnswer> {
     const refusal = this.refusal(from, request, false)
     if (refusal !== undefined) throw refusal
@@ -127,7 +127,7 @@ export class ServedPaths {
       : findInboundAccessError(this.init, 'files', from, isOpen)
   }
 
-  /** Ends a running transfer as well. */
+  /** Stops serving the path of one copy, which also aborts its running transfer. */
   private withdraw(key: string): void {
     const offer = this.offers.get(key)
     if (offer === undefined) return

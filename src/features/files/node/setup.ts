@@ -1,7 +1,6 @@
 /**
- * Prepares the copy of a folder before a command, for example with `uv sync`. A shell runs the setup and then execs the
- * command, so the guardian, the lease and the output treat both as one. A file beside the copy records the last setup
- * and the names that the copy had then.
+ * Runs a setup such as `uv sync` in the folder copy before a command. One shell runs the setup and then execs the command, so both share
+ * a guardian, a lease and the output. A file next to the copy records the last setup and the copy's file names at that time.
  */
 
 import { createHash } from 'node:crypto'
@@ -20,7 +19,7 @@ import { tryOrUndefined } from '../../../base/index.ts'
 import type { Command, UploadedFolder } from '../../../task/index.ts'
 import { SETUP_BEGUN, setupFileOf } from '../core/index.ts'
 
-/** Standard output belongs to the command alone, and so does standard input. */
+/** Runs the setup, then execs the command. The setup gets no stdin and prints to stderr, leaving stdin and stdout to the command. */
 const SCRIPT = `
 printf 'populi: setup: %s\\n' "$POPULI_SETUP" >&2
 echo ${SETUP_BEGUN} > "$POPULI_SETUP_FILE"
@@ -49,7 +48,7 @@ export function wrapWithSetup(
     .update(command.env['POPULI_IMAGE_ID'] ?? '')
   for (const path of when) hash.update(`\0${path}\0`).update(contentIn(folder, path))
   const state = hash.digest('hex')
-  // The output of the setup may be gone, because the copy keeps only machine-specific and uploaded files.
+  // Check that the setup's files still exist: between commands, the copy keeps only machine-specific and uploaded files.
   const [last, ...made] = contentIn(dirname(file), basename(file)).toString().trimEnd().split('\n')
   const isWhole = last === state && made.every((name) => statOf(join(folder, name)) !== undefined)
   if (isWhole && !isReplaced(folder, made, when)) return command
@@ -67,7 +66,7 @@ export function wrapWithSetup(
 export const hasSetupEnded = (folder: string): boolean =>
   /^\w{64}\n/.test(contentIn(dirname(folder), basename(setupFileOf(folder))).toString())
 
-/** Only a file that exists can be mounted into a container or sandbox. */
+/** Creates the setup record file if it is missing, so that it can be mounted into a container or sandbox. Returns its path. */
 export function ensureSetupFile(folder: string): string {
   const file = setupFileOf(folder)
   // The last command may have removed the file's permissions.
@@ -76,7 +75,7 @@ export function ensureSetupFile(folder: string): string {
   return file
 }
 
-/** Detects inputs that were changed and reverted: a setup may have run on another machine in between, and its files been uploaded here. */
+/** Whether uploads replaced the setup's output. That happens if its inputs were changed, it ran on another machine, and the inputs were reverted. */
 function isReplaced(folder: string, made: readonly string[], when: readonly string[]): boolean {
   const setupMs = statOf(setupFileOf(folder))?.mtimeMs ?? 0
   const isNewer = (path: string, time: 'mtimeMs' | 'ctimeMs'): boolean => {
@@ -92,7 +91,7 @@ function isReplaced(folder: string, made: readonly string[], when: readonly stri
 /** Uses `lstat`, so that dangling links are found too. */
 const statOf = (path: string): Stats | undefined => tryOrUndefined(() => lstatSync(path))
 
-/** Reads only regular files inside the folder, or a guest could name the node's key or a pipe that blocks the node. Empty otherwise. */
+/** Reads a regular file inside `folder`; anything else reads as empty. A non-admin could otherwise name the node's key or a blocking pipe. */
 function contentIn(folder: string, path: string): Buffer {
   const content = tryOrUndefined(() => {
     const real = realpathSync(join(folder, path))

@@ -26,7 +26,7 @@ export class SharedCopies {
     this.init = init
   }
 
-  /** Without `--shared-folder`, this only calls `fill`. */
+  /** Joins the array's shared folder copy, or creates it with `fill`. Without `--shared-folder`, always calls `fill`. */
   async enter(
     record: OfferRecord,
     signal: AbortSignal,
@@ -64,7 +64,7 @@ export class SharedCopies {
     if (member !== undefined) member.hasStarted = true
   }
 
-  /** Waits for array members that have not started: one that never starts reports no results, so it must not be the last to leave. */
+  /** Leaves the shared copy once all array members in it have started. One that never starts reports no results, so it must not leave last. */
   leave<Result>(record: OfferRecord, collect: () => Promise<Result>): Promise<Result> {
     const { array } = this.members.get(executionIdOf(record)) ?? {}
     if (array === undefined) return collect()

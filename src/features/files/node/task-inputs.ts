@@ -1,4 +1,4 @@
-/** Serves the folder for an attempt, when the results that it should see have arrived (promise P12). */
+/** Serves a task's input folder to its worker, after waiting for the results of earlier tasks that belong in it (promise P12). */
 
 import { type Clock, LIMITS, type PeerId, type TaskId } from '../../../base/index.ts'
 import {
@@ -34,7 +34,7 @@ export class TaskInputs {
     this.init = init
   }
 
-  /** @param ended executions that have ended on the worker. */
+  /** @param ended executions that have finished on the worker. Their end reports are awaited first, so that their results are included. */
   async serve(task: TaskId, worker: PeerId, ended: readonly string[] = []): Promise<ServeAnswer> {
     const { client, submitter, lacksSharing, catchUpKept } = this.init
     const { record } = submitter.find(task).task

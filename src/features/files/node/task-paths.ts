@@ -20,7 +20,7 @@ interface TaskPathsInit {
   readonly placeOf: (id: TaskId) => TaskPlace
 }
 
-/** Read from the submitter's or the worker's journal. `submitter` is set only on the worker. */
+/** The task fields needed to locate its files, from the submitter's or the worker's journal. `submitter` is set only on the worker. */
 export type TaskPlace = Pick<
   TaskRecord,
   'taskId' | 'idempotencyKey' | 'state' | 'work' | 'group' | 'folder'
@@ -35,14 +35,14 @@ export type CopyEndpoint = CopyRequestView['from'] & {
   readonly onCopiedHere?: (place: string) => Promise<void>
 }
 
-/** @returns `undefined` when no task has the name. @throws CodedError */
+/** Resolves `TASK:PATH` to a node and a path on that node. @returns `undefined` if no task has that name. @throws CodedError */
 export type TaskPathResolver = (
   name: string,
   path: string,
   use: 'source' | 'target',
 ) => Promise<CopyEndpoint | undefined>
 
-/** Also answers `LOCATE` requests from other nodes about their tasks on this node. */
+/** Creates the resolver for `TASK:PATH`, and registers the handler for other nodes' `LOCATE` requests. */
 export function createTaskPathResolver({
   rpc,
   client,
@@ -69,7 +69,7 @@ export function createTaskPathResolver({
     const { peer, nodeId: node } = attempt
     const { files, cwd = '~' } = commandOf(work) ?? {}
     const isAbsolute = /^(\/|~$|~\/)/.test(typed)
-    // The worker would resolve the path on its host instead of in the container.
+    // Refuse paths inside a container: the worker would wrongly resolve them on its host.
     if (record.demand?.resources?.image !== undefined && (isAbsolute || files === undefined))
       throw new CodedError('container.no_copy', { taskId: name, node })
     if (isAbsolute) return { node, path: typed }
@@ -100,14 +100,14 @@ export function createTaskPathResolver({
         : thrown
     })
     const found = answer.path.replace(/\/+$/, '')
-    // The copy is named after the base name of `found`, so the worker must not be able to choose that name.
+    // Verify the base name that the worker returned. It becomes the destination's name, which the worker must not control.
     const last = posix.basename(posix.join(files.name, path))
     if (posix.basename(found) !== last)
       throw new CodedError('wire.malformed', {
         what: 'path of a task',
         reason: `${found} does not end with ${last}`,
       })
-    // Records a file copied to its own path in the local folder, so that the task's later versions may replace it.
+    // If a running task's file is copied to the matching path in the local folder, record that, so that later results may overwrite it.
     const onCopiedHere = async (to: string): Promise<void> => {
       const folder = record.folder?.path
       if (

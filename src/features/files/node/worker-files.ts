@@ -40,10 +40,10 @@ import { SharedCopies } from './shared-copies.ts'
 
 /** If an upload receives no data for this long, the lease is released. The received data is kept for the next attempt. */
 const SILENCE_MS_MAX = 600_000
-/** A disk is often full only briefly. If it stays full, the user should get the error soon. */
+/** How long to retry when the disk is full. That often clears quickly, but otherwise the user should get the error soon. */
 const FULL_MS_MAX = 10_000
 const RETRY_MS = 2000
-/** A file outside the task's snapshot can shrink while it is read. A retry reads its current content. */
+/** How often to try an upload whose source changes. A file that is not in the snapshot can shrink while it is read. */
 const CHANGED_TRIES_MAX = 3
 const ALIVE_EVERY_MS = 5000
 /** The interval of progress reports to the submitter. */
@@ -53,7 +53,7 @@ interface WorkerFilesInit extends FileLinks {
   readonly client: FilesClient
   readonly scheduler: Scheduler
   readonly logger: Logger
-  /** Deletes copies that no command needs. @returns whether there were any. */
+  /** Frees disk space by deleting unused folder copies. @returns whether anything was deleted. */
   readonly makeSpace: () => Promise<boolean>
   readonly onEnded: () => void
   readonly lastCheckpoints?: LastCheckpoints
@@ -70,14 +70,14 @@ interface Watched {
 
 export class WorkerFiles implements TaskFiles {
   private readonly init: WorkerFilesInit
-  /** The copies of running executions. */
+  /** The folder copy of each running execution. */
   private readonly folders = new Map<ExecutionId, Pick<FilledWorkspace, 'folder' | 'git'>>()
   /** Maps results ids to workspace ids, for executions that have a folder copy or are receiving one. */
   private readonly taking = new Map<string, string>()
-  /** Where running executions have their checkpoints, by the id of their results. */
+  /** The checkpoint folder of each running execution, keyed by results id. */
   private readonly checkpoints = new Map<string, Watched>()
 
-  /** Executions whose results the submitter may not know about yet, each mapped to its submitter and workspace. */
+  /** Results that the submitter has not acknowledged and may not know about yet: results id → submitter and workspace. */
   readonly unreleased = new Map<string, string>()
   private readonly shared: SharedCopies
 
@@ -86,7 +86,7 @@ export class WorkerFiles implements TaskFiles {
     this.init = init
   }
 
-  /** The executions and workspaces that eviction must spare. */
+  /** The executions and workspaces in use, which cleanup must not delete. */
   needs(): { readonly executions: readonly string[]; readonly workspaces: readonly string[] } {
     return { executions: [...this.taking.keys()], workspaces: [...this.taking.values()] }
   }
@@ -119,7 +119,7 @@ export class WorkerFiles implements TaskFiles {
     const { scheduler, logger, transport } = this.init
     let changes = 0
     let heardAt = scheduler.now()
-    // Delays the first progress report of an array member, which usually has its files before anybody could read it.
+    // Delay an array member's first progress report: its upload usually finishes before anyone could read the report.
     let toldAt = isArrayMember(record) ? heardAt : Number.NEGATIVE_INFINITY
     const hear = (progress: FilesProgress): void => {
       heardAt = scheduler.now()
@@ -176,7 +176,7 @@ export class WorkerFiles implements TaskFiles {
           return { ...held, deleted: deleted.length }
         } catch (thrown) {
           const error = toCodedError(thrown)
-          // The work is done, so a full disk is retried for longer than during the upload.
+          // Retry a full disk for longer than during the upload, because the results of finished work are at stake.
           const mayPass = retryTimeoutMs(error) > 0
           if (!mayPass || signal.aborted || scheduler.now() - since > SILENCE_MS_MAX) throw error
           logger.info({ err: error, task: record.taskId }, 'the results of a task could not be collected yet')
@@ -222,7 +222,7 @@ export class WorkerFiles implements TaskFiles {
     return watched?.isOfGuest === true ? watched.copy : undefined
   }
 
-  /** After a power failure, the modification time of the file `alive` shows which checkpoints were complete. */
+  /** Registers the checkpoint folder and touches the file `alive` periodically. After a power failure, its mtime shows which checkpoints were complete. */
   private watchCheckpoints(execution: string, copy: string, below: string, isOfGuest: boolean): void {
     const alive = join(dirname(copy), '.populi', 'alive')
     const stop = this.init.scheduler.every(
@@ -300,7 +300,7 @@ export class WorkerFiles implements TaskFiles {
   /** Protects the task's workspace from eviction. @returns its id. */
   private reserve(record: OfferRecord): string {
     const { workspace, owner } = present(record.work && readUploadedFolder(record.work), 'the folder')
-    // Only an admin can be a keeper, and name the copy of another machine.
+    // Trust `owner` only from an admin: only keepers submit on behalf of another machine, and keepers are admins.
     const id = qualifyWorkspaceId(
       owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
       workspace,
@@ -324,14 +324,14 @@ const isArrayMember = ({ work }: OfferRecord): boolean =>
 const originOf = ({ submitter, work }: OfferRecord): string =>
   `${submitter} ${work && readUploadedFolder(work)?.workspace}`
 
-/** The submitter may answer late while it waits for other results, and that must not delay a cancellation. */
+/** Awaits `asking`, but rejects as soon as `signal` aborts. A submitter that is waiting for other results must not delay a cancellation. */
 async function untilAborted<Value>(asking: Promise<Value>, signal: AbortSignal): Promise<Value> {
   const aborted = Promise.withResolvers<never>()
   using _listener = addAbortListener(signal, () => aborted.reject(signal.reason))
   return await Promise.race([asking, aborted.promise])
 }
 
-/** How long an error may last before an attempt fails with it. */
+/** How long to keep retrying after this error. 0 means that the attempt fails at once. */
 function retryTimeoutMs(error: CodedError): number {
   if (isTransientTransferError(error)) return SILENCE_MS_MAX
   return error.code === 'files.disk_full' ? FULL_MS_MAX : 0

@@ -17,7 +17,7 @@ import { chdir, cwd } from 'node:process'
 import { promisify } from 'node:util'
 import { CodedError, describeFileError, tryOrUndefined } from '../../../base/index.ts'
 
-/** Returns undefined if the path does not exist. A symbolic link is followed only with `statSync`. */
+/** Like `lstatSync`, but returns undefined if the path does not exist. Pass `statSync` to follow symbolic links. */
 export function statIfExists(path: string, stat = lstatSync): Stats | undefined {
   try {
     return stat(path, { throwIfNoEntry: false })
@@ -28,7 +28,7 @@ export function statIfExists(path: string, stat = lstatSync): Stats | undefined 
   }
 }
 
-/** Whether a path that another machine has named stays in a folder: it has no `..`, and passes no link that a command has made. */
+/** Whether an untrusted relative path stays inside `folder`: none of its segments is `..` or a symbolic link. */
 export function staysInsideFolder(folder: string, path: string): boolean {
   const names = path.split('/')
   const isPlain = (name: string, at: number): boolean =>
@@ -39,11 +39,11 @@ export function staysInsideFolder(folder: string, path: string): boolean {
 export const systemErrorCode = (thrown: unknown): string =>
   thrown instanceof Error && 'code' in thrown ? String(thrown.code) : ''
 
-/** Empty if the folder does not exist. */
+/** Lists the names in a folder, or `[]` if the folder does not exist. */
 export const namesIn = (folder: string): string[] =>
   statIfExists(folder) === undefined ? [] : readdirSync(folder)
 
-/** An empty file counts as missing, because a write to a full disk leaves one behind. */
+/** Reads a text file. Returns undefined if it is missing or empty, because a write to a full disk leaves an empty file. */
 export function readNonEmptyText(path: string): string | undefined {
   return (statIfExists(path) && readFileSync(path, 'utf8')) || undefined
 }
@@ -59,13 +59,13 @@ export function makeWritable(location: string): void {
   if ((mode & 0o700) !== 0o700) chmodSync(location, mode | 0o700)
 }
 
-/** The size of the disk that holds `folder`, and what an ordinary account can still write to it. */
+/** The total size of the disk that holds `folder`, and the bytes available to non-root users. */
 export function readDiskSpace(folder: string): { readonly totalBytes: number; readonly freeBytes: number } {
   const { blocks, bavail, bsize } = statfsSync(folder)
   return { totalBytes: blocks * bsize, freeBytes: bavail * bsize }
 }
 
-/** Commands leave read-only folders, and paths that are too long for one system call. `chmod` and `rm` handle both. */
+/** Shell arguments for deleting a tree when Node's `rm` fails, as it does on read-only folders and overlong paths. */
 const BY_TOOLS = ['-c', 'chmod -R u+rwx -- "$0"; rm -rf -- "$0"']
 const ALL = { recursive: true, force: true }
 
@@ -107,13 +107,13 @@ export function setMachineNameForErrors(name: string): void {
   machine = name
 }
 
-/** @param cause an error of the system, or the reason in words. */
+/** Builds a `files.unreadable` error. @param cause a system error, or the reason as text. */
 export function toReadError(cause: unknown, path: string): CodedError {
   const reason = typeof cause === 'string' ? cause : describeFileError(cause)
   return new CodedError('files.unreadable', { path, node: machine, reason }, { cause })
 }
 
-/** Adds the path to read errors, which lack it when reading from a descriptor. @throws CodedError `files.unreadable` */
+/** Runs `read` and adds `path` to its errors, since errors on a file descriptor name no path. @throws CodedError `files.unreadable` */
 export function wrapReadErrors<Result>(path: string, read: () => Result): Result {
   try {
     return read()
@@ -147,7 +147,7 @@ export function wrapWriteErrors(path: string, write: () => void): void {
 /** Escapes an id for use as a folder name. An id can contain any characters, and must not allow path traversal. */
 export const folderNameOf = (id: string): string => encodeURIComponent(id).replace(/^\./, '%2E')
 
-/** Checks one name from another machine. @throws CodedError `input.invalid` */
+/** Checks that a name from another machine is a single, safe path segment. @throws CodedError `input.invalid` */
 export function requireFolderName(name: string): string {
   if (name === '' || name === '.' || name === '..' || name === '.populi' || /[/\0]/.test(name))
     throw new CodedError('input.invalid', { field: 'name of the folder', got: name, accepts: 'one name' })

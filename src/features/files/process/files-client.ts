@@ -35,12 +35,12 @@ import {
 } from './operations.ts'
 
 interface FilesClientInit {
-  /** `files` in the data directory. */
+  /** The `files` subfolder of the node's data directory. */
   readonly folder: string
   /** The name of this machine, for errors. */
   readonly node?: string
   readonly logger: Logger
-  /** Replaces the usual time after which an idle process ends. */
+  /** Overrides the idle timeout of the files process. */
   readonly idleMs?: number
 }
 
@@ -84,17 +84,17 @@ export class FilesClient {
     this.notify('listenOn', { hosts })
   }
 
-  /** Makes stalled transfers from this address end sooner, because the node has switched to another address. */
+  /** Shortens the timeout of stalled transfers from `host`. Called when the node switches to another address of that peer. */
   doubtHost(host: string): void {
     this.notify('doubtHost', { host })
   }
 
-  /** Scans the user's folder, and keeps the result until `forget`. */
+  /** Scans the user's folder. The scan is stored until `forget` is called. */
   scan(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary> {
     return this.call('scan', request, { signal })
   }
 
-  /** Repeated calls for the same tree give the same answer while it is served. */
+  /** Makes a file tree available for download. Idempotent while that tree is being served. */
   async serve(tree: Tree): Promise<Result<'serve'>> {
     const served = await this.call('serve', tree)
     this.served.add(served.id)
@@ -107,7 +107,7 @@ export class FilesClient {
     await this.call('stopServing', { id })
   }
 
-  /** Makes a workspace equal to a served tree. A repeated call gives the same result. */
+  /** Updates a workspace to match the tree that the submitter serves. Idempotent. */
   fill(request: FillRequest, report: Report, signal?: AbortSignal): Promise<FilledWorkspace> {
     return this.call('fill', request, { report, signal })
   }
@@ -125,17 +125,17 @@ export class FilesClient {
     return this.call('collect', { execution, keptMs, hasExited, ...(saving && { saving }) })
   }
 
-  /** Puts the results of an execution into the user's folder. */
+  /** Downloads an execution's results into the user's folder. */
   bringHome(request: ResultDownloadRequest, report: Report, signal?: AbortSignal): Promise<DownloadSummary> {
     return this.call('bringHome', request, { report, signal })
   }
 
-  /** Copies a served file or folder to a path of the user. */
+  /** Downloads a served file or folder to a local path that the user chose. */
   copy(request: CopyRequest, report: Report, signal?: AbortSignal): Promise<CopySummary> {
     return this.call('copy', request, { report, signal })
   }
 
-  /** Posts a served file to a server of this machine. Calls with one id must not overlap, and `endRelay` must follow them. */
+  /** Streams a served file to a local server in a POST request. Calls with the same id must not overlap. Call `endRelay` afterwards. */
   relay(request: Request<'relay'>, report: Report, signal: AbortSignal): Promise<Result<'relay'>> {
     this.relays.add(request.id)
     return this.call('relay', request, { report, signal })
@@ -154,7 +154,7 @@ export class FilesClient {
     return this.call('kept', {})
   }
 
-  /** The free space for files while the node keeps none. This does not start the process. */
+  /** The free bytes for task files, computed without starting the files process. `undefined` once the node has stored any files. */
   spaceWhenEmpty(): number | undefined {
     const { folder } = this.init
     return existsSync(folder)
@@ -167,14 +167,14 @@ export class FilesClient {
     return existsSync(this.init.folder) ? this.call('cleanUp', request) : undefined
   }
 
-  /** Ends the process. Running calls fail. */
+  /** Kills the files process. Calls in progress fail. */
   stop(): void {
     clearTimeout(this.idle)
     this.process?.kill()
     this.forgetProcess()
   }
 
-  /** Runs any of `OPERATIONS`. */
+  /** Runs an operation in the files process, starting the process if necessary. */
   async call<Name extends OperationName>(
     operation: Name,
     request: Request<Name>,
@@ -224,7 +224,7 @@ export class FilesClient {
     return process
   }
 
-  /** Starts no process, and waits for no answer. */
+  /** Sends an operation to the files process without awaiting the result. Does nothing if the process is not running. */
   private notify<Name extends OperationName>(
     operation: Name,
     request: Request<Name>,
@@ -255,7 +255,7 @@ export class FilesClient {
   }
 }
 
-/** `.ts` in the repository, `.js` in the package. */
+/** The entry script of the files process: a `.ts` file in the repository, a `.js` file in the published package. */
 const PROGRAM = fileURLToPath(new URL(`./files-main${import.meta.url.slice(-3)}`, import.meta.url))
 
 interface FilesProcessInit {
@@ -267,7 +267,7 @@ interface FilesProcessInit {
   readonly onEnd: () => void
 }
 
-/** One run of the files process. */
+/** Wraps one spawned files process and its IPC channel. */
 class FilesProcess {
   private readonly child: ChildProcess
   private stderrTail = ''
@@ -275,7 +275,7 @@ class FilesProcess {
 
   constructor({ folder, node, logger, onAnswer, onEnd }: FilesProcessInit) {
     this.child = spawn(process.execPath, [PROGRAM, folder, node], {
-      // In a session of its own the process does not get the Ctrl-C that is meant for the node.
+      // Start a separate session, so that the child does not receive a Ctrl-C meant for the node.
       detached: true,
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       serialization: 'json',
@@ -298,11 +298,11 @@ class FilesProcess {
   }
 
   send(question: FilesIpcRequest): void {
-    // A failure means that the process has ended, which `close` reports.
+    // Ignore send errors: they mean that the child has exited, which the `close` handler reports.
     this.child.send(question, () => undefined)
   }
 
-  /** An interrupted transfer leaves partial data behind, from which the next transfer resumes. */
+  /** Kills the process at once. This is safe, because the next transfer resumes from the partial data. */
   kill(): void {
     this.wasKilled = true
     this.child.kill('SIGKILL')

@@ -39,9 +39,9 @@ async function execute({ call, operation, request }: FilesIpcRequest & { kind: '
 
 // Node.js writes no compile cache on SIGKILL, which is how this process is stopped, so write it here for the next run.
 flushCompileCache()
-// The node's working directory may be deleted, or be on a disk that needs to be unmounted.
+// Leave the inherited working directory: it may be deleted, or be on a disk that needs to be unmounted.
 process.chdir('/')
-// A terminal or service manager sends these signals to all processes of the node. The node decides how to react.
+// Ignore the signals that a terminal or service manager sends to all of the node's processes. The node decides when this one stops.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)
 process.on('disconnect', () => process.exit(0))
 process.on('message', (message) => {

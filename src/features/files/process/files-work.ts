@@ -56,7 +56,7 @@ export class FilesOperationRunner {
   private readonly checkpoints: Checkpoints
   private readonly server = new TreeServer()
   private readonly relays = new Relays()
-  /** Keyed by the JSON of the `Tree`. */
+  /** The trees being served, keyed by their `Tree` descriptor as JSON. */
   private readonly served = new Map<string, Promise<ServedTreeAccess>>()
 
   private readonly operations: Operations = {
@@ -95,7 +95,7 @@ export class FilesOperationRunner {
     cleanUp: (request) => this.cleanUp(request),
   }
 
-  /** @param folder `files` in the data directory. */
+  /** @param folder the `files` subfolder of the node's data directory. */
   constructor(folder: string) {
     this.folder = folder
     this.kept = new KeptFiles(folder)
@@ -148,7 +148,7 @@ export class FilesOperationRunner {
     return served
   }
 
-  /** A mutable tree is listed immediately, so that errors reach the node, and again for each later transfer. */
+  /** Returns a function that lists the tree for each transfer. A mutable tree is first listed right now, so that errors reach the node. */
   private sourceOf(tree: Tree): TreeSource {
     // A worker of version 0.2 (protocol 1) does not retry when a file has changed, so the snapshot is refreshed first.
     if (tree.kind === 'sent')

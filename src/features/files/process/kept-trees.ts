@@ -1,4 +1,4 @@
-/** Trees that a node keeps for later: the user's folder as it was sent with a task, and the results of an execution. */
+/** Persists the manifests of file trees: the folder that was uploaded with a task, and the results of an execution. */
 
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,21 +13,21 @@ const noticesSchema = z.object({
   about: treeMetadataSchema.optional(),
   snapshot: submissionOrderSchema
     .extend({
-      /** The newest logged result that was in the folder. */
+      /** The result log's latest revision for this folder when the snapshot was taken. */
       since: z.number(),
-      /** Files whose content is not in the store. */
+      /** Files that were not copied to the content store, and so are read from the user's folder. */
       live: z.array(z.string()),
-      /** The submissions from this folder that may still deliver results, each with its `order`. */
+      /** The tasks submitted from this folder that may still deliver results, as `[task id, order]`. */
       open: z.array(z.tuple([z.string(), z.number()])),
     })
     .optional(),
-  /** Up to version 0.3: the SHA-256 of files that were fresh when they were sent. */
+  /** Written up to version 0.3: the SHA-256 of each file that was modified just before its upload. */
   hashes: z.array(z.tuple([z.string(), z.string()])).optional(),
-  /** Version 0.3: the stamps by which workers recognise files that were results, four numbers per entry. */
+  /** Written by version 0.3: the `stat` values that earlier result files had on their worker, four numbers per entry. */
   origins: bytesSchema.optional(),
   /** Results that were changed after this time may be incomplete. */
   completeUntilMs: z.number().optional(),
-  /** The paths that the command has written and that stay in its copy. */
+  /** The paths that the command wrote but that are left on the worker, not downloaded. */
   stays: z.array(pathLeftOnWorkerSchema).optional(),
 })
 type Notices = Readonly<z.infer<typeof noticesSchema>>
@@ -42,12 +42,12 @@ export interface KeptTree extends Notices {
   /** The folder that contains the tree's files. */
   readonly folder: string
   readonly entries: readonly Entry[]
-  /** The entries as bytes. */
+  /** `entries`, encoded with `encodeManifest`. */
   readonly manifest: Uint8Array
   readonly deleted: readonly string[]
 }
 
-/** One folder for each task or execution, with a file that describes its tree. */
+/** Stores tree manifests on disk, in one folder per task or execution id. */
 export class KeptTrees {
   private readonly root: string
   /** Caches the last stored tree, which is usually needed right away. */
@@ -79,7 +79,7 @@ export class KeptTrees {
     return { ...tree, entries: decodeManifest(tree.manifest) }
   }
 
-  /** @throws CodedError `files.forgotten` when there is none. */
+  /** Loads the tree stored under `id`. @throws CodedError `files.forgotten` if none is stored. */
   get(id: string): KeptTree {
     const tree = this.find(id)
     if (tree === undefined) throw new CodedError('files.forgotten', { id })

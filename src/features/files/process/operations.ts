@@ -8,9 +8,9 @@ import { gitStateSchema } from './transfer/wire.ts'
 
 const ofTask = { task: z.string(), partOf: z.string().optional() }
 
-/** The tree that a source serves. */
+/** Identifies a file tree that the files process can serve. */
 const treeSchema = z.discriminatedUnion('kind', [
-  /** The folder of a task, or its snapshot alone for a keeper. */
+  /** A task's input folder. With `isForKeeper`, only the snapshot, without other commands' results on top. */
   z.strictObject({
     kind: z.literal('sent'),
     ...ofTask,
@@ -18,19 +18,19 @@ const treeSchema = z.discriminatedUnion('kind', [
     reader: z.string().optional(),
     isForKeeper: z.boolean().optional(),
   }),
-  /** At a keeper: the next result that the owner of a folder lacks. */
+  /** On a keeper: the next result that the folder's owner has not downloaded. */
   z.strictObject({ kind: z.literal('pending'), copy: z.string(), after: z.string().optional() }),
   /** The results of an execution. */
   z.strictObject({ kind: z.literal('held'), execution: z.string() }),
-  /** The results of a running execution so far. */
+  /** The files that a running execution has created or changed so far. */
   z.strictObject({ kind: z.literal('made'), execution: z.string() }),
-  /** The complete files in the folder `below` that an execution has made, whether it runs or has ended. */
+  /** The complete checkpoint files in the subfolder `below` of a running or finished execution. */
   z.strictObject({ kind: z.literal('complete'), execution: z.string(), below: z.string() }),
-  /** The checkpoints that are kept for a task of this node. */
+  /** The checkpoints that this node has downloaded for a task that it submitted. */
   z.strictObject({ kind: z.literal('checkpoints'), task: z.string() }),
   /** The results in a keeper's copy that the owner of the folder does not have yet. */
   z.strictObject({ kind: z.literal('gathered'), copy: z.string() }),
-  /** A file or folder, for `populi cp`. With `within`, no link is followed out of that folder. Each `reader` gets its own key. */
+  /** A file or folder for `populi cp`. Links may not lead outside `within`, if set. Each `reader` gets a separate access key. */
   z.strictObject({
     kind: z.literal('path'),
     path: z.string(),
@@ -40,7 +40,7 @@ const treeSchema = z.discriminatedUnion('kind', [
 ])
 export type Tree = z.infer<typeof treeSchema>
 
-/** How another machine reaches a served tree. The key is 32 random bytes. */
+/** The id, port and key with which another machine downloads a served tree. The key is 32 random bytes. */
 export const servedSchema = z.strictObject({
   id: z.string().regex(/^[\w-]{1,64}$/),
   port: z.int().min(1).max(65_535),
@@ -50,7 +50,7 @@ export const servedSchema = z.strictObject({
 })
 export type ServedTreeAccess = z.infer<typeof servedSchema>
 
-/** The hosts are tried in parallel, and the first one that answers is used. */
+/** Where to download a served tree. The `hosts` are tried in parallel, and the first to answer is used. */
 const sourceSchema = z.object({
   ...servedSchema.shape,
   hosts: z.array(z.string()).min(1),
@@ -75,7 +75,7 @@ const leftOutSchema = z.strictObject({
   because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
   /** The ignore file that excludes the path, such as `.gitignore`. */
   by: z.string().optional(),
-  /** Set for large results of earlier commands: the machines whose copies have them. */
+  /** Set if the path holds large results of earlier commands: the workers that produced them and have a copy. */
   madeOn: z.array(z.string()).optional(),
 })
 
@@ -93,7 +93,7 @@ export const downloadSummarySchema = z.strictObject({
   bytes: count,
   /** The 20 largest files, largest first. */
   names: paths,
-  /** Conflicts, of which both versions are kept in the folder. Without `because`, the file was also changed locally. */
+  /** Conflicts: the result for `path` was saved under the name `as`. Without `because`, the cause is a local edit of that file. */
   beside: z.array(
     z.strictObject({
       path: z.string(),
@@ -102,26 +102,26 @@ export const downloadSummarySchema = z.strictObject({
       isCollision: z.boolean().optional(),
     }),
   ),
-  /** Conflicts that `beside` does not list. */
+  /** The number of further conflicts that did not fit into `beside`. */
   moreBeside: count.optional(),
   /** Text files in which the lines appended by several writers were merged. */
   merged: paths.optional(),
-  /** Deleted by the command, but kept here. */
+  /** Files that the command deleted on the worker, but that were not deleted locally. */
   stayed: paths,
-  /** Results that may not be written to their destination paths. */
+  /** Results that were not written because their destination is forbidden, such as `.git`. */
   refused: paths.optional(),
 })
 
 const homeRequest = {
   /** Identifies the folder copy of a pool process, from which results are downloaded repeatedly. */
   poolCopy: z.string().optional(),
-  /** The array or group whose later commands see these results. */
+  /** The id of the array or group whose later commands get these results as input. */
   submission: z.string().optional(),
   ...ofTask,
   folder: z.string(),
   /** The origin label used in the names of conflict files, such as `attic-98`. */
   label: z.string(),
-  /** The worker. */
+  /** The name of the worker that produced the results. */
   node: z.string().optional(),
 }
 
@@ -152,43 +152,43 @@ export const OPERATIONS = {
     request: z.strictObject({
       task: z.string(),
       folder: z.string(),
-      /** The paths of `--with`, relative to the folder, and those that need not exist. */
+      /** The `--with` paths, relative to the folder. Those in `also` must exist; those in `alsoIfThere` need not. */
       also: paths,
       alsoIfThere: paths.optional(),
       keep: paths.optional(),
-      /** The first and last ids of the tasks whose results are uploaded whatever their size. */
+      /** Inclusive id ranges of the `--after` tasks, whose results are uploaded regardless of size. */
       after: idRanges.optional(),
-      /** A path that the command needs. */
+      /** The command's program or working folder. `hasStart` in the result says whether this path is uploaded. */
       start: z.string().optional(),
       isDryRun: z.boolean().optional(),
-      /** Those tasks in `--after` whose results have reached the folder. */
+      /** The ids of the `--after` tasks whose results have already been downloaded to the folder. */
       delivered: paths.optional(),
-      /** The upload usually follows at once, so large files are not copied. */
+      /** The task is expected to start immediately, so large files are not copied into the snapshot. */
       startsAtOnce: z.boolean().optional(),
       followsEdits: z.boolean().optional(),
-      /** Keeps an existing snapshot that came with the task's hand-over to a keeper. */
+      /** Skips the scan if the task already has a snapshot, as it does on a keeper after a hand-over. */
       reuses: z.boolean().optional(),
-      /** The task uses this snapshot of its pool. */
+      /** The id of a pool's existing snapshot, to use instead of scanning. */
       snapshot: z.string().optional(),
     }),
     result: z.strictObject({
       ...size,
       leftOut: z.array(leftOutSchema),
       git: gitStateSchema.optional(),
-      /** The files that are not in the snapshot. */
+      /** The count and size of the files whose content was not saved in the snapshot. */
       unsaved: z.strictObject(size).optional(),
       hasStart: z.boolean().optional(),
       warnings: paths.optional(),
       after: idRanges.optional(),
     }),
   },
-  /** The files that the user most recently changed or deleted since a snapshot, and the first new file. */
+  /** Lists a few files that the user changed since a snapshot: the latest edited or deleted ones, and the first new one. */
   edits: { request: z.strictObject({ task: z.string(), untilUnixMs: z.number() }), result: paths },
-  /** The addresses on which the node listens for other nodes. */
+  /** Sets the addresses on which the files process accepts transfers: the node's own listen addresses. */
   listenOn: { request: z.strictObject({ hosts: z.array(z.string()).readonly() }), result: z.null() },
-  /** The node has stopped using this address of another machine. */
+  /** Shortens the idle timeout of transfers from a peer address that the node has stopped using. */
   doubtHost: { request: z.strictObject({ host: z.string() }), result: z.null() },
-  /** The worker prints `warnings`, and the task record stores them. `newer` is separate: the worker gets that warning from the tree. */
+  /** Starts serving a tree. `warnings` go to the worker and the task record. `newer` is only for the record; the worker reads it from the tree. */
   serve: {
     request: treeSchema,
     result: servedSchema.extend({ warnings: paths.optional(), newer: paths.optional() }),
@@ -196,7 +196,6 @@ export const OPERATIONS = {
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
   fill: {
     request: z.strictObject({
-      /** The id of the workspace. */
       workspace: z.string(),
       name: z.string(),
       execution: z.string(),
@@ -205,12 +204,12 @@ export const OPERATIONS = {
       /** The earlier execution from whose files this attempt resumes. */
       resumes: z.strictObject({ execution: z.string(), checkpoint: z.string() }).optional(),
     }),
-    /** `folder` is absolute, and `bytes` were transferred. */
+    /** `folder` is the absolute path of the folder copy. `bytes` counts only the data that was transferred. */
     result: z.strictObject({
       folder: z.string(),
       ...size,
       git: gitStateSchema.optional(),
-      /** Sentences for the user: how the copy differs from the folder as it was submitted. */
+      /** Warnings for the user about how the worker's copy differs from the submitted folder. */
       notices: paths.optional(),
     }),
   },
@@ -221,7 +220,7 @@ export const OPERATIONS = {
   },
   /** Lets `execution` share the folder copy of the execution `beside`. */
   join: { request: z.strictObject({ execution: z.string(), beside: z.string() }), result: z.null() },
-  /** At a keeper. `wanted` has the folders whose large earlier results are needed. */
+  /** On a keeper: fetches a task's snapshot from its owner. Large earlier results are fetched only within the `wanted` folders. */
   receiveSnapshot: {
     request: z.strictObject({
       task: z.string(),
@@ -242,27 +241,27 @@ export const OPERATIONS = {
       copy: z.string(),
       name: z.string(),
       from: sourceSchema,
-      /** Paths and patterns that unfinished tasks need although the snapshot may lack them. */
+      /** Paths and patterns that must not be deleted even if the snapshot lacks them, because unfinished tasks need them. */
       spared: paths,
-      /** Folders whose large earlier results are wanted. */
+      /** Large earlier results are fetched only within these folders. */
       wanted: paths,
     }),
     result: z.strictObject({ folder: z.string() }),
   },
-  /** Downloads a tree of the kind `gathered`. */
+  /** Downloads the results that a keeper has collected in its folder copy (tree kind `gathered`). */
   bringGathered: {
     request: z.strictObject({ ...homeRequest, from: sourceSchema }),
     result: z.strictObject({ home: downloadSummarySchema, hash: z.string(), isEmpty: z.boolean() }),
   },
   /** Records that the owner has downloaded the tree with this hash. */
   recordDownloaded: { request: z.strictObject({ copy: z.string(), hash: z.string() }), result: z.null() },
-  /** Puts the checkpoints of earlier attempts into the folder `below` of a copy. */
+  /** Restores the checkpoints of earlier attempts into the subfolder `below` of an execution's folder copy. */
   restore: {
     request: z.strictObject({ execution: z.string(), below: z.string(), from: sourceSchema }),
     result: z.null(),
   },
   collect: {
-    /** `hasExited`: the command has closed its files itself. */
+    /** `hasExited`: the command exited by itself instead of being killed, so its files are complete. */
     request: z.strictObject({
       execution: z.string(),
       keptMs: count,
@@ -270,11 +269,11 @@ export const OPERATIONS = {
       /** The checkpoint folder of a command that ended after TERM and needed no KILL. */
       saving: z.strictObject({ below: z.string(), termUnixMs: count }).optional(),
     }),
-    /** The files and links that the command made or changed, and at most 100 that it deleted. */
+    /** The count and size of the files and links that the command created or changed, and up to 100 paths that it deleted. */
     result: z.strictObject({
       ...size,
       deleted: paths,
-      /** New folders without content. */
+      /** The number of new empty folders. */
       folders: count.optional(),
       stays: z.array(pathLeftOnWorkerSchema).optional(),
     }),
@@ -293,18 +292,18 @@ export const OPERATIONS = {
       earlierAttempt: z.number().optional(),
       /** `true`: the command is still running, and its later results may replace these files. `false`: final results of a pool call. */
       isInterim: z.boolean().optional(),
-      /** Whether later tasks see the files. By default they see only the result of a task. */
+      /** Whether these files are added to the input folders of later tasks. By default, only a task's final results are. */
       isLayer: z.boolean().optional(),
       deletes: z.boolean(),
     }),
     result: downloadSummarySchema,
   },
-  /** Puts the checkpoints that are kept for a task into the folder `below` of the user's folder. */
+  /** Copies a task's stored checkpoints into the subfolder `below` of the user's folder. */
   placeCheckpoints: {
     request: z.strictObject({ ...homeRequest, below: z.string() }),
     result: downloadSummarySchema,
   },
-  /** Records that the files which `copy` has put at `to` are early versions of a running task's results. */
+  /** Marks the files that `copy` wrote to `to` as interim results of a running task, so that its later results may overwrite them. */
   recordCopied: {
     request: z.strictObject({ task: z.string(), folder: z.string(), to: z.string() }),
     result: z.null(),
@@ -313,7 +312,7 @@ export const OPERATIONS = {
     request: z.strictObject({
       from: sourceSchema,
       to: z.string(),
-      /** Names the machine and the path that are copied. */
+      /** Identifies the source machine and path, to recognise an earlier copy of the same source. */
       source: z.string().optional(),
       /** If the target folder exists, it must be an earlier copy of the source. */
       mustRenew: z.boolean().optional(),
@@ -329,21 +328,21 @@ export const OPERATIONS = {
       url: z.string(),
       size: z.int().positive(),
     }),
-    /** The server's answer. Without one, the status is 0 and the text names the error of the connection. */
+    /** The server's HTTP status and body. If the connection failed, the status is 0 and `text` describes the error. */
     result: z.strictObject({ status: count, text: z.string() }),
   },
   endRelay: { request: z.strictObject({ id: z.string() }), result: z.null() },
-  /** Fetches the checkpoints that differ from those that are kept for the task. @returns the newest one, if any has arrived. */
+  /** Downloads a task's new or changed checkpoint files. @returns the path of the newest one, or `null` if none changed. */
   syncCheckpoints: {
     request: z.strictObject({ task: z.string(), from: sourceSchema }),
     result: z.string().nullable(),
   },
-  /** For submitters of version 0.2: what a running program has finished writing in the folder of its checkpoints. */
+  /** Lists the checkpoints that a running command has finished writing. Only used for version 0.2 submitters. */
   settled: {
     request: z.strictObject({ folder: z.string() }),
     result: z.array(z.strictObject({ name: z.string(), stamp: z.string() })),
   },
-  /** For workers of version 0.2: replaces the checkpoint with this name. */
+  /** Downloads one checkpoint by name, replacing the stored one. Only used for version 0.2 workers. */
   keepCheckpoint: {
     request: z.strictObject({ task: z.string(), name: z.string(), from: sourceSchema }),
     result: z.null(),
@@ -356,12 +355,12 @@ export const OPERATIONS = {
     ]),
     result: z.null(),
   },
-  /** Lists the kept copies and results. `id` names the folder of each. */
+  /** Lists the stored folder copies and results. Each `id` is a directory name on disk. */
   kept: { request: z.strictObject({}), result: keptSchema },
   /** Deletes expired files, and evicts copies if space is short. */
   cleanUp: {
     request: z.strictObject({
-      /** Executions that have a copy or are getting one, and the ids of these workspaces. */
+      /** The executions that are using or receiving a folder copy, and their workspace ids. Cleanup leaves these alone. */
       executions: paths,
       workspaces: paths,
       /** Tasks that still need the manifest of their uploaded folder. */
@@ -380,7 +379,7 @@ export const OPERATIONS = {
 
 export type OperationName = keyof typeof OPERATIONS
 export type Result<Name extends OperationName> = z.infer<(typeof OPERATIONS)[Name]['result']>
-/** Lists in a request may be read-only, because they are only sent. */
+/** The request type of an operation, with read-only arrays allowed, since requests are only serialised. */
 export type Request<Name extends OperationName> = Sent<z.infer<(typeof OPERATIONS)[Name]['request']>>
 type Sent<Value> = Value extends readonly (infer Item)[]
   ? readonly Sent<Item>[]

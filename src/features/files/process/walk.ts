@@ -50,7 +50,7 @@ export function walk(
 
 const namesIn = (path: string): string[] => wrapReadErrors(path, () => readdirSync(path).sort())
 
-/** @returns `undefined` for what cannot be transferred, and for a file that was deleted meanwhile. */
+/** Builds the entry for a path. @returns `undefined` for sockets, pipes and devices, and if the path was just deleted. */
 function entryOf(location: string, path: string, beganMs: number): Entry | undefined {
   const stats = lstatSync(location, { throwIfNoEntry: false })
   switch (stats && stats.mode & S_IFMT) {
@@ -65,7 +65,7 @@ function entryOf(location: string, path: string, beganMs: number): Entry | undef
   }
 }
 
-/** `isFresh` uses `ctimeMs`, which every change updates, even if a program sets the modification time back. */
+/** Builds a file entry from `stat`. `isFresh` uses ctime, which every change updates even if a program resets the mtime. */
 export const fileEntry = (stats: Stats, path: string, beganMs: number): FileEntry => ({
   kind: 'file',
   path,

@@ -10,9 +10,9 @@ import { type Paint, printable, renderFields } from '../../../cli/render/index.t
 import { type AbsenceView, FLEET_CALLS } from '../spec.ts'
 
 const POLL_MS = 1000
-/** The exit code of transient errors. */
+/** The exit code while the test has no verdict yet. Transient errors use the same code. */
 const EXIT_NOT_YET = 5
-/** These errors are transient, because this node or the observer may restart during a long absence. */
+/** Errors to retry while waiting for the verdict: this node or the observer may restart during a long test. */
 const TRANSIENT: readonly ErrorCode[] = [
   'absence.unknown',
   'node.not_running',
@@ -85,7 +85,7 @@ async function untilVerdict(cli: Cli, first: AbsenceView): Promise<AbsenceView> 
     await cli.io.pause(POLL_MS)
     try {
       const next = await cli.clientOf(FLEET_CALLS).absence({ does: 'show', node })
-      // While the observer is off, another admin may answer with an earlier absence.
+      // Ignore an answer from another admin: while the observer is down, it may describe an earlier absence test.
       if (next.observer !== observer) throw new CodedError('absence.unknown', { node })
       view = next
       heardAt = cli.io.now()

@@ -25,7 +25,7 @@ export async function writeArchive(cli: Cli, path: string, status: StatusView): 
     if (existsSync(settings)) await cp(settings, join(path, 'populi.toml'), { dereference: true })
     const events = await cli.client.events(ALL_EVENTS)
     await writeFile(join(path, 'events.jsonl'), events.map((event) => `${toJson(event)}\n`).join(''))
-    // A worker may not read the runs of schedules that it lists.
+    // Skip the tasks on a node with the role worker: it can list schedule runs, but is not allowed to read them.
     const tasks = status.role === 'worker' ? [] : await cli.client.tasks()
     for (const { taskId } of tasks) await writeTask(cli, taskId, join(path, 'tasks', taskId))
     return { path, tasks: tasks.length, events: events.length }

@@ -23,7 +23,7 @@ export async function listShutdownBlockers(cli: Cli, node: string): Promise<read
     cli.clientOf(FLEET_CALLS).depends({ node }),
     cli.client.nodes(),
   ])
-  // The vote is ignored in a single-machine mesh, where no other machine depends on it.
+  // Being a voter does not block a shutdown in a single-machine mesh, because no other machine needs the vote.
   return needs.filter(({ when, kind }) => when === 'off' && (kind !== 'vote' || nodes.length > 1))
 }
 

@@ -15,7 +15,7 @@ interface LeaveOptions {
   readonly archive?: string
 }
 
-/** Dependents that block leaving, because they would be lost. The node hands over its vote itself, and the rest only cause a warning. */
+/** The kinds of dependency that block leaving, because work would be lost. The vote is handed over automatically; other kinds only warn. */
 const BLOCKING: ReadonlySet<Need['kind']> = new Set(['schedule', 'task', 'results'])
 
 export function addLeave(cli: Cli, program: Command): void {

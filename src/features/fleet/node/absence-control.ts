@@ -22,7 +22,7 @@ const CONNECT_MS = 60_000
 interface AbsenceControlInit extends AbsenteeInit, ObserverInit {
   readonly dependents: Dependents
   readonly rights: RoleGuard
-  /** Closes or opens the ports and connections of this node. */
+  /** Closes or reopens this node's ports and connections, to match `OwnAbsence.isCut`. */
   readonly followCut: () => Promise<void>
 }
 
@@ -92,7 +92,7 @@ export class AbsenceControl {
     if (own !== undefined) return own
     this.requireAdmin()
     const stay = machine.peer === self.peer ? ownAbsence.stay : undefined
-    // Asks only the known observer, because another admin may have the verdict of an earlier absence.
+    // If the observer is known, ask only that admin: another may hold the verdict of an earlier absence test.
     const found = await this.newest(machine, stay?.observer)
     if (found !== undefined) return found
     if (stay?.backUnixMs !== undefined && clock.wall() - stay.backUnixMs < CONNECT_MS)

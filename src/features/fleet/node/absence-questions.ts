@@ -6,35 +6,38 @@ import { jsonBodyCodec, NO_FIELDS, peerRequest } from '../../../node/peers/index
 import { ADMIN } from '../../../node/roles/index.ts'
 import { absenceDurationSchema, absenceSchema, returnReportSchema } from '../spec.ts'
 
-/** From the machine where the command was run to the observer. */
+/** Asks an admin to start and observe an absence test. Sent by the machine where the command was run. */
 export const OBSERVE_ABSENCE = peerRequest('absence.observe', {
   roles: ADMIN,
   input: jsonBodyCodec(z.object({ peer: peerIdField, nodeId: nodeIdField, forMs: absenceDurationSchema })),
   output: jsonBodyCodec(absenceSchema),
 })
 
-/** From the observer to the machine under test. */
+/** Tells the machine under test to disconnect for `forMs`. Sent by the observer. */
 export const BEGIN_ABSENCE = peerRequest('absence.leave', {
   roles: ADMIN,
   input: jsonBodyCodec(z.object({ forMs: absenceDurationSchema })),
   output: jsonBodyCodec(NO_FIELDS),
 })
 
-/** `leaving`: not disconnected yet. `cut`: should be disconnected, but answers. `back`: reconnected; `report` follows once its tasks settle. */
+/**
+ * The state of the machine under test. `leaving`: about to disconnect. `cut`: meant to be disconnected. `back`: reconnected, with a
+ * `report` once its tasks settle.
+ */
 const whereaboutsSchema = z.object({
   state: z.enum(['leaving', 'cut', 'back']),
   report: optional(returnReportSchema),
 })
 export type AbsenteeState = z.infer<typeof whereaboutsSchema>
 
-/** From the observer to the machine under test, whenever that machine is reachable. */
+/** Polls the state of the machine under test. Sent by the observer whenever that machine is reachable. */
 export const GET_ABSENTEE_STATE = peerRequest('absence.where', {
   roles: ADMIN,
   input: jsonBodyCodec(NO_FIELDS),
   output: jsonBodyCodec(whereaboutsSchema),
 })
 
-/** To every admin, because any of them may be the observer. */
+/** Asks for the status of a machine's latest absence test. Sent to every admin, because any of them may be the observer. */
 export const GET_ABSENCE_VERDICT = peerRequest('absence.verdict', {
   roles: ADMIN,
   input: jsonBodyCodec(z.object({ peer: peerIdField })),

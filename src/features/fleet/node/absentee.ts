@@ -9,7 +9,7 @@ import { summarizeTasksAfterAbsence } from './kept-work.ts'
 import type { AbsenceObserver } from './observer.ts'
 import type { OwnAbsence } from './own-absence.ts'
 
-/** How long tasks may take to settle after the return. Exceeds the default lease TTL, because a task may have to wait for a lease to expire. */
+/** How long to wait for tasks to resume after reconnecting. Longer than the default lease TTL, since a task may wait for a lease to expire. */
 const SETTLE_MS = 180_000
 const LEADER_MS = 2000
 

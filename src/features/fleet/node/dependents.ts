@@ -51,10 +51,10 @@ export class Dependents {
     return { ...told, needs }
   }
 
-  /** The dependencies that each machine reports from its local state. */
+  /** Asks each machine which of its tasks, results, models and clients depend on `subject`. */
   async told(subject: Machine): Promise<DependsView> {
     const { node, registry } = this.init
-    // A machine with the role worker has no tasks of its own.
+    // Skip machines with the role worker: they submit no tasks, so they have nothing to report.
     const others = node.membership
       .members()
       .filter(
@@ -80,7 +80,7 @@ export class Dependents {
   }
 }
 
-/** Urgent needs come first, so that a truncated list still has them. */
+/** Shortens long texts and sorts urgent dependencies (`off`) first, so that they survive truncation of the list. */
 const sortAndTruncate = (needs: readonly Need[]): readonly Need[] =>
   needs
     .toSorted((one, other) => Number(other.when === 'off') - Number(one.when === 'off'))

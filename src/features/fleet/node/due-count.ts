@@ -1,4 +1,4 @@
-/** Counts the due times of schedules during an absence. A schedule lists only its newest runs, so runs are counted as they end. */
+/** Counts how often schedules were due and ran during an absence test. A schedule lists only its latest runs, so each is counted as it ends. */
 
 import type { EndedRun, Schedule } from '../../../authority/index.ts'
 import { ON_TIME_TOLERANCE_MS, type ScheduleView } from '../../schedules/spec.ts'
@@ -29,13 +29,13 @@ function withRun(watch: ObservedAbsence, name: string, run: EndedRun, times: num
   if (result.state === 'missed') return withTimes(watch, name, times, `missed a due time (${result.why})`)
   if (result.state === 'failed') return withTimes(watch, name, 1, `failed in run ${number}`)
   if (place?.peer !== watch.peer) return withTimes(watch, name, 1)
-  // The absent machine can only have executed this run before it left, or after it came back.
+  // The machine under test executed this run before it left or after it returned. A late start means that the schedule waited for it.
   return beganUnixMs - dueUnixMs > ON_TIME_TOLERANCE_MS
     ? withTimes(watch, name, 1, `waited for ${watch.node}`)
     : watch
 }
 
-/** Adds the due times that have no result when the absence ends. A run that has only just become due does not count. */
+/** Counts the schedule runs that are still due or running when the absence test ends. Runs that only just became due are ignored. */
 export function withUnfinishedDueTimes(
   before: ObservedAbsence,
   schedules: readonly ScheduleView[],

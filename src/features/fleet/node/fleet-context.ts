@@ -30,7 +30,7 @@ export const canSendFleetRequest = ({ node, self }: FleetContext, peer: PeerId):
 export const truncateFleetText = (text: string): string =>
   text.slice(0, LIMITS.fleetTextCharsMax).toWellFormed()
 
-/** Resolves to `undefined` instead of an operating error. */
+/** Awaits `work`, and turns a `CodedError` into `undefined`. Other errors are rethrown. */
 export const undefinedOnCodedError = <Value>(work: Promise<Value>): Promise<Value | undefined> =>
   work.catch((thrown: unknown) => {
     if (thrown instanceof CodedError) return undefined

@@ -14,7 +14,7 @@ const OUT_OF_REACH: ReadonlySet<Reason | undefined> = new Set<Reason>([
 ])
 
 interface KeptWork extends Omit<ReturnReport, 'tookMs'> {
-  /** No task waits for a connection, a lease or an answer. */
+  /** True once no task is waiting for a connection, a lease or a worker's reply. */
   readonly isSettled: boolean
 }
 
@@ -49,12 +49,12 @@ const isOnItsWay = ({ state }: TaskRecord): boolean =>
 const isRepeated = ({ starts, retries, demand }: TaskRecord): boolean =>
   !restartsAlways(demand.resources) && starts > 1 + (retries?.failedOn.length ?? 0)
 
-/** A command that fails by itself is no fault of the mesh. */
+/** Describes what the mesh did wrong with a task: started it twice, lost it, or left it stuck. A command's own failure does not count. */
 function problemOf(task: TaskRecord): readonly string[] {
   const { taskId, starts, state, outcome } = task
   if (isRepeated(task)) return [`task ${taskId} was started ${starts} times`]
   const isLost = state === 'failed' && outcome === undefined
-  // The error may quote the command, which other machines must not learn.
+  // Omit the task's error: it may quote the command, which must not be disclosed to other machines.
   return isLost || isOnItsWay(task)
     ? [`task ${taskId} ${describeTaskState({ ...task, error: undefined })}`]
     : []

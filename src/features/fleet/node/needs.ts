@@ -49,7 +49,7 @@ function needForTask(
   record: TaskRecord,
 ): Need | undefined {
   const { taskId, attempt, attached, group } = record
-  // The members of a running group have entries of their own.
+  // Skip a running group: each of its ranks is listed separately.
   if (group !== undefined && record.state === 'running') return undefined
   const need = (when: Need['when'], does: string): Need => ({
     kind: 'task',
@@ -81,7 +81,7 @@ function needForTask(
   )
 }
 
-/** Once the hand-over is complete, the keeper reports the task instead. */
+/** The dependency of a task that was handed to a keeper: an unfinished hand-over, or undownloaded results. The keeper reports the task itself. */
 function needForHandedTask({ self }: FleetContext, { nodeId }: Machine, task: TaskView): Need | undefined {
   const { taskId: name, submitter, needsThisNode, folder } = task
   if (needsThisNode !== undefined && (nodeId === self.nodeId || nodeId === submitter))
@@ -124,7 +124,7 @@ function needForUnfetchedResults(
   }
 }
 
-/** A worker keeps an ended task until its submitter, which may be off, has the result. */
+/** Lists other machines' tasks on this worker: running ones, and ended ones whose result the submitter has not fetched. */
 function needsForRemoteTasks({ node, self, registry }: FleetContext): readonly Need[] {
   const { live, ended } = node.worker.attemptTable
   return [...live, ...ended].flatMap(({ ended: hasEnded, task: { submitter, record } }): Need | [] => {
@@ -140,7 +140,7 @@ function needsForRemoteTasks({ node, self, registry }: FleetContext): readonly N
   })
 }
 
-/** A client on the machine itself is off whenever the machine is, so it matters only if the machine is removed. */
+/** Describes an HTTP client as a dependency. A loopback client shuts down with the machine, so it matters only on removal. */
 const needForClient = ({ nodeId }: Machine, address: string): Need => ({
   kind: 'client',
   name: address,

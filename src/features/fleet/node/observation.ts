@@ -1,4 +1,4 @@
-/** Collects the evidence about one absence by polling. */
+/** Polls the mesh during one absence test, and collects the evidence for its verdict. */
 
 import { CodedError, type LeaseId, LIMITS, type ScopeKey } from '../../../base/index.ts'
 import { formatLocalTime } from '../../../base/values/index.ts'
@@ -9,7 +9,7 @@ import { type FleetContext, REQUEST_TIMEOUT_MS, undefinedOnCodedError } from './
 import { DISCONNECT_DELAY_MS } from './own-absence.ts'
 import { type ObservedAbsence, reconnectTimeoutMs, withProblem } from './verdict.ts'
 
-/** The approximate number of trial leases in a short absence. A long absence has one per minute. */
+/** Roughly how many test leases to request during a short absence test. A long test requests one per minute. */
 const TRIALS = 20
 const TRIAL_EVERY_MS_MAX = 60_000
 /** The timeout of a trial lease request, long enough for several leader elections. */
@@ -27,7 +27,7 @@ export class AbsenceObservation {
   watch: ObservedAbsence
   private readonly init: ObservationInit
   private nextTrialMs = 3 * DISCONNECT_DELAY_MS
-  /** A pause between polls counts as unwatched if it is longer than this. Zero after a restart, so that all the downtime counts. */
+  /** A longer gap between polls counts as observer downtime. Zero after a restart, so that the whole gap counts. */
   private gapMs: number
   private latePolls = 0
 
@@ -91,7 +91,7 @@ export class AbsenceObservation {
       : undefined
   }
 
-  /** A trial lease times out before the absent machine returns, so that its vote cannot help. A trial cut short for that reason does not count. */
+  /** Requests a test lease, timing out before the absent machine returns so that its vote cannot help. A failure with such a shortened timeout is ignored. */
   private async tryLease(): Promise<void> {
     const { node, self, clock } = this.init
     const at = clock.wall()

@@ -29,7 +29,7 @@ export interface ObserverInit extends ObservationInit {
 
 export class AbsenceObserver {
   private readonly init: ObserverInit
-  /** The oldest first. */
+  /** The latest absence test of each observed machine, oldest first. */
   private readonly all = new Map<PeerId, AbsenceObservation>()
   private readonly timers = new Map<PeerId, StopTimer>()
   private isStopped = false
@@ -45,7 +45,7 @@ export class AbsenceObserver {
     })
   }
 
-  /** A machine whose absence has no verdict yet. */
+  /** The name of a machine whose absence test this node is still observing, if any. */
   get watched(): NodeId | undefined {
     return [...this.all.values()].find(({ watch }) => watch.phase !== 'over')?.watch.node
   }

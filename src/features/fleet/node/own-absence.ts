@@ -14,7 +14,7 @@ import { absenceSchema } from '../spec.ts'
 const KEY = 'own-absence'
 /** Timers stop while a machine is suspended, so the clocks are polled. */
 const POLL_MS = 500
-/** The connections stay open for this long, so that the response to the request is still sent. */
+/** The delay before disconnecting, so that the reply to the observer's request still goes out. */
 export const DISCONNECT_DELAY_MS = 1000
 /** A smaller backward jump of the wall clock counts as a correction, and does not end the absence. */
 const CORRECTION_MS = 60_000
@@ -34,7 +34,7 @@ interface OwnAbsenceInit {
 export class OwnAbsence {
   /** The current or the most recent absence. */
   stay: OwnAbsenceRecord | undefined
-  /** While this is set, the node neither listens nor connects. */
+  /** True while the node is disconnected for the test: it neither listens nor dials. */
   isCut: boolean
   private readonly init: OwnAbsenceInit
   private follow: () => Promise<void> = () => Promise.resolve()
@@ -50,7 +50,7 @@ export class OwnAbsence {
     return this.stay?.backUnixMs === undefined ? this.stay : undefined
   }
 
-  /** @param follow closes or opens ports and connections, as `isCut` says. */
+  /** Resumes a saved absence test. @param follow called when `isCut` changes, to close or reopen ports and connections. */
   start(follow: () => Promise<void>): void {
     this.follow = follow
     if (this.present !== undefined) this.keepTime(this.present)
@@ -68,7 +68,7 @@ export class OwnAbsence {
     await this.save()
   }
 
-  /** The machine reconnects before it saves, because the disk may be full. */
+  /** Ends the absence test. Reconnects before saving, so that a full disk cannot keep the machine offline. */
   async end(): Promise<void> {
     if (this.present === undefined) return
     this.stop()

@@ -15,13 +15,13 @@ export const observedAbsenceSchema = absenceSchema
     ...evidenceSchema.shape,
     peer: peerIdField,
     phase: z.enum(['away', 'returning', 'over']),
-    /** The newest ended run of each schedule that was counted. */
+    /** For each schedule, the last ended run that is already counted in `dueTimes`. */
     counted: list(z.object({ name: text, run: count, times: count })),
     troubles: list(z.object({ about: text, text })),
   })
 export type ObservedAbsence = Readonly<z.infer<typeof observedAbsenceSchema>>
 
-/** Only the first failure for each subject is kept. */
+/** Adds a failure to the evidence, unless one with the same `about` key is already recorded. */
 export function withProblem(watch: ObservedAbsence, about: string, sentence: string): ObservedAbsence {
   const { troubles } = watch
   if (troubles.length >= LIMITS.absenceProblemsMax || troubles.some((one) => one.about === about))

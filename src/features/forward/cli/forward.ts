@@ -21,7 +21,7 @@ const AWAY: ReadonlySet<string> = new Set(['node.not_running', 'node.stopping', 
 const portKind = (min: number): ValueKind<number> =>
   integerKind(min, PORT_MAX, `a port from ${min} to ${PORT_MAX}`)
 
-/** `8888`, or `8080:8888` for a different local port. */
+/** Parses the port argument: `8888`, or `8080:8888` to use a different local port. */
 const portsKind: ValueKind<Pick<ForwardRequest, 'port' | 'localPort'>> = wordKind(
   'the port of the other machine, such as 8888, or with another port here, such as 8080:8888',
   (text) => {
@@ -57,7 +57,7 @@ export function addForward(cli: Cli, program: Command): void {
     .option('--socket <path>', 'open a unix socket for your account instead of a port')
 }
 
-/** A forward ends with the node process, so it must be reopened after the node restarts. */
+/** Runs the forward, and reopens it whenever the local node restarts, since a forward ends with the node process. */
 async function keepOpen(cli: Cli, asked: ForwardRequest): Promise<void> {
   let request = asked
   let wasOpen = false
@@ -133,7 +133,7 @@ interface Place {
 const placeOf = ({ node, port, taskId }: Place): string =>
   `port ${port} of ${node ?? `the machine that runs task ${taskId}`}`
 
-/** Silent with `--json`, which already writes all notices to standard output. */
+/** Prints a status line, except with `--json`, where notices are already written to standard output. */
 async function say(cli: Cli, text: string, colour: Colour): Promise<void> {
   if (!cli.json) await cli.say(`${createPainter(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
 }

@@ -1,4 +1,4 @@
-/** All forwards of this node: those that its owner opened, and those of other nodes to ports of this machine. */
+/** Manages this node's port forwards: outgoing ones that the local user opened, and incoming ones from other nodes. */
 
 import { CodedError, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
 import type { PeerContext } from '../../../node/index.ts'
@@ -64,7 +64,7 @@ export class Forwards {
     for (const forward of this.open) forward.fail(new CodedError('node.stopping'))
   }
 
-  /** @throws CodedError `task.no_such_node`, `task.unknown`, `task.ended` */
+  /** Resolves a node name or task id to a getter for the current target. @throws CodedError `task.no_such_node`, `task.unknown`, `task.ended` */
   private async targetOf(to: string): Promise<() => ForwardTarget> {
     const { peerOf, noSuchNode, findTask } = this.init
     const peer = peerOf(to)

@@ -6,9 +6,9 @@ import { CodedError } from '../../../base/index.ts'
 import { isSocketListening, systemErrorCode } from '../../../node/control/index.ts'
 import { describeSocketHolder, listeningPorts, refusePortShadowing } from '../../../os/index.ts'
 
-/** The mode of the socket is 0600. */
+/** The umask that gives the socket mode 0600. */
 const SOCKET_UMASK = 0o177
-/** A few attempts are enough, because a free IPv4 port is rarely taken on IPv6. */
+/** How often to try finding a port that is free on both IPv4 and IPv6. A few tries suffice, because clashes are rare. */
 const ATTEMPTS_MAX = 10
 
 export interface LocalListener {
@@ -20,9 +20,9 @@ export interface LocalListener {
 type OnConnection = (socket: Socket) => void
 
 /**
- * Listens on 127.0.0.1, and on ::1 where the machine has it, because `localhost` can be either.
- * @param port 0: any free one.
- * @param about the forward, for the command that the error suggests.
+ * Listens on 127.0.0.1 and, if available, ::1, because `localhost` can be either.
+ * @param port 0 picks a free port.
+ * @param about the forward's target, for the error's hint.
  * @throws CodedError `forward.port_taken`, `input.invalid`
  */
 export async function listenOnPort(
@@ -56,7 +56,7 @@ export async function listenOnSocket(path: string, onConnection: OnConnection): 
   if (found?.isSocket()) {
     if (await isSocketListening(path))
       throw new CodedError('net.port_in_use', { address: path, flag: '--socket' })
-    // A node that was killed leaves its sockets behind.
+    // Remove the stale socket file, which a killed node leaves behind.
     await rm(path, { force: true })
   }
   const umask = process.umask(SOCKET_UMASK)

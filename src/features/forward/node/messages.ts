@@ -18,7 +18,7 @@ const id = z.string().length(STREAM_HEADER_CHARS)
 export const OPEN_FORWARD = peerRequest('forward.open', {
   roles: SUBMITTING_ROLES,
   input: z.object({ id, port: z.number().int().min(1).max(65_535) }),
-  // `listens` is absent if the operating system does not report its listening ports.
+  // `listens`: whether a program is listening on the port. Absent if the operating system does not report that.
   output: z.object({ listens: z.boolean().optional() }),
 })
 export const CLOSE_FORWARD = peerRequest('forward.close', {

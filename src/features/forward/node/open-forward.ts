@@ -1,4 +1,4 @@
-/** One forward that was opened on this node, from `populi forward` to Ctrl-C. */
+/** One outgoing port forward. It lasts from `populi forward` until the user presses Ctrl-C. */
 
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
@@ -155,7 +155,7 @@ export class OpenForward {
     const isFull = this.sockets.size >= LIMITS.forwardConnectionsMax
     this.sockets.add(socket)
     socket.once('close', () => this.sockets.delete(socket))
-    // Only TCP ports need the guest check, because a guest cannot see this machine's unix sockets.
+    // Reject connections from sandboxed guest tasks. Only TCP needs this check, because a guest cannot see this machine's unix sockets.
     if (!isFull && this.localPort !== undefined && (await this.init.mayBeGuest?.(socket)))
       return resetConnection(socket)
     const stream = isFull ? 'too_many_connections' : await this.dial()
@@ -179,7 +179,7 @@ export class OpenForward {
     }
   }
 
-  /** `undefined` when the other node does not know this forward. */
+  /** Opens a stream to the forwarded port. Returns `undefined` if the peer does not know this forward. */
   private async dialOnce(): Promise<Duplex | ForwardProblem | undefined> {
     const { peer } = this.init.target()
     if (peer === undefined) return 'task_not_running'

@@ -117,7 +117,7 @@ export class ServedForwards {
 
   private async serve(from: PeerId, stream: Duplex, id: string): Promise<void> {
     const forward = this.open.get(keyOf(from, id))
-    // This node may have started listening on the port itself. `unknown` makes the peer reopen the forward, which fails with `forward.node_port`.
+    // Check the port again, as this node may have bound it since. `unknown` makes the peer reopen the forward and get `forward.node_port`.
     if (forward === undefined || this.refusalOfPort(forward.port) !== undefined)
       return refuseStream(stream, STREAM_STATUS.unknown)
     const { connections, port } = forward

@@ -15,7 +15,7 @@ export interface MaskedPath {
 
 export interface SandboxMounts {
   readonly readOnly: readonly SandboxBindMount[]
-  /** Paths that are masked wherever a `readOnly` mount contains them. */
+  /** Paths to hide from the guest when they lie inside a `readOnly` mount. */
   readonly hidden: readonly MaskedPath[]
   /** A writable mount must not contain another mount, because the guest could replace that mount point with a link. */
   readonly writable: readonly SandboxBindMount[]

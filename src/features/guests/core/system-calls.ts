@@ -15,11 +15,11 @@ const [NUMBER_AT, ARCHITECTURE_AT] = [0, 4]
 const [ALLOW, ENOSYS] = [0x7fff_0000, 0x0005_0026]
 const INSTRUCTION_BYTES = 8
 
-/** The calls of 32-bit programs have other numbers, and are all refused. @returns `undefined` for an unknown processor. */
+/** Builds the seccomp program. It also blocks all 32-bit system calls, whose numbers differ. @returns `undefined` for an unknown CPU architecture. */
 export function keyringFilter(processor: string): Uint8Array | undefined {
   const { audit, firstKeyCall } = PROCESSORS[processor] ?? {}
   if (audit === undefined || firstKeyCall === undefined) return undefined
-  // Each row has the operation, how many rows to skip if its test is true and if it is false, and the operand.
+  // BPF instructions, as `[opcode, jump if true, jump if false, operand]`.
   const program = [
     [LOAD, 0, 0, ARCHITECTURE_AT],
     [IF_EQUAL, 0, 4, audit],

@@ -2,7 +2,7 @@
 
 type Variables = Readonly<Record<string, string>>
 
-/** Differs from the account's real home, which often contains the data directory, parts of which are mounted in the sandbox. */
+/** The guest's home in the sandbox. It is not the account's home path, because parts of the data directory are often mounted under that. */
 export const GUEST_HOME = '/home/populi-guest'
 
 export const GUEST_DEFAULTS: Variables = {
@@ -16,11 +16,11 @@ export const GUEST_DEFAULTS: Variables = {
 
 const WRAPPED = 'POPULI_GUEST_'
 
-/** Packs each variable under a numbered name that no program outside the sandbox reads. Unlike arguments, variables are hidden from other accounts. */
+/** Encodes each variable as `POPULI_GUEST_<n>`, so that it has no effect outside the sandbox. Arguments would be visible to other accounts. */
 export const wrapVariables = (env: Variables): Variables =>
   Object.fromEntries(Object.entries(env).map(([name, value], at) => [`${WRAPPED}${at}`, `${name}=${value}`]))
 
-/** @returns the options of bubblewrap that set the guest's variables, and the variables for bubblewrap itself. */
+/** Reverses `wrapVariables`. @returns `--setenv` options for the guest's variables, and the environment of bubblewrap itself. */
 export function unwrapVariables(env: Readonly<Record<string, string | undefined>>): {
   readonly options: readonly string[]
   readonly outside: readonly string[]
@@ -37,7 +37,7 @@ export function unwrapVariables(env: Readonly<Record<string, string | undefined>
   return { options, outside }
 }
 
-/** CUDA counts only the GPUs whose device nodes it can open, so `3,1` becomes `1,0` in a sandbox with these two. */
+/** Renumbers GPU indexes for the sandbox, where CUDA sees only the mounted devices: `3,1` becomes `1,0`. */
 export function renumberGpus(env: Variables): Variables {
   const given = env['CUDA_VISIBLE_DEVICES'] ?? ''
   if (!/^\d+(,\d+)*$/.test(given)) return env

@@ -1,6 +1,6 @@
 /**
- * Distinguishes the owner's programs from guests on the node's loopback ports. A guest runs under the node's account and can clear its
- * environment, but cannot leave its pid namespace. So a caller counts as a guest unless the kernel proves otherwise.
+ * Detects whether a loopback connection comes from a guest task. A guest shares the node's account and can clear its environment, but
+ * cannot leave its pid namespace. A caller counts as a guest unless the kernel shows otherwise.
  */
 
 import type { Socket } from 'node:net'
@@ -16,7 +16,7 @@ export class GuestCallerDetector {
   private stopWatching: StopTimer | undefined
   private wasIdle = false
   private hasGuestRun = false
-  /** Cached per connection, so a verdict still applies after the guest's task has ended. */
+  /** Whether each connection may be a guest's. Cached, so that the answer still holds after the guest's task has ended. */
   private readonly verdicts = new WeakMap<Socket, Promise<boolean>>()
 
   constructor(scheduler: Scheduler, isGuestRunning: () => boolean) {
@@ -35,7 +35,7 @@ export class GuestCallerDetector {
     })
   }
 
-  /** The command of a guest may have started under an earlier node. */
+  /** Enables the checks if a guest task is still running from before this node restarted. */
   noticeSurvivors(): void {
     if (!this.hasGuestRun && this.isGuestRunning()) this.guestStarts()
   }

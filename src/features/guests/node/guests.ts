@@ -1,4 +1,4 @@
-/** Knows who is a guest on this machine and whether the sandbox works, and confines commands. */
+/** Tracks which submitters are untrusted guests and whether the sandbox works, and wraps their commands in the sandbox. */
 
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,7 +28,7 @@ export const guestHomesPath = (dataDir: string): string => join(dataDir, 'guests
 
 export class Guests {
   readonly callers: GuestCallerDetector
-  /** The result of the last sandbox test. Before the first test, commands are attempted anyway: none can start without its sandbox. */
+  /** Why the sandbox does not work, as of the last test. Commands are accepted before the first test, since none can start unsandboxed. */
   blocker: SandboxBlocker | undefined
   private readonly host: Host
   private readonly sandbox: Sandbox
@@ -67,7 +67,7 @@ export class Guests {
     await saved
   }
 
-  /** Never rejects. */
+  /** Tests the sandbox and updates `blocker`. Never rejects. */
   trySandbox(): Promise<void> {
     this.trying ??= this.sandbox
       .trial()
@@ -87,11 +87,11 @@ export class Guests {
     return this.isGuest(submitter) ? this.blocker?.reason : undefined
   }
 
-  /** @throws CodedError `guest.*` */
+  /** Rewrites a guest's command to run sandboxed. Other commands are returned unchanged. @throws CodedError `guest.*` */
   confine(record: OfferRecord, spec: ExecutionSpec): ExecutionSpec {
     const guest = this.guestOf(record)
     if (guest === undefined) return spec
-    // Checked again, because the submitter may still have been trusted when its offer was accepted.
+    // Check the sandbox again: the submitter may have been trusted when its offer was accepted, and so skipped the check.
     const blocker = this.sandbox.plainBlocker()
     if (blocker !== undefined) throw new CodedError('guest.no_sandbox', { reason: blocker.cause })
     this.callers.guestStarts()

@@ -78,7 +78,7 @@ function start(host: Host, guests: Guests): void {
   if (node.worker.running === 0) void deleteFormerHomes(host)
 }
 
-/** Runs at startup, when no task uses the home folders. Tasks can leave read-only folders, which `rm` alone cannot empty. */
+/** Deletes the home folders of guests that left the mesh. Runs at startup, when none is in use. `chmod` handles read-only folders. */
 async function deleteFormerHomes({ dataDir, registry, logger }: Host): Promise<void> {
   for (const name of await readdir(guestHomesPath(dataDir)).catch(() => [])) {
     if (registry.isAdmitted(name as PeerId)) continue

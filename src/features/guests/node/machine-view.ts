@@ -7,7 +7,7 @@ import { controlSocketPath } from '../../../node/control/index.ts'
 import { KERNEL_FOLDERS } from '../../../os/index.ts'
 import { isAtOrBelow, type MaskedPath, type SandboxBindMount, type SandboxMounts } from '../core/mounts.ts'
 
-/** Programs, libraries and their settings. */
+/** The system folders mounted read-only in every sandbox: programs, libraries and their settings. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/opt', '/etc', KERNEL_FOLDERS.sysfs]
 /** Mounted separately, because it is often a symlink into `/run`. */
 const RESOLVER = '/etc/resolv.conf'
@@ -33,7 +33,7 @@ export function buildHostMounts(
   }
 }
 
-/** The first of the named paths that contains something hidden. */
+/** Returns the first of the requested `[paths]` that contains something that must be hidden from guests. */
 export function findPathWithSecrets(dataDir: string, named: readonly string[]): string | undefined {
   const { hidden } = buildHostMounts(dataDir, named)
   return resolveBindMounts(named).find((folder) => hidden.some(({ real }) => isAtOrBelow(real, folder.real)))
@@ -66,7 +66,7 @@ export function findPrivatePaths(folder: string): readonly string[] {
   )
 }
 
-/** The guest shares the node's account, so paths that the node cannot read need no masking. Other errors are thrown, to expose nothing. */
+/** Returns `[]` if a path is missing or unreadable: the guest shares the node's account, so it needs no masking. Other errors throw, to fail safe. */
 function orNothing<Item>(read: () => readonly Item[]): readonly Item[] {
   try {
     return read()

@@ -30,7 +30,7 @@ function becomeBubblewrap([bwrap = '', ...rest]: readonly string[]): void {
   const { options, outside } = unwrapVariables(process.env)
   const unlisted = own.memoryFile(Buffer.from(options.map((option) => `${option}\0`).join('')))
   const files = ['--args', String(unlisted), '--seccomp', String(own.memoryFile(filter))]
-  // These signals go to the whole process group. bubblewrap would die of them, and the exit code of the command would be lost.
+  // Make bubblewrap ignore the signals sent to the whole process group. Otherwise it would die, and the command's exit code would be lost.
   for (const name of ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const) own.ignore(constants.signals[name])
   own.exec([bwrap, ...files, ...rest], outside)
 }

@@ -11,7 +11,7 @@ import { isAtOrBelow, mountOptions, type SandboxBindMount } from '../core/mounts
 import { GUEST_DEFAULTS, GUEST_HOME, renumberGpus, wrapVariables } from '../core/variables.ts'
 import { buildHostMounts, resolveBindMounts } from './machine-view.ts'
 
-/** `.ts` in the repository, `.js` in the package. */
+/** The sandbox's launcher script: a `.ts` file in the repository, a `.js` file in the published package. */
 const PROGRAM = fileURLToPath(new URL(`./sandbox-main${import.meta.url.slice(-3)}`, import.meta.url))
 
 /**
@@ -26,7 +26,7 @@ const NAMESPACES = [
   '--cap-drop',
   'ALL',
 ]
-/** Available since bubblewrap 0.8. Older versions are safe too, because the kernel keeps a nested namespace from removing the mounts. */
+/** Forbids nested user namespaces (bubblewrap 0.8+). Older versions are safe too, because a nested namespace cannot remove the mounts. */
 const NO_NESTING = '--disable-userns'
 
 const FIND_PROGRAM = `command -v "$1" >/dev/null && exec "$@"
@@ -39,7 +39,7 @@ export interface SandboxBlocker {
   readonly hint: string
 }
 
-/** Even without capabilities, root owns the settings of the kernel, and can run programs outside the sandbox through them. */
+/** A node that runs as root cannot sandbox guests: even without capabilities, root can escape by changing kernel settings. */
 const AS_ROOT: SandboxBlocker = {
   reason: 'sandbox_refused',
   cause: 'its node runs as root, which no sandbox can hold',
@@ -112,7 +112,7 @@ export class Sandbox {
         // Without `--`, Node.js would interpret some of the guest's arguments, such as `--env-file`.
         ...['--', PROGRAM, bwrap],
         ...[...this.optionsOf(bwrap), ...mountOptions(view), '--chdir', cwd, '--'],
-        // The command must not inherit the signals that bubblewrap ignores.
+        // Reset the signal handlers, so that the command does not ignore the signals that bubblewrap ignores.
         ...['/usr/bin/env', '--default-signal', '--', ...finder, ...command.argv],
       ],
       cwd: '/',

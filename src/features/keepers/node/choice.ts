@@ -12,7 +12,7 @@ export interface KeeperCandidate {
   readonly adminState: AdminState
 }
 
-/** Whether the machine is expected to sleep. An admin declares this by opting out of voting. */
+/** Whether the machine is expected to sleep: it is a laptop or workstation, or has opted out of voting. */
 export const isExpectedToSleep = (record: NodeRecord | undefined): boolean =>
   record?.laptop === true || record?.fleet_role === 'workstation' || record?.voter_policy === 'never'
 
@@ -40,7 +40,7 @@ interface Wishes {
   readonly needs?: readonly string[]
 }
 
-/** Why the machine is not chosen as keeper unless `--keeper` names it. */
+/** Why the machine cannot be picked as keeper automatically. Stricter than the check for an explicit `--keeper`. */
 function blockerToChoosing(machine: KeeperCandidate, { on, needs = [] }: Wishes): string | undefined {
   const { record, name, adminState } = machine
   const blocker = findKeeperBlocker(machine, needs)
@@ -56,7 +56,7 @@ function blockerToChoosing(machine: KeeperCandidate, { on, needs = [] }: Wishes)
 
 /** @returns the keeper, or why there is none. */
 export function chooseKeeper(others: readonly KeeperCandidate[], wishes: Wishes): KeeperCandidate | string {
-  // A machine with GPUs is more likely to be switched off than a NAS.
+  // The ranking criteria, most important first. Machines without GPUs, such as a NAS, are preferred as less likely to be switched off.
   const merits = ({ peer, name, record }: KeeperCandidate): readonly boolean[] => [
     wishes.related.includes(peer),
     wishes.on.includes(name),

@@ -30,7 +30,7 @@ export class Downloads {
     this.init = init
   }
 
-  /** Runs after the earlier work on this folder. */
+  /** Queues `work` to run after all earlier work on the same folder. */
   inTurn<Result>(folder: string, work: () => Promise<Result>): Promise<Result> {
     return this.turns.run(folder, work)
   }

@@ -33,18 +33,18 @@ export const handOverSchema = z.object({
   isCancelPending: optional(z.boolean()),
   /** The offer was never sent because no keeper was reachable, so another machine can still take the task. */
   isUnsent: optional(z.boolean()),
-  /** Present until the keeper answers. */
+  /** The offer to send to the keeper. Removed once the keeper has answered. */
   offer: optional(offerSchema),
   /** The user's original request. Absent for a task that a retry at the keeper created. */
   request: optional(runRequestSchema),
-  /** Whether this machine has a copy of the whole output, or the keeper had dropped it. */
+  /** `copied`: this machine has the task's whole output. `gone`: the keeper had already discarded it. */
   output: optional(z.enum(['copied', 'gone'])),
   /** The task as the keeper last reported it. */
   task: taskSchema,
   folder: optional(
     z.object({
       path: text,
-      /** The keeper has a snapshot, and not a copy of the folder as in version 0.3. */
+      /** Whether the keeper stores a snapshot for this task, rather than one copy of the folder as in version 0.3. */
       isSnapshot: optional(z.boolean()),
       /** The `resultsFingerprint` of the task when the last download began. `home` has the outcome of the downloads. */
       downloaded: optional(text),
@@ -59,7 +59,7 @@ export const isUnanswered = ({ state }: HandOverRecord): boolean =>
 
 export const isGivenUp = (entry: HandOverRecord): boolean => entry.isGivenUp === true
 
-/** Changes whenever results of the task reach the keeper. */
+/** A string that changes whenever the keeper receives more results of the task. Used to detect that a download is due. */
 export const resultsFingerprint = ({ folder }: TaskView): string =>
   JSON.stringify(
     [folder?.home, folder?.checkpoint?.home].map((home) =>
@@ -75,7 +75,7 @@ export const hasNewResults = ({ folder, task }: HandOverRecord): boolean =>
 /** Adapts the keeper's view of a task for this machine: the folder is the local one, and results count only once downloaded. */
 export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, reported: View): View {
   const { folder, keeper, request } = entry
-  // A retry reads the sources of secrets on this machine, so the keeper must not choose them.
+  // Use the locally stored secret sources, not the keeper's: a retry reads them on this machine, so the keeper must not control them.
   const view = request?.secrets || reported.secrets ? { ...reported, secrets: request?.secrets } : reported
   const submitter = view.submitter ?? keeper.name
   if (folder === undefined || view.folder === undefined) return { ...view, submitter }
@@ -83,7 +83,7 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
   const isHere =
     view.taskId === entry.taskId ? resultsFingerprint(view) === folder.downloaded : !hasNewResults(entry)
   const { refused, error } = folder.home ?? {}
-  // One download holds the results of several tasks. A task lists all its result files in `names`, unless there are too many.
+  // Whether a path is this task's result, since one download covers several tasks. If `names` was truncated, assume that it is.
   const isOwn = ({ path }: { path: string }): boolean =>
     there !== undefined &&
     (there.files > there.names.length || there.names.some((name) => `${name}/`.startsWith(`${path}/`)))

@@ -44,7 +44,7 @@ import {
 import { PerTaskStore } from './saved.ts'
 
 const POLL_MS = 2000
-/** A keeper without unfinished tasks is polled only to discover retries that were requested on other machines. */
+/** The poll interval for a keeper without unfinished tasks. These polls only discover retries requested on other machines. */
 const IDLE_POLL_MS = 10_000
 const ANSWER_POLL_MS = 100
 const TIMEOUT_MS = 10_000
@@ -62,15 +62,15 @@ interface HandOversInit {
   readonly reconsider?: (entry: HandOverRecord) => Promise<HandOverRecord['keeper'] | CodedError | undefined>
   /** Whether the machine has left the mesh permanently. */
   readonly isGone: (peer: PeerId) => boolean
-  /** The task, if it is in the journal of this machine. */
+  /** Looks up a task in this machine's own journal. */
   readonly own: (id: TaskId) => Pick<Submission, 'cancel' | 'written'> | undefined
-  /** Resolves when the task is in this machine's journal. */
+  /** Submits the task locally instead of to a keeper. Resolves once it is in this machine's journal. */
   readonly submit: (request: RunRequest) => Promise<unknown>
   /** Called when the keeper has answered. After that, the snapshot is needed only if the task stays on this machine. */
   readonly onAnswered?: (entry: HandOverRecord, refusal: CodedError | undefined) => void
   /** Holds the values of secrets until the keeper has answered. A record has only their names. */
   readonly secrets?: Pick<TaskSecrets, 'valuesOf' | 'release'>
-  /** Downloads the new results of this task. It may decline, and is then called again. */
+  /** Downloads a task's new results. If it skips the download, the next sync calls it again. */
   readonly download?: (entry: HandOverRecord) => Promise<void>
   /** Called after each sync with a keeper, with the records of its tasks. */
   readonly onReported?: (entries: readonly HandOverRecord[]) => void
@@ -85,7 +85,7 @@ export class HandOvers {
   /** For each keeper, at most one sync round runs and at most one is queued. */
   private readonly rounds = new Map<PeerId, { last: Promise<void>; isWaiting: boolean; atMs: number }>()
   private lastChange: Promise<unknown> = Promise.resolve()
-  /** For each keeper, the creation time up to which it has reported all tasks of this machine. */
+  /** A cursor per keeper: it has reported all of this machine's tasks that were created up to this time. */
   private readonly listedUntil = new Map<PeerId, number>()
   /** The progress of each task's upload or download. */
   readonly moved = new Map<TaskId, FileTransferProgress>()
@@ -100,7 +100,7 @@ export class HandOvers {
   /** Call this after the journal has been loaded. */
   start(): void {
     this.isRunning = true
-    // Remove the records of refused tasks early: once the journal drops such a task, its record would start it again.
+    // Sync at once to remove the records of tasks that run locally after a refusal. A record that outlived its journal entry would rerun the task.
     for (const { taskId, keeper } of this.all()) if (this.init.own(taskId)) void this.sync(keeper.peer)
     this.pollSoon()
   }
@@ -169,7 +169,7 @@ export class HandOvers {
       await sleep(this.init.scheduler, ANSWER_POLL_MS)
   }
 
-  /** Resolves after a whole round with the keeper that began after this call. Never rejects. */
+  /** Sends pending offers and cancels to the keeper, and fetches task states. Resolves after a round that began after this call. Never rejects. */
   sync(keeper: PeerId): Promise<void> {
     const round = this.rounds.get(keeper) ?? { last: Promise.resolve(), isWaiting: false, atMs: 0 }
     this.rounds.set(keeper, round)
@@ -279,7 +279,7 @@ export class HandOvers {
     return this.entries.get(taskId)?.offer === undefined
   }
 
-  /** If the values are lost, the keeper refuses the task and names the secret. */
+  /** Adds the secret values to an offer. If they are lost, the offer goes without them, and the keeper's refusal names the secret. */
   private withSecrets(offer: HandOverOffer): HandOverOffer {
     const { taskId, request } = offer
     if (request.secrets === undefined) return offer
@@ -299,7 +299,7 @@ export class HandOvers {
     entry: HandOverRecord,
     { task }: Extract<KeeperAnswer, { verdict: 'taken' }>,
   ): Promise<void> {
-    // A cancel that came during this request has not reached the keeper yet.
+    // Leave the record unchanged if the user cancelled during this request: that cancel still has to be sent to the keeper.
     const after = await this.change(entry.taskId, (now) =>
       now.state === entry.state ? { ...now, state: 'kept', offer: undefined, task: task ?? now.task } : now,
     )
@@ -321,7 +321,7 @@ export class HandOvers {
         names: { taskId, idempotencyKey: offer.idempotencyKey },
       }).then(
         () => this.stayed(taskId),
-        // The task may have reached the journal even though the node is stopping.
+        // Do not fail the task on a shutdown or store error, because it may have reached the journal anyway.
         (thrown: unknown) =>
           /^(node\.stopping|store\.)/.test(toCodedError(thrown).code)
             ? Promise.reject(thrown)
@@ -395,7 +395,7 @@ export class HandOvers {
     if (entry?.state === 'kept' && hasNewResults(entry)) void this.init.download?.(entry)
   }
 
-  /** @param more `isGivenUp` when the keeper may have the task, and has to cancel it. */
+  /** Marks a handed-over task as failed locally. @param more sets `isGivenUp` if the keeper may have the task and must cancel it. */
   private async fail(
     { taskId }: HandOverRecord,
     error: string,

@@ -26,14 +26,14 @@ import { KEEPER_REPEAT } from './messages.ts'
 import { describeKeeperCandidate } from './new-tasks.ts'
 import type { OutputCopies } from './output-copies.ts'
 
-/** The calls whose answers depend on the folder of this machine. */
+/** The routes whose responses must include the state of this machine's local folder. */
 const WITH_FOLDER: readonly string[] = [
   CORE_CALLS.task,
   CORE_CALLS.wait,
   CORE_CALLS.retry,
   FILES_CALLS.results,
 ].map(({ route }) => route)
-/** The output of earlier attempts, array members and ranks stays at the keeper. */
+/** Whether the request is for the task's own output. That of earlier attempts, array members and ranks exists only on the keeper. */
 const isOwnLog = ({ attempt, members }: LogRequest): boolean => attempt === undefined && members !== true
 
 const INDEX = 'POPULI_ARRAY_INDEX'
@@ -55,7 +55,7 @@ export class HandedTaskCalls {
     this.init = init
   }
 
-  /** The hook `answerForTask`. */
+  /** Implements the `answerForTask` hook. Returns `undefined` if the call needs no handling for a hand-over. */
   answer(id: TaskId, call: Call, args: unknown[]): Promise<unknown> | undefined {
     const entry = this.findHandOver(id)
     if (entry !== undefined) return this.answerWith(entry, id, call, args)
@@ -63,7 +63,7 @@ export class HandedTaskCalls {
     return isAboutFiles && this.init.handOvers.all().length > 0 ? this.afterSearch(id, call, args) : undefined
   }
 
-  /** A retry requested on another machine creates a task that belongs to this machine but may have no record here yet. */
+  /** Locates the task and syncs with its keeper before answering. A retry requested on another machine may have no record here yet. */
   private async afterSearch(id: TaskId, call: Call, args: unknown[]): Promise<unknown> {
     const { anywhere, handOvers, host } = this.init
     const { holder } = await anywhere.mesh.locate(id)
@@ -114,7 +114,7 @@ export class HandedTaskCalls {
     return handOvers.get(id) ?? handOvers.all().find(hasMember)
   }
 
-  /** Also works for a task that the keeper has refused, which is found in the local journal. */
+  /** Forwards a call to the node that has the task: the keeper, or this node if the keeper refused it. */
   private forward(call: Call, args: unknown[]): Promise<TaskView> {
     return this.init.anywhere.forwarding.forward(call, args) as Promise<TaskView>
   }
@@ -213,7 +213,7 @@ export class HandedTaskCalls {
     const { keeper, folder } = entry
     const isThere = describeKeeperCandidate(host, keeper.peer).isThere
     const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
-    // The new task starts with the results and checkpoints of the old one.
+    // Download the old task's results and checkpoints first, so that the retry starts with them.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
       ...this.matchStoredRequest(repeated, id, folder?.path),
@@ -227,7 +227,7 @@ export class HandedTaskCalls {
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView
   }
 
-  /** The new task may run here, so its command must come from a locally stored request. The keeper only selects the request and the array members. */
+  /** Finds the locally stored request that matches the keeper's retry request. The retry may run here, so the keeper must not supply its command. */
   private matchStoredRequest(repeated: RunRequest, taskId: TaskId, folder: string | undefined): RunRequest {
     const { name, array, env } = repeated
     const index = /^\d+$/.test(env[INDEX] ?? '') ? { [INDEX]: env[INDEX] ?? '' } : {}
@@ -257,7 +257,7 @@ export class HandedTaskCalls {
   ): Promise<RunRequest> {
     const { keeper, task, state, request } = entry
     const asTyped = state === 'over' && id === entry.taskId ? request : undefined
-    // In these cases the task was ended by this machine, not by the keeper.
+    // This machine ended the task without the keeper, so reuse the original request instead of asking the keeper.
     if (asTyped !== undefined && (task.source === 'note' || entry.isGivenUp)) return asTyped
     try {
       return await this.init.host.node.rpc.request(

@@ -110,7 +110,7 @@ function connect(host: Host) {
   const outputs = new OutputCopies({ ...shared, ...anywhere, handOvers, logs: host.stores.outputs.submitter })
   const downloads = new Downloads({ ...host, files, handOvers })
   const newTasks = new HandOverStarter({ host, anywhere, handOvers, downloads })
-  // The tasks of an expelled machine end, wherever they are kept.
+  // Cancels the tasks that this node keeps for machines that have been expelled.
   const endExpelled = (): void => {
     const gone = new Set(host.registry.everyone().map(({ nodeId }) => nodeId))
     for (const name of host.registry.names()) gone.delete(name)

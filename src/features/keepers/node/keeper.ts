@@ -44,7 +44,7 @@ import {
 } from './messages.ts'
 import { PerTaskStore } from './saved.ts'
 
-/** A request that takes longer gets the answer `pending`. */
+/** How long the keeper waits for its own decision on an offer before it replies `pending`. */
 const ANSWER_MS = 500
 
 const verdictSchema = z.object({ taskId: taskIdField, atUnixMs: number, refusal: optional(peerErrorSchema) })
@@ -58,7 +58,7 @@ interface KeeperInit {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly logger: Logger
-  /** Resolves when the task is in the journal. */
+  /** Submits the task on this node. Resolves once the task is in the journal. */
   readonly submit: (request: RunRequest) => Promise<unknown>
   /** Why this machine currently accepts no tasks from the given peer. */
   readonly blocker: (from: PeerId) => string | undefined
@@ -135,7 +135,7 @@ export class Keeper {
     this.isStopped = true
   }
 
-  /** @throws CodedError `node.stopping`, because a submitter that has stopped ignores a cancel and writes nothing. */
+  /** Waits until the task's state is on disk. @throws CodedError `node.stopping`, because a stopped submitter ignores cancels and writes nothing. */
   private async written(taskId: TaskId): Promise<void> {
     await this.init.submitter.get(taskId)?.written()
     if (this.isStopped) throw new CodedError('node.stopping')
@@ -162,7 +162,7 @@ export class Keeper {
 
   private async decide(taskId: TaskId, take: () => Promise<void>): Promise<void> {
     const { submitter, remembered, clock } = this.init
-    // A task may still be in the history after its verdict has been pruned.
+    // Check the history too: the task's accept-or-refuse record may have been pruned, and the task must not run twice.
     const isKnown = (): boolean => (submitter.get(taskId) ?? remembered?.(taskId)) !== undefined
     let refusal: Verdict['refusal']
     try {
@@ -188,7 +188,7 @@ export class Keeper {
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: this.init.self, why })
     const own = {
       ...request,
-      // This machine's secret store may have a different value under the same name.
+      // Drop the secrets' sources, so that they are not looked up in this machine's store, where the same name may have another value.
       ...(request.secrets && { secrets: redactSecretSources(request.secrets) }),
       awaitsStart: false,
       names: { taskId, idempotencyKey },

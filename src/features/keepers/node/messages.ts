@@ -45,7 +45,7 @@ export const KEEPER_TAKE = peerRequest('keeper.take', {
   output: jsonBodyCodec(answerSchema),
 })
 
-/** The keeper refuses the task, or cancels it if it has taken it already. */
+/** Withdraws an offer. The keeper refuses the task from then on, or cancels it if it was already accepted. */
 export const KEEPER_WITHDRAW = peerRequest('keeper.withdraw', {
   roles: ADMIN,
   input: z.object({ taskId }),

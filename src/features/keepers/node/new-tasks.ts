@@ -35,10 +35,10 @@ import type { Downloads } from './downloads.ts'
 import type { HandOverRecord } from './hand-over-record.ts'
 import type { HandOvers } from './hand-overs.ts'
 
-/** `submit` returns after this time, and the hand-over goes on. */
+/** How long `submit` waits for the keeper's answer. After that, the hand-over continues in the background. */
 const ANSWER_MS_MAX = 3000
 
-/** Once another machine is reachable, a task waits this long for its keeper, and then stays on this machine. */
+/** How long a task waits for its offline keeper once some other machine is reachable. After that, the task stays on this machine. */
 const RETURN_MS = 15_000
 
 type Dependency = NonNullable<RunRequest['after']>[number] & {
@@ -70,10 +70,10 @@ export function describeKeeperCandidate({ node, registry }: Host, peer: PeerId):
 
 export class HandOverStarter {
   private readonly init: NewTasksInit
-  /** The tasks whose verdict `submit` is waiting for, each with its refusal if one has arrived. */
+  /** The tasks for which `submit` is awaiting the keeper's answer. The value is the keeper's refusal, if one has arrived. */
   readonly refusals = new Map<TaskId, CodedError | undefined>()
 
-  /** The start and end of the period in which tasks have waited for a keeper while another machine was reachable. */
+  /** When tasks began to wait for an offline keeper although another machine was reachable, and when `reconsider` last saw them wait. */
   private waitBeganAt = 0
   private consideredAt = Number.NEGATIVE_INFINITY
 
@@ -81,7 +81,7 @@ export class HandOverStarter {
     this.init = init
   }
 
-  /** The hook `handOver`. */
+  /** Implements the `handOver` hook. Returns the task if it was submitted, else why it gets no keeper, or `undefined` if it needs none. */
   async submit(asked: RunRequest): Promise<TaskView | string | undefined> {
     const { host } = this.init
     if (asked.typedOn !== undefined) return undefined
@@ -214,7 +214,7 @@ export class HandOverStarter {
         .filter(Boolean)
         .map((name) => core.existing(name)) ?? []
     const isForOthers = on.every((name) => name !== identity.nodeId && registry.peerOf(name) !== undefined)
-    // A task with `--fallback local` stays here, because at a keeper it would fall back to the keeper instead.
+    // `--fallback local` prevents a hand-over, because "local" would then mean the keeper instead of this machine.
     if (!this.sleeps || !isForOthers || request.fallback === 'local' || request.inside !== undefined)
       return undefined
     if (config.hasPrivateTasks) return 'the tasks of this machine are private'
@@ -235,7 +235,7 @@ export class HandOverStarter {
       .filter(({ self, peer }) => !self && !node.orders.adminState(peer).isRetired)
     const machines = others.map(({ peer }) => describeKeeperCandidate(host, peer))
     const wishes = { on, related, needs: this.requiredFeatures(request) }
-    // The task cannot start until another machine returns. Choose an offline keeper, so that the task does not need this machine then.
+    // All other machines are offline and the task cannot start here. Pick an offline keeper anyway, to take over the task when it returns.
     const later =
       isAlone &&
       !startsHere &&
@@ -248,7 +248,7 @@ export class HandOverStarter {
     return chooseKeeper(machines, wishes)
   }
 
-  /** See `HandOvers`. A task gets the same keeper as the tasks in its `--after`. */
+  /** Re-evaluates the keeper of an unsent task (see `HandOversInit.reconsider`). A task with `--after` follows its dependency's keeper. */
   async reconsider({
     request,
     keeper,
@@ -271,7 +271,7 @@ export class HandOverStarter {
       : new CodedError('keeper.unfit', { node: keeper.name, why: 'it is out of reach' })
   }
 
-  /** `fits`: another machine can run the task, now or later. False for a single task that would start here immediately. */
+  /** Dry-runs placement. `fits` means that other machines can run the task now or later, unless it is a single task that would start here at once. */
   private async previewPlacement(
     request: RunRequest,
   ): Promise<{ fits: boolean; startsHere: boolean; isAlone: boolean }> {
@@ -363,7 +363,7 @@ export class HandOverStarter {
     return { isSnapshot, warnings }
   }
 
-  /** Takes the snapshot, and writes the record. */
+  /** Takes the folder snapshot and saves the hand-over record. */
   private async storeHandOver(
     {
       names,
@@ -383,7 +383,7 @@ export class HandOverStarter {
     const { after } = scanned?.folderSeen ?? {}
     const { isSnapshot, warnings } = this.planFolder(keeper, request)
     warnings.push(...(sent?.warnings ?? []))
-    // Earlier results that are not uploaded are still requested if they were made on the `--on` machine, or on the keeper, which has them.
+    // Include large earlier results that the scan left out if the keeper or the `--on` machine produced them, and so already has them.
     const isNeeded = ({ madeOn = [] }: { madeOn?: readonly string[] | undefined }): boolean =>
       madeOn.includes(name) || (on !== undefined && madeOn.includes(host.core.existing(on)))
     const inside = (path: string): string =>

@@ -23,7 +23,7 @@ export class OutputCopies {
     this.init = init
   }
 
-  /** Copies what is missing, the newest task first. An interrupted copy continues at the next call. Never rejects. */
+  /** Copies the output of ended tasks that has not been copied yet, newest first. Resumes an interrupted copy. Never rejects. */
   async catchUp(entries: readonly HandOverRecord[]): Promise<void> {
     if (this.isCopying) return
     this.isCopying = true
@@ -43,7 +43,7 @@ export class OutputCopies {
     await readTaskLog(log, { isSettled: true, nextChange: async () => undefined }, request, report, signal)
   }
 
-  /** Never rejects. */
+  /** Deletes the copied output of these tasks. Never rejects. */
   async remove(ids: readonly TaskId[]): Promise<void> {
     const { logs, logger } = this.init
     try {

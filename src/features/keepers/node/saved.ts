@@ -28,7 +28,7 @@ export class PerTaskStore<Item extends { readonly taskId: string; readonly atUni
     return this.items.get(taskId)
   }
 
-  /** The oldest first. */
+  /** Returns all records, oldest first. */
   all(): readonly Item[] {
     return [...this.items.values()]
   }

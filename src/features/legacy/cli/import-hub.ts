@@ -14,7 +14,7 @@ const NAMES: Readonly<Record<HubItem['kind'], string>> = {
 
 /** The number of items per request. Each item needs a Raft commit, and the request must finish well within `controlSilenceMsMax`. */
 const BATCH_ITEMS_MAX = 50
-/** Half of the largest request, because the next item may be as large as all before it. */
+/** The size limit of a batch: half the request limit, because one item may be as large as the rest of the batch. */
 const BATCH_BYTES_MAX = LIMITS.controlRequestBytesMax / 2
 
 interface Row {

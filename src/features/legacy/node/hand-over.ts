@@ -21,17 +21,14 @@ import { parseMessagePayload } from './legacy-messages.ts'
 
 const POLL_MS = 250
 
-/**
- * Types of the messages that carry a result. The last two may carry a signature, which was verified when they were
- * delivered.
- */
+/** The message types that carry a result. `job_result` and `job_fail` may be signed; signatures are verified on delivery. */
 const RESULT_TYPES: ReadonlySet<string> = new Set([RESULT_TYPE, 'job_result', 'job_fail'])
-/** Legacy workers may take the most urgent message first. */
+/** The highest message priority. Used for cancels, because legacy workers may read their inbox in priority order. */
 const URGENT = 255
 
 export interface LegacyExecutionParts {
   readonly mesh: LegacyMesh
-  /** The messages in an inbox, as this node knows them. */
+  /** Lists an agent's inbox from this node's local replica. */
   readonly inbox: (agent: string) => readonly StoredMessage[]
   /** Whether the legacy worker still sends heartbeats and may work. */
   readonly isThere: (nodeId: string) => boolean
@@ -78,7 +75,7 @@ export class LegacyExecution implements Execution {
     this.isUnwanted = true
   }
 
-  /** The result is sent to an inbox that belongs to this task alone. */
+  /** The sender address for messages to the legacy worker. It is the task id, so each task gets its result in its own inbox. */
   private get sender(): string {
     return this.spec.env['POPULI_TASK_ID'] ?? ''
   }
@@ -109,9 +106,7 @@ export class LegacyExecution implements Execution {
     return { idempotency_key: this.executionId, task_id: Number(this.sender) }
   }
 
-  /**
-   * The task's environment stays here, because messages are copied to every node, and any worker's token can read them.
-   */
+  /** Builds the task message. It omits the environment, because messages are replicated to every node and any worker's token can read them. */
   private envelope(): object {
     const { argv, cwd, env } = this.spec
     const work = { task_description: argv.join(' '), assigned_agent_id: Number(this.worker.agent) }
@@ -158,5 +153,5 @@ export class LegacyExecution implements Execution {
 
 const NOT_TERMINATED = { exitCode: undefined, signal: undefined, quiet: false } as const
 
-/** Ends as if the guardian had died: the task is not over, and runs elsewhere when its lease has ended. */
+/** Reports the execution as lost, as if its guardian had died. The task is retried elsewhere once its lease expires. */
 const lost = (error: ErrorShape): ExecutionEnd => ({ ...NOT_TERMINATED, cause: 'guardian-lost', error })

@@ -1,6 +1,6 @@
 /**
- * Reads a hub's folder of JSON stores, and lists what can be imported, what cannot, and why. The hub ignored its own write errors, so an
- * unreadable file is reported, and its content is not guessed.
+ * Reads the JSON files of a legacy hub, and lists what can be imported, what cannot, and why. The hub ignored write errors, so files may
+ * be corrupt; those are reported, not repaired.
  */
 
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { buildUsedTokenEntry } from '../../../http/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
 import { type HubItem, hubItemSchema } from '../spec.ts'
 
-/** The hub itself treated a larger file as empty. */
+/** The size limit of a hub file. The legacy hub itself treated larger files as empty. */
 const FILE_BYTES_MAX = 67_108_864
 
 const FILES = {
@@ -141,7 +141,7 @@ const messageItem = (row: z.output<typeof storedMessage>): HubItem =>
     senderNodeId: row.sender_node_id,
   })
 
-/** `undefined`: there is no such file. @throws CodedError `input.invalid`, `input.not_text` */
+/** Reads and validates one hub file. Returns `undefined` if it does not exist. @throws CodedError `input.invalid`, `input.not_text` */
 async function read<Schema extends z.ZodType>(
   folder: string,
   name: string,

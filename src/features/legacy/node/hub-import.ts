@@ -96,7 +96,7 @@ export class HubImport {
     await this.authority.execute({ type: 'mail.deliver', ...encodeMailMessage(message), origin, rowsMax })
   }
 
-  /** The holder cannot renew the lease under its old id, but no other node gets the key before the original expiry. */
+  /** Imports a lease under a new id. The holder cannot renew it with the old id, but the key stays reserved until the original expiry. */
   private async takeLease({ scopeKey, holder, expiresUnixMs, record }: Item<'lease'>): Promise<void> {
     const leftMs = expiresUnixMs - this.init.clock.wall()
     if (leftMs <= 0) return

@@ -72,7 +72,7 @@ export function create(host: Host): FeatureParts<typeof LEGACY_CALLS, LegacyServ
 const OPEN_TO_ALL =
   'every account of this machine can quarantine machines and revoke leases over HTTP; to allow only your own, set `facade.otherAccounts = false` in populi.toml and restart the node'
 
-/** A task for a legacy worker is submitted to this node, whose executor hands it over. */
+/** If `target` is a legacy worker, retargets the request at this node, whose executor passes the task on to that worker. */
 function toLegacyWorker(
   { config, node, identity }: Host,
   request: RunRequest,
@@ -111,7 +111,7 @@ const routeName = ({ method, path }: { readonly method: string; readonly path: s
 const CLIENT_ROUTES = new Set(Object.values(LEGACY_ROUTES).map(routeName))
 const JOIN_ROUTES = new Set([LEGACY_ROUTES.join, LEGACY_ROUTES.heartbeat].map(routeName))
 
-/** This error has HTTP status 503, which makes legacy clients retry. */
+/** Returns an error if the route is switched off. Its HTTP status is 503, which makes legacy clients retry. */
 function switchedOff(switches: Host['switches'], route: RouteName): CodedError | undefined {
   if (!CLIENT_ROUTES.has(route)) return undefined
   const name = JOIN_ROUTES.has(route) ? 'join' : 'clients'
@@ -169,7 +169,7 @@ function createLegacyWork(host: Host, command: string): LegacyWork {
   })
 }
 
-/** For tasks that this node hands over to legacy workers. */
+/** Builds the dependencies that `LegacyExecution` needs to run a task on a legacy worker. */
 function handOverParts(host: Host): LegacyExecutionParts {
   const { node, clock, scheduler } = host
   return {
@@ -209,5 +209,5 @@ export function readLocalInbox({ node }: Host, agent: string): StoredMessage[] {
   })
 }
 
-// Simulations run legacy clients without the rest of this feature.
+// Exported for simulations, which run legacy clients without the rest of this feature.
 export { createLegacyMesh }

@@ -60,7 +60,7 @@ export class LegacyAuthority {
     this.init = init
   }
 
-  /** The timestamps of leases, claims and nodes use the leader's clock. */
+  /** The current time on the Raft leader's clock, which the timestamps of leases, claims and nodes use. */
   get now(): UnixMs {
     return this.init.node.authorityNow
   }
@@ -69,19 +69,19 @@ export class LegacyAuthority {
     return this.init.node.authority.machine
   }
 
-  /** @throws CodedError the refusal; `authority.*` and `net.*` when the authority cannot answer now. */
+  /** Sends a command to the Raft leader. @throws CodedError if it is rejected, or `authority.*` and `net.*` if the leader is unavailable. */
   async execute(command: ClientCommand): Promise<Accepted> {
     try {
       return (await this.init.node.client.execute(command, TIMEOUT_MS)).answer
     } catch (thrown) {
-      // The command may have been executed before the session expired, so this must not be reported as a refusal.
+      // Report an expired session as a temporary error, not as a rejection: the command may already have been executed.
       if (toCodedError(thrown).code === 'authority.session_expired')
         throw new CodedError('authority.overloaded')
       throw thrown
     }
   }
 
-  /** Like `execute`, but returns `undefined` for an expected refusal, which `isAnswer` selects. */
+  /** Like `execute`, but returns `undefined` instead of throwing for the error codes that `isAnswer` accepts. */
   async attempt(
     command: ClientCommand,
     isAnswer: (code: ErrorCode) => boolean,

@@ -9,7 +9,7 @@ import type { Executor } from '../../../node/index.ts'
 import type { Fallback } from '../../../task/index.ts'
 import { LegacyExecution, type LegacyExecutionParts, type LegacyWorker } from './hand-over.ts'
 
-/** The target is passed in the task's environment, because that is the only part of a task that only the executor reads. */
+/** The environment variable that names a task's legacy worker. The environment is used because only the executor reads it. */
 const VARIABLE = 'POPULI_OLD_WORKER'
 /** Used instead of `VARIABLE` for a task that may not run here when its legacy worker is lost. */
 const ONLY_VARIABLE = 'POPULI_ONLY_OLD_WORKER'
@@ -17,7 +17,7 @@ const ONLY_VARIABLE = 'POPULI_ONLY_OLD_WORKER'
 const AGENT_LABEL = /^agent=([0-9]+)$/
 /** Allows three missed heartbeats, which legacy nodes send every 30 seconds. */
 const SILENCE_MS_MAX = 100_000
-/** Number of handed-over tasks that are remembered. An older one would be handed over again. */
+/** How many task ids to remember as already sent to a legacy worker. A retry of a forgotten one is sent there again instead of running locally. */
 const REMEMBERED_MAX = 1000
 
 /** The environment variables that route a task to a legacy worker. */
@@ -59,7 +59,7 @@ export class LegacyExecutor implements Executor {
   run(spec: ExecutionSpec, onOutput: OutputReader): Execution {
     const { [VARIABLE]: first, [ONLY_VARIABLE]: only, ...env } = spec.env
     const task = env['POPULI_TASK_ID'] ?? ''
-    // A legacy worker would run the command of a guest without a sandbox.
+    // Never send a guest's command to a legacy worker, which would run it without a sandbox.
     const target = spec.container?.isConfined === true ? undefined : (only ?? first)
     const [agent = '', ...name] = target?.split('@') ?? []
     if (target === undefined || (only === undefined && this.handedOver.has(task)))

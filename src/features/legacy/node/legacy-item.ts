@@ -1,4 +1,4 @@
-/** Processes one envelope from a legacy orchestrator: leases its inbox row, runs the task, and delivers the result to the sender. */
+/** Processes one task message (envelope) from a legacy orchestrator: leases the message, runs the task, and sends the result back. */
 
 import { createHash } from 'node:crypto'
 import { CodedError, LIMITS, taskId, toCodedError } from '../../../base/index.ts'
@@ -18,7 +18,7 @@ const PAUSE_MS = 500
 const RENEWALS_PER_TTL = 3
 /** The work is cancelled after this fraction of the TTL without a renewal, which leaves time to stop before the lease expires. */
 const GIVE_UP_TTL_RATIO = 2 / 3
-/** The same width as every other task id. */
+/** The bit width of the derived task id, the same as for all other task ids. */
 const TASK_ID_BITS = 49
 
 /** A lease that is held while the task runs, and its holder. */
@@ -60,15 +60,13 @@ export class EnvelopeRun {
     this.stopping = stopping
   }
 
-  /** The sender no longer wants the result, or may run the task itself from now on. */
+  /** Cancels the task, because the orchestrator no longer wants the result or may now run the task itself. */
   cancel(): void {
     this.isUnwanted = true
     this.submission?.cancel()
   }
 
-  /**
-   * Resolves when the item is done, or when another node has it. @throws CodedError when it must be tried again later.
-   */
+  /** Resolves when the envelope is processed, or another node holds its lease. @throws CodedError if it must be retried later. */
   async run(): Promise<void> {
     const { mesh, nodeId } = this.init
     const own = await this.lease(`mail:${this.row.id}`)
@@ -79,7 +77,7 @@ export class EnvelopeRun {
       const theirs = await this.leaseOfTask()
       if (theirs === undefined) return
       await this.execute([own, theirs])
-      // If the sender acquired the lease, the sender releases it after reading the result.
+      // Release the task's lease only if this node acquired it. The orchestrator releases its own after reading the result.
       if (theirs.holderNodeId === nodeId) await mesh.release(String(theirs.leaseId), nodeId)
     } finally {
       await mesh.release(String(own.leaseId), nodeId).catch(() => undefined)
@@ -110,7 +108,7 @@ export class EnvelopeRun {
     const { exec_lease_id: id, task_id } = this.envelope
     if (id == null || id.trim() === '') return this.lease(`task:${task_id}`)
     const held = (await this.init.mesh.leases()).find(({ leaseId }) => String(leaseId) === id.trim())
-    // The sender has lost the lease and runs the task itself.
+    // The orchestrator's lease is gone, so it runs the task itself. Remove the envelope from the inbox.
     if (held === undefined) await this.acknowledge()
     return held
   }
@@ -149,7 +147,7 @@ export class EnvelopeRun {
     return { ...about, success: false, result: printed.stdout, error: `${why}\n${printed.stderr}`.trim() }
   }
 
-  /** The task id is derived from the idempotency key, and the lease name from the id, so every submission on any node is the same task. */
+  /** Submits the task under an id derived from the idempotency key, so that a repeat on any node maps to the same task and lease. */
   private submit(): Submission {
     const { submitter, command, nodeId } = this.init
     const digest = createHash('sha256').update(`${this.row.sender}\u001f${this.key}`).digest()
@@ -250,8 +248,8 @@ export class EnvelopeRun {
 const isTransient = (thrown: unknown): boolean => toCodedError(thrown).httpStatus >= 500
 
 /**
- * The kernel limits a variable to 128 KiB, which is more than a task may have. `printf` is built into the shell, so the
- * envelope appears in no process's arguments, and it is removed from the environment of the command.
+ * Builds a command that gets the envelope on stdin. The envelope travels in a variable (the kernel's 128 KiB limit exceeds the task size
+ * limit), which is unset for the command. `printf` is a shell builtin, so no process has it as an argument.
  */
 function shellCommand(command: string, envelope: string) {
   const script = `printf %s "$POPULI_ENVELOPE" | { unset POPULI_ENVELOPE\n${command}\n}`

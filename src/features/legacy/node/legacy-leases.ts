@@ -66,7 +66,7 @@ export class LegacyLeases {
       await authority.pause(POLL_MS)
     const { now, machine } = authority
     return machine.leases().map(({ leaseId, scopeKey, holder, client, ttlMs }) => {
-      // Reports a full TTL if no future expiry is known: nodes keep renewing their leases, and a new leader extends clients' leases by a TTL.
+      // If no future expiry is known, report one TTL from now: nodes keep renewing their leases, and a new leader extends clients' leases.
       const isTold = client !== undefined && client.untilUnixMs > now
       const expiresUnixMs = isTold ? client.untilUnixMs : unixMs(now + ttlMs)
       return { leaseId, scopeKey, holderNodeId: client?.nodeId ?? nameOf(holder) ?? holder, expiresUnixMs }

@@ -43,7 +43,7 @@ export class LegacyMailbox {
 
   async claim(receiver: string, claimer: string): Promise<StoredMessage | undefined> {
     const { authority, init } = this
-    // Most requests find nothing to claim, and then no log entry is written.
+    // Check the local replica first: most requests find nothing to claim, and so need no Raft log entry.
     if (this.next(receiver, claimer) === undefined) {
       await authority.confirmed()
       if (authority.machine.peerOf(claimer) === undefined)

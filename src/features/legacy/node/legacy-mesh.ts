@@ -9,7 +9,7 @@ interface LegacyMeshInit extends LegacyAuthorityInit {
   readonly nameOf: (peer: PeerId) => string | undefined
 }
 
-/** The mesh as the façade offers it to legacy clients, which is the same at every node. */
+/** Implements the mesh operations that the HTTP façade offers to legacy clients. Every node gives the same answers. */
 export function createLegacyMesh(init: LegacyMeshInit): LegacyMesh {
   const authority = new LegacyAuthority(init)
   const registry = new LegacyRegistry(authority, init)

@@ -1,7 +1,7 @@
 /** Parses names and ids from legacy clients. A malformed or oversized value goes through the same checks as an unknown one, and gets the same answer. */
 import { CodedError, type LeaseId, LIMITS, leaseIdFromText } from '../../../base/index.ts'
 
-/** No lease and no message has this id. */
+/** An id that no lease or message has. Malformed ids map to it, so that they are treated as unknown. */
 const UNUSED_ID = Number.MAX_SAFE_INTEGER
 
 /** @throws CodedError `claimer.unknown` */
@@ -19,7 +19,7 @@ export function parseLegacyLeaseId(text: string): LeaseId {
   }
 }
 
-/** The legacy API has 64-bit ids, but no stored message has an id beyond JavaScript's safe integers. */
+/** Maps an oversized receiver or id to a nonexistent message. The legacy API has 64-bit ids, but stored ids are always safe integers. */
 export function parseMessageAddress(
   receiver: string,
   id: number,

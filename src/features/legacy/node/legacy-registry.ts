@@ -16,9 +16,9 @@ import type { NewOrder } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
 import { checkBytes, checkSize } from './legacy-messages.ts'
 
-/** A slot that one joining client frees may be taken by another. This many attempts are enough for a few dozen concurrent joins. */
+/** How often a join evicts a node and retries, since another client may take the freed slot. Enough for a few dozen concurrent joins. */
 const JOIN_TRIES_MAX = 8
-/** How long an admin's request waits for unresponsive peers. All other peers have received the order by then. */
+/** How long to wait for peers to confirm an admin order. Every responsive peer has received it by then. */
 const TELL_MS = 1000
 
 type RegisterCommand = Extract<ClientCommand, { readonly type: 'legacy.join' | 'legacy.beat' }>
@@ -92,9 +92,9 @@ export class LegacyRegistry {
   }
 
   /**
-   * Clients without a fixed name join under a new one at each start, and would fill the table for an hour. So a full table evicts the
-   * node that has been silent longest, with a separate command that all versions apply identically. Returns `undefined` if other clients
-   * took the freed slot, or no node can be evicted.
+   * Registers a node, evicting the longest-silent one if the table is full. Clients that pick a new name at each start would otherwise
+   * fill it for an hour. Eviction is a separate command, so that all versions apply it identically. Returns `undefined` if no slot could
+   * be obtained.
    */
   private async registerWithEviction(command: RegisterCommand): Promise<{ readonly id: number } | undefined> {
     for (let tries = 0; tries < JOIN_TRIES_MAX; tries += 1) {
@@ -108,7 +108,7 @@ export class LegacyRegistry {
     return undefined
   }
 
-  /** Skips nodes with a lease or an active admin order, because removing the node would end the lease or order. */
+  /** Picks the node to evict: the one silent longest. Nodes with a lease or an active admin order are skipped, since eviction would end those. */
   private longestSilent(): LegacyNode | undefined {
     const { machine } = this.authority
     const holders = new Set(machine.leases().map(({ client }) => client?.nodeId))
@@ -123,7 +123,7 @@ export class LegacyRegistry {
       })
   }
 
-  /** Orders about a machine with the same name also count for the legacy node. */
+  /** Builds a legacy node's record. Admin orders for a mesh machine of the same name apply to it too. */
   private recordOf(node: LegacyNode): LegacyNodeRecord {
     const { machine } = this.authority
     const { authority, orders, wallClocks } = this.init.node
@@ -133,7 +133,7 @@ export class LegacyRegistry {
     return legacyRecord({ ...node, seenUnixMs }, subject, orders.says, this.init.clock.wall())
   }
 
-  /** Needs no leader when this node knows the subject. */
+  /** Issues an admin order for a node. No Raft leader is needed if the local replica already knows that node. */
   private async order(nodeId: string, orderOf: (subject: PeerId) => NewOrder): Promise<void> {
     const { machine } = this.authority
     if (machine.peerOf(nodeId) === undefined) await this.authority.refreshed()
@@ -150,7 +150,10 @@ interface Moment {
   readonly wall: UnixMs
 }
 
-/** Returns `undefined` for a machine that this node has never seen. The admin state that the machine reports may be wrong, so it is replaced by the actual orders. */
+/**
+ * Converts a mesh node to a legacy record, or `undefined` if it was never seen or has left. Its self-reported admin state may be wrong,
+ * so the actual orders replace it.
+ */
 function machineRecord(
   { peer, nodeId, record, lastSeen, status }: MemberView,
   says: Says,
@@ -170,7 +173,7 @@ function legacyRecord(
   wall: UnixMs,
 ): LegacyNodeRecord {
   const { maintenance, maintenance_until_unix_ms: until, ...own } = record
-  // The end time matters only if `maintenance` is true. Otherwise it is returned as the node sent it.
+  // Drop the maintenance fields once an active maintenance has expired. Otherwise return them as the node sent them.
   const isOver = maintenance === true && typeof until === 'number' && until <= wall
   const kept = isOver ? {} : { maintenance, maintenance_until_unix_ms: until }
   return { ...own, ...kept, id: nodeId, last_seen_unix_ms: seenUnixMs, ...orderFields(subject, says, wall) }

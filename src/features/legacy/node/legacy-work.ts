@@ -14,7 +14,7 @@ import { parseMessagePayload } from './legacy-messages.ts'
 
 /** Legacy workers poll every five seconds. A poll here costs no message, because the inbox is in the local replica. */
 const POLL_MS = 500
-/** Each acknowledgement is a write to the replicated log. Those beyond this number wait for a later poll. */
+/** The limit on acknowledgements in flight, each of which is a Raft write. Further ones wait for a later poll. */
 const PENDING_ACKS_MAX = 256
 
 interface LegacyWorkInit extends EnvelopeRunInit {
@@ -27,7 +27,7 @@ interface LegacyWorkInit extends EnvelopeRunInit {
 
 export class LegacyWork {
   private readonly init: LegacyWorkInit
-  /** By the id of the row. */
+  /** The envelopes being processed, keyed by message id. */
   private readonly items = new Map<number, EnvelopeRun>()
   private readonly pendingAcks = new Set<number>()
   private readonly stopping = new AbortController()
@@ -66,7 +66,7 @@ export class LegacyWork {
     for (const row of rows.filter(({ type }) => type === CANCEL_TYPE)) {
       const key = keyOf(row)
       if (key !== undefined) keys.add(key)
-      // The cancel message must stay as long as its envelope, so that the node that runs the task can read it.
+      // Acknowledge a cancel only after its envelope is gone, so that the node that runs the task can still read it.
       if (!openKeys.has(key)) this.acknowledge(row)
     }
     for (const item of this.items.values()) if (keys.has(item.key)) item.cancel()
@@ -96,7 +96,7 @@ export class LegacyWork {
       .finally(() => this.pendingAcks.delete(id))
   }
 
-  /** The row is still there, so the next poll retries it. */
+  /** Only logs the failure: the message stays in the inbox, so the next poll retries it. */
   private failed({ id }: Pick<StoredMessage, 'id'>, thrown: unknown): void {
     const error = toCodedError(thrown)
     if (error.code !== 'node.stopping')

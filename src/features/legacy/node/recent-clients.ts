@@ -3,7 +3,7 @@ import { type Clock, LIMITS } from '../../../base/index.ts'
 /** The addresses of the legacy clients that have recently used this node, for `populi depends`. */
 export class RecentClients {
   private readonly clock: Pick<Clock, 'now'>
-  /** The address that was silent longest comes first. */
+  /** The time of each client address's last request, least recent first. */
   private readonly heardAt = new Map<string, number>()
 
   constructor(clock: Pick<Clock, 'now'>) {

@@ -1,4 +1,4 @@
-/** One call of a tool: who makes it, and how it reaches the node. */
+/** The context of one MCP tool call: the calling agent, its permissions, and its connection to the node. */
 
 import { CodedError, toCodedError } from '../../../base/index.ts'
 import { Cli, type CliIo } from '../../../cli/index.ts'
@@ -15,7 +15,7 @@ export interface AgentCall {
   readonly rights: AgentRights
   /** Aborts when the client cancels the call or disconnects. */
   readonly signal: AbortSignal
-  /** From `performance.now()`. */
+  /** When the tool call started, as a `performance.now()` value. */
   readonly begunMs: number
   /** Runs `work` after all work that earlier tool calls have queued with this method. */
   inTurn<Result>(work: () => Promise<Result>): Promise<Result>
@@ -32,7 +32,7 @@ export function createCapturingCli(cli: Cli, cwd: string, deps = cli.deps, notic
   return Object.assign(new Cli(io, deps, cli.features), { dataDir: cli.dataDir, profile: cli.profile })
 }
 
-/** Detects an old node with a call added in version 0.3, because `status` takes seconds while the mesh has no leader. @throws CodedError */
+/** Rejects a node older than 0.3. Probes with a call added in 0.3, because `status` takes seconds without a leader. @throws CodedError */
 export async function refuseOldNode(cli: Cli): Promise<void> {
   try {
     await cli.clientOf(ANYWHERE_CALLS).searchTasks({ limit: 1 })
@@ -42,7 +42,7 @@ export async function refuseOldNode(cli: Cli): Promise<void> {
   }
 }
 
-/** @returns `undefined` when `signal` aborts before `work` has settled. The work goes on. */
+/** Awaits `work`. @returns `undefined` if `signal` aborts first; `work` itself is not cancelled. */
 export function unlessAborted<Result>(
   work: Promise<Result>,
   signal: AbortSignal,

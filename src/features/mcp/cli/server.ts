@@ -93,7 +93,7 @@ class ToolCalls {
   private readonly cli: Cli
   private readonly mesh: MeshOptions
   private readonly rights: AgentRights
-  /** A call stays in this set until the node has answered, even after the call has timed out. */
+  /** The tool calls in flight. Each stays until the node has answered, even if the call has timed out. */
   private readonly running = new Set<Promise<unknown>>()
   private turn: Promise<unknown> = Promise.resolve()
 
@@ -140,7 +140,7 @@ class ToolCalls {
   }
 }
 
-/** Adds the option that selects the mesh, without which the command in a hint would act on a different mesh. */
+/** Formats an error for the agent. If the hint has a command, adds the option that selects this mesh, so that it acts on the right one. */
 function sentenceFor(error: CodedError, cli: Cli): string {
   const { dataDir, meshWords } = cli
   const [message, hint] = [formatForAgent(cli, error.message), formatForAgent(cli, error.hint)]

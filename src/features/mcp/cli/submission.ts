@@ -49,7 +49,7 @@ export const buildToolArguments = (table: readonly TaskOption[]): z.ZodRawShape 
     }),
   )
 
-/** @returns the task, and what the agent should know about it. @throws CodedError */
+/** Submits a task for an agent. @returns its id, and notices and warnings for the agent. @throws CodedError */
 export async function submitAgentTask(
   call: AgentCall,
   work: Work,
@@ -123,7 +123,7 @@ async function optionsOf(cli: Cli, { command: _, files, folder, ...named }: Work
   return { ...rest, files: false, delete: false, followEdits: false, sharedFolder: false }
 }
 
-/** The secrets of the project file are left out instead of refused, because most of its commands need none. */
+/** Builds the task's environment. The project file's secrets are omitted with a note instead of an error, since most commands need none. */
 function variablesOf(
   { env = {}, projectVariables = {} }: TaskFlags,
   notes: string[],
@@ -140,7 +140,7 @@ function variablesOf(
   return Object.fromEntries(all.flatMap(([name, value]) => (value === null ? [] : [[name, value]])))
 }
 
-/** The default task name, which would otherwise always be `sh`. Other machines see it, so it never includes a variable or an argument. */
+/** Extracts the program name as the default task name, instead of `sh`. Other machines see it, so variables and arguments are left out. */
 function programOf(command: string): string | undefined {
   const [, program] = /^([\w./-]+)([\s;&|]|$)/.exec(command) ?? []
   return basename(program ?? '').slice(0, LIMITS.taskNameCharsMax) || undefined
@@ -192,9 +192,9 @@ function restrictUpload(
   return { ...folder, ...asked, keep: [...new Set([...keep, ...secret])] }
 }
 
-/** @returns the path without symbolic links. @throws CodedError `agent.no_folder`, `agent.outside_folder` */
+/** Checks that a path is inside the agent's folder. @returns its real path. @throws CodedError `agent.no_folder`, `agent.outside_folder` */
 export function resolveAllowedPath({ cli, rights: { root } }: AgentCall, path: string): string {
-  // Many clients start their servers in the home folder, where `.ssh` would count as inside.
+  // Refuse a root that contains the home folder. Many MCP clients start their servers there, which would expose `.ssh`.
   if (isInside(root, resolveHomeFolder(cli.io))) throw new CodedError('agent.no_folder', { root })
   const real = realPath(path)
   if (!isInside(root, real)) throw new CodedError('agent.outside_folder', { root, path: real })

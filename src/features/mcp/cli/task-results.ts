@@ -64,7 +64,7 @@ export async function buildTaskReport(
   }
 }
 
-/** The node knows only the names of the largest files. For the rest, a `find` command selects by download time. */
+/** Lists a task's downloaded files. The node records only the largest, so a `find` command is suggested for the rest. */
 function downloadedBy({ folder, createdUnixMs }: TaskView): readonly string[] | undefined {
   if (folder?.home?.state !== 'home' || folder.home.files === 0) return undefined
   const { names, files } = folder.home
@@ -103,7 +103,7 @@ export async function reportWithOutput(call: AgentCall, id: TaskId): Promise<obj
   return { ...(await buildTaskReport(call, task)), hint, output }
 }
 
-/** Thrown to end the stream of output. */
+/** Thrown from the log callback to stop reading once the page is complete. */
 const PAGE_ENDS = Symbol('the page ends')
 
 /** Reads one page of output. A page stops at a gap, so its text is contiguous. @param asked a byte offset; a negative one counts from the end. */
@@ -133,7 +133,7 @@ export async function readOutputPage(
     if (thrown !== PAGE_ENDS) throw thrown
     more = true
   }
-  // An incomplete character just before a gap will never be completed.
+  // Treat a page that ends at a gap as final: a partial UTF-8 character there will never be completed.
   const isLast = more ? length < bytes.length : endedUnixMs !== undefined
   const page = decodeOutputPage(bytes.subarray(0, length), from + missing, isLast)
   return { ...page, more, missingBytes: missing === 0 ? undefined : missing }

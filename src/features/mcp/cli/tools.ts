@@ -1,4 +1,4 @@
-/** The tools of an agent. Their descriptions are constants, so nothing that a task or a machine says becomes an instruction. */
+/** The MCP tools. Their descriptions are constants, so that text from tasks or machines cannot inject instructions. */
 
 import type { z } from 'zod'
 import { CodedError, LIMITS, MiB, type TaskId, toCodedError } from '../../../base/index.ts'
@@ -37,7 +37,7 @@ const tool = <Shape extends z.ZodRawShape>(
   run: (call, given) => declared.run(call, parseToolArguments(declared.input, given)),
 })
 
-/** Some clients give up after 30 seconds. */
+/** The default wait for a task's end. It stays below the 30-second timeout of some MCP clients. */
 const WAIT_SECONDS = 25
 const TASKS_LISTED = 20
 
@@ -203,7 +203,7 @@ async function machines({ cli, rights }: AgentCall): Promise<object> {
 const detailOf = async ({ cli }: AgentCall, typed: string, ends = false): Promise<TaskDetailView> =>
   cli.client.task(await cli.task(typed, ends))
 
-/** @throws CodedError `agent.not_allowed` */
+/** Looks up a task and checks that an agent submitted it. @throws CodedError `agent.not_allowed` */
 async function ownTask(call: AgentCall, typed: string, verb: string): Promise<TaskDetailView> {
   const found = await detailOf(call, typed, verb === 'cancel')
   if (isAgentTask(found.demand)) return found

@@ -35,7 +35,7 @@ export const texts = z.preprocess((given) => {
   return Object.entries(value).map(([name, one]) => (one === null ? name : `${name}=${one}`))
 }, z.array(text))
 
-/** Also takes a program and its arguments as a list. */
+/** A shell command line. Also accepts a list of a program and its arguments, which is then quoted. */
 export const shellLine = z.preprocess((given) => {
   const words = z.array(text).safeParse(unpacked(given)).data
   if (words === undefined) return given

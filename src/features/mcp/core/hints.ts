@@ -33,11 +33,11 @@ interface Ended {
   /** The tail of the output. */
   readonly output: string
   readonly hasFolder: boolean
-  /** The project on the machine of the agent. */
+  /** The path of the project folder on the agent's machine. */
   readonly root: string
 }
 
-/** Hints for models that assume bash, their project folder or their environment. The output is checked too, because a command can fail midway and exit with 0. */
+/** Hints for common agent mistakes: assuming bash, local paths or the local environment. Also checks the output, since a failed command may exit 0. */
 export function shellHints({ command, exitCode = 0, output, hasFolder, root }: Ended): string[] {
   const needsBash =
     /^sh: .*(\b(source|pushd|shopt)|\[\[): not found|^sh: .*(Syntax error: .* unexpected|Bad substitution|Illegal option)/m

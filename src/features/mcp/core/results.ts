@@ -36,7 +36,7 @@ interface Page {
   /** The byte offsets at which this page and the next one start. */
   readonly from: number
   readonly next: number
-  /** Each run of bytes that are not text has become one U+FFFD. */
+  /** Set if the output had non-text bytes. Each run of them was replaced with one U+FFFD. */
   readonly binary?: true
 }
 

@@ -5,12 +5,12 @@ export interface AgentRights {
   /** The folder from which the agent may upload, with symlinks resolved. */
   readonly root: string
   readonly readOnly: boolean
-  /** The machines that may run its commands; `undefined`: all. */
+  /** The machines on which the agent may run commands. `undefined` allows all. */
   readonly on: readonly string[] | undefined
   readonly maxGpus: number | undefined
 }
 
-/** Marks the tasks of agents. The session name is used for this because the node stores it with the task. */
+/** The session name prefix that marks a task as an agent's. The session is used because the node stores it with the task. */
 const SESSION_PREFIX = 'agent:'
 
 export const buildAgentSessionName = (agent: string): string => `${SESSION_PREFIX}${agent}`
@@ -20,7 +20,7 @@ export const isAgentTask = ({ session = '' }: Demand): boolean => session.starts
 export const countRequestedGpus = ({ resources = {} }: Demand = {}): number =>
   resourcesSchema.parse(resources).gpus ?? 0
 
-/** Both paths are absolute and without symbolic links. */
+/** Whether `path` is `folder` or lies inside it. Both must be absolute, with symbolic links resolved. */
 export const isInside = (folder: string, path: string): boolean =>
   folder === '/' || `${path}/`.startsWith(`${folder}/`)
 

@@ -1,6 +1,6 @@
 /**
- * The last poll of the driver, under the names and labels of NVIDIA's exporter (`dcgm-exporter`), so that existing
- * dashboards for Grafana show it. The units are those of the exporter, such as MiB and millijoules.
+ * Exports the latest GPU readings with the metric names, labels and units (MiB, millijoules) of NVIDIA's `dcgm-exporter`, so that
+ * existing Grafana dashboards work.
  */
 
 import { MiB } from '../../../base/index.ts'
@@ -12,11 +12,10 @@ type Memory = Extract<Device['memory'], { value: unknown }>['value']
 type BytesOf = (memory: Memory) => number | undefined
 
 interface Machine {
-  /** The name of this machine on its network. */
   readonly hostname: string
   /** Old versions of the exporter, and most dashboards, call the label `Hostname`. */
   readonly hostLabel: 'Hostname' | 'hostname'
-  /** The last critical error of a device since the start of the node; 0: none. */
+  /** Returns a GPU's last critical error code (Xid) since the node started, or 0 if there was none. */
   readonly lastXidOf: (uuid: string) => number
 }
 
@@ -129,7 +128,7 @@ function memorySamples({ mig, memory }: Device, labels: Labels, bytesOf: BytesOf
   })
 }
 
-/** Returns `undefined` for a device that uses system memory, which is left to node_exporter. */
+/** A GPU memory value in MiB. Returns `undefined` for a GPU that shares system memory, which node_exporter already reports. */
 function mib(memory: Device['memory'], bytesOf: BytesOf): number | undefined {
   const value = known(memory)
   const bytes = value === undefined || value.isSystems === true ? undefined : bytesOf(value)

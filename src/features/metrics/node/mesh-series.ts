@@ -16,7 +16,7 @@ import type { TaskRecord } from '../../../task/index.ts'
 export interface MeshStats {
   readonly members: Readonly<Record<MemberStatus, number>>
   readonly isLeader: boolean
-  /** `undefined` on a machine without the replicated state. */
+  /** The number of live leases in the mesh. `undefined` on a machine without a replica of the Raft state. */
   readonly leases: number | undefined
   readonly counts: EventCounts
   /** Unfinished tasks that were submitted here. */
@@ -36,7 +36,7 @@ const family = (
   ...samples: readonly Sample[]
 ): MetricFamily => ({ name: `populi_${name}`, type, help, samples })
 
-/** One series for each entry. */
+/** Converts a record into one sample per key, with the key as the value of `label`. */
 const each = (label: string, values: Readonly<Record<string, number>>): readonly Sample[] =>
   Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }))
 

@@ -6,7 +6,7 @@ import { MODELS_CALLS } from '../spec.ts'
 import { addCopy } from './copy.ts'
 import { renderModelChoice, renderModels } from './render.ts'
 
-/** The exit code when a switch has no effect. */
+/** The exit code when turning the proxy or sharing on or off did not take effect. */
 const EXIT_WITHOUT_EFFECT = 1
 const KEPT =
   'The choice is kept in populi.toml. The node follows at once, and reads its other settings for models again. Open requests go on, unless what they use is switched off.'

@@ -55,7 +55,7 @@ export function renderModels(view: ModelsView, display: Display): string {
   )
 }
 
-/** The servers of one model, in the order in which they would be asked. */
+/** Renders where a request for one model would go, and lists the model's servers in order of preference. */
 export function renderModelChoice(view: ModelsView, display: Display): string {
   const chosen = view.models.find(({ reasons }) => reasons.length === 0)
   const awaited = view.models.find(({ mayWait }) => mayWait)

@@ -1,4 +1,4 @@
-/** The model proxy: the HTTP server at which the programs of this machine ask for models. */
+/** The model proxy: the HTTP server to which local programs send their model requests. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Transform } from 'node:stream'
@@ -31,7 +31,7 @@ import { Reply } from './reply.ts'
 export interface ModelService {
   /** Lists all models, or only the models that match `model`, which may end in `@machine`. */
   list(model?: string): Promise<readonly ListedModel[]>
-  /** Resolves when `reply` is finished. @param cancel fires when the client leaves. */
+  /** Routes a request to a model server, and resolves when `reply` is finished. @param cancel fires when the client disconnects. */
   answer(question: ParsedModelRequest, reply: Reply, cancel: Cancel): Promise<void>
 }
 

@@ -7,7 +7,7 @@ export type ByteRange = readonly [start: number, end: number]
 
 export interface BodyField {
   readonly span: ByteRange
-  /** The first items, if the value is a list. */
+  /** The byte ranges of the first few items, if the value is an array. */
   readonly items: readonly ByteRange[]
 }
 
@@ -17,7 +17,7 @@ const PARSED_BYTES_MAX = 256 * KiB
 const KEY_BYTES_MAX = 128
 const ITEMS_KEPT = 8
 
-/** @throws CodedError `input.invalid`, which never contains the prompt, or `limit.exceeded`. */
+/** Finds the byte ranges of the named top-level JSON fields. @throws CodedError `input.invalid` (never with the prompt) or `limit.exceeded` */
 export async function findBodyFields(
   body: Buffer,
   names: readonly string[],
@@ -94,12 +94,12 @@ export function parseSmallJson(body: Buffer, [start, end]: ByteRange = [0, body.
 const [QUOTE, BACKSLASH, COMMA, COLON] = [0x22, 0x5c, 0x2c, 0x3a]
 const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d]
 
-/** Called for each bracket, comma and colon of the outer levels. A bracket is on the level that it opens or closes. */
+/** Called for each bracket, comma and colon up to depth `markedLevels`. A bracket has the depth of the value that it opens or closes. */
 type OnMark = (mark: 'open' | 'close' | 'comma' | 'colon', offset: number, depth: number) => void
 
 /**
- * Follows the nesting of JSON without building its values. `JSON.parse` takes a minute and gigabytes for a body that has
- * millions of arrays, and the node would send no heartbeat meanwhile.
+ * Scans the structure of JSON without building values. `JSON.parse` can take a minute and gigabytes for a body with millions of arrays,
+ * which would block the node's heartbeats.
  */
 export class JsonOutline {
   isTooDeep = false
@@ -116,7 +116,7 @@ export class JsonOutline {
     this.markedLevels = markedLevels
   }
 
-  /** Whether the bytes so far are one object or list that is closed. */
+  /** Whether the bytes read so far form exactly one complete object or array. */
   get isComplete(): boolean {
     return this.depth === 0 && this.outerValues === 1 && !this.isInText
   }

@@ -3,7 +3,7 @@
 import type { Writable } from 'node:stream'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 
-/** The routes that nodes without the feature `model_routes` accept. */
+/** The base routes, which even nodes without the protocol feature `model_routes` accept. */
 const FIRST_PATHS = [
   '/v1/chat/completions',
   '/v1/completions',
@@ -60,7 +60,7 @@ const OWN_MEDIA_PATHS = [
   '/v1/audio/voices',
 ] as const
 
-/** The body can be a multipart form, and the answer can be binary. */
+/** All audio and image routes. Their requests may be multipart forms, and their responses binary. */
 const MEDIA_PATHS = [
   ...OWN_MEDIA_PATHS,
   '/v1/audio/transcriptions',
@@ -71,7 +71,7 @@ const MEDIA_PATHS = [
   '/v1/images/variations',
 ] as const
 
-/** No other path reaches a server, so that no machine can download, change or delete the models of another. */
+/** The allowlist of routes forwarded to model servers. It keeps other machines from downloading, changing or deleting models. */
 const ROUTES = [...FIRST_PATHS, ...LATER_PATHS, ...MEDIA_PATHS, '/v1/moderations'] as const
 
 /** Asks a node to stop a server that it has started. Used only between nodes: the proxy does not serve it, and no server receives it. */
@@ -105,7 +105,7 @@ export const mayOmitModel = (path: CallPath): boolean =>
 
 export const isOllamaPath = (path: string): boolean => path.startsWith('/api/')
 
-/** Embeddings need special care: vectors from different models cannot be compared, and a response does not reveal a mix-up. */
+/** Whether the route returns embeddings. These must not mix models: their vectors are incompatible, and the client could not tell. */
 export const isEmbeddingPath = (path: CallPath): boolean => /\/(embed|embeddings?|pooling)$/.test(path)
 
 /** Whether the route needs the model in memory. `/api/show` only reads a file. */
@@ -118,7 +118,7 @@ export const normalizeModelName = (name: string): string =>
     .replace(/^((https?:\/\/)?registry\.ollama\.ai\/(?=.*\/))?(library\/)?/, '')
     .replace(/:latest$/, '')
 
-/** A form whose model name was replaced stays a list of buffers, because copying a long recording would block the event loop. */
+/** A request body. A form whose model name was replaced is a list of buffers, because copying a large upload would block the event loop. */
 export type Body = Buffer | readonly Buffer[]
 
 export const listBodyPieces = (body: Body): readonly Buffer[] => (Buffer.isBuffer(body) ? [body] : body)
@@ -153,7 +153,7 @@ export class Cancel {
     this.endStep?.(this.reason)
   }
 
-  /** Sets the cancel handler for the next step. `end` may still be called after that step. @throws CodedError the reason, if already cancelled. */
+  /** Replaces the cancel handler with `end`, which may still be called after its step has finished. @throws CodedError if already cancelled. */
   during(end: (reason: CodedError) => void): void {
     if (this.reason !== undefined) throw this.reason
     this.endStep = end
@@ -170,7 +170,7 @@ export class Cancel {
 
 const draining = new WeakMap<Writable, Promise<void>>()
 
-/** Resolves when the stream takes data again. All callers share one listener. */
+/** Waits for the stream's `drain` event. Concurrent callers share one listener. */
 export function waitForDrain(stream: Writable): Promise<void> {
   const promise =
     draining.get(stream) ??
@@ -184,7 +184,7 @@ export function waitForDrain(stream: Writable): Promise<void> {
   return promise
 }
 
-/** Limits open requests and their bodies, which stay in memory so that they can be retried on another server. */
+/** Limits the number of open requests and the total size of their bodies, which stay in memory for retries on another server. */
 export class RequestBudget {
   private requests = 0
   private bytes = 0
@@ -223,7 +223,7 @@ export class BodyParts {
     }
   }
 
-  /** Returns the body, and forgets it. */
+  /** Returns the collected body and clears the collector. */
   take(): Buffer {
     const body = this.whole?.subarray(0, this.bytes) ?? Buffer.concat(this.chunks)
     this.clear()

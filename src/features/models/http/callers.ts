@@ -9,7 +9,7 @@ import { formatValueForError } from '../../../base/values/index.ts'
 import { POPULI_VIA_HEADER } from './model-server.ts'
 
 export interface CallerRules {
-  /** `*` stands for any host or port. */
+  /** The allowed CORS origins. `*` matches any host or port. */
   readonly origins: readonly string[]
   readonly token: string | undefined
 }
@@ -28,7 +28,7 @@ export function checkCaller(
   if (via === POPULI_VIA_HEADER) throw new CodedError('models.loop')
   if (origin === undefined ? site !== 'none' : !origins.some((one) => isOrigin(one, origin.toLowerCase())))
     throw new CodedError('models.website', { origin: formatValueForError(origin ?? 'another site') })
-  // Reverse proxies and Tailscale in userspace deliver the requests of other machines to loopback.
+  // Loopback alone does not prove a local caller: reverse proxies and userspace Tailscale also deliver remote requests there.
   if (isOnLoopback && isLocalHost(host) && (token === undefined || !isForwarded(headers))) return
   if (token === undefined) throw new CodedError('models.foreign_host', { host: formatValueForError(host) })
   const given = authorization?.replace(/^bearer +/i, '') ?? String(headers['x-api-key'] ?? '')

@@ -6,7 +6,7 @@ import { formatValueForError } from '../../../base/values/index.ts'
 import type { ByteRange } from './body-fields.ts'
 import type { Body } from './call.ts'
 
-/** Printable ASCII without quotes and backslashes, so that it is safe in a header. RFC 2046 allows 70 characters. */
+/** A valid multipart boundary: printable ASCII without quotes or backslashes, so it is safe in a header. RFC 2046 allows 70 characters. */
 export const FORM_BOUNDARY_PATTERN: RegExp = /^[ !#-[\]-~]{1,200}$/
 
 /** Searching one slice blocks the event loop for a few milliseconds. */

@@ -19,7 +19,7 @@ const LISTEN_PROBLEMS: Readonly<Record<string, string>> = {
 
 interface Opened {
   readonly port: number
-  /** Empty if a wildcard listener on the same port already covers this address. */
+  /** The HTTP servers bound for this address. Empty if a wildcard listener on the same port already covers it. */
   readonly servers: readonly Server[]
 }
 
@@ -67,7 +67,7 @@ export class Listeners {
     this.failures = failures
   }
 
-  /** Also ends open requests. */
+  /** Closes all listeners and aborts the open requests. */
   close(): void {
     for (const address of this.opened.keys()) this.release(address)
     for (const socket of this.connections) socket.destroy()
@@ -110,7 +110,7 @@ export class Listeners {
     server.maxConnections = LIMITS.modelConnectionsMax
     await refusePortShadowing(host, port)
     await once(server.listen(port, host), 'listening')
-    // A connection that cannot be accepted must not end the node.
+    // Ignore accept errors, which would otherwise crash the node.
     return server.on('error', () => undefined)
   }
 

@@ -1,4 +1,4 @@
-/** The routes that the model proxy answers itself, from the models of all machines. */
+/** The model listing routes. The proxy answers them itself, by combining the models of all machines. */
 import { hash } from 'node:crypto'
 import { CodedError } from '../../../base/index.ts'
 import { parseModelFacts, UNKNOWN_DETAILS } from '../core/ollama/index.ts'
@@ -33,7 +33,7 @@ const LISTS: Readonly<Record<string, List>> = {
   }),
 }
 
-/** The function that answers `GET path`. llama-server answers `/models` too. */
+/** Returns the handler for a listing route. `/models` is an alias of `/v1/models`, as in llama-server. */
 export function findListHandler(asked: string): List | undefined {
   const path = asked === '/models' ? '/v1/models' : asked
   return Object.hasOwn(LISTS, path) ? LISTS[path] : undefined
@@ -45,7 +45,7 @@ export const parseModelNameFromPath = (path: string): string | undefined =>
     ? process.getBuiltinModule('node:querystring').unescape(path.slice(ONE_MODEL.length))
     : undefined
 
-/** More names would hide the rest of the error. */
+/** The most model names listed in an error message. More would bury the message itself. */
 const NAMES_SHOWN = 20
 
 export function unknownModelError(model: string, models: readonly ListedModel[]): CodedError {

@@ -20,7 +20,7 @@ import { buildFormContentType } from './form.ts'
 
 const http = process.getBuiltinModule('node:http')
 
-/** Marks the requests of a node, so that a model proxy at ollama's port is not taken for ollama. */
+/** The `Via` header of a node's requests. A model proxy rejects it, so that a proxy on ollama's port is not mistaken for ollama. */
 export const POPULI_VIA_HEADER = '1.1 populi'
 /** The idle timeout of a connection. It is below the five seconds after which servers close idle connections. */
 const UNUSED_MS = 4000
@@ -32,7 +32,7 @@ interface JsonAnswer {
   readonly json: unknown
 }
 
-/** A GET, or with `body` a POST. */
+/** A request to the model server: a POST if it has a `body`, otherwise a GET. */
 interface HttpRequest {
   readonly path: string
   readonly body?: Body | undefined
@@ -40,11 +40,11 @@ interface HttpRequest {
 }
 
 export class ModelServerClient {
-  /** Such as `127.0.0.1:11434`. */
+  /** The server's host and port, such as `127.0.0.1:11434`. */
   readonly address: string
-  /** Sent as a bearer token. */
+  /** The server's API key, sent as a bearer token. */
   key: string | undefined
-  /** Enable only for a server that answers health checks even while it is busy. */
+  /** Whether to probe `/health` when a response stalls. Enable only for servers that answer it while busy. */
   checksHealth = false
   private readonly target: { readonly host: string; readonly port: string | undefined; readonly agent: Agent }
   private checking: Promise<boolean> | undefined
@@ -95,7 +95,7 @@ export class ModelServerClient {
     }
   }
 
-  /** A GET, or with `body` a POST. @throws CodedError `models.server_failed` */
+  /** Sends a GET (or a POST, if `body` is given) and parses the JSON response. @throws CodedError `models.server_failed` */
   async json(path: string, body?: object): Promise<JsonAnswer> {
     const cancel = new Cancel()
     const timer = setTimeout(() => cancel.fire(this.failure('it does not answer')), LIMITS.modelSilenceMsMax)
@@ -153,7 +153,7 @@ export class ModelServerClient {
     const type = boundary === undefined ? 'application/json' : buildFormContentType(boundary)
     return new Promise((resolve, reject) => {
       let request: ClientRequest | undefined
-      // Servers stop their work when the connection closes.
+      // Cancel by closing the connection, which makes the server stop generating.
       cancel.during((reason) => {
         reject(reason)
         request?.destroy()
@@ -161,7 +161,7 @@ export class ModelServerClient {
       if (this.isClosed) throw this.failure('the node has stopped using it')
       const headers = ['host', this.address, 'via', POPULI_VIA_HEADER]
       if (this.key !== undefined) headers.push('authorization', `Bearer ${this.key}`)
-      // Another node on this machine would mistake an idle connection for a running request (`found-server.ts`).
+      // No keep-alive for GETs: another node on this machine would mistake the idle connection for a running request (`found-server.ts`).
       if (body === undefined) headers.push('connection', 'close')
       else headers.push('content-type', type, 'content-length', String(countBodyBytes(body)))
       let isAnswered = false
@@ -209,7 +209,7 @@ function passOn(response: IncomingMessage, sink: AnswerSink, cancel: Cancel): vo
   })
 }
 
-/** Matches the last event or line in each dialect. It cannot match generated text, in which quotes are escaped. */
+/** Matches the final event of a streamed response in any supported API. Generated text cannot match, because its quotes are escaped. */
 const LAST_PART =
   /\ndata: ?\[DONE\]|\nevent: ?(message_stop|error)\b|"(done|stop)": ?true|"finish_reason": ?"|"type": ?"(message_stop|response\.(completed|incomplete|failed))"|\{"error": ?["{]/
 const OVERLAP_CHARS = 64
@@ -220,8 +220,8 @@ interface AnswerEnd {
 }
 
 /**
- * Detects a complete answer when HTTP cannot. A server that sends neither a length nor chunks ends every answer by closing
- * the connection, which cannot be told from a crash. Returns `undefined` for a content type whose end cannot be recognised.
+ * Creates a check for a truncated response. Without `Content-Length` or chunked encoding, a normal end and a server crash both just close
+ * the connection. Returns `undefined` for content types that cannot be checked.
  */
 function answerEndOf(contentType: string): AnswerEnd | undefined {
   if (contentType.startsWith('application/json')) return new JsonOutline()

@@ -17,7 +17,7 @@ interface PullRequest {
 
 export type PullHandler = (request: PullRequest) => Promise<void>
 
-/** `ollama run` tries to pull a model that it did not find, and shows only the pull's error. */
+/** Rejects a pull. An unknown model is reported as such, because `ollama run` pulls missing models and shows only the pull's error. */
 export const refusePull: PullHandler = async ({ question: { model = '' }, find }) => {
   await find(model)
   throw new CodedError('models.pull_where', { model })

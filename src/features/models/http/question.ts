@@ -16,7 +16,7 @@ export interface ParsedModelRequest extends ModelCall {
   readonly wantsEvents: boolean
   /** A hash that is the same for all requests of one conversation. */
   readonly conversation: number | undefined
-  /** The id of an earlier response, which is known only to the server that produced it. */
+  /** The request's `previous_response_id`. Only the server that produced that response can continue it. */
   readonly continues: string | undefined
   /** Whether this is an unload request, as sent by `ollama stop`. */
   readonly unloads: boolean
@@ -80,7 +80,7 @@ export async function parseModelRequest(
 async function readForm(path: CallPath, body: Buffer, boundary: string): Promise<ParsedModelRequest> {
   const modelSpan = await findFormModelRange(body, boundary)
   const [start, end] = modelSpan ?? [0, 0]
-  // A character has at most four bytes, so a name that is cut here is still too long.
+  // Decode only enough bytes to detect an overlong name: a UTF-8 character has at most four.
   const named = body.toString('utf8', start, Math.min(end, start + 4 * LIMITS.modelNameCharsMax + 1))
   return {
     path,
@@ -105,7 +105,7 @@ function checkedName(model: unknown, isOptional: boolean): string | undefined {
   })
 }
 
-/** `input` of `/v1/responses` can be a text in the first turn, and a list that begins with this text in the next. */
+/** Hashes the first user message to identify a conversation. Text and list forms hash alike, since `/v1/responses` clients may switch between them. */
 function conversationOf(body: Buffer, turns: BodyField | undefined): number | undefined {
   if (turns === undefined) return undefined
   if (turns.items.length === 0) return hashOf(parseSmallJson(body, turns.span))

@@ -47,7 +47,7 @@ export class Reply {
     }
   }
 
-  /** The status that the last server has answered. */
+  /** The HTTP status from the server that was tried last. */
   get status(): number | undefined {
     return this.current?.status
   }
@@ -63,14 +63,14 @@ export class Reply {
     return true
   }
 
-  /** Sends a comment to a client that waits for events, so that it does not give up while a model loads. */
+  /** Sends an SSE keep-alive comment, so that the client does not time out while a model loads. */
   keepWaiting(): void {
     if (this.hasBegun) return
     this.begin(200, EVENTS)
     this.response.write(': waiting for the model\n\n')
   }
 
-  /** Forgets the error that a server has answered, so that the client gets the node's own. */
+  /** Discards a server's saved error response, so that `fail` sends the proxy's own error instead. */
   dropDeclined(): void {
     this.declined = undefined
   }

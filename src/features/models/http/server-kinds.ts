@@ -14,7 +14,7 @@ export interface ServerModel {
   /** The entry in ollama's list of loaded models. */
   readonly running?: Entry | undefined
   readonly ollamaVersion?: string | undefined
-  /** An alternative name for a model, which can be requested but is not listed. */
+  /** Marks an alternative name of a model, which clients can request but which is not listed. */
   readonly isUnlisted?: boolean | undefined
   /** The path of the weights file, as the server reports it. It is never sent to other machines. */
   readonly path?: string | undefined
@@ -34,7 +34,7 @@ const size = z.number().nonnegative().optional().catch(undefined)
 const names = z.array(z.string()).optional().catch(undefined)
 
 const openAiList = z.object({
-  // ollama without models answers `null`.
+  // ollama returns `null` here when it has no models.
   data: z
     .array(
       z.looseObject({
@@ -63,7 +63,7 @@ const studioList = z.object({
 
 type Listed = NonNullable<z.output<typeof openAiList>['data']>[number]
 
-/** `loading` and `unavailable` both mean status 503. `loading` is llama-server's response until its model is in memory. */
+/** Why a server's models could not be listed. `stranger`: not a model server. `loading` (llama-server starting up) and `unavailable` are both HTTP 503. */
 export type NoInventoryReason = 'stranger' | 'loading' | 'unavailable' | 'needs_key' | 'busy'
 
 /**
@@ -105,7 +105,7 @@ const modelOf = ({ id, status, meta, created, max_model_len }: Listed): ServerMo
   name: id,
   isLoaded: status === undefined || status.value === 'loaded' || status.value === 'loading',
   sizeBytes: meta?.size,
-  // The other fields are dropped, because llama-server includes its command line in them.
+  // Keep only these fields: llama-server exposes its command line in the others.
   entry: short({ created, meta, max_model_len }),
 })
 
@@ -186,7 +186,7 @@ const read = async <Value>(
   schema: z.ZodType<Value>,
 ): Promise<Value | undefined> => schema.safeParse((await server.json(path)).json).data
 
-/** The entry without fields that are `undefined`, or an empty one if it is too long. */
+/** Removes `undefined` fields from a model entry. Returns `{}` if its JSON exceeds the size limit. */
 function short(entry: Entry): Entry {
   const text = JSON.stringify(entry)
   return text.length <= LIMITS.modelEntryCharsMax ? JSON.parse(text) : {}

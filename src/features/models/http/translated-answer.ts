@@ -1,4 +1,4 @@
-/** Cuts a server's answer into the parts that a translator takes, and passes the translation on to the client. */
+/** Splits a model server's response into JSON parts, translates each to ollama's format, and forwards it to the client. */
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
   type AnswerTiming,
@@ -14,14 +14,14 @@ import type { AnswerSink } from './call.ts'
 interface Splitter {
   read(chunk: Buffer): string
   end(): string
-  /** Bytes that belong to no complete part yet. */
+  /** The number of buffered bytes that do not form a complete part yet. */
   readonly heldBytes: number
 }
 
 interface TranslatedInit {
   readonly translation: Translation
   readonly toClient: AnswerSink
-  /** Such as `the server for qwen3 on desk`. */
+  /** The server's description in error messages, such as `the server for qwen3 on desk`. */
   readonly server: string
   /** Ends the request to the server. */
   readonly abort: (reason: CodedError) => void
@@ -56,7 +56,7 @@ export class TranslatedAnswer implements AnswerSink {
     this.untranslatedBytes += chunk.length
     const text = this.guarded(() => this.splitter?.read(chunk) ?? '')
     if (text !== '') this.untranslatedBytes = 0
-    // In a stream, only the incomplete event counts toward the limit. Streamed tool calls are mostly framing, and the translator limits their size itself.
+    // For streams, limit only the buffered incomplete event. Streamed tool calls are mostly protocol overhead, and the translator limits them itself.
     const isFraming = translation.isStream === true && this.failure === undefined
     if (
       (isFraming ? (this.splitter?.heldBytes ?? 0) : this.untranslatedBytes) > LIMITS.modelTranslatedBytesMax

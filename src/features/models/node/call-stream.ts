@@ -24,7 +24,7 @@ export const unexpectedFrameError = (kind: string): CodedError =>
 
 export class CallStream {
   readonly stream: Duplex
-  /** If this handler throws, the stream is reset. */
+  /** Called for each received frame. If it throws, the stream is reset. */
   onFrame: (kind: FrameKind, content: Buffer) => void = () => this.stream.destroy()
   onClose: () => void = () => undefined
   private readonly unsent: Uint8Array[] = []
@@ -46,7 +46,7 @@ export class CallStream {
     })
   }
 
-  /** Sends a body as fast as the other node reads it, so that a long recording is not copied as a whole. */
+  /** Sends a request body in slices with backpressure, so that a large upload is never copied whole. */
   async upload(body: Body): Promise<void> {
     for (const piece of listBodyPieces(body))
       for (let at = 0; at < piece.length && !this.stream.destroyed; at += UPLOAD_SLICE_BYTES)

@@ -29,14 +29,14 @@ import type { OwnModels } from './own-models.ts'
 import { PeerOffers } from './peer-offers.ts'
 
 export interface ModelLocation extends ModelCandidate {
-  /** Names the model, its server and its machine. */
+  /** A unique key for the combination of machine, server and model. */
   readonly key: string
   readonly node: Candidate
   readonly offer: ModelOffer
 }
 export type ServerVerdict = ModelVerdict<ModelLocation>
 
-/** For this long after a failure, a server is asked last. */
+/** How long a server is ranked last after it has failed. */
 const FAILED_MS = 30_000
 
 export class Catalogue {
@@ -101,12 +101,12 @@ export class Catalogue {
       .filter(canAnswerSoon)
       .map(({ candidate }) => candidate.offer)
       .filter(({ ollamaVersion, kind }) => ollamaVersion === undefined && kind !== 'LM Studio')
-    // Aliases of one model have the same weights.
+    // Group by the weights' fingerprint, so that the aliases of one model count once.
     const byWeights = Map.groupBy(all, ({ weights, name }) => weights ?? normalizeModelName(name))
     return [...new Set([...byWeights.values()].flatMap(([first]) => first?.name ?? []))]
   }
 
-  /** Such as `desk: the server at 127.0.0.1:8080 is loading a model`. */
+  /** Describes each server that is loading a model, such as `desk: the server at 127.0.0.1:8080 is loading a model`. */
   loading(nodes: readonly Candidate[]): readonly string[] {
     return nodes.flatMap((node) =>
       (node.self ? this.own.loading : this.peers.loadingOn(node)).map(
@@ -158,7 +158,7 @@ export class Catalogue {
     return [...named, ...listed(all)].sort((one, other) => one.name.localeCompare(other.name, 'en'))
   }
 
-  /** Whether the version of a node has this route. */
+  /** Whether the node's version supports this API route. */
   knowsRoute({ self, peer }: Candidate, path: CallPath): boolean {
     return self || this.context.knows(peer, requiredFeatureForPath(path))
   }
@@ -210,7 +210,7 @@ export class Catalogue {
 const isServerObjection = ({ objection }: ModelOffer): boolean =>
   objection?.reason.startsWith('model_server_') === true
 
-/** Ignores the size of a server that the node starts, which is its configured memory and not the size of the model. */
+/** The facts used to compare two models. Omits the size for a server that the node starts, where it is the configured memory. */
 const factsOf = ({ offer }: ModelLocation): VariantFacts => ({
   weights: offer.weights,
   sizeBytes: offer.entry === undefined && offer.kind !== 'LM Studio' ? undefined : offer.sizeBytes,
@@ -224,7 +224,7 @@ function compared(
   if (places.length < 2) return places
   return [...Map.groupBy(places, ({ offer }) => normalizeModelName(offer.name)).values()].flatMap(
     (holders) => {
-      // A rented machine is used only when named, so it cannot otherwise be the reference.
+      // A rented machine can be the reference only if the request names it, because it is not used otherwise.
       const reference = pickReferenceServer(
         holders.filter(({ node, isNamed }) => isNamed || node.surface !== 'cloud'),
       )
@@ -240,7 +240,7 @@ function compared(
 const withVariants = (places: readonly ModelLocation[]): readonly ModelLocation[] =>
   compared(places, (place, sameness) => ({ ...place, isOtherVariant: sameness === 'different' }))
 
-/** Embeddings are spread only over models that are known to be the same. */
+/** For embeddings: excludes models that differ from the reference, and balances load only over those known to be identical. */
 const forVectors = (places: readonly ModelLocation[]): readonly ModelLocation[] =>
   compared(places, (place, sameness) => ({
     ...place,

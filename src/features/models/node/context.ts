@@ -18,7 +18,7 @@ export interface ModelsContext extends Omit<PeerContext, 'remote'> {
   readonly ownerOf: (pid: number) => ProcessOwner
   /** All nodes of the mesh, this one included. */
   readonly nodes: () => readonly Candidate[]
-  /** Resolves when the other machines have had the time to connect after the start of this node. */
+  /** Resolves once the other machines have had time to connect after this node started. */
   readonly contacted: () => Promise<void>
   /** The field `models_version` of a node's record; `undefined` when it shares no models. */
   readonly versionAt: (peer: PeerId) => number | undefined

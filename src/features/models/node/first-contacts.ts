@@ -1,4 +1,4 @@
-/** Waits for other machines after startup: the node does not know their models yet, and clients do not retry after a 404. */
+/** Delays model lookups after startup until other machines connect. Their models are unknown until then, and clients do not retry a 404. */
 
 import { PEER_SETTLING_MS, sleep } from '../../../node/index.ts'
 import type { ModelsContext } from './context.ts'

@@ -1,4 +1,4 @@
-/** A port of this machine at which the owner may run a model server, and what was found there at the last poll. */
+/** Tracks a model server that the user runs on a local port, by polling that port for its models. */
 
 import { toCodedError } from '../../../base/index.ts'
 import { splitHostPort } from '../../../base/values/index.ts'
@@ -24,7 +24,7 @@ import {
 } from '../http/index.ts'
 import { type Objection, OwnServer } from './own-server.ts'
 
-/** Why the port offers no models, or only those of an earlier poll. */
+/** Why the last poll of the port gave no usable model list. */
 interface ServerProblem {
   readonly is: NoInventoryReason | 'absent' | 'failing'
   readonly why: string
@@ -49,7 +49,7 @@ export class FoundServer extends OwnServer {
   private readonly client = new ModelServerClient(this.id)
   private readonly port = Number(splitHostPort(this.id).port)
   private readonly processes = new ServerProcesses(this.port)
-  /** Kept while the server is stopped or loads, so that an error for one of its models can name the server. */
+  /** The last known model list. Kept while the server is stopped or loading, so that errors for its models can name the server. */
   private inventory: Inventory | undefined
   /** Fingerprints of the weights, keyed by `sourceOf`. */
   private weights = new Map<string, string | undefined>()
@@ -70,7 +70,7 @@ export class FoundServer extends OwnServer {
     return this.inventory?.unloads !== undefined
   }
 
-  /** Whether periodic polls are safe. A poll may disturb a server of unknown kind, so that kind is polled only for a model list or a request. */
+  /** Whether periodic polling is safe. It may disturb a server of unknown kind, which is therefore polled only on demand. */
   get toleratesPolls(): boolean {
     return this.kind !== 'other' || this.problem?.is === 'absent' || this.inventory === undefined
   }
@@ -175,7 +175,7 @@ export class FoundServer extends OwnServer {
       const { details, message } = toCodedError(thrown)
       const { isAbsent, why = message } = details
       if (isAbsent === true) this.keepNames({ is: 'absent', why: String(why) })
-      // A single-threaded server cannot answer a poll while it handles a request.
+      // Count a failed poll only if the server is idle: a single-threaded one cannot answer while it handles a request.
       else if (this.isIdle) this.problem = { is: 'failing', why: String(why) }
     }
     this.client.checksHealth = this.kind === 'ollama'
@@ -246,7 +246,7 @@ function sourceOf({ path, entry }: ServerModel): string | undefined {
   return path ?? (typeof digest === 'string' ? digest : undefined)
 }
 
-/** The sockets of other accounts and containers are hidden, so their processes are matched by their own or an ancestor's name. */
+/** The process names of each server kind. Used when a process's sockets are invisible, as for other accounts and containers. */
 const PROGRAMS: Readonly<Record<string, RegExp>> = {
   ollama: /^ollama/,
   'llama-server': /^llama-server/,

@@ -22,9 +22,9 @@ import type { ServerModel } from '../http/index.ts'
 import type { ModelsContext } from './context.ts'
 import type { Objection, OwnServer } from './own-server.ts'
 
-/** How long a request to clear a GPU lasts. The node of a waiting task repeats it every second. */
+/** How long a request to vacate a GPU stays in effect. The waiting task's node repeats it every second. */
 const WANTED_MS = 3000
-/** After an unload the driver is asked this often, so that a task need not wait for the next regular poll. */
+/** The GPU poll interval after an unload, so that a waiting task need not wait for the next regular poll. */
 const FREED_CHECK_MS = 100
 const FREED_CHECKS_MAX = 50
 
@@ -36,7 +36,7 @@ export class GpuSharing implements UnloadableModelServers {
   /** GPUs that models must vacate, by uuid, each with the tasks that were using it at the time of the request. */
   private readonly wanted = new Map<string, { readonly tasks: readonly string[]; readonly stop: StopTimer }>()
   private readonly unloading = new Set<OwnServer>()
-  /** Servers that have unloaded for the machine's owner. If such a server loads a model again, the owner has requested the model, so it stays loaded. */
+  /** Servers that already unloaded once to free the GPU for the machine's owner. A model loaded after that is the owner's choice, and stays. */
   private readonly yielded = new Set<OwnServer>()
   private readonly besideTask = new Set<OwnServer>()
   private pids = ''
@@ -65,7 +65,7 @@ export class GpuSharing implements UnloadableModelServers {
     for (const server of this.servers.filter(({ canUnload }) => canUnload)) {
       const process = this.processOf(server, gpu)
       if (process !== undefined) return formatGpuProcess(process)
-      // The driver does not show yet which GPU the server will take.
+      // A server that is loading counts as holding every GPU, because the driver does not show yet which one it will use.
       if (server.isLoading) return server.kind
     }
     return undefined
@@ -75,7 +75,7 @@ export class GpuSharing implements UnloadableModelServers {
     const { gpus } = this.context
     this.owner.observe()
     const pids = gpus.inventory.flatMap(({ computing = [] }) => computing.map(({ pid }) => pid)).join()
-    // A model may have been loaded or unloaded without a request of this node.
+    // Poll the servers when the GPU processes change: another client may have loaded or unloaded a model.
     if (pids !== this.pids) for (const server of this.servers) if (server.canUnload) void server.renew()
     this.pids = pids
     for (const [uuid, { tasks }] of this.wanted)
@@ -102,10 +102,7 @@ export class GpuSharing implements UnloadableModelServers {
     this.changed()
   }
 
-  /**
-   * A server that does not run as a task cannot queue for a GPU, so this evicts a server that the node started.
-   * @returns whether `server` must wait for the eviction.
-   */
+  /** Frees a GPU for a user-run server, which cannot queue for one, by evicting a server that the node started. @returns whether it must wait. */
   clearFor(server: OwnServer): boolean {
     const { gpus } = this.context
     const usable = gpus.inventory.filter((gpu) => !this.isTaken(gpu))
@@ -120,7 +117,7 @@ export class GpuSharing implements UnloadableModelServers {
     return true
   }
 
-  /** Why the model may not answer now. */
+  /** Returns why this model cannot take requests at the moment, or `undefined` if it can. */
   objectionTo(server: OwnServer, { isLoaded }: ServerModel): Objection | undefined {
     const { inventory } = this.context.gpus
     if (server.objection !== undefined) return server.objection
@@ -159,7 +156,7 @@ export class GpuSharing implements UnloadableModelServers {
     this.unloading.clear()
   }
 
-  /** Other models do not block the start, because they are unloaded for this server's task. */
+  /** Why no GPU is available to start a server. Other loaded models do not count, because they would be unloaded for it. */
   private objectionToStart(needs: Resources): Objection | undefined {
     const reasons = findGpuObjections(needs, this.context.gpus.facts.gpus)
     const [reason] = reasons.includes('gpu_serving') ? [] : reasons
@@ -202,7 +199,7 @@ export class GpuSharing implements UnloadableModelServers {
     }
   }
 
-  /** Finds a program of the owner on one of the server's GPUs. If the server is on no GPU, the owner must be using all of them. */
+  /** Finds a program of the machine's owner that competes with the server for a GPU. If the server has no GPU yet, all must be in such use. */
   private ownerBeside(server: OwnServer): string | undefined {
     const { inventory } = this.context.gpus
     const own = inventory.filter((gpu) => this.isSeenOn(server, gpu))
@@ -262,8 +259,8 @@ interface Sighting {
 }
 
 /**
- * Tracks the owner's programs that models yield to: those using more than `gpu.desktopMib` of GPU memory. Tasks yield to every compute
- * process, but under that rule a browser or an open notebook would block models forever.
+ * Tracks the owner's programs that use more than `gpu.desktopMib` of GPU memory; models unload for those. Tasks yield to any compute
+ * process, but with that rule a browser or idle notebook would block models forever.
  */
 class OwnerUse {
   private readonly context: ModelsContext
@@ -288,7 +285,7 @@ class OwnerUse {
       if (at - sighting.at >= FOREIGN_USE_COOLDOWN_MS) this.sightings.delete(key)
   }
 
-  /** Such as `4242 blender`. */
+  /** Returns the pid and name of an owner's program on this GPU, such as `4242 blender`. */
   programOn(gpu: Gpu, { onlyDrawing = false } = {}): string | undefined {
     for (const { uuid, process, draws } of this.sightings.values())
       if (uuid === gpu.uuid && (draws || !onlyDrawing) && !this.isServer(process))

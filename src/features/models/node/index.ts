@@ -17,7 +17,7 @@ import { createStartContext } from './started/context.ts'
 const DRIVER_TIMEOUT_MS = 1000
 const CLEAR_TIMEOUT_MS = 1000
 
-/** @throws CodedError `models.start_impossible` */
+/** Reads the model settings. @throws CodedError `models.start_impossible` if they start a server on a node that runs no commands. */
 function possibleConfig(config: Host['config']): ModelsConfig {
   const models = modelsConfig(readFeatureSettings(config, MODELS_SETTINGS))
   const [first] = models.start

@@ -13,21 +13,21 @@ const entry = z.record(z.string(), z.json()).optional() as z.ZodOptional<
   z.ZodType<Readonly<Record<string, unknown>>, Readonly<Record<string, unknown>>>
 >
 
-/** One model of one server, as its machine offers it. */
+/** One model on one server, as a machine advertises it to other nodes. */
 export const offerSchema = z.object({
   name,
-  /** Tells the servers of one machine apart. */
+  /** The server's id, unique within its machine. */
   server: name,
   kind: name,
-  /** As in `ModelView`. */
+  /** The model's state, such as `loaded` or `on_disk` (see `ModelView`). */
   state: name,
   detail: name.optional(),
   sizeBytes: amount.optional(),
   fitsGpu: z.boolean(),
   isLastResort: z.boolean(),
-  /** 0 for a model that is loaded. */
+  /** The estimated time to load the model, or 0 if it is loaded. */
   loadMs: amount,
-  /** Open requests of machines other than the one that gets the offer. */
+  /** The number of open requests for this model, not counting those of the node that receives this list. */
   othersRequests: z.int().nonnegative(),
   objection: z.object({ reason: name, text }).optional(),
   entry,
@@ -39,7 +39,7 @@ export const offerSchema = z.object({
 })
 export type ModelOffer = Readonly<z.output<typeof offerSchema>>
 
-/** With `looks`, the node polls its servers before it answers. */
+/** Lists a node's shared models. With `looks`, the node first polls its model servers. */
 export const LIST_MODELS = peerRequest('models.list', {
   roles: SUBMITTING_ROLES,
   input: z.object({ looks: z.boolean() }),
@@ -70,7 +70,7 @@ export const callFrame = z.object({
   path: z.enum(CALL_PATHS),
   /** Sent only for routes of the feature `model_forms`. */
   boundary: z.string().regex(FORM_BOUNDARY_PATTERN).optional(),
-  /** Replacing the model name can make a body longer than the original. */
+  /** The body's length. The limit has headroom, because replacing the model name can make a body longer. */
   bytes: z
     .int()
     .positive()

@@ -33,11 +33,11 @@ export class Models {
   private running: RunningModels | undefined
   private stopRetry: StopTimer | undefined
   /**
-   * The version advertised while the node starts or stops. Without it, other nodes would report its models as unknown during a restart,
-   * and no request would wake the machine.
+   * The `models_version` to advertise while the node starts or stops. Without it, peers would treat its models as unknown during a
+   * restart, and no request would wake the machine.
    */
   private versionAtRest: number | undefined
-  /** Changes of the settings happen one after the other. */
+  /** The promise chain that serialises changes of the settings. */
   private changing: Promise<unknown> = Promise.resolve()
 
   constructor(context: ModelsContext, init: ModelsInit) {
@@ -54,7 +54,7 @@ export class Models {
       return {}
     })
     context.rpc.handle(LIST_MODELS, async ({ looks: pollsServers }, from) => {
-      // Refusing makes the other node keep its last list.
+      // While starting or stopping, fail instead of returning an empty list, so that the caller keeps its cached list.
       if (this.versionAtRest !== undefined)
         throw new CodedError('models.refused', {
           node: context.self,
@@ -121,7 +121,7 @@ export class Models {
   private inTurn(change: () => Promise<void>): Promise<void> {
     const changed = this.changing.then(change).finally(() => {
       this.stopRetry?.()
-      // An address may appear later, such as that of Docker's bridge or of a VPN.
+      // Retry the addresses that could not be bound: a Docker bridge or VPN address may appear later.
       if (this.running !== undefined && this.running.failures.length > 0)
         this.stopRetry = this.context.scheduler.after(
           LISTEN_RETRY_MS,
@@ -136,7 +136,7 @@ export class Models {
     return this.running?.config.share === true ? this.running : undefined
   }
 
-  /** The roles that may lend a machine may share its models. */
+  /** Returns an error if this node's role may not share models. Sharing needs the same roles as lending. */
   private refusalToShare(): CodedError | undefined {
     return this.context.rights.refusalHere(CORE_CALLS.lend.roles)
   }

@@ -1,4 +1,4 @@
-/** The model servers of this machine: their offers, and the admission of each request to them. */
+/** Manages this machine's model servers: advertises their models, and accepts or refuses each request for them. */
 
 import { CodedError, LIMITS, MiB, type PeerId, type TaskId } from '../../../base/index.ts'
 import { type StopTimer, sleep } from '../../../node/index.ts'
@@ -29,7 +29,7 @@ export const DEFAULT_SERVER_ADDRESSES = [11_434, 8080, 9931, 8000, 1234].map((po
 const SCAN_EVERY_MS = 30_000
 /** The longest time that a hung server can delay the model list. */
 const SCAN_TIMEOUT_MS = 1000
-/** An integrated GPU reports up to this much memory, and is no faster than the CPU. */
+/** GPU memory up to this size indicates an integrated GPU, which is no faster than the CPU. */
 const BUILT_IN_GPU_MIB = 2048
 
 export class OwnModels {
@@ -80,7 +80,7 @@ export class OwnModels {
     return freePort()
   }
 
-  /** Registers a task of `from` as a helper until it ends. Returns `undefined` if the task does not run here. */
+  /** Registers a peer's task as a helper, which lends this machine's GPU to that peer's model server. `undefined` if the task is not running here. */
   helperFor(from: PeerId, taskId: TaskId): HostedHelper | undefined {
     const running = (): ReturnType<StartContext['taskOf']> => this.context.starts.taskOf(from, taskId)
     if (running() === undefined) return undefined
@@ -100,7 +100,7 @@ export class OwnModels {
     return this.servers.filter((server) => server instanceof StartedServer)
   }
 
-  /** Resolves when no server of this machine uses a helper any more. */
+  /** Resolves once this machine's model servers have stopped using helper processes on other machines. */
   async leftHelpers(): Promise<void> {
     await Promise.all(this.started.map((server) => server.leftHelpers()))
   }
@@ -225,7 +225,7 @@ export class OwnModels {
     }
   }
 
-  /** A model that is half on a GPU is still faster than a model on the CPU alone. */
+  /** Whether at least half of the model fits in GPU memory, which is already faster than the CPU alone. */
   private fitsGpu({ task }: OwnServer, { sizeBytes = 0 }: ServerModel): boolean {
     const { gpus, others } = this.context.gpus.facts
     if (others.some(({ layer }) => layer === 'metal')) return true

@@ -27,13 +27,13 @@ const USUAL_LOAD_MS = 5000
 export interface Objection {
   readonly reason: Reason
   readonly text: string
-  /** Set if the objection only protects the owner's GPU use. Local requests are the owner's too, so they may use the server as a last resort. */
+  /** Set if the only problem is that the machine's owner is using the GPU. Local requests are the owner's, so they may still use it as a last resort. */
   readonly sparesOwner?: boolean
 }
 
 export abstract class OwnServer {
   readonly id: string
-  /** The file with its API key, which never leaves this machine. */
+  /** The path of the file with the server's API key. The key never leaves this machine. */
   keyFile: string | undefined
   abstract readonly kind: string
   abstract readonly models: readonly ServerModel[]
@@ -65,7 +65,7 @@ export abstract class OwnServer {
     return /^[ -~]+$/.test(key ?? '') ? key : undefined
   }
 
-  /** Why the server itself takes no request now. */
+  /** Why the server cannot take requests at the moment, regardless of GPU availability. */
   get objection(): Objection | undefined {
     return undefined
   }
@@ -125,7 +125,7 @@ export abstract class OwnServer {
     const answered = Promise.withResolvers<void>()
     let isStale = false
     const head: AnswerSink['head'] = (status, contentType) => {
-      // Only streams are measured, because the headers of a non-streaming answer arrive after its last token.
+      // Measure the load time only for streamed responses: the headers of other responses arrive after the last token.
       if (loads && status === 200 && !contentType.startsWith('application/json'))
         this.loadTimes.set(name, scheduler.now() - begin)
       isStale = status === 401 || status === 404 || status === 503
@@ -159,7 +159,7 @@ export abstract class OwnServer {
     this.close()
   }
 
-  /** The client for a request. */
+  /** Returns the HTTP client for this server, once it can take a request. */
   protected abstract reach(cancel: Cancel): ModelServerClient | Promise<ModelServerClient>
 
   /** Brings `models` up to date. Never rejects. */

@@ -9,7 +9,7 @@ import { errorFrame, headFrame, MODELS_STREAM } from './messages.ts'
 import type { AddressedCall } from './own-models.ts'
 
 const UNUSED_MS = 60_000
-/** A request without a response yet fails over after this much silence, if membership no longer reports the machine as alive. */
+/** The timeout for failing over early. Applies if no response has begun and membership no longer reports the peer as alive. */
 const DOUBT_MS = 1500
 const CONNECT_MS = 3000
 const CONNECT_CHECK_MS = 20
@@ -25,7 +25,7 @@ export class PeerCalls {
   /** @throws CodedError `models.machine_lost`, the error of the other node, or the reason of `cancel`. */
   async ask(peer: PeerId, call: AddressedCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
     const [kept] = this.unused.get(peer) ?? []
-    // The close handler removes the stream from the idle pool.
+    // Take the stream out of the idle pool by calling its close handler. This does not close the stream.
     kept?.onClose()
     const calls = kept === undefined || kept.stream.destroyed ? await this.open(peer) : kept
     try {

@@ -1,7 +1,6 @@
 /**
- * The models of other machines. They would not fit into a node's record, so the record has only a version, and the list is
- * fetched when it is needed and the version has changed. The lists of machines that may be woken are fetched ahead and
- * saved, because a sleeping machine cannot be asked.
+ * Caches the model lists of other machines. A node's record has space only for a version number, so a list is fetched on demand when that
+ * changes. Lists of wakeable machines are prefetched and saved, because a sleeping machine cannot answer.
  */
 
 import { type PeerId, toCodedError } from '../../../base/index.ts'
@@ -33,7 +32,7 @@ export class PeerOffers {
     this.sleepers = new SleeperOffers(context)
   }
 
-  /** The offers of an unreachable machine are kept, so that an error can name the machine. */
+  /** Returns a node's cached models, even if the node is unreachable, so that an error can name it. */
   of(node: Candidate, isWanted: (name: string) => boolean): readonly ModelOffer[] {
     if (!this.shares(node)) return []
     const all = node.sleep === undefined ? this.known.get(node.peer)?.offers : this.sleepers.of(node.peer)
@@ -82,7 +81,7 @@ export class PeerOffers {
     })
   }
 
-  /** Never rejects. */
+  /** Fetches and caches a peer's model list. Never rejects. */
   fetch(peer: PeerId, pollsServers: boolean): Promise<void> {
     const key = `${peer} ${pollsServers}`
     const fetching =

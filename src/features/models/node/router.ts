@@ -51,7 +51,7 @@ interface RouterInit {
 }
 
 export class Router implements ModelService {
-  /** Requests that wait for a server. */
+  /** The number of requests that are waiting for a server. */
   waiting = 0
   private readonly context: ModelsContext
   private readonly init: RouterInit
@@ -102,7 +102,7 @@ export class Router implements ModelService {
         if (reply.hasBegun || cancel.reason !== undefined) throw error
         tries.add(next, error, reply.status)
       } else if (!hasScanned) {
-        // The model may have been downloaded a moment ago.
+        // Rescan once before waiting or failing: the model may have just been downloaded.
         hasScanned = true
         await catalogue.scan()
       } else if (!request.unloads && this.wakeFor(left)) {
@@ -113,7 +113,7 @@ export class Router implements ModelService {
         tries.forgetRefusals()
       } else if (
         scheduler.now() < waitsUntil &&
-        // After a boot, the node may be up before its model server.
+        // Keep waiting after waking a machine, because its node may come up before its model server.
         (all.length === 0 ? hasWoken || catalogue.loading(nodes).length > 0 : left.some(isAwakeAndMayAnswer))
       ) {
         await this.pause(cancel)
@@ -155,7 +155,7 @@ export class Router implements ModelService {
     throw new CodedError('input.invalid', { field: 'model', got: '', accepts })
   }
 
-  /** @returns false if the model is loaded nowhere. @throws CodedError if it stays loaded on a machine. */
+  /** Unloads a model on all machines. @returns false if it was not loaded anywhere. @throws CodedError if a machine fails to unload it. */
   private async unloadEverywhere(request: RequestWithModel, reply: Reply, cancel: Cancel): Promise<boolean> {
     await this.init.catalogue.scan()
     const loaded = this.init.catalogue
@@ -187,7 +187,7 @@ export class Router implements ModelService {
     const { catalogue, own } = this.init
     const { node } = place
     const { server, name, ollamaVersion } = place.offer
-    // `hasFailed` lowers the server's rank, so translation errors do not set it.
+    // `hasFailed` lowers the server's rank, so it is tracked apart from `error`, which also covers translation errors.
     let [error, hasFailed]: [CodedError | undefined, boolean] = [undefined, false]
     let status = 200
     const ask: ModelServerLink['ask'] = async (call, sink) => {
@@ -266,7 +266,7 @@ export class Router implements ModelService {
 class Tries {
   lastError: CodedError | undefined
   private readonly failed = new Set<string>()
-  /** A server that has refused is asked again after a pause. */
+  /** The servers that refused this request temporarily. They are tried again after a pause. */
   private readonly refused = new Set<string>()
   private readonly excused = new Set<string>()
 

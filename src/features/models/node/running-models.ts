@@ -39,7 +39,7 @@ export class RunningModels {
     })
   }
 
-  /** Addresses that could not be opened. The node goes on without them. */
+  /** An error message for each proxy address that could not be bound. The node keeps running without those. */
   get failures(): readonly string[] {
     return this.proxy.listeners.failures.map(({ message, hint }) => `${message}; ${hint}`)
   }

@@ -10,7 +10,7 @@ import type { ModelsContext } from './context.ts'
 import { callFrame } from './messages.ts'
 import type { OwnModels } from './own-models.ts'
 
-/** Declared here because a closure inside `answer` would keep the body in memory for as long as the stream lives. */
+/** A no-op at module level. A closure inside `answer` would keep the request body in memory for the life of the stream. */
 const IGNORE = (): void => undefined
 
 export class ServedCalls {
@@ -51,7 +51,7 @@ export class ServedCalls {
     calls.onFrame = (kind, content) => {
       if (kind !== 'call') throw unexpectedFrameError(kind)
       this.answer(from, calls, decode(callFrame, content, 'request for a model')).catch((thrown) => {
-        // The rest of the body may still come. The other node closes the stream when it has read the error.
+        // Ignore the remaining body frames. The peer closes the stream after reading the error.
         calls.onFrame = () => undefined
         void calls.send('error', encode({ ...toCodedError(thrown).toShape() }))
       })

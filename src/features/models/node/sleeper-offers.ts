@@ -1,4 +1,4 @@
-/** The models of machines that may be woken. They are on disk, because this node may restart while such a machine sleeps. */
+/** Persists the model lists of wakeable machines, because this node may restart while they are asleep. */
 
 import { z } from 'zod'
 import { encode, type PeerId } from '../../../base/index.ts'

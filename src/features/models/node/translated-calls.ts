@@ -1,4 +1,4 @@
-/** Answers a request in ollama's dialect with a server of another kind. The machine of that server sees only its own dialect. */
+/** Serves ollama API requests from non-ollama servers. Translation happens on this node, so the server's machine sees only its native API. */
 
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
@@ -25,7 +25,7 @@ import type { ModelLocation } from './catalogue.ts'
 
 export interface ModelServerLink {
   readonly place: ModelLocation
-  /** Whether the version of the server's node has this route. */
+  /** Whether the node that hosts the server is new enough to support this route. */
   knows(path: CallPath): boolean
   ask(call: ModelCall, sink: AnswerSink): Promise<void>
 }
@@ -114,7 +114,7 @@ async function stop(model: string, link: ModelServerLink): Promise<void> {
 /** Fetches llama-server's `/props`. Returns `undefined` if the server does not provide them. */
 async function propsOf(link: ModelServerLink): Promise<unknown> {
   const { kind, name } = link.place.offer
-  // The command of a started server may be a script or a container with llama-server in it.
+  // Also try any server that the node started: its command may be a script or container that wraps llama-server.
   if ((kind !== 'llama-server' && !isStartedByNode(link.place)) || !link.knows('/props')) return undefined
   const chunks: Buffer[] = []
   let bytes = 0

@@ -9,9 +9,9 @@ const BATCH_DELAY_MS = 1000
 
 interface ExportQueueInit {
   readonly scheduler: Pick<Scheduler, 'after'>
-  /** Never rejects, and settles soon after `stop` aborts. */
+  /** Sends one batch to the collector. Never rejects, and settles soon after `stop` aborts. */
   readonly post: (items: readonly string[], stop: AbortSignal) => Promise<OtlpPostResult>
-  /** Called when `problem` has a new text. */
+  /** Called when exporting fails for a new reason. */
   readonly onProblem: (why: string) => void
 }
 
@@ -31,7 +31,7 @@ export class ExportQueue {
     this.init = init
   }
 
-  /** Takes all of the items or none, so that a full queue does not leave half a trace. */
+  /** Queues all of the items or drops them all, so that a full queue never exports half a trace. */
   add(items: readonly string[]): void {
     if (this.waiting.length + items.length > LIMITS.otlpWaitingMax) {
       this.counts.dropped += items.length

@@ -78,7 +78,7 @@ export class OtelExport implements TaskTracer {
       this.exporters.get('traces')?.queue.add(taskSpans(record, trace).map(spanJson))
   }
 
-  /** A worker does not know whether a task continues a caller's trace, so it exports only if the submitter would export either way. */
+  /** Exports the worker's span only if the submitter is sure to export the trace. The worker cannot tell whether a caller's sampling decision applies. */
   executionEnded(record: OfferRecord): void {
     const trace = parseTraceparent(record.traceparent)
     if (
@@ -93,7 +93,7 @@ export class OtelExport implements TaskTracer {
     return new Map([...this.exporters].map(([signal, { queue }]) => [signal, queue.counts]))
   }
 
-  /** For `populi status`. */
+  /** The configuration warnings and current export problems, for `populi status`. */
   warnings(): readonly string[] {
     const problems = [...this.exporters].flatMap(([signal, { to, queue }]) =>
       queue.problem === undefined ? [] : [problemText(signal, to, queue.problem)],
@@ -105,7 +105,7 @@ export class OtelExport implements TaskTracer {
     await Promise.all([...this.exporters.values()].map(({ queue }) => queue.stop()))
   }
 
-  /** Samples by the random end of the trace id, so that all machines choose the same traces. */
+  /** Samples by the last 32 bits of the trace id, which are random, so that all machines choose the same traces. */
   private isSampledByRatio({ traceId }: TraceContext): boolean {
     return Number.parseInt(traceId.slice(-8), 16) < this.sampler.ratio * 2 ** 32
   }

@@ -15,7 +15,7 @@ type Pairs = Readonly<Record<string, string>>
 type Environment = Readonly<Record<string, string | undefined>>
 
 export interface Sampler {
-  /** Whether the caller of a task decides if it is traced. */
+  /** Whether to follow the sampling decision in the caller's `traceparent` (the `parentbased_*` samplers). */
   readonly followsCaller: boolean
   /** The fraction of tasks that are traced when the caller does not decide. */
   readonly ratio: number
@@ -73,7 +73,7 @@ function destinationOf(
     )
     return undefined
   }
-  // A per-signal variable is a complete URL. Other endpoints get the signal's path, which replaces a signal path that the user has included.
+  // Append `/v1/traces` or `/v1/logs`, replacing such a suffix if present. A per-signal variable is already a complete URL.
   if (endpoint !== undefined || !name('ENDPOINT').includes(signal))
     url.pathname = `${url.pathname.replace(/(\/v1\/(traces|logs))?\/*$/, '')}/v1/${signal.toLowerCase()}`
   return {
@@ -124,7 +124,7 @@ class Variables {
     return url ?? this.ignore(name, 'an http or https URL, such as http://localhost:4318')
   }
 
-  /** @param check throws for a pair that cannot be used. */
+  /** Parses a comma-separated list of `name=value` pairs. @param check throws for an invalid pair. */
   pairs(name: string, check?: (key: string, value: string) => void): Pairs | undefined {
     const items = (this.text(name) ?? '').split(',').filter((item) => item.trim() !== '')
     try {

@@ -3,7 +3,7 @@
 import { LIMITS } from '../../../base/index.ts'
 import type { NodeEvent } from '../../../node/control/index.ts'
 
-/** Numbers must be integers. */
+/** OpenTelemetry attributes. Numbers must be integers, because they are sent as `intValue`. */
 export type Attributes = Readonly<Record<string, string | number | boolean | undefined>>
 
 export type OtlpSignal = keyof typeof FIELDS
@@ -49,14 +49,14 @@ export function spanJson(span: Span): string {
   })
 }
 
-/** @param event of the kind `control`. */
+/** Encodes an audit log entry as an OTLP log record. @param event an event of the kind `control`. */
 export function buildAuditRecordJson({ atUnixMs, sequence, reason, detail }: NodeEvent): string {
   return JSON.stringify({
     timeUnixNano: nanos(atUnixMs),
     observedTimeUnixNano: nanos(atUnixMs),
     ...(reason === undefined ? INFO : WARN),
     eventName: CONTROL_EVENT,
-    // Many log backends show only the body.
+    // Repeat the event name as the body, because many log backends show only the body.
     body: { stringValue: CONTROL_EVENT },
     attributes: listOf({
       'populi.who': detail['who'],

@@ -11,11 +11,11 @@ export interface Destination {
   readonly headers: Readonly<Record<string, string>>
   readonly timeoutMs: number
   readonly isCompressed: boolean
-  /** As PEM text. */
+  /** The CA certificate, client certificate and client key, as PEM text. */
   readonly tls: Readonly<Record<'ca' | 'cert' | 'key', string | undefined>>
 }
 
-/** `why` never quotes the collector, which might repeat a secret header. */
+/** The outcome of an export: accepted, rejected, or to be retried. `why` never quotes the response, which might echo a secret header. */
 export type OtlpPostResult =
   | { readonly type: 'taken'; readonly rejected: number }
   | { readonly type: 'refused'; readonly why: string }

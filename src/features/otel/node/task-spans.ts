@@ -39,7 +39,7 @@ const STAGE_NAMES: Readonly<Partial<Record<TaskChange['state'], string>>> = {
   fallback: 'fallback',
 }
 
-/** The spans at the submitter. The first one covers the whole task. */
+/** Builds the spans that a task's submitter exports. The first is the root span, which covers the whole task. */
 export function taskSpans(record: TaskRecord, trace: TraceContext): readonly Span[] {
   const stages = stagesOf(record.history)
   const root = rootSpan(record, trace, stages.at(-1)?.placedFor)
@@ -98,7 +98,7 @@ function stagesOf(history: readonly TaskChange[]): readonly Stage[] {
   let [change] = history
   let placedFor: string | undefined
   for (const next of history) {
-    // History entries that only repeat the state begin no stage, unless the reason for waiting has changed.
+    // A history entry with an unchanged state continues the current stage, unless the reason for waiting has changed.
     const isNewWait = next.state === 'queued' && next.reason !== change?.reason
     if (change === undefined || (next.state === change.state && !isNewWait)) continue
     // A task that falls back to its submitter is offered there without being placed.

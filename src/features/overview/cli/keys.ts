@@ -1,6 +1,6 @@
-/** Turns what a terminal sends into keys. */
+/** Decodes terminal input into key presses. */
 
-/** One character, or the name of a key that has none. */
+/** A typed character, or the name of a special key such as `up` or `enter`. */
 export type Key = string
 
 const ESCAPE = '\u001b'
@@ -60,7 +60,7 @@ export class KeyReader {
   }
 }
 
-/** `undefined` for a control character without a meaning here. */
+/** Maps a character to a key. Returns `undefined` for control characters that have no binding. */
 function keyOf(character: string): Key | undefined {
   if (character === ESCAPE) return 'escape'
   return CONTROLS[character] ?? (/\p{Cc}/u.test(character) ? undefined : character)

@@ -40,7 +40,7 @@ export class LiveTop {
   private state: TopState = INITIAL_TOP_STATE
   private view: OverviewView
   private lists: TopLists = {}
-  /** The last request for a list. */
+  /** The latest fetch of the task, schedule or model list: which list, when it started, and whether it is still in flight. */
   private listing = { key: '', at: 0, isOpen: false }
   private heardAt: number
   private problem: string | undefined
@@ -147,7 +147,7 @@ export class LiveTop {
     const key = listsAll ? `tasks ${partOf} ${filter}` : pane
     const isSame = key === this.listing.key
     const isFresh = cli.io.now() - this.listing.at < (pane === 'models' ? MODELS_POLL_MS : POLL_MS)
-    // The task list is not refreshed while a task is open, so that the task cannot drop out of it.
+    // Do not refresh the task list while a task's pane is open, or that task could drop out of the list.
     if (this.isOver || (isSame && (this.listing.isOpen || isFresh || (listsAll && pane !== 'mesh')))) return
     if (!isSame) this.lists = {}
     const read = listsAll
@@ -209,7 +209,7 @@ export class LiveTop {
     }
   }
 
-  /** Shows the result of some work, or why it failed. */
+  /** Shows the message that `work` resolves to, or its error, in the footer. */
   private report(work: Promise<string | undefined>): void {
     const show = (notice: string | undefined): void => {
       if (notice !== undefined) this.state = { ...this.state, notice }
@@ -218,7 +218,7 @@ export class LiveTop {
     work.then(show, (thrown: unknown) => show(messageOf(thrown)))
   }
 
-  /** Replaces the error "no such task" with a better explanation if the task is on the screen. */
+  /** Turns a failure to open a task into a message. For a listed task, "no such task" becomes a hint that names its submitter. */
   private opening(taskId: TaskId, work: Promise<undefined>): Promise<string | undefined> {
     return work.catch((thrown: unknown) => {
       const task = findTaskByKey(this.view, `task ${taskId}`)
@@ -260,7 +260,7 @@ export class LiveTop {
     this.draw()
   }
 
-  /** An exception here ends the program, but only after the terminal has been restored. */
+  /** Draws the screen. Errors are passed to `run`, so that the terminal is restored before the program exits. */
   private draw(): void {
     try {
       if (!this.isOver) this.drawLines()
@@ -283,7 +283,7 @@ export class LiveTop {
   }
 }
 
-/** One line: what happened, and what to do. */
+/** Formats an error and its hint as one line. */
 function messageOf(thrown: unknown): string {
   const { message, hint } = toCodedError(thrown)
   return thrown instanceof CodedError ? `${message} (${hint})` : message

@@ -17,7 +17,7 @@ import { type Line, measureLineWidth, renderSparkline } from './spans.ts'
 interface Row {
   readonly machine: MeshMachineView
   readonly gpu: Gpu | undefined
-  /** The first row of a machine has its name. */
+  /** Whether this is the machine's first row, which shows its name. */
   readonly isFirst: boolean
 }
 
@@ -63,7 +63,7 @@ function placeOf(machine: MeshMachineView): string | undefined {
   return isMachineOnline(machine) ? linkText(machine) : undefined
 }
 
-/** Says why the machine or the GPU gets no work, or else what it works on. */
+/** The status cell of a row: why the machine or GPU gets no tasks, or else the tasks that it runs. */
 function workOf({ machine, gpu, isFirst }: Row, view: OverviewView): Line {
   const work = gpu === undefined ? describeMachineWork(machine, view) : describeGpuWork(gpu, view)
   const spans = [...(isFirst ? machineNotices(machine) : []), ...work]

@@ -135,9 +135,9 @@ const text = (colour: Colour, words: string): Row => ({ line: [[colour, words]] 
 const MARK = '  '
 const SELECTED_MARK: Line = [['bold', '> ']]
 
-/** Scrolls to keep the selection visible. */
+/** Renders the main list, scrolled so that the selection is visible. */
 function meshBody(what: TopScreenData, state: TopState, display: Display, height: number): readonly Line[] {
-  // Banners are limited, because the machines matter more in a small window.
+  // Cap the height of the warning banners, so that a small window still shows the machines.
   const kept = bannerRows(what, display, height / 3).slice(0, height / 2)
   const rows = state.listsAll ? listRows(what, state, display) : meshRows(what, state.filter, display)
   const size = height - kept.length

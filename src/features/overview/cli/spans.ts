@@ -12,7 +12,7 @@ export interface Display {
   readonly isUnicode: boolean
 }
 
-/** The locale variables have the same precedence as in the C library. */
+/** Whether the locale is UTF-8. Reads the locale variables in the same order as the C library. */
 export function hasUnicode({ env }: Pick<CliIo, 'env'>): boolean {
   const locale = [env['LC_ALL'], env['LC_CTYPE'], env['LANG']].find(
     (value) => value !== undefined && value !== '',

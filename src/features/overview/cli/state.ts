@@ -16,7 +16,7 @@ export interface OpenTaskContent {
   readonly lines: readonly string[]
 }
 
-/** Each list is fetched only while it is on the screen. */
+/** The task, schedule and model lists. Each is fetched only while it is on the screen. */
 export interface TopLists {
   readonly found?: { readonly tasks: readonly ListedTask[]; readonly notices: readonly string[] }
   readonly schedules?: readonly ScheduleSummary[]
@@ -27,7 +27,7 @@ export type TopView = OverviewView & TopLists
 
 export interface TopScreenData {
   readonly view: TopView
-  /** When the view arrived, and the time now, by the clock of this process. */
+  /** `heardAt` is when `view` was received, and `now` is the current time. Both use this process's clock. */
   readonly heardAt: number
   readonly now: number
   /** The error of the last poll. */
@@ -38,7 +38,7 @@ export interface TopScreenData {
 export const isViewStale = ({ now, heardAt, problem }: TopScreenData): boolean =>
   problem !== undefined || now - heardAt >= METRICS_STALE_MS
 
-/** Uses the node's clock, like all times of the view. Time stops while the view is stale. */
+/** Estimates the current time on the node's clock, which all times in the view use. Frozen while the view is stale. */
 export const currentViewTime = (what: TopScreenData): number =>
   what.view.atUnixMs + (isViewStale(what) ? 0 : what.now - what.heardAt)
 
@@ -51,13 +51,13 @@ export interface TopState {
   readonly listsAll: boolean
   /** Restricts the list of all tasks to the members of this array or group. */
   readonly partOf: TaskId | undefined
-  /** `machine attic` or `task 81`; `undefined` until an arrow was pressed. */
+  /** The key of the selected row, such as `machine attic` or `task 81`. `undefined` until an arrow key is pressed. */
   readonly selected: string | undefined
   /** The index of the selection, used when the selected item disappears. */
   readonly place: number
   readonly filter: string
   readonly isTyping: boolean
-  /** The task that is stopped if the user confirms. */
+  /** The task for which the "Stop?" confirmation prompt is showing. */
   readonly asksToStop: TaskId | undefined
   /** The result of the last key press, or the reason why it did nothing. */
   readonly notice: string | undefined
@@ -84,7 +84,7 @@ export type TopAction =
   | { readonly type: 'redraw' }
   | { readonly type: 'stop'; readonly task: MeshTaskView }
   | { readonly type: 'drain'; readonly node: string; readonly on: boolean }
-  /** Show the output, or the details that the overview lacks. */
+  /** Fetches a task's output or its full details, which the overview does not include. */
   | { readonly type: 'output' | 'details'; readonly taskId: TaskId }
 
 interface Pressed {
@@ -115,7 +115,7 @@ export function findSelectedItem({ selected }: TopState, view: TopView) {
   }
 }
 
-/** @param page how many lines a page has. */
+/** Returns the UI state after a key press, and any action to perform. @param page the number of lines that Page Up and Page Down move. */
 export function applyKeyPress(before: TopState, key: Key, view: TopView, page: number): Pressed {
   const state = { ...before, notice: undefined }
   if (key === 'ctrl-c') return { state, action: { type: 'leave' } }
@@ -165,7 +165,7 @@ function move(state: TopState, steps: number, view: TopView): TopState {
   }
   const keys = keysOf(view, state)
   const at = keys.indexOf(state.selected ?? '')
-  // If the selected task is gone, its successor has taken its place.
+  // If the selected row has disappeared, move relative to its old index, which the next row has taken.
   const next = at >= 0 ? at + steps : steps > 0 ? state.place + steps - 1 : state.place + steps
   const place = Math.max(0, Math.min(next, keys.length - 1))
   return { ...state, place, selected: keys[place] }

@@ -25,7 +25,7 @@ export function endedLine({ taskId, name, state, now, sinceUnixMs }: MeshTaskVie
   ]
 }
 
-/** The task, and below it what must change on each machine. */
+/** Renders a waiting task, followed by what blocks it on each machine. */
 export function waitingLines(
   task: MeshTaskView,
   view: OverviewView,

@@ -6,7 +6,7 @@ import type { MeshMachineView, MeshTaskView, OverviewPart, OverviewView } from '
 
 /** The latest report of one machine. */
 export interface MachineReport {
-  /** `undefined` until the machine has reported. */
+  /** The machine's tasks and load. `undefined` until it has reported. */
   readonly part: OverviewPart | undefined
   readonly ageMs: number
   readonly silence: MeshMachineView['figures']['silence']
@@ -56,7 +56,7 @@ function machineOf(node: NodeView, { reports, gpus }: Known): MeshMachineView {
 
 const gpuFieldsOf = ({ nodeId: _, self: __, isThere: ___, ...fields }: NodeGpusView) => fields
 
-/** The submitter knows most about a task. The worker's report is used only if the submitter has not reported. */
+/** Merges the tasks of all reports. The submitter's entry has more detail, so the worker's is used only if the submitter has not reported. */
 function tasksOf({ now, reports, nodes }: Known): Pick<OverviewView, 'tasks' | 'ended'> {
   const parts = nodes.flatMap(({ nodeId }) => {
     const { part, ageMs = 0 } = reports.get(nodeId) ?? {}

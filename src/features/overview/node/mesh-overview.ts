@@ -33,7 +33,7 @@ import { buildLocalOverviewPart } from './own-part.ts'
 import { UsageMeter } from './usage-meter.ts'
 
 const FEATURE: ProtocolFeature = 'overview'
-/** Concurrent viewers share responses that are younger than this. */
+/** How long a machine's report is cached, so that concurrent viewers share one request. */
 const FRESH_MS = 1000
 /** The overview waits this long for a machine. A later response is used by the next poll. */
 const WAIT_MS = 1000
@@ -64,7 +64,7 @@ interface Asked {
   response: { readonly part: OverviewPart; readonly at: number } | undefined
 }
 
-/** Restricted to submitting roles, because a rented worker must not learn the names of tasks. */
+/** Fetches a machine's report for the overview. Only submitting roles may ask, because a rented worker must not learn task names. */
 const READ_PART = peerRequest('overview.part', {
   roles: SUBMITTING_ROLES,
   input: EMPTY_BODY,
@@ -139,7 +139,7 @@ export class MeshOverview {
     })
   }
 
-  /** Resolves when all machines that were asked now have answered, or after `WAIT_MS`. */
+  /** Refreshes the machines' stale reports. Resolves when all have answered, or after `WAIT_MS`. */
   private async ask(): Promise<void> {
     const { node, clock, scheduler } = this.init
     const able = node.membership
@@ -189,7 +189,7 @@ export class MeshOverview {
     const { response, at, isOpen } = asked
     const hasAnswered = response !== undefined && response.at >= at
     const now = this.init.clock.now()
-    // An open request is not late at once, because another viewer may have triggered it just now.
+    // Give a pending request a grace period before calling it late: another viewer may have only just triggered it.
     const isLate = !hasAnswered && (!isOpen || now - at >= WAIT_MS / 2)
     return {
       part: response?.part,
@@ -198,7 +198,7 @@ export class MeshOverview {
     }
   }
 
-  /** The reason why a machine is not asked. */
+  /** Returns why a machine cannot be asked for its report, or `undefined` if it can. */
   private silenceOf({ peer, status }: MemberView): MachineReport['silence'] {
     const { node } = this.init
     if ((status !== 'alive' && status !== 'suspect') || !node.canReach(peer)) return 'away'

@@ -29,7 +29,7 @@ interface OwnFacts {
 export function buildLocalOverviewPart(facts: OwnFacts): OverviewPart {
   const { gpus, others = [], driver, cuda, trouble: problem } = facts.gpus ?? { gpus: [] }
   const { now, nameOf, hourOf } = facts
-  // Tasks that run come before those that wait, which may be thousands.
+  // Sort queued tasks last, so that thousands of them cannot push running tasks out of the truncated list.
   const ordered = facts.tasks
     .filter(({ state }) => !isFinal(state))
     .toSorted((a, b) => Number(a.state === 'queued') - Number(b.state === 'queued'))
@@ -43,7 +43,7 @@ export function buildLocalOverviewPart(facts: OwnFacts): OverviewPart {
     gpus: gpus.map((gpu) => ({
       ...gpu,
       hour: hourOf(gpu.uuid),
-      // Programs outside the mesh are private to this machine's owner.
+      // Omit the GPU's other programs: they are private to this machine's owner.
       now: gpu.now && { ...gpu.now, programs: [] },
     })),
     tasks: reported,
@@ -71,7 +71,7 @@ function reportTask(record: TaskRecord, { waiting, now }: OwnFacts): ReportedTas
   const { taskId, name, work, state, attempt, reason, createdUnixMs, history, outcome } = record
   const turn = waiting.findIndex((one) => one.taskId === taskId)
   const plan = waiting[turn]?.plan
-  // Uses the first matching entry, because a submitter records the state again after it has been offline.
+  // Find when the task first entered this state. A submitter records the same state again after it has been offline.
   const entered = history.find((change) => change.state === state && change.leaseId === attempt?.leaseId)
   // A task that is back in the queue has not waited while it ran.
   const since =

@@ -1,4 +1,4 @@
-/** Measures the CPU, memory and disk of this machine when somebody asks. It has no timer. */
+/** Measures this machine's CPU, memory and disk usage on demand, without a background timer. */
 
 import { statfsSync } from 'node:fs'
 import { cpus, loadavg } from 'node:os'
@@ -6,12 +6,12 @@ import { tryOrUndefined } from '../../../base/index.ts'
 import { availableMemoryBytes, readCpuQuotaTimes, usableCores, usableMemoryBytes } from '../../../os/index.ts'
 import type { UsageView } from '../spec.ts'
 
-/** The kernel counts CPU time in steps of 10 ms, so a shorter interval is too coarse. */
+/** The minimum time between CPU samples. The kernel counts in 10 ms steps, so shorter intervals are too imprecise. */
 const INTERVAL_MS_MIN = 500
-/** The mean over a longer interval says little about the present, so the load average is used instead. */
+/** If the previous CPU sample is older than this, the load average is used, since a long-term mean would not reflect current use. */
 const INTERVAL_MS_MAX = 60_000
 
-/** The times of all cores together, since the boot. */
+/** Cumulative CPU time since boot, summed over all cores. */
 interface CpuSample {
   readonly busyMs: number
   readonly totalMs: number

@@ -1,4 +1,4 @@
-/** Describes a task of the list of all tasks. Like the overview, it quotes neither command nor error. */
+/** Formats the entries of the all-tasks list. Like the overview, they omit the command and the error text. */
 
 import type { NodeId } from '../../../base/index.ts'
 import type { TaskState, TaskView, UnqueriedNode } from '../../../node/control/index.ts'
@@ -8,14 +8,14 @@ import { timeSince } from './overview.ts'
 export interface ListedTask extends MeshTaskView, Pick<TaskView, 'array' | 'partOf' | 'source'> {
   /** Whether the task is an array or a group. */
   readonly hasMembers: boolean
-  /** False where `populi retry` is known to refuse. */
+  /** Whether to offer a retry. False if `populi retry` is known to refuse the task. */
   readonly isRepeatable: boolean
 }
 
 export const hasEnded = ({ state }: { readonly state: TaskState }): boolean =>
   state === 'completed' || state === 'failed' || state === 'cancelled'
 
-/** @param asked the machine that has answered. */
+/** @param asked the node that returned the task. It is the submitter unless the task names another. */
 export function toListedTask(task: TaskView, asked: NodeId): ListedTask {
   const { taskId, argv, node, leaseId, reason, createdUnixMs, array, partOf, typedOn, source } = task
   // An array with unfinished members is shown as running, although its own state stays `queued`.

@@ -8,12 +8,12 @@ import { counted } from './overview.ts'
 export interface ModelsSummary {
   readonly models: readonly {
     readonly name: string
-    /** Its size and its servers. */
+    /** The model's size and the kinds of server that offer it, as display text. */
     readonly about: string
-    /** Such as `attic: loaded, 2 requests`. */
+    /** One status per machine, such as `attic: loaded, 2 requests`. */
     readonly machines: readonly Span[]
   }[]
-  /** Sentences below the list. */
+  /** Hints and warnings to show below the model list. */
   readonly notices: readonly string[]
 }
 

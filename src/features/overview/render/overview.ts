@@ -7,7 +7,7 @@ import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 
 export type Gpu = MeshMachineView['gpus'][number]
 
-/** Older metrics are shown as stale. */
+/** The age from which metrics are shown as stale. */
 export const METRICS_STALE_MS = 5000
 
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
@@ -33,7 +33,7 @@ export function filterOverview({ machines, tasks, ended }: OverviewView, filter:
   }
 }
 
-/** Such as `3 of 4 machines`, `2 running`. */
+/** The summary phrases for the title line, such as `3 of 4 machines` and `2 running`. */
 export function summarizeOverview({ machines, tasks }: OverviewView): readonly string[] {
   const gpus = machines.filter(isMachineOnline).flatMap((machine) => machine.gpus)
   const atWork = gpus.filter(({ state }) => state === 'leased' || state === 'shared').length
@@ -60,7 +60,7 @@ export function formatOfflineStatus({ status, lastSeenAgoMs, isAsleep }: MeshMac
   return `${isAsleep ? 'asleep, ' : status === 'left' ? 'has left, ' : ''}${seen}`
 }
 
-/** Says why the machine gets no work, or why little is known about it. */
+/** A machine's status labels: unresponsive, under an admin order, or with stale or missing metrics. */
 export function machineNotices(machine: MeshMachineView): readonly Span[] {
   const orders = formatActiveOrders(machine)
   return [
@@ -105,7 +105,7 @@ export function describeMachineWork(
   return [`"${first?.name}"${more.length === 0 ? '' : ` and ${more.length} more`}`]
 }
 
-/** The result is in whole seconds, because the screen is refreshed no faster. */
+/** Formats the elapsed time in whole seconds, because the screen refreshes only once a second. */
 export const timeSince = (atUnixMs: number, nowUnixMs: number): string =>
   duration(Math.max(1, Math.floor((nowUnixMs - atUnixMs) / 1000)) * 1000)
 
@@ -159,7 +159,7 @@ export const replaceIdsWithNames = (text: string, { tasks, machines }: OverviewV
     return task === undefined ? number : `"${task.name}"`
   })
 
-/** Returns `undefined` if the GPU's machine has several GPUs with the same name. */
+/** Names the GPU whose uuid begins with `start`. Returns `undefined` if its machine has several GPUs of that name. */
 function gpuName(start: string, machines: OverviewView['machines']): string | undefined {
   const isMeant = ({ uuid }: Gpu): boolean => uuid.startsWith(start)
   const { gpus = [] } = machines.find((machine) => machine.gpus.some(isMeant)) ?? {}
@@ -168,8 +168,8 @@ function gpuName(start: string, machines: OverviewView['machines']): string | un
 }
 
 /**
- * Returns the task's submitter if that is another machine and online. A cancel sent directly there also works with version 0.2.
- * Otherwise returns `undefined`: the local node then handles the cancel, and finds the worker if the submitter is unreachable.
+ * Picks the node to send a cancel to: the task's submitter, if remote and online (this also works with version 0.2). `undefined` means
+ * the local node, which finds the worker if the submitter is unreachable.
  */
 export const findCancelNode = ({ submitter }: MeshTaskView, { machines }: OverviewView): string | undefined =>
   machines.find((one) => one.nodeId === submitter && !one.self && isMachineOnline(one))?.nodeId

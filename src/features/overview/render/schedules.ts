@@ -12,7 +12,7 @@ export interface ScheduleSummary {
   readonly next: string
   /** Why the schedule does not run as intended. */
   readonly problem: string | undefined
-  /** The newest first. */
+  /** The schedule's recent runs, newest first. */
   readonly runs: readonly RunSummary[]
 }
 

@@ -9,13 +9,13 @@ export interface Meter {
   readonly text: string
   /** The part that is in use, from 0 to 1. Absent where the machine does not report it. */
   readonly used?: number
-  /** So little is left that a task may fail. */
+  /** Whether the resource is so nearly exhausted that tasks may fail. */
   readonly isLow?: boolean
 }
 
 const LOW_FROM_USED = 0.95
 
-/** A machine of an older version reports no usage, but its record has its cores and free memory. */
+/** Builds a machine's CPU, RAM and disk meters. Older versions report no usage, so their gossiped cores and free memory are shown. */
 export function buildUsageMeters({ usage, cores, freeMemoryBytes }: MeshMachineView): readonly Meter[] {
   const meters: Meter[] = []
   if (!usage) {

@@ -1,14 +1,14 @@
-/** Turns the command of a group with `--ray` into that of one member, which starts the launcher with the command's own Python. */
+/** Builds each rank's command for a group with `--ray`. It runs the Ray launcher with the same Python as the user's command. */
 import { readFileSync } from 'node:fs'
 import { CodedError, LIMITS, type Resources } from '../../../base/index.ts'
 import type { Command } from '../../../task/index.ts'
 import { RAY_LAUNCHER_VARIABLE } from '../spec.ts'
 
-/** Read at the start, because an update may replace the file while the node runs. */
+/** The launcher's source code. Read once at startup, because an update may replace the file while the node runs. */
 const RAY_LAUNCHER = readFileSync(new URL('./launcher.py', import.meta.url), 'utf8')
 const LOAD_LAUNCHER = `import os; exec(os.environ["${RAY_LAUNCHER_VARIABLE}"])`
 
-/** `NAME run PROGRAM` starts a program in the environment of a project. */
+/** Python project managers whose `run` subcommand starts a program in the project's environment. */
 const RUNNERS = new Set(['uv', 'poetry', 'pdm', 'pipenv', 'pixi', 'conda', 'mamba', 'micromamba'])
 
 /** Runs the Python that is installed beside the program, or else the Python beside `ray`. */
@@ -30,9 +30,9 @@ const isPython = (word: string): boolean => /^python(3(\.\d+)?)?$/.test(nameOf(w
 const isForPython = (word: string): boolean => word === '-m' || word.endsWith('.py')
 
 interface Parts {
-  /** The words that start Python. */
+  /** The argv prefix that starts Python, such as `uv run python`. */
   readonly python: Command['argv']
-  /** The command of the head, inside the environment of that Python. */
+  /** The user's command, which runs on the Ray head node in the same Python environment. */
   readonly command: readonly string[]
 }
 
@@ -42,7 +42,7 @@ export function splitRayCommand(argv: readonly string[]): Parts {
   if (isPython(program)) return { python: [program], command: argv }
   if (!RUNNERS.has(nameOf(program)) || verb !== 'run')
     return { python: ['sh', '-c', FIND_PYTHON, program], command: argv }
-  // Only the runner knows which of its options take a value, so the program is recognised by its name.
+  // Find where the program starts by its name, since only the runner (such as `uv`) knows which of its options take a value.
   const start = rest.findIndex((word, at) => {
     if (at === 0 && !word.startsWith('-')) return true
     const isValue = ['-p', '--python', '-n', '--name'].includes(rest[at - 1] ?? '')
@@ -56,7 +56,7 @@ export function splitRayCommand(argv: readonly string[]): Parts {
   }
 }
 
-/** @param node the machine of the member. @param resources those of the task on each machine. */
+/** Wraps a command in the Ray launcher. @param node the machine of this rank. @param resources the task's resources per machine. */
 export function rayCommand(command: Command, node: string, resources: Resources = {}): Command {
   const { gpus = 0, cores = resources.max_cores, memory_mib: mib = resources.max_memory_mib } = resources
   const settings = {

@@ -22,7 +22,7 @@ const ALIKE_MS = 60_000
 export const claimSchema = z.object({
   key: z.string().max(DIGEST_CHARS),
   isUnique: z.boolean(),
-  /** A submitter that has just stopped responding, and is not asked for the claim. If alive, it asks this machine, so only one of the two wins. */
+  /** A submitter that just stopped responding, and so is not asked to grant the claim. If it is alive, it asks this machine, so only one wins. */
   silent: z.string().nullish(),
 })
 export type Claim = z.infer<typeof claimSchema>
@@ -41,7 +41,7 @@ interface ClaimsInit {
   readonly clock: Pick<Clock, 'wall'>
   readonly scheduler: Scheduler
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
-  /** The other machines that have rules, or may have some. */
+  /** The other machines that have (or may have) rules, and so must grant a claim. */
   readonly rivals: (except?: Claim['silent']) => readonly PeerId[]
   /** Whether the peer is alive or suspect. */
   readonly mayAnswer: (peer: PeerId) => boolean
@@ -59,7 +59,7 @@ export class EventClaims {
     init.rpc.handle(CLAIM, (claim, from) => ({ isGranted: this.grant(from, claim) }))
   }
 
-  /** Call when this machine is back online. It may learn of old events before it can reach the machine that already reported them. */
+  /** Call when this machine is back online. Claims then wait for peers to reconnect, since one may already have reported an old event. */
   cameBack(): void {
     this.retryUntil = this.init.scheduler.now() + RECONNECT_MS
   }
@@ -73,8 +73,8 @@ export class EventClaims {
   }
 
   /**
-   * An unreachable machine counts as granting the claim, because a duplicate message is better than none. Failed requests are retried
-   * first: after a stall too short to count as sleep, connections come back one at a time.
+   * Asks a peer to grant a claim. An unreachable peer counts as granting, because a duplicate message is better than none. Failures are
+   * retried first, since connections return one at a time after a brief stall.
    */
   private async ask(peer: PeerId, claim: Claim): Promise<boolean> {
     const { key, isUnique } = claim

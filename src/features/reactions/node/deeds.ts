@@ -1,4 +1,4 @@
-/** Carries out verdicts: posts messages, speaks, starts commands and gives orders. It counts them, and records them in the audit log. */
+/** Runs the actions of fired rules: notifications, speech, commands and admin orders. Counts them and records them in the audit log. */
 
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
@@ -58,7 +58,7 @@ export class RuleActionRunner {
     const { key, isUnique } = identifyRuleEvent(event)
     const id = hashValues(rule.id, key, isUnique ? 0 : event.atUnixMs)
     const message = { id, text: describeRuleEvent(event), rule: rule.name, event: redactRuleEvent(event) }
-    // `lasts` is part of the key, so that a second rule can send a later reminder about the same fault.
+    // The claim key includes the rule's `lasts` duration, so that a second rule can send a later reminder about the same fault.
     const claim = {
       key: hashValues(key, rule.lastsMs),
       isUnique,
@@ -77,7 +77,7 @@ export class RuleActionRunner {
         .catch((thrown: unknown) => void this.failure(rule.name, thrown))
   }
 
-  /** Channels with the same destination share a claim, whatever their names. Desktop channels need no claim: each machine has its own desktop. */
+  /** Queues a message on each channel. Machines deduplicate by destination, not channel name, except for desktops, which are per machine. */
   private async post(
     channels: readonly Channel[],
     message: Omit<Notification, 'channel'> & { claim: Claim },
@@ -90,7 +90,7 @@ export class RuleActionRunner {
     )
   }
 
-  /** Announces that a rule was muted, so that silence does not suggest that all is well. Uses the rule's channels, or else those of the other rules. */
+  /** Reports that a rule was muted for firing too often, so that silence is not misread. Uses the rule's channels, or else those of other rules. */
   private reportFlood({ rule, atUnixMs }: Verdict, { rules, channels }: RuleSet): void {
     const { self, audit } = this.init
     const span = formatDuration(LIMITS.ruleFloodMuteMs)

@@ -18,7 +18,7 @@ const FINAL_STATUSES = [400, 413, 422]
 const TOO_SLOW = `it has not finished within ${formatDuration(LIMITS.noticeSendMsMax)}`
 
 export const messageSchema = z.object({
-  /** The same in each attempt, so that a receiver can drop a duplicate. */
+  /** The message id. It stays the same across retries, so that a receiver can drop duplicates. */
   id: z.string(),
   text: z.string(),
   /** `rule` and `event` are absent in a test message. */
@@ -66,7 +66,7 @@ function send(channel: Channel, message: NotificationMessage, signal: AbortSigna
   }
 }
 
-/** Outside the desktop's session, `osascript` can succeed without showing anything. */
+/** Shows a desktop notification. Fails outside a macOS desktop session, where `osascript` can succeed without showing anything. */
 async function showOnDesktop(
   channel: Channel,
   message: NotificationMessage,
@@ -130,7 +130,7 @@ async function post(to: Extract<Channel, { url: string }>, body: object, signal:
   throw new CodedError(FINAL_STATUSES.includes(status) ? 'notify.refused' : 'notify.failed', { channel, why })
 }
 
-/** Reads more of the body than is shown, so that truncation cannot hide a secret from redaction. HTML pages are dropped as unhelpful. */
+/** Reads the start of an error response: more than is shown, so that no secret is cut in half before redaction. HTML pages are dropped. */
 async function beginningOf(answer: IncomingMessage): Promise<string> {
   let text = ''
   try {

@@ -45,7 +45,7 @@ export class TomlTableReader {
     this.placeOf = placeOf
   }
 
-  /** The tables `[[name]]` of the file, or its one table `[name]`. */
+  /** Returns a reader for each `[[name]]` table in the file, or for its single `[name]` table. */
   static allOf(file: TomlFile, name: string): readonly TomlTableReader[] {
     return [file.values.get(name) ?? []].flat().map((table: unknown, index) => {
       const entry = new TomlTableReader(isTable(table) ? table : {}, (key) => placeOf(file, name, index, key))
@@ -69,7 +69,7 @@ export class TomlTableReader {
     const unknown = Object.keys(this.table).find((key) => !keys.includes(key))
     if (unknown === undefined) return
     const meant = findClosestWord(unknown, keys)
-    // TOML counts a setting at the end of the file as a part of the last table.
+    // The unknown key may be a global setting added at the end of the file, which TOML treats as part of the last table.
     const misplaced = isTable(this.table[unknown])
       ? ' (settings belong above the first line in square brackets)'
       : ''

@@ -57,7 +57,7 @@ interface Surroundings {
   isAlone(): boolean
 }
 
-/** A fault that has not lasted long enough yet, or whose rule is muted. */
+/** A fault whose rule has not fired yet, because the fault has not lasted long enough or the rule is muted. */
 const waitSchema = z.object({
   rule: z.string(),
   news: ruleEventSchema,
@@ -82,9 +82,9 @@ export class RuleJudge {
   private rules: readonly Rule[] = []
   private readonly around: Surroundings
   private readonly waits: Map<string, Wait>
-  /** When each rule has last fired, by type and subject. */
+  /** The last firing time, keyed by rule, event type and subject. Used to enforce cooldowns. */
   private readonly cooldowns: Map<string, number>
-  /** Faults for which a rule has fired, and that have not ended. */
+  /** Ongoing faults that a rule has already reported. Only these trigger a recovery message when they end. */
   private readonly told: Map<string, number>
   /** Deduplicates relayed events: both the worker and the submitter may report the end of a task. */
   private readonly seen: Map<string, number>
@@ -126,13 +126,13 @@ export class RuleJudge {
     return this.mutedUntilUnixMs > now ? this.mutedUntilUnixMs : undefined
   }
 
-  /** `undefined` unless the rule is muted because it has fired too often. */
+  /** If the rule is muted for firing too often, returns when that ends. Otherwise `undefined`. */
   floodedUntil({ id }: Rule, now: number): number | undefined {
     const until = this.floods.get(id) ?? 0
     return until > now ? until : undefined
   }
 
-  /** Mutes all rules, in place of any earlier muting. */
+  /** Mutes all rules until the given time, replacing any earlier mute, including those from the rate limit. */
   mute(untilUnixMs: number): void {
     this.mutedUntilUnixMs = untilUnixMs
     this.firings.clear()
@@ -166,7 +166,7 @@ export class RuleJudge {
     return verdicts
   }
 
-  /** A laptop that sees no other machine has probably left the network, so its connectivity faults wait until it has been back for a while. */
+  /** Defers connectivity faults while this laptop sees no peers, and for a while afterwards: it has probably just left the network. */
   private postponeWhileOffline(wait: Wait, now: number): boolean {
     const { around } = this
     const isCutOff = isConnectivityFault(wait.news.type) && around.isLaptop(around.self) && around.isAlone()
@@ -180,7 +180,7 @@ export class RuleJudge {
   private cameBack({ type }: RuleEvent, now: number): void {
     if (type === 'node:slept') this.settledUnixMs = now + SETTLE_MS
     for (const [key, wait] of this.waits) {
-      // After a restart, no event would ever end a pending fault other than `member:*`, so drop the fault.
+      // After a restart, drop all pending faults except `member:*`: no event would ever arrive to end them.
       if (type === 'node:started' && !wait.news.type.startsWith('member:')) this.waits.delete(key)
       wait.dueUnixMs = Math.max(wait.dueUnixMs, now + SETTLE_MS)
     }
@@ -270,10 +270,7 @@ export class RuleJudge {
   }
 }
 
-/**
- * Whether to skip an array member's end because the whole array's end is reported. False for rules that act, or
- * filter by machine, reason or member.
- */
+/** Whether to skip an array member's end event in favour of the whole array's. Not for rules with actions, or filters by machine, reason or array member. */
 function isReportedByArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: RuleEvent): boolean {
   if (detail['arrayIndex'] === undefined || !TASK_END_EVENTS.includes(type) || type === 'task:fallback')
     return false
@@ -313,7 +310,7 @@ export function matchesRuleFilter(patterns: readonly string[], value: string | u
 
 const GONE = ['member:suspect', 'member:dead', 'member:left', 'member:removed']
 
-/** The verdicts of `rules` on past events, up to `now`. */
+/** Simulates `rules` on past events up to `now`, and returns what each rule would have done. */
 export function replayRuleEvents(
   rules: readonly Rule[],
   events: readonly RuleEvent[],

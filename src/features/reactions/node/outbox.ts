@@ -22,7 +22,7 @@ export const notificationSchema = z.object({
   channel: z.string(),
   message: messageSchema,
   atUnixMs: z.number(),
-  /** Absent when this machine sends the message without coordinating with other machines. */
+  /** The claim to win before sending, so that only one machine sends the message. Absent if no coordination is needed. */
   claim: absent(claimSchema),
 })
 export type Notification = z.infer<typeof notificationSchema>
@@ -73,7 +73,7 @@ export class Outbox {
     for (const name of new Set(this.pending.map(({ channel }) => channel))) void this.send(name)
   }
 
-  /** Resolves when the message has left the outbox, or its channel has failed once. */
+  /** Queues a message. Resolves when it has been sent or dropped, or after the first failure of its channel. */
   post(message: Notification): Promise<void> {
     this.pending = [...this.pending, message]
     if (this.pending.length > LIMITS.noticesWaitingMax) {
@@ -86,7 +86,7 @@ export class Outbox {
     return this.send(message.channel)
   }
 
-  /** Begins no further attempt. */
+  /** Stops starting new delivery attempts. Attempts in progress continue. */
   stop(): void {
     this.isStopped = true
     for (const { stopPause } of this.lanes.values()) stopPause?.()

@@ -95,7 +95,7 @@ export class Reactions {
       {
         ...parts,
         self: init.identity.peerId,
-        // Peers without a record count too, because a node that has just started has not received their records yet.
+        // Peers whose node record is unknown count as rivals too: they may have rules, and a newly started node has not received the records yet.
         rivals: (except) =>
           this.trusted().flatMap(({ peer, nodeId, record }) =>
             nodeId !== except && (record === undefined || record.rules) ? [peer] : [],
@@ -136,7 +136,7 @@ export class Reactions {
     })
   }
 
-  /** Other machines read these fields to relay events and to recognise laptops. */
+  /** The fields to publish in this node's record. Peers use them to decide which events to relay here, and to recognise laptops. */
   get recordFields(): Pick<NodeRecord, 'laptop' | 'rules'> {
     return {
       ...(this.init.isLaptop && { laptop: true }),
@@ -153,7 +153,7 @@ export class Reactions {
     if (this.isRunning) this.outbox.use(set.channels)
   }
 
-  /** Call this when the node can act. The rules catch up on what has happened during its start. */
+  /** Starts evaluating rules, beginning with the events recorded during startup. Call it once the node can carry out actions. */
   start(): void {
     this.isRunning = true
     // Queued messages stay on disk while an error in `populi.toml` prevents the rules from loading.
@@ -164,7 +164,7 @@ export class Reactions {
     this.setTimer()
   }
 
-  /** @param forMs 0 ends the muting. */
+  /** Mutes this node's rules. @param forMs how long to mute them; 0 unmutes. */
   mute(forMs: number): Promise<void> {
     this.judge.mute(forMs === 0 ? 0 : this.init.clock.wall() + forMs)
     this.init.refreshRecord()
@@ -184,7 +184,7 @@ export class Reactions {
   readonly deliver = (channel: Channel, message: NotificationMessage): Promise<void> =>
     deliverMessage(channel, message, this.stopping.signal)
 
-  /** A peer that the mesh may wake counts as a laptop, because it also goes offline routinely. */
+  /** Whether rules treat `node` as a laptop. A peer with Wake-on-LAN counts as one, because it also goes offline routinely. */
   readonly isLaptop = (node: string): boolean =>
     node === this.init.identity.nodeId
       ? this.init.isLaptop
@@ -198,7 +198,7 @@ export class Reactions {
   /** The other machines that have rules. */
   readonly subscribers = (): readonly MemberView[] => this.trusted().filter(({ record }) => record?.rules)
 
-  /** Excludes the `worker` role, so that a rented machine cannot learn the names of other tasks or suppress a message. */
+  /** All peers except those with the `worker` role. A rented machine must not learn the names of other tasks or suppress a notification. */
   private trusted(): readonly MemberView[] {
     return this.init
       .members()

@@ -1,4 +1,4 @@
-/** Reads the tables `[[reaction]]`. It refuses a rule that could never do what it says. */
+/** Parses the `[[reaction]]` tables of `populi.toml`, and rejects rules that could never work as written. */
 import { EVENT_TYPES, type EventType, LIMITS, REASONS, type Role } from '../../../base/index.ts'
 import {
   choiceKind,
@@ -41,14 +41,14 @@ const ACTIONS = ['notify', 'speak', 'run', 'drain', 'quarantine']
 const SOME_ACTION = 'a table such as { notify = "phone" }'
 const PRIORITY_MAX = 1000
 
-/** For each key that is limited to certain events, the event types that support the key. */
+/** The rule keys that apply only to some event types, mapped to those types. */
 const NEEDS = {
   task: [...TASK_END_EVENTS, ...SCHEDULE_END_EVENTS],
   ranLongerThan: TASK_END_EVENTS,
   lasts: Object.keys(END_EVENTS_BY_FAULT),
 }
 
-/** Excludes audit events (`control:*`), because rules produce them, and `node:stopped`, because the rules stop before it is recorded. */
+/** The event types that a rule can match. Excludes `control:*`, which rules produce, and `node:stopped`, which is recorded after the rules stop. */
 const TYPES = (Object.keys(EVENT_TYPES) as EventType[]).filter(
   (type) => !type.startsWith('control:') && type !== 'node:stopped',
 )
@@ -66,7 +66,7 @@ const WORDS = some(textKind('a name', LIMITS.eventTextCharsMax), 'a name, or a l
 const SPAN = durationKind({ minMs: 0, maxMs: LIMITS.ruleSpanMsMax })
 const TARGET = textKind('true for the machine that the event is about, or the name of a machine')
 
-/** @param role of this machine. @throws CodedError `reaction.invalid` */
+/** @param role this machine's role, which limits the actions that rules may use. @throws CodedError `reaction.invalid` */
 export function readRules(file: TomlFile, role: Role): RuleSet {
   const channels = readChannels(file)
   const rules: Rule[] = []
@@ -128,7 +128,7 @@ const ordersOf = (entry: TomlTableReader): readonly RuleAction[] =>
 
 const RUN_RESULTS = ['completed', 'failed', 'cancelled', 'missed']
 
-/** Warns about unknown reasons, since a mistyped one never matches. Not an error, because a newer node may know more reasons. */
+/** Warns about unknown values in a rule's `reason` filter, since a typo never matches. Not an error: a newer node may know more reasons. */
 export function listUnknownReasonWarnings({ name, on: types, reasons }: Rule): readonly string[] {
   const isAboutTasks = types.some((type) => TASK_END_EVENTS.includes(type) || type === 'gpu:withheld')
   const isAboutRuns = types.some((type) => SCHEDULE_END_EVENTS.includes(type))

@@ -28,10 +28,7 @@ import {
   TASK_END_EVENTS,
 } from './rule-event.ts'
 
-/**
- * How long the worker waits before it reports a task's end. A connected submitter fetches the result sooner and
- * reports the end with the task's name.
- */
+/** How long the worker waits before reporting a task's end itself. An online submitter fetches the result sooner and reports it with the task's name. */
 const SUBMITTER_MS = 400
 const AGAIN_MS = 5000
 /** The event details that may leave this machine. Other details may quote a command, or name a program of the machine's owner. */
@@ -48,7 +45,7 @@ const PUBLIC_DETAILS = [
   'members',
   'incomplete',
 ]
-/** `why` is safe to share: the reason for a missed run comes from placement, whose messages quote no command. */
+/** The schedule event details that may leave this machine. `why` is safe: it comes from placement, whose messages never quote a command. */
 const SCHEDULE_DETAILS = [
   'schedule',
   'run',
@@ -62,7 +59,7 @@ const SCHEDULE_DETAILS = [
   'why',
 ]
 
-/** Causes of an execution's end that are final for the task, mapped to the reason that the submitter will report. */
+/** Maps each `task:ended` reason that ends the task for good to the reason that the submitter would report. */
 const FINAL_CAUSES = new Map<string | undefined, Reason | undefined>([
   ['exited', undefined],
   ['timeout', 'timed_out'],
@@ -89,13 +86,13 @@ interface RelayInit {
   /** The other machines that have rules. */
   readonly subscribers: () => readonly MemberView[]
   readonly ownSubscriptions: () => Subscriptions
-  /** Whether the result of a task still waits here for its submitter. */
+  /** Whether this worker holds a result that the task's submitter has not fetched yet. */
   readonly isUnfetched: (taskId: string) => boolean
   readonly isRunning: () => boolean
   readonly hear: (event: RuleEvent) => void
 }
 
-/** The relayed event types that `rules` need, each with the minimum run time of a task in ms. */
+/** Maps each relayed event type that `rules` need to the shortest task run time, in ms, that any of those rules matches. */
 export function listEventSubscriptions(rules: readonly Rule[]): Subscriptions {
   const subscriptions = RELAYED_EVENT_TYPES.flatMap((type) => {
     const times = rules
@@ -123,7 +120,7 @@ export function redactRuleEvent({ sequence, atUnixMs, type, node, reason, detail
 
 export class RuleEventRelay {
   private readonly init: RelayInit
-  /** Events for each machine, in order, so that the end of a fault cannot overtake its beginning. */
+  /** One FIFO queue of outgoing events per peer, so that a recovery event cannot arrive before its fault. */
   private readonly queues = new Map<PeerId, { readonly event: RuleEvent; readonly at: number }[]>()
 
   constructor(init: RelayInit) {
@@ -131,7 +128,7 @@ export class RuleEventRelay {
     init.rpc.handle(RELAY_EVENT, (relayed, from) => this.receive(from, relayed))
   }
 
-  /** Called for each event that this node records. */
+  /** Relays an event to the peers that subscribe to it. Called for every event that this node records. */
   pass(event: RuleEvent): void {
     if (event.type === 'task:ended') this.reportForSubmitter(event)
     else if (RELAYED_EVENT_TYPES.includes(event.type))

@@ -54,7 +54,7 @@ export class RuleControl {
   private readonly reactions: Reactions
   private readonly init: RuleControlInit
   private readonly atStart: TomlFile
-  /** Why the node has started without its rules. */
+  /** The error that prevented the rules from loading at startup. */
   private loadError: CodedError | undefined
 
   constructor(init: RuleControlInit, reactions: Reactions) {
@@ -160,7 +160,7 @@ export class RuleControl {
     }
   }
 
-  /** The whole file is checked, so that a mistake in a setting shows now and not at the next start. */
+  /** Reads and validates the whole config file, so that an invalid setting is reported immediately instead of at the next start. */
   private read(): { readonly file: TomlFile; readonly settings: RuleControlInit['config'] } {
     try {
       return { file: readConfigFile(this.init.dataDir, this.init.features), settings: this.init.readConfig() }

@@ -27,7 +27,7 @@ export const END_EVENTS_BY_FAULT: Readonly<Record<string, readonly string[]>> = 
 
 export const ENDS_OF_FAULTS: ReadonlySet<string> = new Set(Object.values(END_EVENTS_BY_FAULT).flat())
 
-/** Events that matter only after a fault. */
+/** The event types that signal a recovery. They matter only if a fault came before them. */
 export const RECOVERY_EVENT_TYPES: readonly string[] = [
   'member:alive',
   'link:up',
@@ -50,7 +50,7 @@ export const SCHEDULE_END_EVENTS: readonly string[] = [
   'task:schedule_missed',
 ] satisfies EventType[]
 
-/** Events that only one machine records, and that it passes to the machines with rules. */
+/** The event types that are recorded on one machine only, and must therefore be relayed to the machines that have rules. */
 export const RELAYED_EVENT_TYPES: readonly string[] = [
   ...TASK_END_EVENTS,
   ...SCHEDULE_END_EVENTS,
@@ -60,7 +60,7 @@ export const RELAYED_EVENT_TYPES: readonly string[] = [
 
 export const isFault = (type: string): boolean => Object.hasOwn(END_EVENTS_BY_FAULT, type)
 
-/** A connectivity fault, which a machine also observes when it is itself asleep or offline. */
+/** Whether `type` is a connectivity fault. Such a fault may only mean that the observing machine was itself asleep or offline. */
 export const isConnectivityFault = (type: string): boolean => isFault(type) && type !== 'gpu:withheld'
 
 /** The event's subject: the machine, plus the GPU or task name. Cooldowns and faults are tracked per subject. */
@@ -70,7 +70,7 @@ export function eventSubjectKey({ type, node, reason, detail }: RuleEvent): stri
   return type.startsWith('authority:') ? '' : `${node ?? ''}/${detail['uuid'] ?? detail['name'] ?? ''}`
 }
 
-/** A key for the event that is the same on every machine. Unless `isUnique`, a later event can have the same key. */
+/** Builds a key that identifies the event on every machine. If `isUnique` is false, a later event can have the same key. */
 export function identifyRuleEvent(event: RuleEvent): { readonly key: string; readonly isUnique: boolean } {
   const { type, node, reason, detail, sequence } = event
   const { taskId, leaseId, incarnation, uuid, on } = detail

@@ -4,7 +4,7 @@ import type { EventType } from '../../../base/index.ts'
 
 export type Argv = readonly [string, ...string[]]
 
-/** Addresses, topics and tokens are secrets. */
+/** A destination for notifications. Its URL, topic and token are secrets. */
 export type Channel = { readonly name: string } & (
   | { readonly type: 'webhook'; readonly url: string; readonly token: string | undefined }
   | {
@@ -19,7 +19,7 @@ export type Channel = { readonly name: string } & (
 
 export type RuleAction =
   | { readonly type: 'run'; readonly command: Argv }
-  /** Without `node`, the order is for the machine that the event is about. */
+  /** `node` is the machine to drain or quarantine. It defaults to the machine that the event is about. */
   | { readonly type: 'drain' | 'quarantine'; readonly node: string | undefined }
 
 export interface Rule {
@@ -35,9 +35,9 @@ export interface Rule {
   readonly lastsMs: number
   readonly cooldownMs: number
   readonly priority: number
-  /** The rule only records what it would do. */
+  /** Dry run: the rule records what it would do, but takes no action. */
   readonly watch: boolean
-  /** Names of channels. */
+  /** The names of the channels to notify. */
   readonly notify: readonly string[]
   readonly speak: Argv | undefined
   readonly acts: readonly RuleAction[]

@@ -9,7 +9,7 @@ import { judgeStateSchema } from './judge.ts'
 import { notificationSchema } from './outbox.ts'
 
 const KEY = 'reactions'
-/** Frequent changes, which every task can cause, are batched and written after this delay. */
+/** The delay of `saveLater`. It batches writes, because every task can change the state. */
 const LATER_MS = 2000
 
 const stateSchema = z.object({

@@ -1,4 +1,4 @@
-/** One node of the drill: a process of this very program, with a temporary folder and ports on loopback. */
+/** A temporary node for the rollout drill. It runs as a child process, with a temporary data directory and loopback ports. */
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,10 +20,10 @@ import { OVERVIEW_CALLS } from '../../overview/spec.ts'
 /** A generous timeout, which only a hung drill reaches. */
 const TIMEOUT_MS = 60_000
 const POLL_MS = 20
-/** The owner's settings, collectors and service manager must not reach the nodes of the drill. */
+/** The environment variables that drill nodes inherit. Others are dropped, to keep out the user's settings, collectors and service manager. */
 const INHERITED = /^(PATH|HOME|TMPDIR|XDG_(CACHE_HOME|RUNTIME_DIR)|LD_LIBRARY_PATH|NODE_\w+|MALLOC_\w+)$/
 
-/** @param what a clause that follows "until". @throws CodedError `rollout.drill_stuck` */
+/** @param what the awaited condition, worded to follow "until" in the timeout error. @throws CodedError `rollout.drill_stuck` */
 export async function pollUntil(what: string, holds: () => Promise<boolean>): Promise<void> {
   const end = performance.now() + TIMEOUT_MS
   while (!(await holds())) {
@@ -116,7 +116,7 @@ export class DrillNode {
     return { ok: response.ok, text: await response.text() }
   }
 
-  /** Bytes counted at the transport layer, below all switches. @param protocol if absent, all protocols are summed. */
+  /** Reads the node's transport-layer byte counter, which no kill switch affects. @param protocol if absent, all protocols are summed. */
   async bytes(direction: 'sent' | 'received', protocol?: string): Promise<number> {
     const labels = [`direction="${direction}"`, ...(protocol === undefined ? [] : [`protocol="${protocol}"`])]
     return (await this.http('/metrics')).text

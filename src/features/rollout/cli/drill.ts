@@ -57,7 +57,7 @@ async function onTwoNodes(cli: Cli): Promise<DrillView | undefined> {
     ])
   } finally {
     await Promise.all([pair.submitter.kill(), pair.worker.kill()])
-    // The guardians may still be writing their last lines.
+    // Retry, because the nodes' guardian processes may still be writing to the folder.
     await rm(folder, { recursive: true, force: true, maxRetries: 10 })
     release()
   }

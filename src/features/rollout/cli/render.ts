@@ -18,7 +18,7 @@ import {
   type Verdict,
 } from '../spec.ts'
 
-/** `--json` has all sessions. */
+/** The maximum number of sessions listed in text output. `--json` lists all of them. */
 const SESSIONS_SHOWN = 8
 
 const VERDICTS: Readonly<Record<Verdict, { word: string; colour: Colour; sentence: string }>> = {

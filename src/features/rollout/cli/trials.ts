@@ -16,7 +16,7 @@ import { type DrillNode, type DrillNodePair, pollUntil } from './drill-node.ts'
 
 /** Long enough to see traffic: nodes probe each other every second, and redial a lost neighbour even sooner. */
 const LISTEN_MS = 2500
-/** Messages in flight have arrived after this time. */
+/** How long to wait for in-flight messages to arrive. */
 const SETTLE_MS = 500
 
 /** Counter values by name. */
@@ -85,7 +85,7 @@ async function remote(pair: DrillNodePair): Promise<TrialView> {
   return judged('remote', on, { ...off, tasks: tasks + (off['tasks'] ?? 0) })
 }
 
-/** The worker lends with `--lending=last`, which only scoring takes into account. */
+/** Tests the `scoring` switch. The worker runs with `--lending=last`, which affects its placement score only while scoring is on. */
 const scoring = ({ submitter, worker }: DrillNodePair): Promise<TrialView> =>
   trial(submitter, 'scoring', async () => {
     await submitter.untilCanUse(worker)
@@ -195,7 +195,7 @@ async function telemetryOf(node: DrillNode): Promise<readonly string[]> {
   return [node.log, events.join('\n'), (await node.http('/metrics')).text]
 }
 
-/** The first run writes its process id to a file and waits. The second run fails if that process is still alive. */
+/** A script that detects overlapping runs of a task. The first run saves its PID and sleeps; the second fails if that process is still alive. */
 const ONE_OWNER = `if [ -e "$0" ]; then ${buildProcessGoneCheck('$(cat "$0")')}; else echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 60; fi`
 
 /** Kills the worker during a task, which must then run locally and have one result. */

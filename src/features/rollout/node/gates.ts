@@ -31,14 +31,14 @@ const RETURNS_MIN = 100
 const RETURN_MS_MAX = 10_000
 const LATE_PERCENT_MAX = 1
 
-/** The current state of the other modules of the node. */
+/** The inputs to the rollout gates that come from this machine's files, listeners and other features. */
 export interface MachineEvidence {
   readonly version: string
   readonly drill: DrillView | undefined
   readonly gatesOpen: boolean
   /** One message for each way in which a secret is exposed. */
   readonly exposures: readonly string[]
-  /** Listeners that are not open, and so cannot be judged. */
+  /** One warning for each listener that is not open. The `ports` gate cannot check those listeners. */
   readonly unopened: readonly string[]
   /** The reasons why traces do not reach their collector. */
   readonly traceProblems: readonly string[]
@@ -52,7 +52,7 @@ export interface Evidence extends MachineEvidence {
   readonly nowUnixMs: number
   /** The statistics of the current stage, or of the last week if there is no rollout. */
   readonly statistics: StageStatistics
-  /** Local tasks of all stages, because hardly any run locally in the last stages. */
+  /** Failure counts of locally run tasks, summed over all stages because few tasks run locally in the last stages. */
   readonly home: FailureTally
   /** The ended tasks and the events of the last four weeks, as far as they are kept. */
   readonly ended: readonly TaskRecord[]
@@ -60,7 +60,7 @@ export interface Evidence extends MachineEvidence {
   readonly runningElsewhere: readonly { readonly record: TaskRecord; readonly surface: ConnectionKind }[]
 }
 
-/** `undefined`: the feature is not in use. */
+/** A gate's verdict and the evidence for it, or `undefined` if the gated feature is not in use. */
 type Finding = readonly [Verdict, evidence: string] | undefined
 
 const NO_REMOTE_TASK: Finding = ['not_yet', 'no task has ended on another machine']
@@ -88,7 +88,7 @@ function drill(evidence: Evidence): Finding {
     : ['go', `${trials.length} trials have passed`]
 }
 
-/** Placement checks the work-type matrix when a task starts, but the connection can change while the task runs. */
+/** Checks that each running remote task's work type is allowed on its connection, which may have changed since the task was placed. */
 function matrix({ runningElsewhere, gatesOpen, statistics }: Evidence): Finding {
   for (const { record, surface } of runningElsewhere) {
     const workType = workTypeOf(record.demand)
@@ -173,7 +173,7 @@ function interrupts({ ended }: Evidence): Finding {
   return cancelsMs.length === 0 ? undefined : cancelTimes(cancelsMs)
 }
 
-/** Judges a failure rate. With fewer than `min` samples, the verdict is already no-go if further good samples up to `min` could not save it. */
+/** Checks a failure rate against `percentMax`. Below `min` samples, the verdict is `not_yet`, or `no_go` if there are already too many failures. */
 function shareOfBad(
   tally: FailureTally,
   min: number,

@@ -1,4 +1,4 @@
-/** Connects the gates of a rollout with the parts of a real node. */
+/** Sets up the rollout feature on a node, and supplies its gates with evidence from the node's other modules. */
 
 import { CodedError } from '../../../base/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'

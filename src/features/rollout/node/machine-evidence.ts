@@ -9,19 +9,19 @@ import type { OwnInterface } from '../../../net/interfaces/index.ts'
 import { fromJson } from '../../../node/index.ts'
 import { DRILL_FILE, type DrillView, drillSchema } from '../spec.ts'
 
-/** An unreadable result is treated as missing. */
+/** Reads the saved result of the last drill. Returns `undefined` if the file is missing or unreadable. */
 export const readDrill = (dataDir: string): Promise<DrillView | undefined> =>
   readFile(join(dataDir, DRILL_FILE), 'utf8')
     .then((text) => fromJson(drillSchema, text, 'result of the drill'))
     .catch(() => undefined)
 
-/** Group access is allowed, because service managers pass secrets in group-readable files. */
+/** Returns a warning for each world-readable secret file. Group-readable files are fine, because service managers pass secrets that way. */
 export const exposedFiles = (paths: readonly string[]): readonly string[] =>
   paths
     .filter((path) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o004) !== 0)
     .map((path) => `a secret is readable for all: ${quoteForShell(['chmod', '600', path])}`)
 
-/** @param urls the URLs at which the node accepts tokens. */
+/** Returns a warning for each URL that sends tokens over the network unencrypted. @param urls the URLs at which the node accepts tokens. */
 export function exposedUrls(urls: readonly string[], interfaces: readonly OwnInterface[]): readonly string[] {
   const encrypted = interfaces.flatMap(({ kind, addresses }) => (kind === 'overlay' ? addresses : []))
   return urls

@@ -176,7 +176,7 @@ export class Rollout {
     ]
   }
 
-  /** A task counts only once its end is on disk, because its end event is recorded only then. */
+  /** The tasks that ended in the last `lastMs`. Skips a task whose end is not on disk yet, because its end event has not been recorded. */
   private endedOf(lastMs: number): readonly TaskRecord[] {
     const { submitter } = this.init.node
     const since = this.init.clock.wall() - lastMs

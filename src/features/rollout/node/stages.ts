@@ -41,7 +41,7 @@ export class Stages {
     this.state = this.load()
   }
 
-  /** An unreadable rollout falls back to a stage that allows no remote task. It is reported as a problem until the owner ends or restarts the rollout. */
+  /** Loads the saved rollout. If it is unreadable, remote tasks are blocked and a problem is reported until the user ends or restarts the rollout. */
   private load(): z.infer<typeof stateSchema> {
     const saved = this.init.meta.get(KEY)
     try {
@@ -66,7 +66,7 @@ export class Stages {
     return present === undefined ? past : [...past, present]
   }
 
-  /** @param present `undefined` ends the rollout. @throws CodedError `store.write_failed` */
+  /** Begins a stage and saves it. @param present the new stage, or `undefined` to end the rollout. @throws CodedError `store.write_failed` */
   enter(present: Stage | undefined, past = this.all): Promise<void> {
     this.state = { past: past.length < LIMITS.rolloutStagesMax ? past : past.toSpliced(1, 1), present }
     return this.save()

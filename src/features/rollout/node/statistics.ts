@@ -1,4 +1,4 @@
-/** The statistics of a stage. They are accumulated per ended task and event, because the journal of a busy node drops those within a week. */
+/** The statistics of a rollout stage. They are kept as running totals, because a busy node drops ended tasks and events within a week. */
 
 import { z } from 'zod'
 import { LIMITS, type NodeId } from '../../../base/index.ts'
@@ -11,7 +11,7 @@ export const statisticsSchema = z.object({
   remote: tallySchema,
   home: tallySchema,
   cancelsMs: list(number),
-  /** The newest violations of the two gates that trigger a rollback. */
+  /** `owner` and `secrets` describe the latest violation of the gate with that name. Either violation triggers a rollback. */
   owner: optional(text),
   secrets: optional(text),
 })
@@ -42,11 +42,11 @@ export const p95 = (values: readonly number[]): number | undefined =>
 export const listRemoteOffers = ({ history }: TaskRecord, self: NodeId): TaskRecord['history'] =>
   history.filter(({ state, node }) => state === 'offered' && node !== self)
 
-/** Excludes tasks that never ran, whose instant cancel would skew the statistics, and tasks ended by Ctrl-C, where the command decides how long that takes. */
+/** The task's cancel latency, if any. Skips tasks that never ran (their cancel is instant) and Ctrl-C (the command decides how long that takes). */
 export const cancelLatenciesMsOf = ({ starts, runs, isInterrupted }: TaskRecord): readonly number[] =>
   starts === 0 || isInterrupted === true ? [] : [cancelLatencyMs(runs) ?? []].flat()
 
-/** @param record of a task that has ended. */
+/** One task's contribution to the stage statistics. @param record the record of a task that has ended. */
 export function statisticsOfTask(record: TaskRecord, self: NodeId): StageStatistics {
   const { state, history, attempts } = record
   const statistics = { ...NO_STATISTICS, owner: violationOf(record, self) }
@@ -74,7 +74,7 @@ function violationOf(record: TaskRecord, self: NodeId): string | undefined {
   return isAgainstPolicy ? `task ${taskId} ran here, although it was meant for ${on} alone` : undefined
 }
 
-/** `undefined` unless the event shows a violation. */
+/** Checks an event for a leaked secret or a forced lease. Returns statistics with that violation, or `undefined` if there is none. */
 export function statisticsOfEvent(
   { type, sequence, detail }: NodeEvent,
   secrets: readonly string[],

@@ -15,7 +15,7 @@ const SCRIPTED = /(^|[\s/|;&(])([gmn]?awk|g?sed|perl|[ef]?grep|rg|jq)\s/
 export function absolutePathIn(text: string): string | undefined {
   return [...text.matchAll(ABSOLUTE)].find(({ 0: word, index }) => {
     if (DATA_ROOT.test(word) || !SCRIPTED.test(text.slice(0, index))) return true
-    // A pattern with a space, such as `/disk full/`, ends in a later word.
+    // Also rule out a regex with a space, such as `/disk full/`, whose closing slash is in a later word.
     return (
       !PATTERN.test(word) &&
       !(word.lastIndexOf('/') === 0 && /^[^/\n]*\S\//.test(text.slice(index + word.length)))
@@ -31,7 +31,7 @@ interface AbsolutePath {
 }
 
 export function firstAbsolutePath({ argv, cwd = '', env, demand }: ScheduleInput): AbsolutePath | undefined {
-  // An image has the same paths on every machine.
+  // Absolute paths are fine in a container, because its image is the same on every machine.
   if (demand?.resources?.image !== undefined) return undefined
   for (const [key, text] of Object.entries({ command: argv.join(' '), cwd })) {
     const what = absolutePathIn(text)

@@ -67,7 +67,7 @@ export function formatScheduleRunResult({
 const colourOf = ({ state }: ScheduleRunView): Colour =>
   state === 'missed' || state === 'waiting' ? 'yellow' : stateColour(state)
 
-/** @param node the unreachable machine that missed the change of the schedule `name`, if any. */
+/** Warns that a machine has not received a change to the schedule `name`. @param node the unreachable machine, if any. */
 export async function warnOfUndeliveredChange(
   cli: Cli,
   name: string,

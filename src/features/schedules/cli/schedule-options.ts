@@ -14,7 +14,7 @@ import {
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
 import type { ScheduleInput } from '../spec.ts'
 
-/** A missed nightly run can catch up during the following day. */
+/** The default of `--late`: 24 hours, so that a missed nightly run can still start during the following day. */
 const LATE_MS_DEFAULT = 86_400_000
 
 export interface ScheduleOptions extends TaskFlags {
@@ -37,7 +37,7 @@ export function buildScheduleFromOptions(
   return { argv, env, ...(secrets && { secrets }), cwd, on, demand, timeoutMs, cron, zone, lateMs, retries }
 }
 
-/** Task options that differ in a schedule. */
+/** Overrides for the task options whose help text or parsing is different for a schedule. */
 const OVERRIDES: Readonly<Record<string, Partial<TaskOption>>> = {
   on: { help: 'run the command only on this node (default: the best one at the time)' },
   env: {

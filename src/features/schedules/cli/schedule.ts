@@ -217,7 +217,7 @@ function addChanges(cli: Cli, group: Command): void {
   )
 }
 
-/** An expelled machine may have been stolen, so the user reviews its schedule first. */
+/** Makes this machine the schedule's author. If the previous author has left the mesh, the user must confirm: that machine may have been stolen. */
 async function adopt(cli: Cli, name: string, yes: boolean): Promise<void> {
   const [schedule] = (await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'show', name })).schedules
   const seen = schedule?.isOrphaned === true ? schedule.version : undefined

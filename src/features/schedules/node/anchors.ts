@@ -20,9 +20,9 @@ const REQUEST_TIMEOUT_MS = 2000
 
 export class ScheduleAnchorSync {
   private readonly context: ScheduleContext
-  /** The state of each schedule that its anchor has confirmed to this leader. */
+  /** By schedule name: the version and pause state that the schedule's anchor (the machine it is pinned to) last acknowledged. */
   private readonly confirmed = new Map<string, string>()
-  /** The names of the schedules that each machine was told to keep. */
+  /** For each machine, the last list sent of the schedules that it should keep: their names, joined by newlines. */
   private readonly told = new Map<PeerId, string>()
 
   constructor(context: ScheduleContext) {
@@ -35,7 +35,7 @@ export class ScheduleAnchorSync {
     this.told.clear()
   }
 
-  /** Sends each machine the names of the schedules to keep, because a removed schedule has no row left to sync. */
+  /** Sends each machine the names of the schedules pinned to it, so that it drops its copies of removed schedules, which are no longer synced. */
   tick(): void {
     const { node, registry } = this.context
     const { machine } = node.authority
@@ -52,7 +52,7 @@ export class ScheduleAnchorSync {
     }
   }
 
-  /** @returns the step to propose, `wait` if the leader must neither begin a run nor record a miss yet, or `undefined` to proceed. */
+  /** Syncs a pinned schedule with its machine. @returns a step to propose, `wait` if no run or miss may be recorded yet, or `undefined` to proceed. */
   async step(row: Schedule, isDue: boolean): Promise<ScheduleStep | 'wait' | undefined> {
     const { node, registry } = this.context
     const { name, anchor, isPaused, versions } = row
@@ -80,7 +80,7 @@ export class ScheduleAnchorSync {
   private async sync(row: Schedule, peer: PeerId, runs: boolean): Promise<AnchorRunsReport | undefined> {
     const { node } = this.context
     const [{ number: version, text }] = row.versions
-    // The anchor may not have received the open run, so that run's due time is not reported as done.
+    // Do not report the unfinished run's due time as done, because the pinned machine may never have received that run.
     const open = row.open?.version === version ? row.open.dueUnixMs : undefined
     const doneUntilUnixMs = open === row.doneUntilUnixMs ? unixMs(open - 1) : row.doneUntilUnixMs
     const question: AnchorSyncRequest = {
@@ -96,7 +96,7 @@ export class ScheduleAnchorSync {
     }
   }
 
-  /** Returns the step that logs the anchor's oldest unrecorded run, or first the due times that were missed before that run. */
+  /** Builds the step that records the pinned machine's oldest unrecorded run. Due times missed before that run are recorded first. */
   private reportOf(row: Schedule, peer: PeerId, { runs }: AnchorRunsReport): ScheduleStep | undefined {
     const { name, versions, doneUntilUnixMs: done } = row
     const from = Math.max(findLastRunDueTime(row), versions.at(-1)?.atUnixMs ?? 0)

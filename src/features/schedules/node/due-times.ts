@@ -1,4 +1,4 @@
-/** Decides whether the due times of a schedule without an open run are run or missed. Only the newest due time can begin a run. */
+/** Decides whether an idle schedule's past due times start a run or are recorded as missed. Only the newest due time can start a run. */
 
 import { createHash } from 'node:crypto'
 import type { ClientCommand, RunAssignment, Schedule, ScheduleStep } from '../../../authority/index.ts'
@@ -6,13 +6,13 @@ import { CodedError, LIMITS, type TaskId, taskId, type UnixMs } from '../../../b
 import { ON_TIME_TOLERANCE_MS } from '../spec.ts'
 import type { ParsedSchedule, ScheduleSettings } from './schedule-text.ts'
 
-/** A catch-up run waits for the previous one to end, but at most this long. */
+/** Catch-up (late) runs of different schedules are staggered: each waits up to this long for the previous one to end. */
 const STAGGER_MS = 60_000
 
 export const startDeadlineOf = (dueUnixMs: UnixMs, { lateMs }: ScheduleSettings): number =>
   dueUnixMs + Math.max(lateMs, ON_TIME_TOLERANCE_MS)
 
-/** The leader and the anchor derive the same task id from a due time, so the run executes once whichever of them begins it. */
+/** Derives a run's task id from its due time. The leader and the pinned machine get the same id, so the run executes once even if both start it. */
 export function deriveRunTaskId(schedule: string, dueUnixMs: number): TaskId {
   const hash = createHash('sha256').update(`${schedule}\n${dueUnixMs}`).digest()
   return taskId(String(hash.readUIntBE(0, 6) + 1))
@@ -28,7 +28,7 @@ export const delaysCatchUpRuns = (
 ): boolean =>
   dueUnixMs !== undefined && beganUnixMs - dueUnixMs > ON_TIME_TOLERANCE_MS && now - beganUnixMs < STAGGER_MS
 
-/** Keeps pending due times across a new version of a schedule, or reports them as missed. */
+/** Decides what happens to pending due times when a schedule is replaced: kept if cron and zone are unchanged, otherwise recorded as missed. */
 export function carryOverDueTimes(
   row: Schedule,
   before: ParsedSchedule | CodedError,
@@ -48,7 +48,7 @@ interface Situation {
   readonly now: UnixMs
   /** Why the schedule has not run, if this leader knows. */
   readonly blocker: string | undefined
-  /** Whether another schedule is catching up. */
+  /** Whether this schedule must wait because another schedule has just started a catch-up (late) run. */
   readonly isHeldUp: () => boolean
   readonly findPlace: () => RunAssignment | undefined
 }

@@ -24,7 +24,7 @@ interface SchedulesInit extends Omit<ScheduleContext, 'self' | 'keys' | 'meta' |
   readonly orderKeys?: OrderKeys
 }
 
-/** Takes less than a whole `Host`, so that simulations can run it too. */
+/** Creates the schedules feature. It takes only the node components that it needs, so that simulations can create it too. */
 export function create(
   init: SchedulesInit,
 ): FeatureParts<typeof SCHEDULE_CALLS> & { readonly service: ScheduleRequests } {

@@ -22,7 +22,7 @@ import type { ScheduleContext } from './schedule-context.ts'
 import { parseScheduleText } from './schedule-text.ts'
 
 const TICK_MS = 500
-/** A live leader begins a run within this time, or reports why it does not. */
+/** How long to wait for the leader before starting a due run locally. A live leader starts the run or syncs the schedule within this time. */
 const LEADER_SILENT_MS = 5000
 /** After startup, the node waits this long for a leader to report schedules that were paused or removed in the meantime. */
 const AFTER_START_MS = 10_000
@@ -74,7 +74,7 @@ export class PinnedScheduleRunner {
   private readonly context: ScheduleContext
   private readonly host: Pick<RunHost, 'submit' | 'runsFor' | 'isBusy'>
   private readonly copies: Map<string, Copy>
-  /** The newest due time of each schedule that has begun a run here. */
+  /** By schedule name: the latest due time for which this machine has started a run. */
   private readonly ranUntil: Map<string, UnixMs>
   private readonly heardAt = new Map<string, number>()
   private index = 0
@@ -109,7 +109,7 @@ export class PinnedScheduleRunner {
     return this.copies.has(schedule)
   }
 
-  /** Whether this due time or a later one has begun a run here. */
+  /** Whether this machine has started a run for `dueUnixMs` or for a later due time. */
   hasRun(schedule: string, dueUnixMs: number): boolean {
     return dueUnixMs <= this.lastRunOf(schedule)
   }
@@ -138,7 +138,7 @@ export class PinnedScheduleRunner {
     return { isBusy: this.host.isBusy(schedule), runs: this.runsOf(schedule) }
   }
 
-  /** The schedule's row as it will be once a leader has recorded this machine's runs. */
+  /** Returns `row` with this machine's local runs added, as it will look once a leader has recorded them. */
   withOwnRuns(row: Schedule): Schedule {
     const { self: peer } = this.context
     if (row.anchor !== peer) return row
@@ -181,7 +181,7 @@ export class PinnedScheduleRunner {
       this.heardAt.delete(schedule)
     } else if (before !== undefined || this.copies.size < LIMITS.schedulesMax) this.copies.set(schedule, copy)
     this.updateTimer()
-    // `ran` already saves the due times that have run, so the whole copy need not be rewritten after each run.
+    // Skip the write if only `doneUntilUnixMs` has advanced to a local run, because `ran()` has already saved that due time.
     const isSaved =
       before?.text.json === copy?.text.json &&
       before?.version === copy?.version &&

@@ -5,7 +5,7 @@ import type { BannerView } from '../../../node/control/index.ts'
 import { errorToBanner } from '../../../node/index.ts'
 import type { ScheduleView } from '../spec.ts'
 
-/** Longer than the delay caused by a machine restart or a leader change. */
+/** How long a run must be overdue before it is reported as a problem. Longer than a machine restart or a leader change takes. */
 const OVERDUE_MS = 10 * 60_000
 
 function describeProblem(schedule: ScheduleView, now: number): CodedError | undefined {

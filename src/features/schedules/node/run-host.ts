@@ -27,7 +27,7 @@ const requestSchema = z.object({
   cancels: z.boolean(),
   /** The version of the schedule. Leaders before 0.3 do not send it. */
   version: z.int().positive().optional(),
-  /** `--late` does not apply to a manual run. Leaders before 0.3 do not send this field. */
+  /** True if the run was started manually, in which case `--late` does not apply. Leaders before 0.3 do not send this field. */
   isByHand: z.boolean().optional(),
 })
 export type HostRunRequest = z.output<typeof requestSchema>
@@ -40,7 +40,7 @@ const runAnswerSchema = z.discriminatedUnion('type', [
 ])
 export type HostRunResponse = z.output<typeof runAnswerSchema>
 
-/** From the leader to the machine that hosts a run. The first request starts it. */
+/** The leader sends this request to poll the machine that hosts a run. The first request also starts the run. */
 export const HOST_RUN = peerRequest('schedules.run', {
   roles: ADMIN,
   input: requestSchema,
@@ -65,7 +65,7 @@ export class RunHost {
     context.node.rpc.handle(MISSING_SECRETS, ({ names }) => ({
       names: listMissingLocalSecrets(context, names),
     }))
-    // An expulsion takes effect even without a leader.
+    // Cancel the runs of an expelled author locally, so that the expulsion takes effect even without a leader.
     context.registry.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
   }
 
@@ -92,7 +92,7 @@ export class RunHost {
     return this.context.node.submitter.unfinished().some(({ task }) => task.record.schedule?.name === name)
   }
 
-  /** Whether an unfinished run here may execute without a lease. In that case only this machine can prevent an overlapping run. */
+  /** Whether the schedule has an unfinished local run that may execute without a lease. Only this machine can then prevent an overlap. */
   private hasBoundRun(name: string): boolean {
     const unfinished = this.context.node.submitter.unfinished()
     return unfinished.some(

@@ -59,7 +59,7 @@ export class RunOutput {
   async read(request: ScheduleLogRequest, report: Report, signal: AbortSignal): Promise<void> {
     await this.requests.catchUp()
     const { number } = runOf(this.requests.find(request.name), request.run, request.follow)
-    // Positions are per task, because a run that moves to another machine becomes a new task.
+    // The read position in each task's output. A run can have several tasks, because it gets a new one when it moves to another machine.
     const positions = new Map<TaskId, Tail>()
     while (!signal.aborted) {
       const row = this.requests.find(request.name)
@@ -113,7 +113,7 @@ export class RunOutput {
     tail,
   }: z.output<typeof questionSchema>): Promise<z.output<typeof pieceSchema>> {
     const submission = this.context.node.submitter.get(taskId(id))
-    // Only the output of scheduled runs is served. That of other tasks is private to this machine's owner.
+    // Serve only the output of scheduled runs. The output of other tasks is private to this machine's owner.
     if (submission?.task.record.schedule === undefined) throw new CodedError('task.unknown', { taskId: id })
     const log = await submission.output.open()
     const { end } = log
@@ -130,7 +130,7 @@ export class RunOutput {
   }
 }
 
-/** A bound run may have started without a lease. */
+/** Whether the run has started. `tookMs` is checked too, because a run on a pinned machine can start without a lease. */
 const hasStarted = (run: OpenRun | EndedRun): boolean =>
   run.leases > 0 || ('result' in run && run.result.tookMs !== undefined)
 

@@ -1,4 +1,4 @@
-/** Places a run, and explains why one cannot start. The leader's decisions and every admin's explanations use this same code. */
+/** Chooses the machine for a scheduled run, or explains why none fits. The leader and every admin's views share this code. */
 
 import type { RunAssignment, Schedule, ScheduleVersion } from '../../../authority/index.ts'
 import { CodedError, isLimitBlocker, LIMITS, type PeerId, REASONS } from '../../../base/index.ts'
@@ -30,7 +30,7 @@ function placementInputOf(
   const fallback = on === undefined ? 'local' : 'none'
   const about = { taskId: taskIds.newTaskId(), on, demand, fallback, work: buildTaskWork(settings) } as const
   const task = node.queue.applyFilters(buildPlacementTask(node.queue.withGpuKind(about)))
-  // Placement takes the author's point of view, from which this machine is remote like any other.
+  // The run is placed as if the schedule's author had submitted it, so this machine is treated as a remote candidate.
   const surface = config.provider === undefined ? 'lan' : 'cloud'
   const candidates = node.queue.members().map(
     (one): Candidate => ({
@@ -44,7 +44,7 @@ function placementInputOf(
   return [task, candidates, { ...policy, remoteExecuteEnabled, author, exclude: new Set(exclude) }]
 }
 
-/** A frozen machine stays eligible for a schedule that it last ran, until a run has ended on another machine. */
+/** Why the candidate takes only schedules that name it, if so. A frozen machine is exempt while it is the last one that ran this schedule. */
 function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate): Candidate['onlyByName'] {
   const { record } = node.hooks.one('sleepers')?.of(one.peer) ?? node.membership.member(one.peer) ?? {}
   if (record?.fleet_role === 'workstation') return 'workstation'
@@ -54,8 +54,8 @@ function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate)
 }
 
 /**
- * Prefers machines that lend and do not have `--lending=last`. The leader comes last among them, because a run that is lost together with
- * the leader has to wait until its lease expires.
+ * Chooses the machine for a run, preferring lenders without `--lending=last`. The leader is the last choice among them: if it fails, its
+ * run cannot restart until the lease expires.
  */
 export function placeScheduleRun(context: ScheduleContext, wish: RunToPlace): RunAssignment | undefined {
   const [task, candidates, policy] = placementInputOf(context, wish)
@@ -112,14 +112,14 @@ export function findPinnedMachine({ registry }: ScheduleContext, { versions }: S
   return peer !== undefined && registry.isAdmitted(peer) ? peer : undefined
 }
 
-/** The name of the schedule's anchor if it is unreachable: it may be running the schedule alone, and cannot receive changes. */
+/** The name of the schedule's pinned machine, if it is unreachable. It may still be running the schedule, and cannot receive changes. */
 export function findUnreachableAnchor(context: ScheduleContext, { anchor }: Schedule): string | undefined {
   const { self, node, registry } = context
   const isAway = anchor !== undefined && anchor !== self && !node.membership.isThere(anchor)
   return isAway && registry.isAdmitted(anchor) ? registry.nameOf(anchor) : undefined
 }
 
-/** A version is valid only while its author belongs to the mesh, because an expelled machine may have been stolen. */
+/** Returns an error if the version's author has left the mesh. Such a version must not run, because an expelled machine may have been stolen. */
 export function findAuthorGoneError(
   context: ScheduleContext,
   name: string,

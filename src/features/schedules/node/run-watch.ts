@@ -22,7 +22,7 @@ import { parseScheduleText } from './schedule-text.ts'
 const REQUEST_TIMEOUT_MS = 2000
 /** How long the leader waits for an unresponsive machine that had a lease. The machine may have the result, which saves repeating the run. */
 const RESULT_TIMEOUT_MS = 5000
-/** A machine that gave the run up is tried again with exponential backoff. */
+/** The bounds of the exponential backoff before a run is retried on a machine that gave it up. */
 const BACKOFF_MS_MIN = 1000
 const BACKOFF_MS_MAX = 300_000
 

@@ -30,13 +30,13 @@ const TIMER_AHEAD_MS = 1000
 
 /** The leader's in-memory state for one schedule. */
 interface Tracked {
-  /** Only one request or proposal is in flight. `again` means that something has changed meanwhile. */
+  /** Limits each schedule to one request or proposal in flight. `again`: the schedule must be rechecked when that one finishes. */
   state: 'idle' | 'busy' | 'again'
   next?: { readonly of: Schedule; readonly dueUnixMs: number }
   stopTimer?: StopTimer
   blocker?: string | undefined
   watch?: RunWatch | undefined
-  /** The run that is open or was just proposed. */
+  /** The schedule's unfinished or just proposed run. Used to stagger the catch-up runs of other schedules. */
   run?: Parameters<typeof delaysCatchUpRuns>[0] | undefined
 }
 
@@ -75,7 +75,7 @@ export class ScheduleLeader {
       if (open?.place?.peer === holder && leaseKeyOfRun(open.place) === scopeKey) this.check(name)
   }
 
-  /** Whether `peer` should not lead, because it would begin runs at wrong times. */
+  /** Whether `peer` is unfit to be leader: its clock is wrong, so it would start scheduled runs at the wrong times. */
   isUnfit(peer: PeerId): boolean {
     return this.byName.size > 0 && hasWrongClock(this.context, peer)
   }
@@ -117,7 +117,7 @@ export class ScheduleLeader {
     const { machine } = this.context.node.authority
     const row = machine.schedule(name)
     tracked.run = row?.open
-    // During the wait after a takeover, a run may still execute under a lease that this log lacks.
+    // Do nothing during the waiting period after a takeover: a run may still be executing under a lease that is missing from this log.
     if (row === undefined || machine.takeoverWait !== undefined) return undefined
     const anchorStep = await this.anchors.step(row, this.isWaiting(row, tracked))
     if (anchorStep === 'wait') tracked.blocker = 'its machine had not reported its own runs'
@@ -146,7 +146,7 @@ export class ScheduleLeader {
     return step
   }
 
-  /** Whether an anchored schedule is due and has no open run. */
+  /** Whether a schedule that is pinned to a machine is due and has no unfinished run. */
   private isWaiting(row: Schedule, tracked: Tracked): boolean {
     if (row.anchor === undefined || row.isPaused || row.open !== undefined) return false
     const reading = parseScheduleText(row.versions[0].text)

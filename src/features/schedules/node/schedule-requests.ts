@@ -39,7 +39,7 @@ import { planScheduleChange, scheduleView, withNextDueTimes } from './schedule-v
 /** The timeouts are longer than an election, and short enough for an interactive command. */
 const READ_TIMEOUT_MS = 2000
 const CHANGE_TIMEOUT_MS = 4000
-/** The protocol features that `schedule.put` can require. The command holds only one, so the last that applies is sent. */
+/** The protocol features that a `schedule.put` command can require. Its `needs` field holds only one, so the last that applies is sent. */
 const LOG_FEATURES = ['secrets', 'images', 'gpu_kinds'] as const
 
 type Change = Exclude<ScheduleRequest, { does: 'list' | 'plan' }>
@@ -77,7 +77,7 @@ export class ScheduleRequests {
     if (request.does === 'plan') return this.plan(request)
     const command = this.commandOf(request)
     if (command === undefined) return this.viewAfter(request, isCurrent)
-    // Due times are counted from the leader's clock, so a clock that is ahead would suppress the schedule's runs.
+    // Refuse the change if the leader's clock is wrong: due times count from the leader's timestamp, so a fast clock would skip runs.
     const wrong = findLeaderClockError(this.context)
     if (wrong !== undefined && (command.type === 'schedule.put' || command.type === 'schedule.pause'))
       throw wrong
@@ -129,7 +129,7 @@ export class ScheduleRequests {
     return isThere ? undefined : registry.nameOf(anchor)
   }
 
-  /** Cancels the open run without a leader, if this machine is the anchor and hosts the run. @returns whether it was cancelled. */
+  /** Cancels the unfinished run without a leader, if the schedule is pinned to this machine and runs here. @returns whether it was cancelled. */
   private cancelHere({ open, anchor }: Schedule): boolean {
     const { self, node } = this.context
     const submission = open?.place?.peer === self ? node.submitter.get(open.place.taskId) : undefined
@@ -138,7 +138,7 @@ export class ScheduleRequests {
     return true
   }
 
-  /** @returns whether this node's replica has everything that was acknowledged before the call; false if there is no leader. */
+  /** Waits until the local replica has every change acknowledged before this call. @returns false if there is no leader. */
   async catchUp(): Promise<boolean> {
     const { client, authority } = this.context.node
     try {
@@ -159,7 +159,7 @@ export class ScheduleRequests {
     throw new CodedError('schedule.unknown', { name, ...(meant !== undefined && { meant }) })
   }
 
-  /** Without a leader, adds this machine's own runs, which the log lacks. */
+  /** The most current view of `row`. While there is no leader, it includes this machine's local runs, which are not in the Raft log yet. */
   private newest(row: Schedule): Schedule {
     return this.isLeaderless ? this.own.withOwnRuns(row) : row
   }
@@ -248,7 +248,7 @@ export class ScheduleRequests {
   private plan(request: Draft): SchedulesView {
     const { row, name, settings } = this.checked(request)
     const plan = planScheduleChange(this.context, name, settings)
-    // An unchanged schedule is not validated, because it may run on a machine that would refuse this machine as author.
+    // `sign` is called only to validate. Skip it for an unchanged schedule, whose host may accept the current author but not this machine.
     if (plan.effect !== 'none') this.sign(name, settings)
     return { ...this.view(row === undefined ? [] : [row], true), plan }
   }
@@ -296,7 +296,7 @@ export class ScheduleRequests {
     return findUsedOptions(this.context.taskOptions ?? allTaskOptions([]), settings)
   }
 
-  /** Refuses options that an admin's version lacks. Any admin can become the leader, and would then run the schedule without them. */
+  /** Rejects options that some admin node is too old to support. Any admin can become the leader, and would then ignore those options. */
   private refuseUnknownOptions(given: ScheduleInput): void {
     const { node, registry } = this.context
     const admins = node.membership
@@ -308,7 +308,7 @@ export class ScheduleRequests {
     }
   }
 
-  /** Refuses a schedule that no machine can ever run, so that the error shows immediately and not as a missed run. */
+  /** Validates and signs the settings. A schedule that no machine can ever run is rejected here, instead of showing up later as a missed run. */
   private sign(
     name: string,
     given: Omit<ScheduleSettings, 'policy'>,

@@ -1,4 +1,4 @@
-/** The settings of a schedule as the signed text that the replicated state keeps. */
+/** Signs, verifies and parses a schedule's settings, which the replicated state stores as signed JSON. */
 
 import { z } from 'zod'
 import type { SignedScheduleDefinition } from '../../../authority/index.ts'
@@ -8,7 +8,7 @@ import { scheduleInputSchema } from '../spec.ts'
 import { Timetable } from '../timetable.ts'
 
 const settingsSchema = scheduleInputSchema.extend({
-  /** The author's switches, so that placement does not depend on which node is the leader. */
+  /** The placement settings of the machine that wrote the schedule. Stored here so that placement is the same under every leader. */
   policy: z.object({
     remoteExecuteEnabled: z.boolean(),
     leaseGatingEnabled: z.boolean(),
@@ -51,7 +51,7 @@ export interface ParsedSchedule {
 /** Cache of parsed schedules. A text is immutable, and the leader reads it twice a second. */
 const readings = new WeakMap<SignedScheduleDefinition, ParsedSchedule | CodedError>()
 
-/** The result is an error when, for example, the time zone is newer than this machine's table of zones. */
+/** Parses a signed schedule, with caching. Returns an error if parsing fails, for example because this machine does not know the time zone. */
 export function parseScheduleText(text: SignedScheduleDefinition): ParsedSchedule | CodedError {
   const reading = readings.get(text) ?? read(text)
   readings.set(text, reading)

@@ -146,7 +146,7 @@ function settingsView(settings: ScheduleSettings): NonNullable<ScheduleView['set
 const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>
   place !== undefined && node.authority.machine.leaseOf(leaseKeyOfRun(place)) !== undefined
 
-/** Whether the open run executes on the anchor. False if an admin order has ended the command and bars the anchor from restarting it. */
+/** Whether the unfinished run is executing on the pinned machine. False if an admin order has stopped the run and prevents its restart. */
 function runsAtAnchor({ node }: ScheduleContext, row: Schedule): boolean {
   const anchor = node.queue.members().find(({ peer }) => peer === row.anchor)
   const isBarred = anchor?.runningTasks === 0 && anchor.barredBy !== undefined

@@ -35,7 +35,7 @@ export function addSecret(cli: Cli, program: Command): void {
     },
   })
     .argument('<name>', 'name of the variable')
-    // Commander's own error would print a secret value that was passed after the name.
+    // Extra arguments are rejected in `run`, because Commander's own error would print a secret value passed after the name.
     .allowExcessArguments()
   addCommand(cli, group, 'list', {
     summary: 'list the names of the secrets of this machine',
@@ -83,7 +83,7 @@ async function readValue(cli: Cli, name: string): Promise<string> {
   return value
 }
 
-/** Strips the trailing newline that `echo` and most files add to a single-line token. Multi-line text, such as a key, keeps it. */
+/** Reads a secret from stdin. A single line loses its trailing newline (as added by `echo`); multi-line text, such as a key, is kept as is. */
 async function piped({ io }: Cli, max: number, tooLong: () => CodedError): Promise<string> {
   const { decodeText } = await import('../../../node/text-files/index.ts')
   let bytes = Buffer.alloc(0)

@@ -22,7 +22,7 @@ export async function create(host: Host): Promise<FeatureParts<typeof SECRET_CAL
       removeSecret: ({ name }) => vault.remove(name),
     },
     secrets: vault,
-    // All features have started their work by now, so the hand-overs are known.
+    // Destroy leftover task secrets in `start`: only then have all features started, so the tasks handed to other machines are known.
     start: () => {
       const handed = hooks.all('handedTasks').flatMap((more) => more())
       const offered = new Set(handed.flatMap(({ taskId, needsThisNode }) => (needsThisNode ? [taskId] : [])))

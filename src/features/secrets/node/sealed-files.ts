@@ -31,7 +31,7 @@ export class SealedFiles {
     this.machineKey = machineKey
   }
 
-  /** Also destroys temporary files left by a crash. @throws CodedError `store.unreadable`, `store.write_failed` */
+  /** Lists the file names, and destroys temporary files left by a crash. @throws CodedError `store.unreadable`, `store.write_failed` */
   async names(): Promise<readonly string[]> {
     const all = await readdir(this.folder).catch((cause: unknown) => {
       if (isAbsent(cause)) return []
@@ -63,7 +63,7 @@ export class SealedFiles {
     }
   }
 
-  /** Durable when it resolves. An earlier file of this name is destroyed. @throws CodedError `store.write_failed` */
+  /** Encrypts and durably writes a file, destroying any earlier file of that name. @throws CodedError `store.write_failed` */
   write(name: string, contents: Uint8Array): Promise<void> {
     const salt = randomBytes(SALT_BYTES)
     const cipher = createCipheriv(CIPHER, this.keyOf(name, salt), NONCE)
@@ -81,7 +81,7 @@ export class SealedFiles {
     return this.change(name, (path) => rm(path, { force: true }))
   }
 
-  /** Resolves when all changes so far have ended. */
+  /** Resolves when all queued writes and deletions have finished. */
   async settled(): Promise<void> {
     await this.last
   }

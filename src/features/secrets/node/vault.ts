@@ -63,7 +63,7 @@ export class Vault implements TaskSecrets {
     }
   }
 
-  /** Destroys the values that a crash has left: those of ended tasks, and of tasks that never reached the journal. */
+  /** Destroys task secrets left on disk by a crash, if their task has ended or was never written to the journal. */
   sweep(isNeeded: (taskId: TaskId) => boolean): void {
     for (const taskId of this.inherited) if (!isNeeded(taskId)) this.destroy(taskId)
   }

@@ -5,7 +5,7 @@ import { LIMITS } from '../../../base/index.ts'
 export class IdleTimer {
   /** When the machine last booted or resumed. */
   private upAt = 0
-  /** Set only while the machine is awake because of the mesh. */
+  /** When the machine was last in use. `undefined` unless the mesh woke the machine. */
   private usedAt: number | undefined
 
   get isWokenByMesh(): boolean {
@@ -17,7 +17,7 @@ export class IdleTimer {
     this.usedAt = undefined
   }
 
-  /** A peer reports that a magic packet was sent. Ignored if this machine has been up for too long: it was unreachable, not asleep. */
+  /** Marks this machine as woken by the mesh when a peer reports a magic packet. Ignored after a long uptime: it was unreachable, not asleep. */
   packetReported(now: number): void {
     if (now - this.upAt <= LIMITS.wakeWaitMsMax) this.usedAt = now
   }

@@ -3,12 +3,12 @@
 /** A network card of a sleeping machine. */
 export interface WakeCard {
   readonly mac: string
-  /** Its IPv4 address with the length of the prefix, such as `192.168.1.20/24`. */
+  /** The card's IPv4 address and prefix length, such as `192.168.1.20/24`. */
   readonly cidr: string
 }
 
 export interface Broadcast {
-  /** An address of the sender, which selects the interface. */
+  /** The local IP address to bind to, which selects the outgoing interface. */
   readonly from: string
   readonly to: string
   readonly packet: Uint8Array
@@ -24,8 +24,8 @@ export const isWakeableCard = ({ mac, cidr }: WakeCard): boolean =>
   MAC.test(mac) && mac !== '00:00:00:00:00:00' && subnetOf(cidr) !== undefined
 
 /**
- * Each packet goes to the broadcast address of one of the sender's own networks, so no record can direct it elsewhere.
- * 255.255.255.255 would leave through the default route only, which may be a VPN.
+ * Builds one Wake-on-LAN broadcast for each card that is in one of the sender's subnets. The destination is that subnet's broadcast
+ * address, so a peer's record cannot redirect the packet. 255.255.255.255 would use only the default route, which may be a VPN.
  */
 export function buildWakeBroadcasts(
   cards: readonly WakeCard[],
@@ -44,7 +44,7 @@ export function subnetContainsHost(cidr: string, host: string): boolean {
   return subnet !== undefined && address !== undefined && subnet.first <= address && address <= subnet.last
 }
 
-/** `192.168.1.0/24` for `192.168.1.20/24`. */
+/** Clears the host bits: `192.168.1.20/24` becomes `192.168.1.0/24`. */
 export const toNetworkCidr = (cidr: string): string =>
   cidr.replace(hostOf(cidr), textOf(subnetOf(cidr)?.first ?? 0))
 

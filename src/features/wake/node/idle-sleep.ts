@@ -9,7 +9,7 @@ import type { WakeContext } from './context.ts'
 import { CONFIRM_AWAKE } from './messages.ts'
 
 export class IdleSleep {
-  /** Why the last poll could not decide or suspend. */
+  /** The error message from the last failed idle check or suspend attempt. */
   problem: string | undefined
   private readonly context: WakeContext
   private readonly idleMs: () => number
@@ -19,7 +19,7 @@ export class IdleSleep {
   private isPolling = false
   private stopTimer: StopTimer | undefined
 
-  /** @param idleMs 0: the machine stays awake. */
+  /** @param idleMs returns the idle time after which to suspend; 0 means never. */
   constructor(context: WakeContext, idleMs: () => number) {
     const { node, clock, events } = context
     this.context = context
@@ -49,7 +49,7 @@ export class IdleSleep {
     if (type === 'node:slept') this.timer.resumed(this.context.clock.now())
     else if (type === 'link:forward_opened' || type === 'link:forward_served') this.countUse(1)
     else if (type === 'link:forward_closed') this.countUse(-1)
-    // Schedule events do not count as use, because the leader records them for runs on any machine.
+    // Task and file events reset the idle timer. Schedule events do not, because the leader also records them for runs on other machines.
     else if ((kind === 'task' && !type.startsWith('task:schedule_')) || type.startsWith('link:files_'))
       this.countUse(0)
   }

@@ -22,7 +22,7 @@ export function create(host: Host): FeatureParts<typeof WAKE_CALLS, WakeService>
 }
 
 function save({ dataDir, readConfig }: Host, { wakeable, sleepWhenIdleMs: ms }: WakeChange): WakeSettings {
-  // Throws if `populi.toml` is invalid, so that such a file is not modified.
+  // Validate `populi.toml` first: `readConfig` throws if it is invalid, so an invalid file is never modified.
   readConfig()
   writeSettings(dataDir, {
     ...(wakeable !== undefined && { [WAKE_SETTINGS.wakeable.key]: wakeable }),

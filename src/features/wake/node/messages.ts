@@ -5,14 +5,14 @@ import { LIMITS } from '../../../base/index.ts'
 import { NO_FIELDS, peerRequest } from '../../../node/peers/index.ts'
 import { SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 
-/** Names only the machine. The receiver takes the addresses from that machine's own record. */
+/** Asks a peer to send a magic packet to `node`. The peer looks up the addresses in that node's own record. */
 export const SEND_PACKET = peerRequest('wake.send', {
   roles: SUBMITTING_ROLES,
   input: z.object({ node: z.string().max(LIMITS.idBytesMax) }),
   output: z.object({ isSent: z.boolean() }),
 })
 
-/** A response proves that the machine is awake. The request says whether a packet was sent, because a machine cannot detect what woke it. */
+/** Checks that a machine is awake. `wasPacketSent` informs it that the mesh woke it, which it cannot detect by itself. */
 export const CONFIRM_AWAKE = peerRequest('wake.confirm', {
   roles: SUBMITTING_ROLES,
   input: z.object({ wasPacketSent: z.boolean() }),

@@ -4,7 +4,7 @@ import { LIMITS } from '../../../base/index.ts'
 import type { WakeContext } from './context.ts'
 import type { OwnCard } from './system.ts'
 
-/** The node record is rebuilt every second, and network cards seldom change. */
+/** How long the list of network cards is cached. The node record needs it every second, but cards seldom change. */
 const CACHE_MS = 5000
 
 export class OwnCards {
@@ -23,7 +23,7 @@ export class OwnCards {
     return this.cached.cards
   }
 
-  /** A card stays in the record after losing its address, because NetworkManager takes interfaces down just before a suspend. */
+  /** The cards to publish in the node record, including disconnected ones: NetworkManager takes interfaces down just before a suspend. */
   get recorded(): readonly OwnCard[] {
     const { connected } = this
     const gone = this.seen.filter(({ name }) => !connected.some((card) => card.name === name))

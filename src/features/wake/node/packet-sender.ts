@@ -14,7 +14,7 @@ export class PacketSender {
   private readonly context: WakeContext
   private readonly wakeable: WakeableTable
   private readonly cards: OwnCards
-  /** At most one entry per machine in the roster. */
+  /** When a magic packet was last sent to each peer, for rate limiting. At most one entry per machine in the roster. */
   private readonly sentAt = new Map<PeerId, number>()
 
   constructor(context: WakeContext, wakeable: WakeableTable, cards: OwnCards) {
@@ -32,8 +32,8 @@ export class PacketSender {
   }
 
   /**
-   * Two sites can use the same private addresses, so a peer is asked even if this node has sent the packet. Each round starts with the
-   * next peer.
+   * Sends the magic packet locally and also through a peer, because two sites can use the same private subnet. Each round tries a
+   * different peer first.
    * @returns the machines that sent the packet, and the last error from a peer.
    */
   async send(
@@ -72,7 +72,7 @@ export class PacketSender {
       .members()
       .filter((one) => !one.self && one.peer !== peer && one.status === 'alive')
       .filter((one) => knowsFeature(one.record, 'waking') && membership.isThere(one.peer))
-    // Other nodes are still tried last, because a node that listens only on a VPN may be in the same network too.
+    // Try peers with an address in the target's subnet first. The rest follow, because a node that listens only on a VPN may be on that LAN too.
     const isNear = ({ record }: MemberView): boolean =>
       (record?.addresses ?? []).some((address) =>
         cards.some(({ cidr }) => subnetContainsHost(cidr, address.split('/')[2] ?? '')),

@@ -11,13 +11,13 @@ import type { WakeCheck } from '../spec.ts'
 
 export type OwnCard = NetworkCard & WakeCard
 
-/** The promises reject with the reason when the system refuses. */
+/** The operating system calls for waking and suspending. A call that the system refuses rejects with the reason. */
 export interface WakeSystem {
   cards(): readonly OwnCard[]
   broadcast(broadcast: Broadcast): Promise<void>
   wakeOnLan(card: OwnCard): Promise<WakeCheck['cards'][number]['state']>
   isAnyoneLoggedIn(): Promise<boolean>
-  /** The account of the node, if polkit would ask it for a password. */
+  /** The node's user name if polkit would deny it a suspend or ask for a password; otherwise `undefined`. */
   suspendDeniedTo(): Promise<string | undefined>
   suspend(): Promise<void>
 }
@@ -43,7 +43,7 @@ export const LINUX_WAKE_SYSTEM: WakeSystem = {
 
   async wakeOnLan({ name, isWireless, mayWake }) {
     if (isWireless) return 'wireless'
-    // Only root gets this line from ethtool.
+    // ethtool prints the `Wake-on` line only when run as root.
     const modes = /^\s*Wake-on: (\w+)$/m.exec(await runProgram('ethtool', name).catch(() => ''))?.[1]
     const isOn = modes?.includes('g') ?? mayWake
     return isOn === undefined ? 'unknown' : isOn ? 'on' : 'off'
@@ -52,7 +52,7 @@ export const LINUX_WAKE_SYSTEM: WakeSystem = {
   async isAnyoneLoggedIn() {
     const ids = (await runProgram('loginctl', 'list-sessions', '--no-legend')).match(/(?<=^ *)\w+/gm) ?? []
     if (ids.length === 0) return false
-    // A login screen (`greeter`), cron (`background`) and the service manager of an account (`manager`) are sessions too.
+    // Count only user sessions. logind also lists login screens (`greeter`), cron (`background`) and per-user service managers (`manager`).
     return /^Class=(user|lock-screen)/m.test(
       await runProgram('loginctl', 'show-session', '--property=Class', ...ids),
     )
@@ -69,14 +69,14 @@ export const LINUX_WAKE_SYSTEM: WakeSystem = {
   },
 }
 
-/** Wired cards come first. VPNs carry no broadcasts, and the bridges of containers do not lead to other machines. */
+/** Lists the cards usable for Wake-on-LAN, wired first. Skips VPNs, which carry no broadcasts, and container bridges, which reach no other machine. */
 export function listNetworkCards(
   table: ReturnType<typeof networkInterfaces>,
   system?: string,
 ): readonly OwnCard[] {
   return Object.entries(table)
     .flatMap(([label, addresses = []]) => {
-      // A further address may have a label such as `eth0:1`.
+      // Strip the alias suffix that a secondary address may have, as in `eth0:1`.
       const [name = label] = label.split(':')
       const kind = kindOfInterface(name, system)
       if (kind === 'overlay') return []
@@ -84,7 +84,7 @@ export function listNetworkCards(
       return addresses.flatMap(({ address, cidr, mac, internal }): readonly OwnCard[] => {
         if (internal || cidr === null || address.startsWith('169.254.')) return []
         if (cards.length > 0) return cards.map((card) => ({ ...card, cidr }))
-        // A container bridged into the local network has no physical card but can still send, and the same goes for a Mac.
+        // Keep interfaces without a known physical card, except container bridges: a Mac, or a container bridged into the LAN, can still send.
         return kind !== 'containers' ? [{ name, mac, cidr, isWireless: false, mayWake: undefined }] : []
       })
     })
@@ -92,7 +92,7 @@ export function listNetworkCards(
     .sort((one, other) => Number(one.isWireless) - Number(other.isWireless))
 }
 
-/** The programs need none of the node's secrets, and their output has to be in English. */
+/** Runs a system tool and returns its stdout. The minimal environment hides the node's secrets and forces English output. */
 function runProgram(program: string, ...args: readonly string[]): Promise<string> {
   const { PATH, DBUS_SYSTEM_BUS_ADDRESS } = process.env
   const options = { env: { PATH, DBUS_SYSTEM_BUS_ADDRESS, LC_ALL: 'C' }, timeout: LIMITS.powerProgramMsMax }

@@ -23,7 +23,7 @@ export class WakeableTable {
     node.membership.watch((peer) => this.learn(peer))
   }
 
-  /** `undefined` also for a machine that no longer belongs to the mesh. */
+  /** The saved record of `peer`, or `undefined` if the peer cannot be woken or no longer belongs to the mesh. */
   recordOf(peer: PeerId): NodeRecord | undefined {
     const { registry, node } = this.context
     const record = this.known.get(peer)
@@ -38,7 +38,7 @@ export class WakeableTable {
     const { node, meta, logger, self } = this.context
     const record = node.membership.member(peer)?.record
     if (record === undefined || peer === self) return
-    // A machine that has just booted may have no address yet.
+    // Keep the saved record if the card list is empty, because a machine that has just booted may have no IP address yet.
     if (record.wake_cards?.length === 0) return
     const kept = record.wake_cards?.some(isWakeableCard) ? withoutWork(record) : undefined
     if (JSON.stringify(kept) === JSON.stringify(this.known.get(peer))) return

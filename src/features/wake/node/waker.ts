@@ -1,4 +1,4 @@
-/** Wakes machines. All work that waits for one machine, and `populi wake`, share one attempt. */
+/** Wakes sleeping machines. Concurrent requests for the same machine, from waiting work or `populi wake`, share one attempt. */
 
 import { CodedError, LIMITS, type NodeId, type PeerId, toCodedError } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
@@ -12,7 +12,7 @@ import { CONFIRM_AWAKE } from './messages.ts'
 import type { PacketSender } from './packet-sender.ts'
 import type { WakeableTable } from './wakeable-table.ts'
 
-/** The magic packet is repeated, because UDP may lose it, and a machine that is still shutting down ignores it. */
+/** When to send the magic packet during an attempt. It is repeated because UDP may lose it, and a machine that is shutting down ignores it. */
 const PACKETS_AT_MS = [0, 5000, 20_000, 60_000]
 const POLL_MS = 250
 const CONFIRM_TIMEOUT_MS = 2000
@@ -29,7 +29,7 @@ interface Attempt {
 interface Failure {
   readonly error: CodedError
   readonly at: number
-  /** See `PacketSender.reach`. Only for an attempt that sent no packet. */
+  /** The `PacketSender.reach` fingerprint, set if no packet could be sent. If the fingerprint changes, a retry is allowed at once. */
   readonly reach: string | undefined
 }
 
@@ -108,7 +108,7 @@ export class Waker {
     for (const { ended } of this.attempts.values()) ended.resolve(new CodedError('node.stopping'))
   }
 
-  /** A task that was placed just as its machine fell asleep has left the queue, and still waits for that machine. */
+  /** Whether a task offer to `peer` is pending. A task placed just as its machine fell asleep has left the queue, but still needs a wake-up. */
   private isOfferedTask(peer: PeerId): boolean {
     return this.context.node.submitter
       .unfinished()
@@ -137,7 +137,7 @@ export class Waker {
     return attempt
   }
 
-  /** Counts polls instead of reading the clock, so that a suspend of this machine does not consume the timeout. */
+  /** Sends magic packets until `peer` answers. The timeout counts polls, not clock time, so a suspend of this machine does not use it up. */
   private async run(peer: PeerId, attempt: Attempt): Promise<void> {
     const node = this.context.registry.nameOf(peer)
     let round = 0
@@ -168,7 +168,7 @@ export class Waker {
       return events.record({ kind: 'member', type: 'member:waking', node, detail: { by: by.join(', ') } })
     }
     if (error?.code === 'wake.barred') throw error
-    // A node that has not answered may send in the next round.
+    // Do not give up yet: a helper node that failed to answer may send the packet in the next round.
     if (error !== undefined && round < PACKETS_AT_MS.length - 1) return
     const networks = [...new Set(cards.map(({ cidr }) => toNetworkCidr(cidr)))].join(', ')
     throw new CodedError('wake.no_sender', { node, networks })
@@ -195,7 +195,7 @@ export class Waker {
     return member?.status === 'alive' && member.record !== undefined && node.canReach(peer)
   }
 
-  /** Membership takes some seconds to notice a suspend, so the machine itself is asked. */
+  /** Asks `peer` directly whether it is awake, because membership takes several seconds to notice a suspend. */
   private async confirms(peer: PeerId, { sentAt }: Attempt): Promise<boolean> {
     const { rpc, features } = this.context.node
     if (features.lacks(peer, 'waking')) return true

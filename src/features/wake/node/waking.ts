@@ -1,4 +1,4 @@
-/** Connects the parts of waking. It takes less than a whole `Host`, so that it also runs in virtual time. */
+/** Assembles the wake feature. It takes only the node components that it needs, so that it can also run on a simulated clock. */
 
 import type { SettingValues } from '../../../base/values/index.ts'
 import type { FeatureParts } from '../../../node/index.ts'
@@ -21,7 +21,7 @@ export type WakeSettings = SettingValues<typeof WAKE_SETTINGS>
 export interface WakeService {
   /** Keeps this machine from counting as idle until `request` settles. Rejects if `request` rejects. */
   during(request: Promise<void>): Promise<void>
-  /** `undefined` unless this machine may be woken. */
+  /** Checks this machine's Wake-on-LAN setup. Returns `undefined` if the `wakeable` setting is off. */
   check(): Promise<WakeCheck | undefined>
 }
 

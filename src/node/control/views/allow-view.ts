@@ -1,4 +1,4 @@
-/** Further networks and addresses for a running node (`populi up --on`, `--peer-address`). */
+/** The request and response for adding listen interfaces and peer addresses to a running node (`populi up --on`, `--peer-address`). */
 import { z } from 'zod'
 import { list, text } from './fields.ts'
 
@@ -12,7 +12,7 @@ export const allowSchema = z.object({
   /** The peer addresses from the request. */
   addresses: list(text),
   isChanged: z.boolean(),
-  /** False if a flag or environment variable with which the node was started overrides `populi.toml`. */
+  /** Whether the change survives a restart. False if a startup flag or environment variable overrides `populi.toml`. */
   isKept: z.boolean(),
 })
 export type AllowView = z.infer<typeof allowSchema>

@@ -11,11 +11,11 @@ export const eventSchema = z.object({
   /** When it happened, by the clock of this node. */
   atUnixMs: unixMsField,
   kind,
-  /** The type of the event, as `kind:verb`, for example `member:dead`: a key of `EVENT_TYPES`, or one that only a newer version has. */
+  /** The event type as `kind:verb`, such as `member:dead`. Normally a key of `EVENT_TYPES`, but a newer version may add others. */
   type: text,
   /** The node that the event is about. */
   node: absent(nodeIdField),
-  /** A code of the reason vocabulary, of an error, or a cause that the kind's documentation lists. */
+  /** Why the event happened: a reason code, an error code, or one of the causes documented for this kind of event. */
   reason: absent(text),
   /** Ids, counts and names. Never a secret. Texts are cut at `LIMITS.eventTextCharsMax`. */
   detail: z.record(text, z.union([text, number, z.boolean()])).readonly(),
@@ -26,13 +26,13 @@ export const eventsSchema = list(eventSchema)
 
 export const eventNoticeSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('event'), event: eventSchema }),
-  /** This many events were overwritten before the reader came to them. */
+  /** Reports that `count` events were overwritten in the ring buffer before they could be read. */
   z.object({ type: z.literal('missed'), count }),
 ])
 export type EventNotice = z.infer<typeof eventNoticeSchema>
 
 export const eventQuerySchema = z.object({
-  /** Empty: all kinds. */
+  /** The event kinds to include. An empty list means all kinds. */
   kinds: list(kind),
   /** Only events about this node. */
   node: absent(text),

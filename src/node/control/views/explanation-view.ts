@@ -5,9 +5,9 @@ import { absent, list, nodeIdField, number, optional, text } from './fields.ts'
 const verdictSchema = z.object({
   node: nodeIdField,
   eligible: z.boolean(),
-  /** Codes of the reason vocabulary. */
+  /** The reason codes behind the verdict (docs/reference/reasons.md). */
   reasons: list(text),
-  /** The changes that would let the node take the task: one clause per rejection reason. */
+  /** For each reason why the node is rejected, a description of what must change for it to take the task. */
   conditions: list(text),
   /** Penalty points of an eligible node; lower is better. One point equals one running task. */
   score: absent(z.object({ load: number, link: number, fit: number, owner: number })),
@@ -19,12 +19,12 @@ export const explanationSchema = z.object({
   now: absent(text),
   /** The number of tasks ahead in the queue. Absent if the task is not queued. */
   ahead: absent(number),
-  /** Where the task would be placed now; `none`: nowhere. */
+  /** The kind of connection to the node that would get the task now, or `none` if no node would. */
   surface: z.enum(['local', 'lan', 'overlay', 'cloud', 'none']),
   node: absent(nodeIdField),
-  /** All machines of a task that needs several, by rank. */
+  /** For a multi-machine task: the chosen machines, ordered by rank. */
   machines: optional(list(nodeIdField)),
-  /** A code of the reason vocabulary. */
+  /** The reason code for the placement decision (docs/reference/reasons.md). */
   reason: text,
   /** True if the unmet constraints are temporary, so that waiting can help. */
   mayWait: z.boolean(),

@@ -5,7 +5,7 @@ import { absent, count, list, nodeIdField, number, optional, text, unixMsField }
 
 const names = list(nodeIdField)
 
-/** The state of the lease authority without the expelled machines. `stopped`: no majority of its voters can be reached. */
+/** Whether a majority of the Raft voters is reachable without the expelled machines (`enough`) or not (`stopped`). */
 const votes = z.enum(['enough', 'stopped'])
 
 /**
@@ -14,16 +14,16 @@ const votes = z.enum(['enough', 'stopped'])
  */
 const takeover = absent(
   z.object({
-    /** The machine with the newest copy of the state; absent when no machine that has one can be reached. */
+    /** The machine that takes over, because it has the newest replica. Absent if no machine with a replica is reachable. */
     by: absent(nodeIdField),
-    /** Whether the command was run on the machine `by`. */
+    /** Whether the machine that takes over is the one on which the command was run. */
     isHere: z.boolean(),
-    /** All voters, and those of them that are expelled. */
+    /** `voters` lists all Raft voters, and `lostVoters` those that are being expelled. */
     voters: names,
     lostVoters: names,
     /** Unreachable machines. They may still follow the old voters until they learn of the expulsion. */
     silent: names,
-    /** How long tasks that were running may have to wait before they can start again. New ones do not wait. */
+    /** How long previously running tasks may have to wait after the takeover before they can restart. New tasks do not wait. */
     waitMs: number,
   }),
 )
@@ -31,12 +31,12 @@ const takeover = absent(
 export const expulsionRequestSchema = z.object({
   /** The names or peer ids of the machines. */
   nodes: z.array(text.min(1)).min(1).max(LIMITS.rosterMax).readonly(),
-  /** This machine leaves even if the others have no majority without it. */
+  /** Lets this machine leave even if the remaining voters then have no majority. */
   force: optional(z.boolean()),
 })
 export type ExpulsionRequest = z.infer<typeof expulsionRequestSchema>
 
-/** The consequences that an expulsion would have. */
+/** A dry run of an expulsion: the consequences that it would have. */
 export const expulsionPlanSchema = z.object({
   machines: list(
     z.object({
@@ -73,14 +73,14 @@ export const expulsionSchema = z.object({
   tasks: count,
   /** The number of open invites, all of which are revoked. */
   invites: count,
-  /** The longest time until tasks of the expelled machines can run elsewhere; 0 when they had none. */
+  /** The maximum time until the expelled machines' leases expire and their tasks can run elsewhere; 0 if they had no tasks. */
   leasesEndInMs: number,
   /** Admin orders that the expelled machines issued about other nodes, and that no longer apply. */
   orders: list(z.object({ node: nodeIdField, field: text })),
   returning: names,
-  /** False if no other machine has acknowledged the expulsion, or the others cannot decide which side to trust. */
+  /** Whether the rest of the mesh accepted the expulsion. False if no machine acknowledged it, or if they cannot decide which side to trust. */
   isHeard: z.boolean(),
-  /** Where to repeat the command if `isHeard` is false; `undefined`: on each of the other machines. */
+  /** If `isHeard` is false, the machine on which to repeat the command. `undefined` means on every other machine. */
   repeatOn: absent(nodeIdField),
   votes,
   missingVoters: names,

@@ -19,7 +19,7 @@ export const gpuSchema = z.object({
   name: text,
   /** `nvidia` or `amd`. Absent in the answers of older versions, which know only `nvidia`. */
   kind: text.optional(),
-  /** The architecture of an AMD GPU, such as `gfx1030`. Absent: the kernel does not offer it to ROCm. */
+  /** The architecture of an AMD GPU, such as `gfx1030`. Absent if the kernel does not expose the GPU to ROCm. */
   architecture: text.optional(),
   memoryMib: count,
   /** The memory that a new task may use. */
@@ -33,7 +33,7 @@ export const gpuSchema = z.object({
   isHolderSmall: z.boolean().optional(),
   nvlinkGroup: absent(count),
   computeCapability: absent(text),
-  /** The device has no memory of its own: the values are those of the machine's memory. */
+  /** True if the GPU has no dedicated memory. The memory values then describe system memory. */
   isSystemMemory: z.boolean().default(false),
   /** Live metrics. Present only for the GPUs of the answering node. */
   now: absent(nowSchema),
@@ -54,7 +54,7 @@ export const nodeGpusSchema = z.object({
   /** GPUs that tasks cannot use: from other vendors, integrated ones beside a discrete card, or without a driver that can be queried. */
   others: list(
     z.object({
-      /** The source: `drm`, `nvidia-proc` or `metal`. Absent where only the number of devices is known. */
+      /** How the GPU was detected: `drm`, `nvidia-proc` or `metal`. Absent if only the number of devices is known. */
       layer: absent(text),
       name: text,
       memoryMib: absent(count),

@@ -8,7 +8,7 @@ export const inviteRequestSchema = z.object({
   role: optional(z.enum(ROLES)),
   /** How long the new machine stays in the mesh. By default, until it leaves or is expelled. */
   forMs: optional(z.int().positive().max(LIMITS.credentialValidityMs)),
-  /** A present or former machine, whose role, fleet role and labels the new one gets. */
+  /** The name of a current or former machine. The new machine copies its role, fleet role and labels. */
   like: optional(text),
 })
 export type InviteRequest = z.infer<typeof inviteRequestSchema>

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { list, optional, text } from './fields.ts'
 
-/** Without `on`, nothing changes. */
+/** `on` turns lending on or off. If it is omitted, the call only reads the current state. */
 export const lendRequestSchema = z.object({ on: optional(z.boolean()) })
 export type LendRequest = z.infer<typeof lendRequestSchema>
 

@@ -17,11 +17,11 @@ import {
 const memberStatus = z.enum(['alive', 'suspect', 'dead', 'left'])
 export type MemberStatus = z.infer<typeof memberStatus>
 
-/** GPUs that get no work. */
+/** The GPUs that are currently withheld from tasks, each with the reason. */
 const gpusWithheld = list(
   z.object({
     uuid: text,
-    /** A code of the reason vocabulary. */
+    /** The reason code for withholding the GPU (docs/reference/reasons.md). */
     reason: text,
     /** The processes that use the device, or the driver's message. Present only for the answering node's GPUs. */
     detail: absent(text),
@@ -71,13 +71,13 @@ export const statusSchema = z.object({
   dataDir: text,
   upMs: number,
   facadeUrls: list(text),
-  /** Empty when no interface has the address on which the node listens. */
+  /** The addresses at which peers can dial this node. Empty if no interface has the configured listen address. */
   peerAddresses: list(text),
   labels,
   authority: authoritySchema,
   members: z.record(memberStatus, count).readonly(),
   unfinishedTasks: count,
-  /** The number of executions running under this node's guardian process. */
+  /** The number of tasks that are running on this node. */
   runningHere: count,
   /** The tasks running here that a restart of the service would end. Absent if it would end all. */
   endedByRestart: list(count).optional(),
@@ -87,7 +87,7 @@ export const statusSchema = z.object({
   clocksApart: list(z.object({ node: nodeIdField, aheadMs: number })).optional(),
   /** Warnings for the owner, in whole sentences that say what to do. */
   warnings: optional(list(text)),
-  /** Everything that is wrong in the mesh, the warnings included. Absent when a node before 0.3 answers. */
+  /** All current problems in the mesh, including `warnings`. Nodes before version 0.3 do not send this field. */
   problems: optional(list(bannerSchema)),
 })
 export type StatusView = z.infer<typeof statusSchema>
@@ -98,7 +98,7 @@ const linkSchema = z.object({
   /** The kind of network that the connection uses. Absent without a connection. */
   path: absent(linkPath),
   remoteAddress: absent(text),
-  /** The better path that the connection had before. */
+  /** Set if the connection has fallen back to a worse network path: the path that it used before. */
   downgradedFrom: absent(linkPath),
   /** The smoothed round-trip time of this node's probes, and its variation. */
   rttMs: absent(number),
@@ -118,7 +118,7 @@ const nodeOrdersSchema = z.object({
   maintenance: z.boolean(),
   maintenanceUntilUnixMs: absent(unixMsField),
   drainDeadlineUnixMs: absent(unixMsField),
-  /** True once the node's own record reflects these orders, so `runningTasks` was counted after they arrived. */
+  /** True once the node has published a record that reflects these orders. Only then is its `runningTasks` count newer than the orders. */
   isFollowed: z.boolean(),
 })
 export type NodeOrdersView = z.infer<typeof nodeOrdersSchema>
@@ -135,7 +135,7 @@ export const nodeSchema = z.object({
   /** Age of the last contact. Absent for `unseen`, and 0 for this node. */
   lastSeenAgoMs: absent(number),
   authority: z.enum(['leader', 'voter', 'learner', 'none']),
-  /** Absent for an admin, which may do everything. */
+  /** The node's role, if it is restricted. Absent for an admin, which may do everything. */
   role: optional(z.enum(['worker', 'submitter'])),
   /** The node's `node.role` setting. */
   fleetRole: optional(text),
@@ -147,7 +147,7 @@ export const nodeSchema = z.object({
   /** The machine is expected to suspend and to change networks. */
   isLaptop: optional(z.boolean()),
   runningTasks: count,
-  /** Absent when an older node answers. Free memory is also absent while the machine is offline. */
+  /** `cores` and `freeMemoryBytes` are absent in responses from older versions. `freeMemoryBytes` is also absent while the machine is offline. */
   cores: optional(count),
   freeMemoryBytes: optional(count),
   /** The cores that the machine offers to tasks, and how many of them are reserved. Absent for older versions. */
@@ -159,8 +159,8 @@ export const nodeSchema = z.object({
   labels,
   version: absent(text),
   /**
-   * Absent when healthy. `older`, `lost`: the disk has lost votes or log entries, and the node cannot vote until it has rejoined the
-   * authority. `doubled`: two machines run with this identity.
+   * A problem with the node's data directory, if any. `older`, `lost`: Raft votes or entries are missing, so the node cannot vote until
+   * it rejoins. `doubled`: two machines run with this identity.
    */
   disk: optional(z.enum(['older', 'lost', 'doubled'])),
   /**

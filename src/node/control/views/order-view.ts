@@ -7,7 +7,7 @@ const field = z.enum(['quarantine', 'maintenance', 'retire', 'freeze'])
 
 export const orderSchema = z.object({
   node: nodeIdField,
-  /** Includes `expel`, which is issued through the `expel` call and not through `order`. */
+  /** The kind of order. It can also be `expel`, although expulsions are issued through the `expel` call instead of `order`. */
   field: z.enum([...field.options, 'expel']),
   /** `false`: the order lifts an earlier one. */
   on: z.boolean(),
@@ -15,7 +15,7 @@ export const orderSchema = z.object({
   untilUnixMs: absent(unixMsField),
   drainDeadlineUnixMs: absent(unixMsField),
   issuer: nodeIdField,
-  /** When the order was issued, by whichever clock was furthest ahead at the time. */
+  /** When the order was issued. This is hybrid logical time, so it follows whichever machine's clock was furthest ahead. */
   givenUnixMs: unixMsField,
   /** In the answer to a new order: the other machines that have confirmed it, and those that have not. */
   confirmed: list(nodeIdField).optional(),

@@ -10,7 +10,7 @@ const changeSchema = z.object({
   on: z.boolean(),
   /** Only for `remote`: applies the change to all machines of the mesh. */
   everywhere: optional(z.boolean()),
-  /** Only for `remote`: running tasks end, too. */
+  /** Only for the `remote` switch: also stop the tasks that are already running. */
   now: optional(z.boolean()),
 })
 export type SwitchChange = z.infer<typeof changeSchema>
@@ -19,14 +19,14 @@ export const switchRequestSchema = z.object({ change: optional(changeSchema) })
 export type SwitchRequest = z.infer<typeof switchRequestSchema>
 
 export const switchesSchema = z.object({
-  /** `because` has one clause for each cause that keeps the switch off. */
+  /** The state of each kill switch. `because` lists the reasons why it is off, as text for the user. */
   switches: list(z.object({ name: z.enum(SWITCH_NAMES), on: z.boolean(), because: list(text) })),
-  /** Whether the newest order for all machines has switched remote work off. */
+  /** Whether the latest mesh-wide change turned the `remote` switch off. */
   isOffEverywhere: z.boolean(),
-  /** How the other machines have answered a change with `everywhere`. */
+  /** After a change with `everywhere`: the outcome on each of the other machines. */
   told: absent(
     z.object({
-      /** The time until the last machine that applied the change had answered. */
+      /** How long it took until the last successful machine had confirmed the change. */
       tookMs: number,
       machines: list(
         z.object({

@@ -13,10 +13,10 @@ const searchText = text.max(LIMITS.taskSearchCharsMax)
 
 /** A task is listed if it matches all given fields. */
 export const taskQuerySchema = z.object({
-  /** Whether the other machines are asked, too. */
+  /** Whether to include the tasks of all other machines. */
   mesh: optional(z.boolean()),
   states: optional(list(taskState)),
-  /** The task was submitted or has ended after this time, or is unfinished. */
+  /** Matches tasks that were submitted or ended after this time, and all unfinished tasks. */
   sinceUnixMs: optional(unixMsField),
   /** Each word must occur in the task's name or command (ignoring case), or be a prefix of its id. */
   text: optional(searchText),
@@ -51,7 +51,7 @@ export type TaskPage = z.infer<typeof taskPageSchema>
 export const taskNameRequestSchema = z.object({
   /** The user's input: an id, an id prefix, a name, or `last`. */
   typed: searchText.min(1),
-  /** True if the caller will cancel or delete something, so a name must not match several unfinished tasks. */
+  /** True if the caller is about to cancel or delete something. A name that matches several unfinished tasks is then rejected. */
   ends: z.boolean(),
 })
 export type TaskNameRequest = z.infer<typeof taskNameRequestSchema>

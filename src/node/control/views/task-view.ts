@@ -34,7 +34,7 @@ const filesCount = { files: count, bytes: count }
 
 /** The download state of the files that the command created or changed in the uploaded folder. */
 const downloadStateSchema = z.object({
-  /** `home`: downloaded. `kept`: held on the node until `populi files ID --get`. `waiting`: downloaded as soon as possible. */
+  /** `home`: already downloaded. `kept`: left on the worker until `populi files ID --get`. `waiting`: will be downloaded as soon as possible. */
   state: z.enum(['home', 'kept', 'waiting']),
   ...filesCount,
   /** The names of the 20 largest files. */
@@ -48,11 +48,11 @@ const downloadStateSchema = z.object({
   beside: list(
     z.object({ path: text, as: text, because: optional(text), isCollision: optional(z.boolean()) }),
   ),
-  /** Text files to which others also appended lines, merged to contain all of those lines. */
+  /** Text files to which both this command and another writer appended lines. They were merged to keep all the lines. */
   merged: optional(list(text)),
-  /** Conflicts that `beside` does not list. */
+  /** How many further conflicting files did not fit into the `beside` list. */
   moreBeside: optional(count),
-  /** Results that were not written, because they would land in a repository or in a data directory. */
+  /** Result files that were not written, because their paths are inside a repository or a data directory. */
   refused: optional(list(text)),
   /** Files that the command deleted but that still exist locally. */
   stayed: list(text),
@@ -70,7 +70,7 @@ const leftOutSchema = z.object({
   because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
   /** The ignore file that excludes the path. */
   by: optional(text),
-  /** For a large result of an earlier command: the only machines on which it is available to commands. */
+  /** Set if the path is a large result of an earlier command: the machines that have it. Commands can use it only there. */
   madeOn: optional(list(text)),
 })
 export type ExcludedPathView = z.infer<typeof leftOutSchema>
@@ -79,7 +79,7 @@ export type ExcludedPathView = z.infer<typeof leftOutSchema>
 const sentFolderSchema = z.object({
   ...filesCount,
   leftOut: list(leftOutSchema),
-  /** Files that are not in the snapshot of the task, and are sent as they are at the time of the upload. */
+  /** The number and size of files that are not in the task's snapshot. They are uploaded with whatever content they have at upload time. */
   unsaved: optional(z.object(filesCount)),
   /** Human-readable warnings about how the task's files will differ from what the user may expect. */
   warnings: optional(list(text)),
@@ -99,21 +99,21 @@ export type FileTransferProgress = z.infer<typeof filesMovedSchema>
 
 export const taskSchema = z.object({
   taskId: taskIdField,
-  /** For a call of a function: the name of the function. */
+  /** The program and its arguments. For a function task, the function's name. */
   argv: list(text),
   /** The name that the user gave the task. */
   name: optional(text),
-  /** An attached task ends with the command that started it. A detached task (`populi submit`) goes on without one. */
+  /** True if the task ends when the CLI command that started it exits. False for a detached task (`populi submit`). */
   attached: z.boolean(),
   state: taskState,
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
-  /** For a group: its task on each machine, by rank. Empty while the group waits. */
+  /** For a multi-machine task: the subtask on each machine, ordered by rank. Empty while the task is queued. */
   members: optional(list(z.object({ taskId: taskIdField, node: nodeIdField }))),
   ...LAUNCHER_FIELDS,
   /** The array or group that this task belongs to. */
   partOf: optional(taskIdField),
-  /** For an array: counts of its members. Only the single-task view includes `running` and `away` (bound to an unreachable machine). */
+  /** For a task array: its member counts by state. `running` and `away` (bound to an unreachable machine) appear only in the single-task view. */
   array: optional(
     z.object({
       size: count,
@@ -126,26 +126,26 @@ export const taskSchema = z.object({
   ),
   /** The machine that manages the task. Absent if that is the answering machine. */
   submitter: optional(nodeIdField),
-  /** For a task handed to a keeper: the machine on which the user submitted it. */
+  /** Set if the task was handed to another machine (its keeper) to manage: the machine on which the user submitted it. */
   typedOn: optional(nodeIdField),
-  /** The source of this view if it is not the submitter's journal: the `worker`, the `history`, or the `note` of a hand-over. */
+  /** Set if this data is not from the submitter's journal: it is from the `worker`, the task `history`, or the record of a hand-over (`note`). */
   source: optional(z.enum(['worker', 'history', 'note'])),
   /** A human-readable description of what the task waits for: another task, a retry, or its member tasks. */
   waits: optional(text),
   pull: optional(pullSchema),
-  /** Why the task is bound to its node, as a code such as `named_node`. It then needs no lease authority, and does not move. */
+  /** Set if the task is bound to its node, so that it needs no lease and cannot move. The value is a reason code, such as `named_node`. */
   bound: optional(text),
-  /** Since when the node of a bound task has been out of reach. */
+  /** For a task bound to its node: when that node became unreachable. */
   awaySinceUnixMs: optional(unixMsField),
   /** The name of the schedule that started the task. */
   schedule: optional(text),
-  /** The name of the model for which the task is the server or a helper. */
+  /** Set if the task serves a model, or lends a GPU to a model server: the model's name. */
   model: optional(text),
   /** The source of each secret, by name: `shell`, `store`, the path of an env file, or empty if the secret cannot be read again. */
   secrets: optional(z.record(text, text).readonly()),
   /** Whether the command has a terminal. */
   terminal: optional(z.boolean()),
-  /** A code of the reason vocabulary: why the task is where it is. */
+  /** The reason code for the task's current state or placement (docs/reference/reasons.md). */
   reason: absent(text),
   createdUnixMs: unixMsField,
   endedUnixMs: absent(unixMsField),
@@ -161,41 +161,41 @@ export const taskSchema = z.object({
   usage: optional(
     z.object({ cpuMs: count, peakMemoryMib: optional(count), peakGpuMemoryMib: optional(count) }),
   ),
-  /** The task has ended, but nothing proves that all of its processes have. `error` names them, if they are known. */
+  /** Set if the task has ended but some of its processes may still be running. `error` lists them, if they are known. */
   mayBeRunning: optional(z.literal(true)),
   /**
-   * In the reply to `submit`: why the task stops if this node sleeps or is off. It runs here, it is queued here, or the voters have no
-   * majority without this node, so that its lease cannot be renewed.
+   * In the reply to `submit`: why the task stops if this node goes offline. `runs_here`, `waits_here`: it runs or is queued here.
+   * `only_voter`: without this node there is no voter majority to renew its lease.
    */
   needsThisNode: optional(z.enum(['runs_here', 'waits_here', 'only_voter'])),
-  /** In the answer to `submit`: why no keeper has taken a task that needs this machine. */
+  /** In the reply to `submit`: why no other machine (a keeper) could take over a task that depends on this machine staying online. */
   noKeeper: optional(text),
-  /** With `only_voter`: if this node sleeps for longer than this, the worker must stop the task. */
+  /** Set when `needsThisNode` is `only_voter`: how long this node can sleep before the worker must stop the task. */
   endsWithinMs: optional(count),
   /** The folder that is uploaded with the command. */
   folder: optional(
     z.object({
       path: text,
-      /** In the answer to `submit`. */
+      /** A summary of the uploaded and excluded files. Present only in the reply to `submit`. */
       sent: optional(sentFolderSchema),
-      /** True if `home` describes the download into the keeper's copy of the folder. */
+      /** True if the download state in `home` refers to a copy of the folder on the machine that keeps the task, not to the user's original. */
       isCopy: optional(z.boolean()),
       /** Whether the task was submitted with `--delete`. */
       deletes: optional(z.boolean()),
       /** The subfolder in which the command starts. */
       inside: optional(text),
-      /** Present during an upload or download. */
+      /** The progress of the current upload or download, if one is running. */
       moved: optional(filesMovedSchema),
       home: optional(downloadStateSchema),
       /** The commit that was checked out, and whether tracked files differed from it. */
       git: optional(z.object({ commit: text, isDirty: z.boolean() })),
-      /** The newest checkpoint that this node has fetched. `home` is set once the checkpoints were put into the folder. */
+      /** The latest checkpoint that this node has fetched from the worker. `home` is set once the checkpoint files have been written to the folder. */
       checkpoint: optional(
         z.object({ path: text, atUnixMs: unixMsField, home: optional(downloadStateSchema) }),
       ),
       /**
-       * Files not yet downloaded from the last interrupted attempt, if the task ended without other results. For an array: the files of
-       * its members, of which `expected` will deliver theirs automatically.
+       * Result files still on `node` from the last interrupted attempt, if the task ended without other results. For a task array: its
+       * members' files; `expected` counts the members whose files will arrive automatically.
        */
       unfetched: optional(z.object({ node: nodeIdField, ...filesCount, expected: optional(count) })),
       /** Human-readable warnings about how the attempts' files differed from what the user may expect. */
@@ -230,7 +230,7 @@ export const taskDetailSchema = taskSchema.extend({
       atUnixMs: unixMsField,
     }),
   ),
-  /** From the first request to cancel to the end of the task. */
+  /** The time from the first cancel request until the task ended. */
   cancelLatencyMs: absent(number),
   demand: taskRequirementsSchema,
   /** The kind of connection to the node of the task. */
@@ -241,14 +241,14 @@ export const taskDetailSchema = taskSchema.extend({
   traceparent: absent(text),
   /** How many times the task was offered to a node, including this node. */
   attempts: count,
-  /** How often a process was started for the task, as far as this node was told. */
+  /** How many times a worker reported that it had started a process for the task. */
   starts: count,
   finalResults: count,
-  /** Results that were refused because a newer attempt had replaced theirs. */
+  /** How many results were rejected because they came from an attempt that a newer one had replaced. */
   refusedResults: count,
-  /** The name of the newest attempt's execution at its node. */
+  /** The id under which the worker runs the task's latest attempt. */
   execution: optional(text),
-  /** Attempts that were given up, and whose output or files are kept apart from those of the task. */
+  /** Abandoned attempts that left output or files. These are stored separately from the task's own results. */
   earlierAttempts: optional(
     list(
       z.object({
@@ -258,7 +258,7 @@ export const taskDetailSchema = taskSchema.extend({
         end: optional(text),
         exitCode: optional(number),
         files: optional(z.object(filesCount)),
-        /** Set once the files were fetched or deleted. */
+        /** The download state of this attempt's files. Set once they have been fetched or deleted. */
         home: optional(downloadStateSchema),
       }),
     ),
@@ -285,25 +285,25 @@ export const runEventSchema = z.discriminatedUnion('type', [
   sentFolderSchema.extend({ type: z.literal('folder') }),
   filesMovedSchema.extend({ type: z.literal('files') }),
   pullSchema.extend({ type: z.literal('pull') }),
-  /** The command has read this many bytes of its standard input in all. */
+  /** Reports how many bytes of standard input the command has read so far. */
   z.object({ type: z.literal('input'), readBytes: count }),
-  /** The node has an older version, which passes no standard input to commands. */
+  /** Reports that `node` is too old to pass standard input to commands. */
   z.object({ type: z.literal('input-unused'), node: nodeIdField }),
 ])
 export type RunEvent = z.infer<typeof runEventSchema> | OutputEvent
 
-/** The only JSON event of `logs`: this many bytes before the next output are no longer stored. */
+/** Reports a gap in a task's log: the next `bytes` bytes are no longer stored. This is the only JSON event of the `logs` call. */
 export const logEventSchema = z.object({
   type: z.literal('missing'),
   bytes: count,
   /** The byte offset at which the output starts. Sent if the request has `tellsPosition`. */
   position: optional(count),
-  /** Set when the worker answers: the unreachable machine to which it has already sent the missing bytes. */
+  /** Set if the worker is serving the log: the unreachable machine that holds the missing bytes, because the worker already sent them there. */
   keptOn: optional(nodeIdField),
 })
 export type LogEvent = z.infer<typeof logEventSchema> | OutputEvent
 
-/** The kernel ends arguments and variables at NUL. */
+/** NUL is rejected, because the kernel would cut off an argument or environment variable there. */
 const withoutNul = text.regex(/^[^\0]*$/, 'must not contain NUL')
 const variableName = text.regex(/^[^=\0]+$/, 'must not be empty nor contain "=" or NUL')
 
@@ -331,9 +331,9 @@ const arraySchema = z
     indices: indicesSchema,
     /** How many array members may run at once. Absent: as many as free resources allow. */
     atOnce: optional(count.min(1).max(LIMITS.arrayAtOnceMax)),
-    /** For each index from 1, the text that replaces `{}` in the command. */
+    /** The text that replaces `{}` in each array member's command. Array index 1 uses the first entry. */
     lines: optional(z.array(withoutNul.min(1)).max(LIMITS.arrayMembersMax).readonly()),
-    /** For each index from 1, the node that runs that array member. */
+    /** The node that runs each array member. Array index 1 uses the first entry. */
     machines: optional(z.array(nodeIdField).max(LIMITS.arrayAtOnceMax).readonly()),
   })
   .refine(
@@ -345,7 +345,7 @@ const arraySchema = z
   )
 
 export const runRequestSchema = z.object({
-  /** The task's name in lists, which other machines can see. Absent: they see the program's name. */
+  /** The task's display name, which other machines can see. Defaults to the program's name. */
   name: optional(withoutNul.min(1).max(LIMITS.taskNameCharsMax)),
   /** Program and arguments; at least one. */
   argv: z
@@ -353,15 +353,15 @@ export const runRequestSchema = z.object({
     .min(1)
     .refine((argv) => argv[0] !== '', 'the program has no name')
     .readonly(),
-  /** Absent: the home folder of the worker's account. */
+  /** The working directory. Defaults to the home directory of the user that runs the worker. */
   cwd: absent(withoutNul),
   /** Added to the environment of commands on the worker. */
   env: z.record(variableName, withoutNul).readonly(),
-  /** Further variables, with the source of each value: `store` for `populi secret`, `shell`, or the path of an env file. */
+  /** Secret environment variables, each mapped to the source of its value: `store` (`populi secret`), `shell`, or the path of an env file. */
   secrets: optional(z.record(secretName, withoutNul).readonly()),
   /** The values of the secrets that are not in this node's store. They are never written to a record. */
   secretValues,
-  /** Run on this node and on no other. Absent: on any eligible other node, else here. */
+  /** The only node on which the task may run. If absent, any other eligible node is preferred, and this node is the fallback. */
   on: absent(text),
   /** The command runs on this many machines at once. `on` then names them, separated by commas. */
   machines: optional(count.min(2).max(LIMITS.groupMachinesMax)),
@@ -377,15 +377,15 @@ export const runRequestSchema = z.object({
    * may be bound to its node.
    */
   fallback: optional(fallback),
-  /** `submit` answers only when the task has started or has to wait, so that the answer says which machines it needs. */
+  /** Makes `submit` wait until the task has started or is queued, so that the reply can say which machines the task depends on. */
   awaitsStart: optional(z.boolean()),
-  /** The machine that becomes the submitter, or `here`. Absent: one is chosen if this machine sleeps. Only for `submit`. */
+  /** Only for `submit`: the machine that manages the task as its submitter, or `here`. By default, another is chosen if this machine is one that sleeps. */
   keeper: optional(text.min(1).max(LIMITS.idBytesMax)),
   /** The W3C Trace Context of the caller. Without a valid one, a trace begins with the task. */
   traceparent: optional(text.max(LIMITS.traceparentCharsMax)),
   /** The task is not started after this time, and is stopped if it is still running then. */
   deadlineUnixMs: optional(requestedUnixMs),
-  /** How often a command that fails is repeated. This field and the next are only for `submit`. */
+  /** How many times to retry a failed command. `retries` and `after` apply only to `submit`. */
   retries: optional(count.max(LIMITS.retriesMax)),
   /** Tasks of this node that must succeed first. With `anyEnd`, any outcome is enough. */
   after: optional(
@@ -399,7 +399,7 @@ export const runRequestSchema = z.object({
   input: optional(z.boolean()),
   /** Runs the command in the folder and environment of another task. The value is `execution` from that task's detailed view. */
   inside: optional(text.max(LIMITS.idBytesMax)),
-  /** The command gets a terminal for these of its streams, and starts only once. Only for `run`. */
+  /** Only for `run`: connects the listed streams to a terminal of this size. A command with a terminal is never restarted. */
   terminal: optional(windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1) })),
   /** A folder of this machine that is uploaded with the command. Files that the command makes or changes in it are downloaded. */
   folder: optional(
@@ -407,11 +407,11 @@ export const runRequestSchema = z.object({
       path: withoutNul.min(1),
       /** Paths in the folder that are uploaded even if a `.gitignore` excludes them. */
       also: z.array(withoutNul).readonly(),
-      /** Like `also`, but the paths need not exist. */
+      /** Further paths to upload despite `.gitignore`. Unlike those in `also`, they need not exist. */
       alsoIfThere: optional(z.array(withoutNul).readonly()),
       /** Paths in the folder that stay on the worker: they are not uploaded, deleted or downloaded. */
       keep: optional(z.array(withoutNul.min(1)).max(LIMITS.keptPathsMax).readonly()),
-      /** Where in the folder the command starts. Absent: in the folder itself. */
+      /** The subfolder to use as the working directory. Defaults to the folder itself. */
       inside: optional(withoutNul.min(1)),
       /** A shell command that prepares the worker's copy. It reruns when the command or one of the `when` files has changed. */
       setup: optional(z.object({ run: withoutNul.min(1), when: z.array(withoutNul).readonly() })),
@@ -423,28 +423,28 @@ export const runRequestSchema = z.object({
       followsEdits: optional(z.boolean()),
       /** Array members on the same machine share one copy of the folder. */
       isShared: optional(z.boolean()),
-      /** A snapshot id from `POST /v1/snapshots`. Tasks that use it get the same files, as array members do. Only for `run`. */
+      /** Only for `run`: a snapshot id from `POST /v1/snapshots`. All tasks that use the same snapshot get identical files, as members of an array do. */
       snapshot: optional(taskIdField),
     }),
   ),
 })
 export type RunRequest = z.infer<typeof runRequestSchema> & {
-  /** Set by `run` and `submit` themselves. */
+  /** `attached` and `mayBind` are set by the `run` and `submit` handlers, not by the client. */
   readonly attached?: boolean | undefined
   readonly mayBind?: boolean | undefined
-  /** Set by the node for the server or a helper of this model. */
+  /** Set by the node if the task serves a model or lends a GPU to its server: the model's name. */
   readonly model?: string | undefined
-  /** Set by a keeper: the machine on which the user submitted the task. */
+  /** Set if another machine handed the task to this one (its keeper): the machine on which the user submitted it. */
   readonly typedOn?: NodeId | undefined
-  /** Set by a keeper: identifies the original of which `folder` is a copy. */
+  /** Set if another machine handed the task over: identifies the original folder there, of which `folder` is a copy. */
   readonly copyOf?: { readonly owner: PeerId; readonly workspace: string } | undefined
-  /** Ids assigned before the task exists: because its folder is scanned first, or by the machine that hands the task over. */
+  /** Ids that were assigned before the task was created, either to scan its folder first or by the machine that handed it over. */
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey: string } | undefined
-  /** The tasks named in `--after`, when they may belong to other machines. */
+  /** The resolved `--after` dependencies. Set when they may be tasks of other machines. */
   readonly tasksBefore?: readonly TaskView[] | undefined
   /** The size of `folder`, after a scan of it. */
   readonly folderBytes?: number | undefined
-  /** Further facts about `folder` for the record of the task. */
+  /** Details of `folder` to store in the task's record: its git state, and the id ranges of the tasks whose results it receives. */
   readonly folderSeen?:
     | {
         readonly git?: { commit: string; isDirty: boolean } | undefined
@@ -456,25 +456,25 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
 export const retryRequestSchema = z.object({ onlyFailed: z.boolean(), secretValues })
 export type RetryRequest = z.infer<typeof retryRequestSchema>
 
-/** `force`: the task ends even if its node does not confirm that. `interrupt`: the command gets SIGINT first, and time to save. */
+/** `force`: end the task without waiting for its worker to confirm. `interrupt`: send SIGINT first, and give the command time to save its work. */
 export const cancelOptionsSchema = z.object({
   force: optional(z.boolean()),
   interrupt: optional(z.boolean()),
 })
 export type CancelOptions = z.infer<typeof cancelOptionsSchema>
 
-/** The task id is in the call's URL path. */
+/** The options for reading a task's output. The task id is in the call's URL path. */
 export const logRequestSchema = z.object({
-  /** The output of this earlier attempt alone. */
+  /** The number of an earlier attempt. If set, only that attempt's output is returned. */
   attempt: optional(count),
-  /** For an array: the output of all members in their order, instead of the list of their results. Its `tail` can only be a position. */
+  /** For a task array: return all members' output in order, instead of a list of their results. `tail` then supports only `from`. */
   members: optional(z.boolean()),
   /** With `members`: each line begins with the name of its member. */
   labels: optional(z.boolean()),
   follow: z.boolean(),
   /** Makes the first event report the output's start position, so that the reader can resume on another machine. */
   tellsPosition: optional(z.boolean()),
-  /** Only the newest part, or what follows after a position. Absent: everything that is kept. */
+  /** Limits the output to the last `lines` or `bytes`, or starts it at byte offset `from`. By default, all stored output is returned. */
   tail: absent(
     z.union([
       z.object({ lines: count.max(LIMITS.tailLinesMax) }),

@@ -10,7 +10,7 @@ export const wordsRequestSchema = z.object({
 export type WordsRequest = z.infer<typeof wordsRequestSchema>
 
 export const wordsSchema = z.object({
-  /** Three words that stand for the invite. They are a secret. Absent when there are none, for the reason in `ended`. */
+  /** The secret three-word join code for the invite. If it is absent, `ended` says why. */
   words: absent(text),
   ended: absent(z.enum(['unreachable', 'joined', 'expired', 'replaced', 'guessed'])),
   /** The machine that has joined with the invite. */

@@ -13,7 +13,7 @@ interface DetailsProps {
   readonly scene: DashboardContext
   readonly isOld: boolean
   readonly onClose: () => void
-  /** The messages that the dialog would otherwise cover. */
+  /** Error banners and notices. They are rendered inside the dialog, which would otherwise cover them. */
   readonly children: ComponentChildren
 }
 

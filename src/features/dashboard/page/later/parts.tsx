@@ -4,9 +4,9 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import { ServerProblem } from '../banners.tsx'
 import type { PageCallFailure } from '../calls.ts'
 
-/** Long enough to download the largest artifact over a slow mobile link. */
+/** The timeout for slow calls. It allows for downloading the largest artifact over a slow mobile link. */
 export const SLOW_TIMEOUT_MS = 120_000
-/** A long timeout, because each of the node's queries about a task may wait for unresponsive machines. */
+/** Polling options for calls that query other machines. The timeout is long, because the node may wait for unresponsive ones. */
 export const MESH_QUERY_OPTIONS = { timeoutMs: 20_000 }
 /** A search begins when the user has stopped typing for this long. */
 const TYPING_MS = 300
@@ -52,7 +52,7 @@ export function FactList({ of }: { of: Readonly<Record<string, ComponentChildren
 const MOMENT: Intl.DateTimeFormatOptions = { dateStyle: 'short', timeStyle: 'medium' }
 let moments: Intl.DateTimeFormat | undefined
 
-/** Times are in the zone of the browser. */
+/** Renders a list of timestamped events, in the browser's time zone. */
 export function History({ of }: { of: readonly (readonly [atUnixMs: number, text: string])[] }): VNode {
   moments ??= new Intl.DateTimeFormat(undefined, MOMENT)
   const { format } = moments

@@ -7,7 +7,7 @@ import { Tags, TextWithCode } from '../parts.tsx'
 import { Reasons } from '../tasks.tsx'
 import { NodeErrorBanner } from './parts.tsx'
 
-/** Polled rarely, because each poll queries every model server. */
+/** The poll interval of the model list. It is long, because each poll queries every model server. */
 const MODELS_POLL_MS = 10_000
 
 export function Schedules(): VNode {

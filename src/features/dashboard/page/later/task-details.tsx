@@ -28,7 +28,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
   const { view, time, may } = scene
   const { value, failure } = usePolledCall('task', { taskId }, MESH_QUERY_OPTIONS)
   const { task: listed, content } = value ?? {}
-  // The overview also has the tasks of machines that do not share their details.
+  // Fall back to the overview's entry, which exists even if the task's machine does not share task details.
   const seen = [...view.tasks, ...view.ended].find((one) => one.taskId === taskId)
   const task = listed ?? seen
   const { typedOn, partOf, source, hasMembers } = listed ?? {}

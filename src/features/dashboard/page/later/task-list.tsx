@@ -118,7 +118,7 @@ export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNo
 
 interface RowProps extends ListProps {
   readonly task: PageCalls['tasks']['gets']['tasks'][number]
-  /** The row is nested under its array, whose row already shows what the array members share. */
+  /** Whether the row is nested under its array's row. If so, it omits the command and origin, which the parent row shows. */
   readonly isMember: boolean
 }
 

@@ -1,4 +1,4 @@
-/** Finds what a command has made, changed or deleted in its copy. */
+/** Finds the files that a command created, changed or deleted in its folder copy on the worker. */
 
 import {
   chmodSync,
@@ -32,7 +32,7 @@ import type { PathLeftOnWorker } from '../operations.ts'
 import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
 import type { PartialScanScope } from './copy-record.ts'
 
-/** The copy as it was when the command began. */
+/** The state of the folder copy when the command started, against which changes are detected. */
 export interface CopyBaseline {
   /** The files and links that were transferred into the copy. */
   readonly placed: ReadonlyMap<string, Stamps>
@@ -42,9 +42,9 @@ export interface CopyBaseline {
   /** Paths that earlier commands left in the copy. A file below them is a result only if this command changed it. */
   readonly kept?: readonly string[]
   readonly beganMs?: number | undefined
-  /** If set, only these paths can have changed. */
+  /** Limits the scan to the paths that may have changed. If absent, the whole folder is scanned. */
   readonly focus?: PartialScanScope | undefined
-  /** The maximum number of entries checked for writes in a folder that stays on the worker. */
+  /** How many entries to check at most when testing whether the command wrote to a folder that is not downloaded. */
   readonly probesMax?: number
 }
 
@@ -59,9 +59,9 @@ interface Changes {
 }
 
 interface Scope {
-  /** Only this folder is examined. */
+  /** Limits the scan to this subfolder. */
   readonly below?: string
-  /** All processes of the command have exited, so permissions and names may be corrected. */
+  /** The command's processes have all exited, so the scan may safely fix permissions and invalid file names. */
   readonly hasEnded?: boolean
 }
 
@@ -80,7 +80,7 @@ export function findCopyChanges(
   return { entries: scan.entries, gone: new Set(gone), stays: scan.stays, entered: scan.entered }
 }
 
-/** Which files in a folder can be results: all, those that the command has changed, or only those that were sent. */
+/** Which files in a folder can be results. `all`: any. `new`: not the untouched leftovers of earlier commands. `sent`: only uploaded ones. */
 type Takes = 'all' | 'new' | 'sent'
 
 class Scan {
@@ -111,7 +111,7 @@ class Scan {
     this.roots = [folder, realpathSync.native(folder)]
   }
 
-  /** @param found the names in the folder, if they have been read. */
+  /** Scans one folder recursively. @param found its entries, if the caller has already listed them. */
   enter(path: string, takes: Takes, found = this.namesIn(path)): void {
     this.entered.add(path)
     for (const one of found) {
@@ -180,12 +180,12 @@ class Scan {
     return false
   }
 
-  /** A running command may delete a folder at any moment. */
+  /** Lists a folder. Returns `[]` on an error, because a running command may delete the folder at any moment. */
   private read(path: string): Dirent[] {
     return tryOrUndefined(() => readdirSync(`${this.folder}/${path}`, { withFileTypes: true })) ?? []
   }
 
-  /** Sorted by UTF-16 code units. Files whose names are not valid UTF-8 cannot be transferred, so they are renamed. */
+  /** Lists a folder, sorted by UTF-16 code units. After the command ends, also renames non-UTF-8 names, which cannot be transferred. */
   private namesIn(path: string): Pick<Dirent, 'name' | 'isDirectory'>[] {
     const location = `${this.folder}/${path}/`
     // A command may leave read-only folders, out of which no file could be moved.
@@ -233,7 +233,7 @@ export function collectResults(
     staysInsideFolder(folder, path) && statIfExists(`${folder}/${path}`)?.isDirectory() === true
   for (const path of (before.folders ?? []).toSorted().reverse())
     if (!entered.has(path) && !path.split('/').some(isRepositoryName) && !isFolder(path)) gone.add(path)
-  // The submitter removes a folder when its last file is deleted, unless the folder is among the results.
+  // Add folders that still exist to the results. Otherwise the submitter would remove a folder along with its last deleted file.
   for (const path of foldersAbove(gone)) if (isFolder(path)) mkdirSync(`${into}/${path}`, { recursive: true })
   const entries = walk(into)
   for (const { kind, path } of entries) if (kind !== 'folder') gone.delete(path)

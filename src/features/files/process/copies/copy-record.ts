@@ -1,6 +1,6 @@
 /**
- * Records the files of a folder copy: one full tree, plus the deltas that later array members received. The copy is watched between array
- * members, so that each handles only what has changed instead of scanning the whole folder.
+ * Tracks the files transferred into a folder copy: one full tree, plus the deltas for later array members. A file watcher saves each
+ * array member from rescanning the whole folder.
  */
 
 import { appendFileSync, readdirSync, type Stats } from 'node:fs'
@@ -40,7 +40,7 @@ export class CopyRecord {
     this.workspace = workspace
     this.reset(PlacedTree.read(workspace.record))
     for (const line of readNonEmptyText(workspace.stateFile('changes'))?.split('\n') ?? []) {
-      // A full disk may have cut the line off.
+      // Skip a line that does not parse: a full disk may have truncated it.
       const [bytes, deleted] = tryOrUndefined(() => JSON.parse(line) as [string, string[]]) ?? []
       const tree = bytes && PlacedTree.decode(new Uint8Array(Buffer.from(bytes, 'base64')))
       if (tree && deleted) this.apply(tree, deleted)
@@ -73,19 +73,19 @@ export class CopyRecord {
     return { placed: new Map(stamps.filter(([, { ino }]) => ino !== 0)), folders }
   }
 
-  /** The optional files that were not placed. */
+  /** The optional files (large earlier results) that were not transferred to this copy. */
   missing(): Entry[] {
     const { all, lacking } = this
     return [...lacking].flatMap((path) => all.get(path)?.entry ?? [])
   }
 
-  /** @returns the paths that may differ from the record, plus `more` and their ancestor folders; `undefined` if a full scan is needed. */
+  /** Narrows the next scan. @returns the possibly changed paths, `more`, and their ancestor folders; `undefined` if a full scan is needed. */
   focus(more: readonly string[] = []): PartialScanScope | undefined {
     const at = (path: string): Stats | undefined =>
       tryOrUndefined(() => statIfExists(`${this.workspace.folder}/${path}`))
     const changed = this.watch?.read()
     for (const path of changed ?? []) this.doubted.add(path)
-    // A write through one hard link is not reported for the file's other links.
+    // Hard links force a full scan: the watcher reports a write only for the link that was used.
     const hasLinks = [...(changed ?? [])].map(at).some((stats) => stats?.isFile() === true && stats.nlink > 1)
     if (changed === undefined || hasLinks || this.doubted.size > LIMITS.watchedPathsMax)
       return void this.unwatch()
@@ -98,7 +98,7 @@ export class CopyRecord {
     }
   }
 
-  /** Starts watching a copy that matches the record. @param entries the entries that were transferred last. */
+  /** Starts watching the folder copy, which must match the record at this point. @param entries the entries of the latest transfer. */
   watchFrom(entries: readonly Entry[]): void {
     const { folder } = this.workspace
     const folders = ['', ...entries.flatMap(({ kind, path }) => (kind === 'folder' ? path : []))].filter(
@@ -115,7 +115,7 @@ export class CopyRecord {
       for (const name of readdirSync(`${folder}/${path}`)) this.doubted.add(join(path, name))
     }
     for (const path of this.watch.read() ?? []) this.doubted.add(path)
-    // Machine-specific folders are rechecked because they are not watched, and markers such as `CACHEDIR.TAG` because they affect siblings.
+    // Keep rechecking only unrecorded paths (machine-specific folders are not watched) and markers like `CACHEDIR.TAG`, which affect siblings.
     for (const path of this.doubted)
       if (all.has(path) ? !isMachineSpecificFolder([nameOf(path)]) : !statIfExists(`${folder}/${path}`))
         this.doubted.delete(path)
@@ -153,6 +153,6 @@ export class CopyRecord {
 
 export interface PartialScanScope {
   readonly paths: string[]
-  /** The names from `paths` that exist directly in a folder, or `undefined` if the whole folder must be read. */
+  /** Returns the children of `folder` that need scanning, or `undefined` if the whole folder must be listed. */
   readonly namesIn: (folder: string) => string[] | undefined
 }

@@ -1,4 +1,4 @@
-/** Synchronises a folder copy with the user's tree, except for the paths that stay on this machine. */
+/** Updates a worker's folder copy to match the user's folder, preserving machine-specific and `--keep` paths. */
 
 import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats } from 'node:fs'
 import { CodedError, formatSize, MiB } from '../../../../base/index.ts'
@@ -40,10 +40,10 @@ import { ReturnedResults } from './returned.ts'
 import type { Workspace } from './workspaces.ts'
 
 const NAMED_MAX = 3
-/** `futimes` keeps microseconds. */
+/** The gap that keeps two modification times distinct. `futimes` has microsecond precision. */
 const MTIME_STEP_MS = 0.002
 
-/** The paths that stay in a copy although they were not uploaded. */
+/** The paths that an update of the folder copy preserves, although they are not part of the upload. */
 interface Kept {
   /** The paths of `--keep` for the current command. */
   readonly keep: readonly string[]
@@ -65,11 +65,11 @@ interface Filling {
   readonly workspace: Workspace
   readonly record: CopyRecord
   readonly from: TransferSource
-  /** The revision of an attempt that is resumed. */
+  /** When resuming an attempt: the folder revision from which that attempt started. */
   readonly revision: string | undefined
-  /** The command is an array member, so more members of the array may follow. */
+  /** Whether the command is an array member. If so, the copy is watched for changes, since more members may reuse it. */
   readonly isMember: boolean
-  /** Moves wanted files back into the copy from the results that this machine holds. */
+  /** Moves needed files from this worker's stored results back into the copy, so that they need not be uploaded. */
   readonly fetch: (wanted: PlacedTree) => void
   readonly preload: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
 }
@@ -117,7 +117,7 @@ export async function fillCopy(filling: Filling, running: FilesOperationContext)
   return { folder, ...moved, ...(git && { git }), ...(notices.length > 0 && { notices }) }
 }
 
-/** Python validates cached bytecode by the source's size and mtime in whole seconds, and two branches can alternate faster than that. */
+/** Deletes `__pycache__` next to updated `.py` files. Python checks only size and whole-second mtime, so it can miss a quick branch switch. */
 function removeBytecode(folder: string, { files }: FolderChanges, record: CopyRecord): void {
   const caches = files.flatMap(({ entry: { path } }) =>
     path.endsWith('.py') ? path.replace(/[^/]*$/, '__pycache__') : [],
@@ -129,7 +129,7 @@ function removeBytecode(folder: string, { files }: FolderChanges, record: CopyRe
 
 class Copy {
   readonly notices: string[] = []
-  /** The paths that stay in the copy although they were not uploaded. */
+  /** The top paths of the subtrees to preserve in the copy, although they are not part of the upload. */
   readonly roots: Set<string>
   readonly hasChangedRules: boolean
   private readonly workspace: Workspace
@@ -164,7 +164,7 @@ class Copy {
     const files = changes.files.filter(
       ({ entry, present }) => !entry.isOptional || present !== undefined || hasSpare(workspace, entry),
     )
-    // The recorded stamps of these files date from an earlier command.
+    // Clear the recorded `stat` values of the changed files: they are left over from an earlier command.
     for (const { index } of changes.files) placed.unset(index)
     const remove = changes.remove.filter(
       (entry) => !isFile(entry) || !keepSpare(workspace, workspace.folder, entry),
@@ -172,7 +172,7 @@ class Copy {
     return { ...changes, files, remove }
   }
 
-  /** Omits the paths that stay on this machine, except for uploaded paths below them. */
+  /** Builds a scan filter that skips machine-specific and kept paths, but not uploaded paths inside them. */
   private omits(sent: ReadonlySet<string>): OmitPredicate {
     const staying = new Set<string>()
     const repositories = new Set<string>()
@@ -192,7 +192,7 @@ class Copy {
     }
   }
 
-  /** If an uploaded file has the name of a file that exists only on this worker, the worker's file is renamed. */
+  /** Filters out the files that were made on this worker under kept paths. If an upload needs the same path, the worker's file is renamed. */
   private withoutKept(
     found: readonly Entry[],
     wanted: ReadonlySet<string>,
@@ -236,8 +236,8 @@ class Copy {
 }
 
 /**
- * A file may have been edited before the last command here finished building from its old content. Build tools would consider their
- * output up to date, so the file gets that command's end time as its mtime. The order of the files' mtimes is preserved.
+ * Chooses mtimes so that build tools notice updated files. A file edited while the previous command was still building would look older
+ * than the build output, so it gets that command's end time. The order of the mtimes is preserved.
  */
 function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeOf | undefined {
   const endedMs = statIfExists(stateFile('ended'))?.mtimeMs
@@ -255,9 +255,8 @@ function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeOf 
 }
 
 /**
- * Whether a folder is unchanged since the last transfer. This is usual for a repeated command, so the folder is compared directly with
- * the record, without building a list.
- * @param kept extra paths that are allowed, as machine-specific ones are.
+ * Whether a folder is unchanged since the last transfer. A fast path for repeated commands, which builds no entry list.
+ * @param kept extra paths to ignore, like machine-specific ones.
  */
 function isAsPlaced(folder: string, placed: PlacedTree, kept: ReadonlySet<string>): boolean {
   const { kinds, texts } = readManifestColumns(placed.manifest)

@@ -1,7 +1,4 @@
-/**
- * Lists and cleans up the folder of the files process: the copies in which commands run, the results that wait for
- * their submitters, and the manifests of uploaded folders.
- */
+/** Lists and cleans up what the files process stores: folder copies, results that await download, and manifests of uploaded folders. */
 
 import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,7 +15,7 @@ import {
 } from '../disk.ts'
 import type { CleanUpRequest, CleanUpSummary, KeptList } from '../operations.ts'
 
-/** The state files of `Workspaces`. */
+/** The names of a workspace's state folder and of two files in it. They must match the layout in `Workspaces`. */
 const [STATE_FOLDER, HOLDER, NAME] = ['.populi', 'execution', 'name']
 /** A file in a results folder that holds the expiry time. Without it, the results are kept for the default time. */
 const UNTIL = 'until'
@@ -26,7 +23,7 @@ const UNTIL = 'until'
 export class KeptFiles {
   private readonly folder: string
 
-  /** @param folder `files` in the data directory. */
+  /** @param folder the `files` subfolder of the node's data directory. */
   constructor(folder: string) {
     this.folder = folder
   }
@@ -69,11 +66,11 @@ export class KeptFiles {
         if (!sent.has(id) && (changedAt(this.at(kind, id)) ?? 0) < Date.now() - LIMITS.sentFolderUnknownMsMax)
           this.discard(kind, id)
     const kept = await this.list()
-    // After a lost connection, a partly uploaded copy has no holder but is still needed.
+    // After a lost connection, no execution holds a partly uploaded copy, but the retry still needs it.
     const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
     const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
     const chosen = chooseDeletions({ ...kept, copies }, Date.now(), copiesMin)
-    // A command may have taken a chosen copy while the sizes were being measured.
+    // Check again that each copy is unused: a command may have claimed it while the sizes were measured.
     const gone = copies.filter(({ id }) => chosen.copies.includes(id) && this.holderOf(id) === undefined)
     for (const { id } of gone) this.discard('workspaces', id)
     for (const id of chosen.results) this.discard('held', id)
@@ -85,7 +82,7 @@ export class KeptFiles {
     }
   }
 
-  /** Results of a cancelled task are kept for a shorter time than others. */
+  /** Overrides the expiry time of an execution's results. Used for cancelled tasks, whose results expire sooner. */
   keepUntil(execution: string, unixMs: number): void {
     writeFileSync(this.at('held', folderNameOf(execution), UNTIL), String(unixMs))
   }
@@ -99,7 +96,7 @@ export class KeptFiles {
     return readNonEmptyText(this.at('workspaces', id, STATE_FOLDER, HOLDER))
   }
 
-  /** Moves the folder away first: deleting a large folder is slow, and a half-deleted one must not be used. */
+  /** Moves a folder to `deleted` for later removal. Deleting in place is slow and could expose a half-deleted folder. */
   private discard(kind: 'workspaces' | 'held' | 'sent' | 'checkpoints', id: string): void {
     mkdirSync(this.at('deleted'), { recursive: true })
     removeTree(this.at('deleted', `${kind}-${id}`))
@@ -124,7 +121,7 @@ const STATS_PER_TURN = 500
 export async function sizeOnDisk(folder: string): Promise<{ files: number; bytes: number }> {
   const folders = [folder]
   const size = { files: 0, bytes: 0 }
-  // A command can leave folders that cannot be entered, and paths that are too long.
+  // Treat unreadable folders as empty: a command can leave folders without permissions, and overlong paths.
   const readable = (path: string): string[] => tryOrUndefined(() => readdirSync(path)) ?? []
   let examined = 0
   for (let next = folders.pop(); next !== undefined; next = folders.pop())

@@ -1,6 +1,6 @@
 /**
- * Finds the content of wanted files on this machine: in the same owner's other copies, and among the *spare* files that were removed from
- * a copy. A file with the same path and size is only a candidate, which the transfer compares block by block.
+ * Avoids transfers by reusing local files: from the same owner's other folder copies, or *spare* files that were removed from a copy. A
+ * file with the same path and size is only a candidate, which the transfer verifies block by block.
  */
 
 import {
@@ -36,7 +36,7 @@ const spareOf = ({ stateFile }: Workspace, entry: FileEntry): string =>
 export const hasSpare = (workspace: Workspace, entry: FileEntry): boolean =>
   existsSync(spareOf(workspace, entry))
 
-/** Moves a file from `folder` to the workspace's spare files. @returns false if the move failed. */
+/** Moves a file from `folder` to the workspace's `spare` folder, for reuse by later transfers. @returns false if the move failed. */
 export function keepSpare(workspace: Workspace, folder: string, entry: FileEntry): boolean {
   const move = (): boolean => {
     mkdirSync(workspace.stateFile('spare'), { recursive: true })
@@ -53,7 +53,10 @@ export class LocalContent {
     { files: readonly WantedFile[]; done: PromiseWithResolvers<true> }
   >()
 
-  /** Waits for other copies that are receiving the same files. Call `end` afterwards. @returns the files, with `present` updated. */
+  /**
+   * Seeds the workspace with matching local files, after waiting for other copies that are receiving them. Call `end` afterwards.
+   * @returns the files, with `present` updated.
+   */
   async preload(
     workspace: Workspace,
     others: readonly Workspace[],
@@ -94,7 +97,7 @@ export class LocalContent {
       const isLoaded =
         spare || (other && (await copyOut(other.folder, entry, workspace.stateFile('part'), to)))
       if (isLoaded && lstatSync(to).nlink === 1) chmodSync(to, 0o644)
-      // A replacement must be newer than anything built from the file that it replaces.
+      // Give a replaced file the current mtime, so that build tools see it as newer than output built from the old version.
       loaded.push(
         isLoaded ? { ...file, present: { ...entry, ...(present && { mtimeMs: Date.now() }) } } : file,
       )
@@ -108,7 +111,7 @@ export class LocalContent {
   }
 }
 
-/** A running command can replace any path with a symbolic link, so the file is opened first and checked afterwards. */
+/** Copies a file from another folder copy. Opens it before checking it, because a command running there could swap in a symbolic link. */
 async function copyOut(
   folder: string,
   { path, size }: FileEntry,
@@ -127,7 +130,7 @@ async function copyOut(
     renameSync(part, to)
     return true
   } catch {
-    // The file is transferred instead. If the disk is full, the transfer reports the error.
+    // The local copy failed, so fall back to a transfer, which reports the error if the disk is full.
     rmSync(part, { force: true })
     return false
   } finally {

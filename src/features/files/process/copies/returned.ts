@@ -9,13 +9,13 @@ import type { Workspace } from './workspaces.ts'
 
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
 
-/** Results that were moved back into their copy after the download. The next transfer recognises them by their original stamps. */
+/** The record of results that were moved back into the folder copy after their download. The next upload skips them by their original `stat` values. */
 export class ReturnedResults {
   private readonly files = new Map<string, PlacedFile>()
 
   constructor({ stateFile }: Workspace) {
     for (const line of readNonEmptyText(stateFile('returned'))?.split('\n') ?? []) {
-      // A full disk may have cut the line off.
+      // Skip a line that does not parse: a full disk may have truncated it.
       const [path, numbers] = tryOrUndefined(() => lineSchema.parse(JSON.parse(line))) ?? []
       if (path === undefined || numbers === undefined) continue
       const all = Float64Array.from(numbers)
@@ -32,7 +32,7 @@ export class ReturnedResults {
   }
 }
 
-/** Moves results from `held` back into the copy, unless their paths are taken. @returns the files that were moved. */
+/** Moves results from the `held` folder back into the folder copy, skipping paths that exist there. @returns the moved files. */
 export function returnResults(
   { folder, stateFile }: Workspace,
   held: string,

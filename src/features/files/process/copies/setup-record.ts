@@ -1,4 +1,4 @@
-/** Completes the file in which a setup records its beginning and its end (`../../node/setup.ts`). */
+/** Post-processes a setup run (`../../node/setup.ts`): cleans up after an interrupted one, and records the files that a finished one created. */
 import { lstatSync, rmSync, writeFileSync } from 'node:fs'
 import { LIMITS } from '../../../../base/index.ts'
 import { type Entry, isFile, isMachineSpecificFolder, SETUP_BEGUN, setupFileOf } from '../../core/index.ts'
@@ -30,7 +30,7 @@ export function discardInterruptedSetup({ folder }: Workspace, before: CopyBasel
   return true
 }
 
-/** Limits the setup file to the paths that the setup created, without the user's: the setup reruns if a listed path is missing. */
+/** Rewrites the setup file to list only the paths that the setup created, not uploaded ones. The setup reruns if a listed path is missing. */
 export function recordWhatSetupMade(
   { folder }: Workspace,
   results: readonly Entry[],

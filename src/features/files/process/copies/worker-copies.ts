@@ -52,7 +52,7 @@ import { returnResults } from './returned.ts'
 import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
 import { type Workspace, Workspaces } from './workspaces.ts'
 
-/** A file next to held results that names the workspace they came from. */
+/** The name of the file, stored with an execution's results, that says which workspace they came from. */
 const PLACE = 'place'
 /** Log files in a checkpoint folder, which are useful even if they were still being written. */
 const LOG = /\.(csv|tsv|log|jsonl)$|\.tfevents\./
@@ -66,7 +66,7 @@ export class WorkerCopies {
   /** The records of recently used copies, keyed by `Workspace.place`. */
   private readonly records = new Map<string, CopyRecord>()
 
-  /** @param folder `files` in the data directory. */
+  /** @param folder the `files` subfolder of the node's data directory. */
   constructor(folder: string, kept: KeptFiles) {
     this.root = folder
     this.workspaces = new Workspaces(join(folder, 'workspaces'))
@@ -104,7 +104,7 @@ export class WorkerCopies {
         'the files of the attempt before could not be put back, so this one has only its checkpoints'
       return resumes && !isResumed ? { ...filled, notices: [...(filled.notices ?? []), lost] } : filled
     } catch (thrown) {
-      // The next execution reuses the files received so far.
+      // Release the workspace but leave the files received so far, for the next execution to reuse.
       this.dropRecord(workspace.place)
       this.workspaces.giveBack(execution)
       throw thrown
@@ -174,7 +174,7 @@ export class WorkerCopies {
     }
   }
 
-  /** Collects the results and frees the copies of orphaned executions: their node was stopped, or their end could not be proven. */
+  /** Collects the results and frees the copies of all executions not listed. Those are orphans: the node stopped, or their end is unproven. */
   collectAllBut(executions: readonly string[]): void {
     for (const execution of this.workspaces
       .holders()
@@ -201,12 +201,12 @@ export class WorkerCopies {
     this.held.forget(execution)
   }
 
-  /** @throws CodedError `files.forgotten` */
+  /** Returns the stored results of a finished execution, ready to serve. @throws CodedError `files.forgotten` */
   heldTree(execution: string): ServedTree {
     return new ServedTree(this.held.get(execution))
   }
 
-  /** The results of an execution so far. @throws CodedError `files.forgotten` */
+  /** Returns the files that a running execution has created or changed so far. @throws CodedError `files.forgotten` */
   madeTree(execution: string): ServedTree {
     const workspace = this.workspaceOf(execution)
     const { before, about } = this.stateOf(workspace)
@@ -215,7 +215,7 @@ export class WorkerCopies {
     return new ServedTree({ folder, within: folder, entries, about, tolerates: 'changes' })
   }
 
-  /** @throws CodedError `files.forgotten` */
+  /** Returns an execution's complete checkpoints in the subfolder `below`. @throws CodedError `files.forgotten` */
   checkpointTree(execution: string, below: string): ServedTree {
     const held = this.held.find(execution)
     if (held !== undefined) {
@@ -236,11 +236,11 @@ export class WorkerCopies {
     return buildCheckpointTree({ folder, entries, deleted: [...gone], below, nowMs: Date.now(), open })
   }
 
-  /** @throws CodedError `files.forgotten` */
+  /** Resolves a path of an execution to its location in the folder copy or the stored results. @throws CodedError `files.forgotten` */
   locate({ workspace: id, execution, path }: Request<'locate'>): string {
     const own = this.workspaces.of(execution)
     if (own !== undefined) return join(own.folder, path)
-    // `.` and `..` are not looked up in the held results, which are only part of the folder and are stored under another name.
+    // Resolve `.` and `..` only in the folder copy: the stored results are just part of the folder, under a different name.
     const held = /^\.\.?(\/|$)/.test(path) ? undefined : this.held.find(execution)
     const folders = [held, this.workspaces.lastOf(id, execution)].flatMap((one) => one?.folder ?? [])
     const found = folders.map((folder) => join(folder, path))
@@ -250,7 +250,7 @@ export class WorkerCopies {
   }
 
   private recordOf(workspace: Workspace): CopyRecord {
-    // The copy may have been evicted.
+    // Discard the cached record if cleanup has deleted the folder copy.
     if (!existsSync(workspace.record)) this.dropRecord(workspace.place)
     const record = this.records.get(workspace.place) ?? new CopyRecord(workspace)
     this.records.set(workspace.place, record)
@@ -306,7 +306,7 @@ export class WorkerCopies {
           ({ path, mtimeMs }) =>
             mtimeMs > saving.termUnixMs && isAtOrBelow(path, saving.below) && !LOG.test(path),
         )
-    // A killed command may have been writing. After a power failure, only the time of `alive` shows when it stopped.
+    // The cutoff for judging checkpoints complete. A killed command may have been writing, so use the mtime of `alive`, which survives a power failure.
     const completeUntilMs =
       hasExited || hasSaved
         ? Date.now() + LIMITS.checkpointSettledMs
@@ -324,7 +324,7 @@ export class WorkerCopies {
     })
   }
 
-  /** The next command may arrive before a download is acknowledged. If its tree has a result's original stamps, that result was downloaded. */
+  /** Moves stored results into the copy if the new upload lists them unchanged. That proves their download, even before it is acknowledged. */
   private returnWanted(id: string, workspace: Workspace, wanted: PlacedTree): void {
     for (const name of namesIn(join(this.root, 'held'))) {
       const place = readNonEmptyText(join(this.root, 'held', name, PLACE))

@@ -7,7 +7,7 @@ import { folderNameOf, namesIn, readNonEmptyText, requireFolderName, writeViaRen
 export interface Workspace {
   /** The name of this workspace's directory under `workspaces`. */
   readonly place: string
-  /** The path of a file that populi keeps beside the folder. */
+  /** Returns the path of one of the workspace's state files, in `.populi` next to the folder. */
   readonly stateFile: (
     name:
       | 'kept'
@@ -23,7 +23,7 @@ export interface Workspace {
   ) => string
   /** The folder in which the command runs. */
   readonly folder: string
-  /** The path of the record of the files transferred into the folder. */
+  /** The path of the state file that lists the files transferred into the folder. */
   readonly record: string
 }
 
@@ -44,7 +44,7 @@ export interface Workspace {
  */
 export class Workspaces {
   private readonly root: string
-  /** Maps each execution to the `place` of its workspace. */
+  /** Maps each execution to the directory name (`place`) of the workspace that it holds. */
   private readonly taken = new Map<string, string>()
 
   constructor(root: string) {
@@ -54,7 +54,7 @@ export class Workspaces {
         this.taken.set(execution, place)
   }
 
-  /** Gives a workspace to an execution. A repeated call gives the same one. */
+  /** Assigns a free workspace to an execution. A repeated call for that execution returns the same workspace. */
   take(id: string, name: string, execution: string): Workspace {
     const place = this.taken.get(execution) ?? this.placesOf(id).find((one) => this.holders(one).length === 0)
     const max = LIMITS.workspaceCopiesMax
@@ -71,7 +71,7 @@ export class Workspaces {
     if (before !== undefined && before !== name) renameSync(join(root, before), folder)
     mkdirSync(folder, { recursive: true })
     if (before !== name) writeFileSync(join(root, STATE_FOLDER, 'name'), name)
-    // Marks the existing files as not being results of this execution, even after a crash at this point.
+    // Write the `filling` marker first, so that existing files are not mistaken for this execution's results after a crash.
     writeFileSync(join(root, STATE_FOLDER, 'filling'), '')
     this.join(place, execution)
     return workspaceAt(root, name)
@@ -84,7 +84,7 @@ export class Workspaces {
     rmSync(this.statePath(place, 'last'), { force: true })
   }
 
-  /** The workspace that belongs to an execution. */
+  /** Returns the workspace that an execution currently holds. */
   of(execution: string): Workspace | undefined {
     return this.at(this.taken.get(execution))
   }
@@ -98,7 +98,7 @@ export class Workspaces {
     return this.placesOf(id).includes(place)
   }
 
-  /** The other copies from the same owner machine, recognised by the owner prefix of their names. */
+  /** The other workspaces that were uploaded from the same machine, found by the owner prefix in their names. */
   ofSameOwner({ place }: Workspace): Workspace[] {
     const others = namesIn(this.root).filter(
       (one) => one !== place && one.startsWith(`${place.split('-')[0]}-`),

@@ -28,7 +28,7 @@ export async function downloadGatheredResults(
     const { path, size, mtimeMs } = one
     const now = path.split('/').includes('..') ? undefined : statIfExists(join(folder, path))
     if (now?.isFile() !== true) continue
-    // Inode 0 matches no file, so a locally edited file counts as seen by the keeper but changed since.
+    // If the local file was edited, record the keeper's version with inode 0. That matches no file, so the edit is detected.
     const version = isSameVersion(now, { size, mtimeMs }) ? {} : { size, mtimeMs, ino: 0 }
     seen.set(path, { ...fileEntry(now, path, 0), ...version, isFresh: false })
   }

@@ -49,11 +49,11 @@ import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import { type GitState, gitStateSchema, type TreeMetadata } from '../transfer/wire.ts'
 
-/** `local` is absent for a folder. `isResult`: the entry was created on the keeper, so no upload has recorded it. */
+/** The last synchronised version of a path. `local`: its `stat` values here, absent for a folder. `isResult`: a task made it, not an upload. */
 type Agreed = FileVersion & {
   readonly local: Stamps | undefined
   readonly isResult: boolean
-  /** Set for a link. */
+  /** The target, if the entry is a symbolic link. */
   readonly target?: string | undefined
 }
 
@@ -88,10 +88,10 @@ const baseSchema = z.object({
 export class KeeperCopies {
   private readonly root: string
   private readonly results: PlacedResults
-  /** The tree that was served last, for each copy. */
+  /** The result tree last served from each folder copy, with the base to save once the owner confirms the download. */
   private readonly served = new Map<string, { readonly tree: ServedTree; readonly agreed: Base['agreed'] }>()
 
-  /** @param folder `files` in the data directory. */
+  /** @param folder the `files` subfolder of the node's data directory. */
   constructor(folder: string, results: PlacedResults) {
     this.root = join(folder, 'keeping')
     this.results = results
@@ -117,14 +117,14 @@ export class KeeperCopies {
     return { folder }
   }
 
-  /** A keeper's copy has no repository, so the snapshot's paths count as tracked, and are uploaded despite `.gitignore`. */
+  /** Emulates git for a keeper's copy, which has no repository. Uploaded paths count as tracked, so `.gitignore` does not exclude them. */
   gitOf(folder: string): { view: GitView; state: Promise<GitState | undefined> } | undefined {
     const [place = '', tree] = relative(this.root, folder).split('/')
     const base = tree === 'tree' && place !== '..' ? this.read(decodeURIComponent(place)) : undefined
     return base && { view: { tracked: () => base.uploaded }, state: Promise.resolve(base.git) }
   }
 
-  /** @throws CodedError `files.forgotten` */
+  /** Returns the results in a keeper's copy that its owner has not downloaded. @throws CodedError `files.forgotten` */
   gathered(copy: string): ServedTree {
     const { folder, agreed, entries, deleted } = this.changesOf(copy)
     const seen = [...entries.map(({ path }) => path), ...deleted].flatMap((path) => {
@@ -141,7 +141,7 @@ export class KeeperCopies {
     return tree
   }
 
-  /** Without effect when another tree was served since. The owner then gets these results again. */
+  /** Marks the served results as downloaded. Ignored if another tree was served since; the owner then downloads them again. */
   recordDownloaded({ copy, hash }: Request<'recordDownloaded'>): null {
     const [served, base] = [this.served.get(copy), this.read(copy)]
     if (base !== undefined && served?.tree.hash === hash) this.write(copy, { ...base, agreed: served.agreed })
@@ -149,7 +149,7 @@ export class KeeperCopies {
     return null
   }
 
-  /** `hasResults`: the copy has results that were not downloaded yet. */
+  /** Lists the folder copies on this keeper. `hasResults` means that a copy holds results that its owner has not downloaded. */
   list(): readonly {
     id: string
     name: string
@@ -168,7 +168,7 @@ export class KeeperCopies {
     })
   }
 
-  /** @param isUrgent space is needed, or a user has asked. @returns the number of deleted copies. */
+  /** Deletes expired, unused copies. @param isUrgent also delete recent ones without results, for space or on request. @returns the count. */
   async cleanUp(inUse: readonly string[], isUrgent: boolean): Promise<number> {
     const idle = this.list().filter(({ id, folder, usedUnixMs, hasResults }) => {
       const keptMs = hasResults ? LIMITS.gatheredResultsKeptMs : isUrgent ? 0 : LIMITS.keeperCopyKeptMs
@@ -214,7 +214,7 @@ export class KeeperCopies {
       return [path, { size, mtimeMs, isResult, local: stamps, target: target || undefined }] as const
     })
     if (saved !== undefined) return { ...saved, agreed: new Map(agreed) }
-    // After a power failure that has damaged the base, every file counts as a result.
+    // The base file is unreadable, as after a power failure. Use an empty base, so that every file counts as a result.
     const name = namesIn(join(this.placeOf(copy), 'tree')).find((one) => one !== OWN_FOLDER)
     return name === undefined ? undefined : { name, agreed: new Map(), uploaded: [] }
   }
@@ -229,7 +229,7 @@ export class KeeperCopies {
   }
 }
 
-/** One upload into a keeper's copy. Mutates the base that is passed in. */
+/** Merges one upload into a keeper's folder copy, updating the given `agreed` map in place. */
 class Upload implements CopyMergeHooks {
   private readonly folder: string
   private readonly agreed: Base['agreed']
@@ -279,7 +279,7 @@ class Upload implements CopyMergeHooks {
   leaves(entry: Entry, here: Stats | undefined): boolean {
     const before = this.agreed.get(entry.path)
     if (entry.kind === 'link') return before?.target === entry.target && this.hasChanged(entry.path)
-    // A task has deleted or replaced the folder.
+    // Skip a folder that a task deleted or replaced, unless the user changed something in it.
     if (entry.kind === 'folder')
       return before !== undefined && here?.isDirectory() !== true && !this.hasUpdate.has(entry.path)
     if (before && isSameVersion(before, entry) && (before.isResult || this.hasChanged(entry.path)))
@@ -289,7 +289,7 @@ class Upload implements CopyMergeHooks {
     return entry.isOptional === true && !here && !this.wanted.some((root) => isAtOrBelow(entry.path, root))
   }
 
-  /** The user's version takes the name, and a result that was not downloaded yet is renamed to a conflict name. */
+  /** Before the user's version is written, renames a result at that path to a conflict name if it has not been downloaded. */
   beforePut({ path, kind }: Entry, isSame: boolean): void {
     this.written.add(path)
     const location = join(this.folder, path)
@@ -304,7 +304,7 @@ class Upload implements CopyMergeHooks {
     }
   }
 
-  /** @returns the entries that were written. */
+  /** Records the written entries and all folders as synchronised. @returns the written entries. */
   end(entries: readonly Entry[]): readonly Entry[] {
     const written = entries.filter(({ path }) => this.written.has(path))
     for (const entry of [...written, ...entries.filter(({ kind }) => kind === 'folder')])

@@ -1,4 +1,4 @@
-/** Version 0.3 kept the content of snapshots in packs, which `snapshots/of/<task>/index` describes. Version 0.2 kept none. */
+/** Migrates version 0.3 snapshots, whose content is in pack files indexed by `snapshots/of/<task>/index`. Version 0.2 stored no content. */
 
 import { closeSync, existsSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,11 +12,11 @@ import { type ContentStore, linkOrCopy } from '../store/content-store.ts'
 const indexSchema = z.object({
   manifest: bytesSchema,
   packs: z.array(z.tuple([z.string(), z.number()])),
-  /** For each entry the number of its pack, counted from 1, and its offset. */
+  /** Two 64-bit floats per entry: its 1-based pack number, and its byte offset in that pack. */
   places: bytesSchema,
 })
 
-/** Copies the content into the store. The manifest stays as workers received it, because their results refer to it. */
+/** Copies a legacy snapshot's content from its packs into the content store. The manifest is unchanged, because workers' results refer to it. */
 export function unpackSnapshot(
   { root, content }: { readonly root: string; readonly content: ContentStore },
   task: string,
@@ -61,7 +61,7 @@ function readPart(pack: string, offset: number, size: number): Buffer {
   }
 }
 
-/** @param tasks the tasks that may still start. */
+/** Deletes all legacy packs once no task needs them. @param tasks the tasks that may still start. */
 export function removeUnusedPacks(root: string, tasks: readonly string[]): void {
   if (!tasks.some((task) => existsSync(join(root, 'snapshots/of', folderNameOf(task)))))
     removeTree(join(root, 'snapshots'))

@@ -1,16 +1,16 @@
-/** Reads the record of placed results of versions 0.2 and 0.3. */
+/** Reads the file in which versions 0.2 and 0.3 listed the results that they wrote to a user's folder. */
 
 import { readFileSync } from 'node:fs'
 import { z } from 'zod'
 import { bytesSchema, decode } from '../../../../base/index.ts'
 import { NO_STAMPS, type Stamps, stampsAt } from '../../core/index.ts'
 
-/** Numbers per entry: two sets of stamps, the task id, and the index of the node's name. */
+/** Numbers per entry: four local `stat` values, four from the worker, the task id, and an index into `nodes`. */
 const NUMBERS = 10
 
 const recordSchema = z.union([
   z.object({ paths: z.string(), numbers: bytesSchema, nodes: z.array(z.string()) }),
-  // Version 0.2.
+  // The format that version 0.2 wrote.
   z.object({
     results: z.array(
       z.object({
@@ -43,7 +43,7 @@ export function readPlacedRecord(
       }),
     )
   } catch {
-    // Without a record, a new result is saved beside the earlier one instead of replacing it.
+    // An unreadable record is harmless: new results are then saved next to earlier ones instead of replacing them.
     return new Map()
   }
 }

@@ -73,7 +73,7 @@ export class Downloads {
     running: FilesOperationContext,
   ): Promise<DownloadSummary> {
     const { task, partOf = task, folder, from, label } = request
-    // The final download is not repeated: the worker may have moved files away since, and they would look deleted.
+    // Never repeat a completed final download: files that the worker has since moved away would look deleted.
     const isLast = request.isInterim === undefined
     const id = isLast ? hashedName(request.execution) : randomUUID()
     const done =
@@ -81,7 +81,7 @@ export class Downloads {
     if (done) return done.home
     const since = this.store.has(partOf) ? this.folders.of({ task: partOf }).tree.snapshot.since : 0
     const newIn = ({ placed: { entries }, deleted, about }: SourceTreeInfo) => {
-      // The key includes the basis, because a shared copy is refilled after all its executions have left.
+      // Include the copy's starting tree hash (`basis`) in the key: a shared copy is refilled once all its executions have left.
       const poolCopy = `${request.poolCopy} ${about?.basis}`
       const delivered = this.poolCopies.deliveredBy(poolCopy, folder, since)
       return { poolCopy, delivered, about, ...withoutDelivered({ entries, deleted }, delivered) }
@@ -130,7 +130,7 @@ export class Downloads {
     return this.accept(request, facts, staging, came, 'placed')
   }
 
-  /** @param entries the tree that was copied. */
+  /** Records manually copied files as interim results of a running task. @param entries the tree that was copied. */
   recordCopied({ task, folder, to }: Request<'recordCopied'>, entries: readonly Entry[]): null {
     const root = relative(folder, to)
     const files = entries.filter(({ kind }) => kind === 'file')
@@ -232,7 +232,7 @@ export class Downloads {
     })
   }
 
-  /** A result that does not fit in the store is read from the user's folder, as long as it is unchanged there. */
+  /** Adds downloaded files to the content store. A file that does not fit is later read from the user's folder, if unchanged. */
   private async storeContent(
     entries: readonly Entry[],
     { folder }: Staging,
@@ -264,7 +264,7 @@ export class Downloads {
       if (now?.isFile() !== true) continue
       const result = [resultAt(path)].find((one) => one && isStillResult(one, now))
       if (result !== undefined && !came.about?.unseen?.includes(path)) ofOthers.add(path)
-      // A file that this task delivered while it ran is an earlier version of its own result.
+      // The local file may be replaced if it is this task's own interim result, or an earlier result that the command saw.
       if (result?.task === own || (result && isFile(seen) && haveSameStamps(result.origin, seen)))
         sent.set(path, { ...fileEntry(now, path, 0), isFresh: false })
       else if (isFile(seen) && now.size > seen.size && statIfExists(staged)?.size === entry.size) {
@@ -306,7 +306,7 @@ export class Downloads {
       return { ...home, beside, ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }) }
     } finally {
       this.store.placed.track(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })
-      // A merged file has lines from other writers, so it must never be replaced as if it were one task's version.
+      // Track merged files without a worker version: they contain other writers' lines, so no single task's result may replace them.
       if (joint.size > 0) this.store.placed.track(folder, joint, { task: Number(task) || 0, node })
     }
   }
@@ -320,7 +320,7 @@ function summarize(entries: readonly Entry[]): DownloadSummary {
   return { files: files.length, bytes: sizeOf(files).bytes, names, beside: [], stayed: [] }
 }
 
-/** @throws CodedError `files.folder_gone` instead of recreating the folder, where nobody would look for the results. */
+/** Opens the temporary folder for a download. @throws CodedError `files.folder_gone` if `folder` was deleted, since nobody would look in a recreated one. */
 export function openStagingFolder(folder: string, id: string): Staging {
   if (statIfExists(folder) === undefined) throw new CodedError('files.folder_gone', { folder })
   return new Staging(folder, id)

@@ -34,13 +34,13 @@ export class DestinationGuard {
     this.root = realpathSync(request.folder)
   }
 
-  /** @param path the entry's destination, relative to the folder. */
+  /** Whether a result may be written to `path`. @param path the destination, relative to the user's folder. */
   accepts(entry: Entry, path: string): boolean {
     const name = nameOf(path)
     if (isRepositoryName(name) || name.toLowerCase() === OWN_FOLDER) return false
     if (entry.kind === 'folder')
       return this.at(path)?.isDirectory() !== true || !isNodeFolder(`${this.root}/${path}`)
-    // Below one of the user's symbolic links, `..` could lead outside the folder.
+    // A result link under one of the user's symlinked folders must stay inside that folder, or `..` could escape.
     const link = this.followed.findLast((one) => isAtOrBelow(path, one))
     return (
       entry.kind !== 'link' ||
@@ -49,12 +49,12 @@ export class DestinationGuard {
     )
   }
 
-  /** Whether results may be written below this path: it must be a folder, or the user's link to one, for example on another disk. */
+  /** Whether results may be written inside `path`. It must be a folder, or a symlink that the user made to one (say, on another disk). */
   enters(path: string): boolean {
     const here = this.at(path)
     if (here?.isSymbolicLink() !== true) return here?.isDirectory() === true
     const { sent, isResult } = this.request
-    // If the command saw the link and produced a folder at its path, it replaced the link, so the link is not followed.
+    // Do not follow a link that a command created, or one that this command saw and replaced with a folder.
     if (sent.get(path)?.kind === 'link' || isResult?.(path) === true) return false
     const real = folderBehind(`${this.root}/${path}`)
     if (real === undefined) return false
@@ -81,7 +81,7 @@ export class DestinationGuard {
     try {
       return statIfExists(`${this.root}/${path}`)
     } catch (thrown) {
-      // Placing the entry hits the same error later, and then reports it or chooses another name.
+      // Ignore the error here. Writing the entry hits it again, and then reports it or picks another name.
       if (systemErrorCode(thrown) === '') throw thrown
       return undefined
     }

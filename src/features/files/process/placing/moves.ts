@@ -4,13 +4,13 @@ import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, symlinkSync, 
 import { bindRename, type NativeRename } from '../../../../os/native/index.ts'
 import { statIfExists, systemErrorCode } from '../disk.ts'
 
-/** The errors of a file system that does not support a call, at all or for this file. */
+/** The error codes with which a file system says that it cannot hard-link a file. */
 const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
 
 export interface Moves {
-  /** Hard-links a file, or renames it on a disk without hard links. `taken`: `to` exists, and nothing was done. `linked`: `from` still exists. */
+  /** Hard-links `from` to `to` (`linked`), or renames it on a disk without hard links (`moved`). Does nothing if `to` exists (`taken`). */
   name(from: string, to: string): 'taken' | 'linked' | 'moved'
-  /** Exchanges two names. Returns false, and does nothing, if one of them is missing or the disk cannot do so. */
+  /** Atomically swaps two paths. Returns false, changing nothing, if one is missing or the file system cannot swap. */
   exchange(a: string, b: string): boolean
   /** Renames, overwriting `to` if it exists. */
   move(from: string, to: string): void

@@ -23,11 +23,11 @@ export interface PlaceRequest {
   /** A folder on the same disk that holds the downloaded files. After an error, the unplaced files remain there. */
   readonly staging: string
   readonly entries: readonly Entry[]
-  /** The versions that the command has seen. */
+  /** The version of each path that the command started with. */
   readonly sent: ReadonlyMap<string, SentEntry>
-  /** Whether a link in the folder was made by a command. */
+  /** Whether the symbolic link at `path` is an earlier command's result, rather than the user's own. */
   readonly isResult?: (path: string) => boolean
-  /** Files that were sent, and that the command has deleted. */
+  /** The uploaded files that the command deleted. */
   readonly deleted: readonly string[]
   /** Whether the files in `deleted` are also deleted locally. */
   readonly deletes: boolean
@@ -58,7 +58,7 @@ class Placement {
   private readonly moves: Moves
   private readonly placer: ResultPlacer
   private readonly landing: DestinationGuard
-  /** Maps each result folder to its destination, which has another name if a user's file has the folder's name. */
+  /** Maps each result folder to its local path. The two differ if a local file already has the folder's name. */
   private readonly folders = new Map([['', '']])
   private readonly placed: { readonly name: string; readonly bytes: number }[] = []
   private results: ReadonlyMap<string, Entry> | undefined
@@ -86,13 +86,13 @@ class Placement {
     throw new CodedError('files.not_placed', details, { cause })
   }
 
-  /** Largest first, because users look for the model rather than the logs beside it. */
+  /** The names of the largest results, largest first: users look for the model, not for the logs next to it. */
   private largest(): string[] {
     const sorted = this.placed.sort((one, other) => other.bytes - one.bytes)
     return sorted.slice(0, LIMITS.placedNamesMax).map(({ name }) => name)
   }
 
-  /** If one file cannot be placed, the others are placed anyway. */
+  /** Runs `work` and saves its file system error for later, so that one failure does not block the other files. */
   private attempt(path: string, work: () => void): void {
     try {
       work()
@@ -102,7 +102,7 @@ class Placement {
     }
   }
 
-  /** The list comes from another machine and is not trusted. */
+  /** Allows deleting only uploaded paths outside `.git` and the like, because the deletion list comes from an untrusted machine. */
   private mayBeDeleted(path: string): boolean {
     return this.request.sent.has(path) && !path.split('/').some(isRepositoryName)
   }
@@ -134,7 +134,7 @@ class Placement {
     this.home.refused = [...(this.home.refused ?? []), path].slice(0, LIMITS.namedPathsMax)
   }
 
-  /** Conflicts in config and git files are listed first, so that truncating a long list cannot hide them. */
+  /** Adds a conflict to the summary. Config and git files go first, so that truncating the list cannot hide them. */
   private recordBeside({ kind }: Entry, path: string, as: string): void {
     const { home } = this
     const steers = isConfigOrGitFileName(nameOf(path))

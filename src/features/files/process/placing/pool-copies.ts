@@ -1,6 +1,6 @@
 /**
- * A worker always offers everything that has changed in a folder copy, but a pool downloads after each call. This module tracks what each
- * copy has delivered, so that each download is a separate result with only the new changes.
+ * Tracks which results a pool has already downloaded from each folder copy. A pool downloads after every call, but the worker always
+ * offers all changes, so the earlier ones must be filtered out.
  */
 
 import { LIMITS } from '../../../../base/index.ts'
@@ -8,7 +8,7 @@ import { decodeManifest, type Entry, foldersAbove, indexByPath, isSameEntry } fr
 import type { KeptTree } from '../kept-trees.ts'
 import type { ResultLog } from '../store/result-log.ts'
 
-/** By path, with `undefined` for a deleted one. */
+/** The entries already downloaded from a folder copy, by path. `undefined` marks a deletion. */
 export type DeliveredEntries = ReadonlyMap<string, Entry | undefined>
 
 export class PoolCopies {
@@ -19,7 +19,7 @@ export class PoolCopies {
     this.log = log
   }
 
-  /** @param since the newest revision before the pool began. */
+  /** Returns the entries already downloaded from a folder copy. @param since the result log's revision when the pool started. */
   deliveredBy(copy: string, folder: string, since: number): DeliveredEntries {
     const { cached } = this
     const known = cached.get(copy) ?? { read: since, delivered: new Map() }

@@ -44,7 +44,7 @@ export class ResultPlacer {
   private readonly moves: Moves
   private readonly roots: readonly string[]
   private readonly device: number
-  /** The leftovers of an interruption on each shelf: the hashes of the paths, with the inodes of the results. */
+  /** Files that an interrupted run left in the swap folders (shelves): shelf → path hash → inode of the result. */
   private readonly shelves = new Map<string, Map<string, string>>()
   /** Caches the last result of `shelfOf`. */
   private newest: { readonly folder: string; readonly shelf: string } | undefined
@@ -56,11 +56,11 @@ export class ResultPlacer {
     this.device = statSync(init.staging).dev
   }
 
-  /** Returns the path at which the result was saved. */
+  /** Moves the staged file `result` to `path`, or to a conflict name next to it. Returns the path that was used. */
   place(result: string, path: string): string {
     const as = this.finishInterrupted(path)
     if (statIfExists(result) !== undefined) return this.settle(this.bringNear(result, path), path)
-    // The result was already placed before an interruption.
+    // The staged file is gone, so an earlier, interrupted run has already moved it into place.
     const beside = this.besideName(path, 1)
     return as ?? (this.stat(beside) === undefined ? path : beside)
   }
@@ -80,7 +80,7 @@ export class ResultPlacer {
     return isUseless
   }
 
-  /** Deletes the empty shelves in the user's folder. */
+  /** Removes the empty swap folders (shelves) that were created in the user's folder. */
   end(): void {
     for (const shelf of this.shelves.keys())
       if (!shelf.startsWith(this.init.staging) && namesIn(shelf)?.length === 0) rmdirSync(shelf)
@@ -94,7 +94,7 @@ export class ResultPlacer {
     return posix.join(dir, conflictName(base, this.init.label, count))
   }
 
-  /** Completes an interrupted operation on this path. Returns the final path of a result that was left on the shelf. */
+  /** Finishes an interrupted replacement or deletion of `path`. If a result was left in the swap folder, returns where it was saved. */
   private finishInterrupted(path: string): string | undefined {
     const shelf = this.shelfOf(posix.dirname(path))
     const left = this.shelves.get(shelf)
@@ -157,7 +157,7 @@ export class ResultPlacer {
     return done !== 'taken'
   }
 
-  /** Returns false, leaving everything as it was, if the local file was changed concurrently. */
+  /** Replaces the local file with the result. Rolls back and returns false if the local file changed concurrently. */
   private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
     const own = lstatSync(result)
     if (here.isFile() && own.isFile()) keepPermissions(result, own.mode, here.mode)
@@ -180,7 +180,7 @@ export class ResultPlacer {
     return isUseless
   }
 
-  /** Whether a displaced local file can be deleted: it is unchanged since the upload, or contained in its replacement. */
+  /** Whether a swapped-out local file is safe to delete: it is unchanged since the upload, or a prefix of its replacement. */
   private mayGo(moved: string, path: string): boolean {
     if (this.isAsSent(path, moved)) return true
     const relation = this.stat(path) && compareFileContents(moved, this.at(path))

@@ -1,6 +1,6 @@
 /**
- * Tools like `make` consider a result up to date if it is newer than its sources. So in a folder that uses such tools, results are
- * backdated to before the first edit that their command has not seen.
+ * Backdates results to before the first edit that the user made after the snapshot. Otherwise tools like `make` would consider them up to
+ * date. Applies only to folders that use such tools.
  */
 
 import { utimesSync } from 'node:fs'
@@ -10,9 +10,9 @@ import { statIfExists } from '../disk.ts'
 import { isStillResult } from '../store/placed-results.ts'
 import type { Snapshot, Store } from '../store/store.ts'
 
-/** Results that are older than an edit by this much keep their times. */
+/** Backdated mtimes are packed into this window before the edit. Results older than the window are not changed. */
 const SQUEEZED_MS = 1000
-/** The pause between scans grows with the folder's size, so that short array members do not each trigger a scan. */
+/** A scan for edits is cached for 1 ms per this many files, so that short array members do not each trigger one. */
 const FILES_PER_MS = 10
 
 export class UnseenEdits {
@@ -23,7 +23,7 @@ export class UnseenEdits {
     this.store = store
   }
 
-  /** @param staging the folder with the results of a command that ran on this snapshot. */
+  /** Moves the results' mtimes before the user's first edit since the snapshot. @param staging the folder with the downloaded results. */
   backdate(tree: Snapshot, staging: string, entries: readonly Entry[]): void {
     if (tree.snapshot.backdated === undefined) return
     const editMs = this.firstEdit(tree)

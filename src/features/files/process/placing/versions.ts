@@ -8,7 +8,7 @@ import { statIfExists } from '../disk.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import { portableTarget } from '../walk.ts'
 
-/** The hash, in hexadecimal digits, is known for small and for fresh files. */
+/** An entry as it was uploaded. `sha256` (hex) is set for small files and for those modified just before the scan. */
 export type SentEntry = Entry & { readonly sha256?: string | undefined }
 
 /** Whether `path` is unchanged since the upload. `location` is where the file is now; a move changes only its `ctimeMs`. */
@@ -27,7 +27,7 @@ export function isUnchangedSinceUpload(
   return (hasSameStamps && !sent.isFresh) || (sent.sha256 !== undefined && sha256Of(location) === sent.sha256)
 }
 
-/** How the version at `here` relates to the result at `result`. */
+/** Compares the local file `here` with the downloaded file `result`: equal, one a prefix of the other, or different. */
 export function compareFileContents(here: string, result: string): ContentRelation {
   const [own, other] = [lstatSync(here), lstatSync(result)]
   if (own.isFile() && other.isFile())
@@ -36,7 +36,7 @@ export function compareFileContents(here: string, result: string): ContentRelati
   return areLinks && readlinkSync(here) === readlinkSync(result) ? 'same' : 'other'
 }
 
-/** Whether a file has certainly not changed between two `stat` calls, apart from its name. */
+/** Whether two `stat` results prove that a file was not modified in between. A rename does not count as a change. */
 export const isUntouched = (before: Stats, statAtMs: number, now: Stats): boolean =>
   before.ctimeMs < statAtMs - LIMITS.folderFreshMs &&
   before.ino === now.ino &&
@@ -85,7 +85,7 @@ function* piecesOf(path: string): Generator<Buffer, undefined> {
   }
 }
 
-/** @returns the merged lines of both files, if each only appends to the version that the command saw. */
+/** Merges the lines of two text files. @returns `undefined` unless both only append to `seen`, the version that the command started with. */
 export function mergeFiles(
   current: string,
   result: string,

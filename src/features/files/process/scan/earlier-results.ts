@@ -1,7 +1,4 @@
-/**
- * The results of earlier commands, during one scan of a folder. They are uploaded even if they are ignored, because a
- * local command would see them.
- */
+/** Recognises the results of earlier commands during a folder scan. They are uploaded despite ignore rules, as a local command would see them. */
 import type { Stats } from 'node:fs'
 import { LIMITS } from '../../../../base/index.ts'
 import {
@@ -39,7 +36,7 @@ export class EarlierResults {
     this.needed = needed
   }
 
-  /** Whether a result was placed at or below the path. */
+  /** Whether an earlier result was written at or inside `path`. */
   mayHave(path: string): boolean {
     this.above ??= foldersAbove(this.results.keys())
     return this.results.has(path) || this.above.has(path)
@@ -49,7 +46,7 @@ export class EarlierResults {
     return this.results.get(path)?.local.ino === 0
   }
 
-  /** @returns whether the ignored file is a result that nobody has changed. */
+  /** Registers an ignored file for upload if it is an unmodified earlier result. @returns whether it is one. */
   take(path: string, root: string, { by }: LeftOutReason, stats: Stats): boolean {
     const result = this.results.get(path)
     if (result === undefined || !isStillResult(result, stats)) return false
@@ -62,7 +59,7 @@ export class EarlierResults {
     return withOriginStamps(entry, this.results.get(entry.path))
   }
 
-  /** Marks as optional the results that are not uploaded to a machine that lacks them, and summarises them for the user. */
+  /** Marks results as optional (not sent to workers that lack them) if they exceed the size budget or match `.populiignore`, and lists those. */
   chooseOptional(all: Entry[]): { entries: Entry[]; optional: LeftOutPath[] } {
     const allowed = this.candidates.filter(({ by }) => by?.endsWith('.populiignore') !== true)
     const uploaded = smallestWithin(allowed, LIMITS.resultsUploadedBytesMax)

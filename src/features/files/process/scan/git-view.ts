@@ -9,12 +9,12 @@ import { type GitState, gitStateSchema } from '../transfer/wire.ts'
 import { repositoryOf } from './ignore-files.ts'
 
 export interface GitView {
-  /** Paths relative to the folder. */
+  /** Lists the files that git tracks, relative to the folder. */
   readonly tracked?: (() => readonly string[]) | undefined
   readonly globalIgnoreFile?: string | undefined
 }
 
-/** If git is missing or refuses the repository, only the default path of the global ignore file is returned. */
+/** Queries git about a folder. If git is missing or rejects the repository, only the default global ignore file is returned. */
 export async function readGitView(
   folder: string,
 ): Promise<{ view: GitView; state: Promise<GitState | undefined> }> {
@@ -34,7 +34,7 @@ export async function readGitView(
   }
 }
 
-/** As with `git describe --dirty`, files that git does not track do not count. */
+/** Reads the current commit and the dirty flag. As with `git describe --dirty`, untracked files do not make the tree dirty. */
 async function stateOf(folder: string): Promise<GitState | undefined> {
   const status = await git(folder, 'status', '--porcelain=v2', '--branch', '--no-ahead-behind', '-uno')
   const commit = status?.match(/^# branch\.oid (\w+)$/m)?.[1]

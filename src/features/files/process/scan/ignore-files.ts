@@ -10,10 +10,7 @@ const NONE: IgnoreFiles = { git: [], populi: [] }
 
 type Find = (name: string) => Pick<Dirent, 'isFile'> | undefined
 
-/**
- * Reads the ignore files of one folder. Git does not follow a `.gitignore` that is a symbolic link.
- * @param shown how users see the path of the folder: empty, or with a slash at its end.
- */
+/** Reads one folder's ignore files, skipping symbolic links as git does. @param shown the folder's path in messages: empty, or with a trailing slash. */
 export function ignoreFilesIn(folder: string, shown: string, find: Find): IgnoreFiles {
   const readIf = (name: string): IgnoreFile[] =>
     find(name)?.isFile() === true ? read(`${folder}/${name}`, shown + name) : []
@@ -28,12 +25,12 @@ export function repositoryOf(folder: string): string | undefined {
   return folder === dirname(folder) ? undefined : repositoryOf(dirname(folder))
 }
 
-/** The ignore files of a folder and of those above it, up to the root of its repository, which comes first. */
+/** Reads the ignore files of every folder from the repository root down to `folder`, in that order. */
 export function ignoreFilesAbove(
   folder: string,
   globalFile?: string,
 ): { levels: IgnoreFiles[]; names: string[] } {
-  // Without a repository, only the folder itself counts.
+  // Outside a git repository, the ignore files of parent folders do not apply.
   const names = relative(repositoryOf(folder) ?? folder, folder)
     .split('/')
     .filter(Boolean)
@@ -52,7 +49,7 @@ const ignoreFilesAt = (folder: string, shown: string): IgnoreFiles =>
 const find = (folder: string, name: string): Stats | undefined =>
   lstatSync(`${folder}/${name}`, { throwIfNoEntry: false })
 
-/** In a worktree or submodule, `.git` is a file that points to the git directory, whose `commondir` may point to yet another. */
+/** Locates git's `info/exclude`. In a worktree or submodule, this means following the `.git` file and then `commondir`. */
 function excludeFileOf(folder: string): string {
   const named = textOf(`${folder}/.git`)?.match(/^gitdir: (.+)/)?.[1]
   const own = resolve(folder, named ?? '.git')

@@ -4,7 +4,7 @@ import type { ScanSummary } from '../operations.ts'
 
 export type LeftOutPath = ScanSummary['leftOut'][number]
 
-/** Above this number, the paths that are excluded for the same reason are reported as one. */
+/** If more paths than this are excluded for the same reason, they are reported as one pattern. */
 const LISTED_SINGLY_MAX = 3
 
 interface Group {
@@ -17,7 +17,7 @@ interface Group {
 export class LeftOutTally {
   private readonly groups = new Map<string, Group>()
 
-  /** `told.path` is the pattern shown for all paths that are excluded for the same reason. */
+  /** Records an excluded path. `told` has the reason, and the pattern under which such paths are grouped in the report. */
   add(path: string, told: Omit<LeftOutPath, 'bytes'>): void {
     const key = `${told.because} ${told.by ?? ''} ${told.path}`
     const group = this.groups.get(key) ?? { told, paths: [], count: 0 }
@@ -65,7 +65,7 @@ class Size {
       if (found.isDirectory()) for (const name of readdirSync(path)) this.add(`${path}/${name}`)
       else this.bytes += found.size
     } catch {
-      // The size of an unreadable path is unknown, and the path is not uploaded anyway.
+      // Report the size as unknown. An unreadable path is no error here, because it is not uploaded.
       this.isCut = true
     }
   }

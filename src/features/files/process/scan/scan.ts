@@ -26,7 +26,7 @@ import { ignoreFilesAbove, ignoreFilesIn } from './ignore-files.ts'
 import { type LeftOutPath, LeftOutTally } from './left-out.ts'
 
 interface ScanOptions {
-  /** Like `also`, for paths that need not exist. */
+  /** Extra paths to include, like those of `--with`, but without an error if they are missing. */
   readonly alsoIfThere?: readonly string[] | undefined
   readonly keep?: readonly string[] | undefined
   readonly git?: GitView | undefined
@@ -75,7 +75,7 @@ function askedLine(folder: string, named: string, mustExist: boolean): string {
   throw new CodedError('files.no_such_path', { path: named, folder })
 }
 
-/** An excluded folder that is entered only for a path below it. */
+/** The excluded ancestor folder that the scan has entered, only to find included paths inside it. */
 interface Within {
   readonly reason: LeftOutReason
   readonly root: string
@@ -108,18 +108,18 @@ class FolderScan {
       throw new CodedError('files.no_folder', { path: folder, reason: 'it is the data directory of a node' })
   }
 
-  /** `prefix` is empty or ends with a slash. */
+  /** Scans the entries of one folder. `prefix` is its relative path: empty, or with a trailing slash. */
   list(prefix: string, names: readonly Dirent[], rules: FolderRules, within?: Within): void {
     const texts = names.some(({ name }) => name.includes('\uFFFD')) ? this.textsIn(prefix) : undefined
     for (const found of names) {
       const path = prefix + found.name
-      // Two invalid names can decode to the same text, so each text counts once.
+      // Exclude names that are not valid UTF-8. Different names can decode to the same string, so each string is accepted only once.
       if (texts?.delete(found.name) === false) this.leftOut.add(path, { path: `${prefix}*`, because: 'name' })
       else this.judge(path, found, rules, within)
     }
   }
 
-  /** Sorted by UTF-16 code units. */
+  /** Lists a folder's entries, sorted by UTF-16 code units. */
   namesIn(path: string): Dirent[] {
     const names = readdirSync(`${this.folder}/${path}`, { withFileTypes: true })
     return names.sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -167,7 +167,7 @@ class FolderScan {
     return this.tracked.has(path)
   }
 
-  /** `--with` follows a link to a folder elsewhere. @throws CodedError `files.not_with` for any other link that leads out. */
+  /** Whether `--with` names this link to an outside folder, which is then followed. @throws CodedError `files.not_with` if the outside target is no folder. */
   private isFollowed(path: string, rules: FolderRules): boolean {
     const name = nameOf(path)
     if (!rules.isSpelledOut(name, false) && !rules.isSpelledOut(name, true)) return false
@@ -197,7 +197,7 @@ class FolderScan {
       this.entries.pop()
   }
 
-  /** No ignore rules apply inside a repository folder, because git needs all of its files. */
+  /** Adds a folder such as `.git` without applying ignore rules, because git needs all of its files. */
   private addRepository(path: string, found: Dirent): void {
     if (!found.isDirectory())
       throw notWith(path, 'it belongs to a worktree or submodule, whose history lies elsewhere')
@@ -210,7 +210,7 @@ class FolderScan {
     }
   }
 
-  /** `path` is relative to the working directory for speed, because a scan spends most of its time here. */
+  /** Adds a file or link. This is the scan's hot path, so `path` is relative to the working directory, which makes `stat` faster. */
   private addLeaf(path: string, found: Dirent): void {
     if (found.isSymbolicLink()) return this.addLink(path)
     if (!found.isFile()) return this.leftOut.add(path, { path: siblingsOf(path), because: 'special' })
@@ -236,7 +236,7 @@ class FolderScan {
     this.leftOut.add(path, told(path, reason))
   }
 
-  /** The names that are valid UTF-8. In others, Node.js puts U+FFFD in the place of some bytes. */
+  /** Lists the names in a folder that are valid UTF-8. Node.js decodes invalid bytes as U+FFFD, so the raw bytes are checked. */
   private textsIn(prefix: string): Set<string> {
     const names = readdirSync(`${this.folder}/${prefix}`, { encoding: 'buffer' })
     return new Set(names.filter((name) => Buffer.from(name.toString()).equals(name)).map(String))

@@ -1,4 +1,4 @@
-/** Checkpoints of running tasks at their submitter. Each file has one complete version, which a newer one replaces as a whole. */
+/** Stores the checkpoints of running tasks on their submitter. Each file has one complete version, which is only ever replaced as a whole. */
 
 import {
   existsSync,
@@ -34,7 +34,7 @@ interface Made {
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
   readonly below: string
-  /** The last moment at which the command is known to have run. */
+  /** The latest time at which the command is known to have been running. File idle times are measured up to it. */
   readonly nowMs: number
   readonly open: OpenFiles
 }
@@ -75,15 +75,15 @@ export function buildCheckpointTree({ folder, entries: all, deleted, below, nowM
 
 export class Checkpoints {
   private readonly root: string
-  /** Per task: each file that the command deleted, with the files it was writing then. The stored copy is kept until those arrive. */
+  /** Deferred deletions: task → deleted checkpoint file → files being written at that time. The old file is kept until those arrive. */
   private readonly outdated = new Map<string, Map<string, readonly string[]>>()
 
-  /** @param root has one folder for each task. */
+  /** @param root the checkpoint directory, with one subfolder per task. */
   constructor(root: string) {
     this.root = root
   }
 
-  /** @returns the newest file that has arrived. */
+  /** Downloads a task's changed checkpoint files. @returns the path of the newest one, or `null` if none changed. */
   async sync(
     { task, from }: Request<'syncCheckpoints'>,
     running: FilesOperationContext,
@@ -116,7 +116,7 @@ export class Checkpoints {
     if ((readNonEmptyText(file) ?? '') !== text) writeFileSync(file, text)
   }
 
-  /** For a worker of version 0.2, which serves each entry of the checkpoint folder separately. */
+  /** Downloads one checkpoint from a version 0.2 worker, which serves each entry of the checkpoint folder separately. */
   async keep({ task, name, from }: Request<'keepCheckpoint'>, running: FilesOperationContext): Promise<null> {
     const [complete, coming, old] = ['complete', 'coming', 'old'].map((state) =>
       join(this.folderOf(task), state),
@@ -137,7 +137,7 @@ export class Checkpoints {
     )
   }
 
-  /** @throws CodedError `files.forgotten` when there is none. */
+  /** Returns the folder with a task's complete checkpoints. @throws CodedError `files.forgotten` if it is missing or empty. */
   completeOf(task: string): string {
     const folder = join(this.folderOf(task), 'complete')
     if (!existsSync(folder) || readdirSync(folder).length === 0)
@@ -186,7 +186,7 @@ function sizeOf(path: string): Size {
     const names = stats.isDirectory() ? readdirSync(path) : []
     return names.map((name) => sizeOf(join(path, name))).reduce(add, own)
   } catch {
-    // The path was renamed or deleted a moment ago.
+    // The path was just renamed or deleted, so report it as still changing.
     return { count: 0, bytes: 0, newestMs: Number.POSITIVE_INFINITY }
   }
 }

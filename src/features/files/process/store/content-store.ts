@@ -13,13 +13,13 @@ import { namesIn, statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents } from '../placing/versions.ts'
 import { hashedName } from '../transfer/blocks.ts'
 
-/** Synthetic inode numbers start here, above all real ones. They identify content whose real stamps would be ambiguous. */
+/** Made-up inode numbers start here, above all real ones. They identify stored content that its real `stat` values cannot, such as merged files. */
 export const SYNTHETIC_INODE_BASE = 2 ** 52
 const PATH_CHARS = 16
 
 export class ContentStore {
   readonly root: string
-  /** Per subfolder: maps each path hash, and each path hash plus size, to a stored version. */
+  /** The index for `findSimilar`, per store subfolder: maps a path hash, with or without a size, to a stored file. */
   private readonly similar = new Map<string, Map<string, string>>()
 
   constructor(root: string) {
@@ -31,13 +31,13 @@ export class ContentStore {
     return `${this.root}/${name.slice(0, 2)}/${name}_${size}_${mtimeMs}_${ctimeMs}_${ino}${isFresh ? '~' : ''}`
   }
 
-  /** Checks the size, because a power failure may have truncated the file. */
+  /** Returns the path of the stored content, if any. Verifies its size, because a power failure may have truncated it. */
   find(entry: FileEntry): string | undefined {
     const place = this.placeOf(entry)
     return statIfExists(place)?.size === entry.size ? place : undefined
   }
 
-  /** Another version of the path, with the same size if there is one. */
+  /** Finds any stored version of the same path, preferring one of the same size. */
   findSimilar(entry: FileEntry): string | undefined {
     const place = this.placeOf(entry)
     const [ofPath = '', ofSize = ''] = keysOf(place)
@@ -45,7 +45,7 @@ export class ContentStore {
     return known.get(ofSize) ?? known.get(ofPath)
   }
 
-  /** @param write creates the file at the given path. */
+  /** Stores an entry's content unless it is already stored. @param write creates the file at the given path. */
   add(entry: FileEntry, write: (place: string) => void): void {
     if (this.find(entry) !== undefined) return
     const place = this.placeOf(entry)
@@ -88,7 +88,7 @@ export class ContentStore {
     }
   }
 
-  /** Everything in the store, the oldest first. The caller may delete some. */
+  /** Lists all stored files, oldest first. Clears the in-memory index, because the caller may delete some. */
   list(): { place: string; bytes: number; ageMs: number }[] {
     this.similar.clear()
     const places = namesIn(this.root).flatMap((name) =>
@@ -114,7 +114,7 @@ export class ContentStore {
 
 const keysOf = (place: string): string[] => [1, 2].map((parts) => basename(place).split('_', parts).join())
 
-/** Some disks have no hard links, and all limit their number. */
+/** Hard-links a file, or copies it if the file system has no hard links or the link limit is reached. */
 export function linkOrCopy(from: string, to: string): void {
   try {
     linkSync(from, to)

@@ -1,4 +1,4 @@
-/** The SQLite file with the result log and the records of placed results. A machine that only runs commands has none. */
+/** The SQLite database of the result log and of the results written to users' folders. A pure worker never creates it. */
 
 import { mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -32,7 +32,7 @@ export class Database {
       this.statements.set(sql, statement)
       return statement.all(...values) as Row[]
     } catch (cause) {
-      // SQLite has several codes for a full disk.
+      // Detect a full disk from the free space, because SQLite reports it with several different codes.
       const isFull = (tryOrUndefined(() => readDiskSpace(dirname(this.file)).freeBytes) ?? MiB) < MiB
       throw isFull
         ? new CodedError('files.disk_full', { path: this.file }, { cause })

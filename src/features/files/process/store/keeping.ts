@@ -1,4 +1,4 @@
-/** A keeper's side: it stores the snapshots of another machine, and passes their results on one by one. */
+/** The keeper's side of a handed-over task: stores the owner's snapshots, and serves the results back to the owner one at a time. */
 
 import { renameSync } from 'node:fs'
 import { join } from 'node:path'
@@ -22,7 +22,7 @@ import { fileEntry, sizeOf } from '../walk.ts'
 import { linkOrCopy } from './content-store.ts'
 import type { Store } from './store.ts'
 
-/** Transfers only content that no stored version of the same path has. @returns the local folder that represents the owner's folder. */
+/** Fetches a task's snapshot from its owner, reusing stored content of the same paths. @returns the local stand-in for the owner's folder. */
 export async function receiveSnapshot(
   store: Store,
   { task, copy, name, from, wanted }: Request<'receiveSnapshot'>,
@@ -44,7 +44,7 @@ export async function receiveSnapshot(
   const files = placed.entries.flatMap((entry, index): WantedFile[] => {
     if (!isFile(entry) || !needed.has(entry)) return []
 
-    // Hashed names without subfolders cannot collide on any file system.
+    // Stage files under flat, hashed names, which cannot collide on any file system.
     const path = hashedName(entry.path)
     const begun = statIfExists(`${staging.folder}/${path}`)
     const basis = begun === undefined ? content.findSimilar(entry) : undefined
@@ -68,7 +68,7 @@ export async function receiveSnapshot(
   return { folder }
 }
 
-/** The next result for the owner, or an empty tree. @param after the id of the last result that the owner has placed. */
+/** Returns the next result that the owner has not downloaded, or an empty tree. @param after the id of the last result that the owner saved. */
 export function nextPendingResultTree(store: Store, copy: string, after: string | undefined): ServedTree {
   const [name] = namesIn(store.keptFolder(copy))
   if (name === undefined) throw new CodedError('files.forgotten', { id: copy })

@@ -7,26 +7,26 @@ import { readPlacedRecord } from '../migrations/placed-record.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { Database } from './database.ts'
 
-/** A file, link or folder that a command has made in a folder of the user. */
+/** A file, link or folder that was downloaded into the user's folder as a command's result. */
 interface PlacedResult {
-  /** The local stamps right after placement. All are zero for a folder. */
+  /** The file's `stat` values right after it was written locally. All zero for a folder. */
   readonly local: Stamps
-  /** The stamps on the worker. All are zero if unknown. */
+  /** The `stat` values that the file had on the worker. All zero if unknown. */
   readonly origin: Stamps
   /** The id of the task, negated for a file that was fetched before the task had succeeded. */
   readonly task: number
   readonly node: string
-  /** The result was placed after the newest snapshot of its folder. */
+  /** The result arrived after the latest snapshot of its folder was taken. */
   readonly isNew?: boolean
 }
 export type PlacedResultsByPath = ReadonlyMap<string, PlacedResult>
 
-/** Stands for a file that a command has deleted. */
+/** Sentinel `stat` values for a file that a command deleted. */
 const DELETED: Stamps = { ...NO_STAMPS, ino: -1 }
 
 /**
- * Remembers the results that were placed in the folders of the user. Many projects name their output folder in `.gitignore`, and the next command has to
- * see it anyway. A result that somebody has changed is a file of the user from then on.
+ * Tracks which files in the user's folders are downloaded results. The next command must get them even if `.gitignore` lists the output
+ * folder. Once edited, a result counts as an ordinary user file.
  */
 export class PlacedResults {
   private readonly database: Database
@@ -38,7 +38,7 @@ export class PlacedResults {
     this.older = older
   }
 
-  /** The results placed in a folder; some may have been changed or deleted since. @param paths limits the lookup to these paths. */
+  /** The result files that were written to `folder`. Some may have been changed or deleted since. @param paths limits the lookup. */
   of(folder: string, paths?: readonly string[]): PlacedResultsByPath {
     const record = join(this.older, hashedName(folder))
     if (existsSync(record)) {
@@ -54,7 +54,7 @@ export class PlacedResults {
     )
   }
 
-  /** Call it directly after these results were placed or deleted. @param placed their paths, with their stamps at the worker. */
+  /** Records results. Call it right after writing or deleting them. @param placed maps each path to its `stat` values on the worker. */
   track(folder: string, placed: ReadonlyMap<string, Stamps>, by: Pick<PlacedResult, 'task' | 'node'>): void {
     const results = Array.from(placed, ([path, origin]): [string, PlacedResult] => {
       const now = statIfExists(join(folder, path))
@@ -64,7 +64,7 @@ export class PlacedResults {
     this.write(folder, results, 'REPLACE')
   }
 
-  /** Called after a snapshot of the folder was taken. @param gone the paths that are no longer results. */
+  /** Clears `isNew` on a folder's results after a snapshot. @param gone paths to forget, because they were changed or deleted. */
   settle(folder: string, gone: readonly string[]): void {
     const { database } = this
     database.query(
@@ -81,7 +81,7 @@ export class PlacedResults {
   }
 }
 
-/** Gives an unchanged result the stamps by which its worker and the store know it. It is never fresh: any edit would change its stamps. */
+/** Gives an unmodified result its `stat` values from the worker, which identify it there and in the store. Clears `isFresh`, as any edit would show. */
 export function withOriginStamps(entry: FileEntry, result: PlacedResult | undefined): FileEntry {
   if (result === undefined || !haveSameStamps(result.local, entry)) return entry
   return {
@@ -93,7 +93,7 @@ export function withOriginStamps(entry: FileEntry, result: PlacedResult | undefi
 
 const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: Stamps): Stamps => ({ size, mtimeMs, ctimeMs, ino })
 
-/** A result keeps the modification time from its worker. An edit changes that time; a `chmod` or a new hard link does not. */
+/** Whether a downloaded result is unedited. Compares mtime but not ctime, so a `chmod` or a new hard link is not an edit. */
 export function isStillResult({ local }: PlacedResult, now: Stats | undefined): boolean {
   if (now === undefined || now.isDirectory()) return local.ino === (now ? NO_STAMPS : DELETED).ino
   return now.ino === local.ino && now.size === local.size && now.mtimeMs === local.mtimeMs

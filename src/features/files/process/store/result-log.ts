@@ -1,4 +1,4 @@
-/** The results of each folder's commands, in the order of their arrival. Their content is in the store. */
+/** A log of the command results for each folder, in order of arrival. The file contents are in the content store. */
 import type { SQLInputValue } from 'node:sqlite'
 import { z } from 'zod'
 import { bytesSchema, decode, encode, LIMITS } from '../../../../base/index.ts'
@@ -35,7 +35,7 @@ export class ResultLog {
     return this.select('folder = ? AND revision > ? ORDER BY revision', folder, revision)
   }
 
-  /** @param ranges the first and last ids of tasks. */
+  /** Returns the logged results of the given tasks, oldest first. @param ranges inclusive task id ranges, as `[first, last]`. */
   ofTasks(folder: string, ranges: readonly (readonly number[])[]): LoggedResult[] {
     // The unary plus stops SQLite from using the index on `folder`.
     const all = ranges.flatMap((range) =>
@@ -57,7 +57,7 @@ export class ResultLog {
     return this.select("state = 'pending' AND folder = ? ORDER BY revision LIMIT 1", folder)[0]
   }
 
-  /** Records that the owner has this result. An id other than that of the next pending result is stale, and is ignored. */
+  /** Marks the next pending result as downloaded by its owner. An `id` that does not match that result is stale and ignored. */
   acknowledge(folder: string, id: string | undefined): void {
     const next = this.nextPending(folder)
     if (next !== undefined && next.id === id)
@@ -92,7 +92,7 @@ export class ResultLog {
   }
 }
 
-/** The versions that the command has seen, by their paths. */
+/** Decodes the file versions that a result's command started with, keyed by path. */
 export function decodeSeenVersions({ seen, hashes }: ResultFacts): Map<string, SentEntry> {
   const known = new Map(hashes)
   return indexByPath(decodeManifest(seen).map((entry) => ({ ...entry, sha256: known.get(entry.path) })))

@@ -28,10 +28,10 @@ import { isStillResult, type PlacedResultsByPath } from './placed-results.ts'
 import type { Snapshot, Store } from './store.ts'
 import { buildResultLayer, HIDDEN_EDITS_WARNING, RESULT_COLLISION_WARNING } from './task-folder.ts'
 
-/** Combining accents, and the parts of Korean and Japanese letters. */
+/** Characters that suggest a decomposed (NFD) name: combining marks, including Japanese ones, and Korean jamo. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 
-/** Not reported as edits, because notebooks, editors and loggers write these files constantly. */
+/** Files whose changes are not reported as edits, because notebooks, editors and loggers write them constantly. */
 const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
 const EDITS_NAMED_MAX = 3
 
@@ -44,13 +44,13 @@ export class Snapshots {
     this.store = store
   }
 
-  /** @param known replaces the answer of git for a folder that has no repository to query. */
+  /** Scans a folder and saves the task's snapshot. @param known git information to use for a folder that has no repository. */
   async scan(request: ScanRequest, known?: GitAnswer): Promise<ScanSummary> {
     const { store } = this
     const { task, folder, also, alsoIfThere, keep = [], after = [] } = request
     if (request.snapshot !== undefined) return summarize(store.renew(request.snapshot), request)
     if (request.reuses && store.has(task)) return summarize(store.snapshotOf(task), request)
-    // A keeper has only the owner's latest upload, so the new task is ordered between that submission and the next.
+    // A keeper cannot scan the owner's folder. Reuse the latest upload, and order this task between that submission and the next.
     const last = store.isKept(folder) && (store.newest.get(hashedName(folder)) as Snapshot)
     if (last)
       return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: last.snapshot.order + 0.5 } })
@@ -117,7 +117,7 @@ export class Snapshots {
         tryOrUndefined(() => statIfExists(`${folder}/${path}`)),
       )
     const gone = [...placed.keys()].filter((path) => !isResult(path))
-    // An edit can conflict only with the results of earlier submissions, so it is dropped once none of them is open.
+    // Keep an edit only while a task submitted before it may still deliver results, since only those can conflict with it.
     const edits = last?.snapshot.edited.filter(([, at]) => at > (open[0]?.[1] ?? order)) ?? []
     const edited = new Map(edits.map((edit) => [edit[0], edit]))
     const before = open.length === 0 || isSame ? undefined : indexByPath(last?.entries ?? [])
@@ -166,7 +166,7 @@ export class Snapshots {
     return !!stored && tryOrUndefined(() => continues(stored)) === true
   }
 
-  /** Stores file contents, and updates the entries of fresh files to match what was read. @returns the files that are not stored. */
+  /** Copies files into the content store, and updates the entries of just-modified files to what was read. @returns the paths not stored. */
   private async storeContent(
     { folder, startsAtOnce }: ScanRequest,
     entries: Entry[],
@@ -209,7 +209,7 @@ export class Snapshots {
     return live
   }
 
-  /** Saves the snapshot with the already downloaded results of `--after` tasks, even if they have changed in the folder since. */
+  /** Saves a task's snapshot. The downloaded results of its `--after` tasks override any later local changes to those files. */
   private keep(request: ScanRequest, tree: Snapshot): ScanSummary {
     const { store } = this
     const { task, folder, followsEdits, delivered = [] } = request
@@ -258,7 +258,7 @@ export class Snapshots {
   }
 }
 
-/** The files and links that differ between two scans. A path that still exists but is excluded, as without `--with`, does not count. */
+/** Lists the files and links that changed between two scans. A path that still exists but is excluded from the new scan is not listed. */
 function differences(folder: string, before: ReadonlyMap<string, Entry>, now: readonly Entry[]): string[] {
   const old = new Map(before)
   const changed = now.filter((entry) => entry.kind !== 'folder' && !isSameEntry(old.get(entry.path), entry))

@@ -40,15 +40,15 @@ export class Store {
   readonly placed: PlacedResults
   readonly sent: KeptTrees
   readonly newest: KeptTrees
-  /** Serialises work per folder, so that no results are placed during a snapshot. */
+  /** A per-folder queue, so that results are never written to a folder while its snapshot is being taken. */
   readonly turns = new KeyedSerialQueue()
   /** Entries whose content is being stored. No manifest on disk refers to them yet, so this set protects them from eviction. */
   private readonly held = new Set<readonly Entry[]>()
-  /** Counts the clean-ups that have deleted content. */
+  /** How many evictions have run. Caches compare this to detect that stored content may be gone. */
   evictions = 0
   private usedBytes: number | undefined
 
-  /** @param root `files` in the data directory. */
+  /** @param root the `files` subfolder of the node's data directory. */
   constructor(root: string) {
     const database = new Database(join(root, 'results.db'))
     this.root = root
@@ -71,13 +71,13 @@ export class Store {
     return existsSync(join(this.sent.folderOf(task), 'manifest'))
   }
 
-  /** @throws CodedError `files.forgotten` */
+  /** Loads a task's snapshot, migrating a legacy one if necessary. @throws CodedError `files.forgotten` */
   snapshotOf(task: string): Snapshot {
     const tree = this.sent.get(task)
     return (tree.snapshot ? tree : this.sent.keep(task, unpackSnapshot(this, task, tree))) as Snapshot
   }
 
-  /** Touches a snapshot's folder, because a snapshot that no task refers to expires by that age. @throws CodedError `files.forgotten` */
+  /** Loads a snapshot and postpones its expiry: one that no task uses is deleted by its folder's mtime. @throws CodedError `files.forgotten` */
   renew(id: string): Snapshot {
     const tree = this.snapshotOf(id)
     utimesSync(this.sent.folderOf(id), new Date(), new Date())
@@ -88,14 +88,14 @@ export class Store {
     if (this.has(task)) writeFileSync(join(this.sent.folderOf(task), 'ended'), '')
   }
 
-  /** The current entry of a user's file, with its real stamps (`local`) and with those that a snapshot would give it (`listed`). */
+  /** Stats a user's file. `local` has its real `stat` values; `listed` has those a snapshot would record (the worker's, for a result). */
   current(folder: string, path: string): { local: FileEntry; listed: FileEntry } | undefined {
     const stats = statIfExists(`${folder}/${path}`)
     const local = stats?.isFile() === true ? fileEntry(stats, path, Date.now()) : undefined
     return local && { local, listed: withOriginStamps(local, this.placed.of(folder, [path]).get(path)) }
   }
 
-  /** @returns the version's path in the store, or else its entry in the user's folder if it is unchanged there. */
+  /** Finds the content of a file version. @returns its path in the store, else the entry of the user's file if that is unchanged. */
   locate(folder: string, entry: FileEntry): string | FileEntry | undefined {
     const stored = this.content.find(entry)
     const now = stored === undefined ? this.current(folder, entry.path) : undefined
@@ -160,7 +160,7 @@ export class Store {
       if (tree?.snapshot === undefined) continue
       add(tree.entries)
       for (const { manifest, task: maker } of this.log.since(tree.folder, tree.snapshot.since)) {
-        // Other large results are read from the user's folder, so that a long sweep does not fill the disk twice.
+        // Protect large results only on a keeper or for `--after`. Otherwise they can be read from the user's folder, so a sweep is not stored twice.
         const needsAll = this.isKept(tree.folder) || isInIdRanges(maker, tree.snapshot.after)
         add(
           decodeManifest(manifest).filter(

@@ -41,12 +41,12 @@ export const RESULT_COLLISION_WARNING =
 export const HIDDEN_EDITS_WARNING =
   'the task gets the versions that the tasks in --after have made, and not those in the folder'
 export const NOT_IN_SNAPSHOT_WARNING = 'not in the snapshot of the task, and taken as it is now'
-/** A tree's hash ends with its revision, from this offset on, so workers of any version report the revision with their results. */
+/** The offset in a tree's hash at which its revision number is embedded. Workers of every version return that hash with their results. */
 const REVISION_AT = 52
 
 class TaskFolder {
   readonly tree: Snapshot
-  /** A transfer has failed, so a file that is not in the store may have changed. */
+  /** Set when a transfer could not find a file's snapshot version. The snapshot is then refreshed before its next use. */
   isDoubted = false
   private readonly store: Store
   private readonly task: string
@@ -69,7 +69,7 @@ class TaskFolder {
     this.backdated = new Map(this.tree.snapshot.backdated)
   }
 
-  /** Adds the results that have arrived. @param round the ranks of one round of a group get the same files. */
+  /** Layers newly arrived results onto the snapshot, and returns warnings. @param round a group's round, whose ranks must all get the same files. */
   update(round?: string): string[] {
     const { store, tree, layers } = this
     const results = round !== undefined && round === this.round ? [] : store.log.since(tree.folder, this.read)
@@ -87,7 +87,7 @@ class TaskFolder {
     })
   }
 
-  /** @param isForKeeper a keeper gets the snapshot alone, and adds results itself. */
+  /** Builds the tree for one transfer. @param isForKeeper serve only the snapshot, because a keeper layers the results on top itself. */
   serve({ version, changes, revision: asked }: Hello, isForKeeper: boolean): ServedTree {
     const { folder, about, snapshot, manifest } = this.tree
     const revision = isForKeeper ? 0 : (this.revisionOf(asked) ?? this.layers.revision)
@@ -108,7 +108,7 @@ class TaskFolder {
     const locate = ({ path }: FileEntry): string | FileEntry => {
       const found = this.store.locate(folder, this.layers.at(path, revision) as FileEntry)
       this.isDoubted ||= found === undefined
-      // Served unchecked: the user has been warned about this file, and a log may keep growing.
+      // Serve the live file without checking for changes: the user was already warned about it, and a log may keep growing.
       if (typeof found !== 'string' && about?.newer?.includes(path)) return `${folder}/${path}`
       if (found === undefined) throw new CodedError('files.changed', { path })
       return found
@@ -153,14 +153,14 @@ class TaskFolder {
     return { seen: new Uint8Array(encodeManifest(entries)), hashes }
   }
 
-  /** Updates the snapshot to the current version of files that changed without being stored. @returns whether it was rewritten. */
+  /** For files that were not stored and have since changed, switches the snapshot to their current version. @returns whether it changed. */
   refresh(): boolean {
     const { store, tree } = this
     const changed = new Set<Entry>(
       tree.entries.filter((entry) => isFile(entry) && !store.locate(tree.folder, entry)),
     )
     this.isDoubted = false
-    // A keeper has no user's folder from which to read current versions.
+    // A keeper cannot refresh a snapshot, because the user's folder is on another machine.
     if (changed.size === 0 || store.isKept(tree.folder)) return false
     const entries = tree.entries.flatMap((entry) =>
       !changed.has(entry)
@@ -188,7 +188,7 @@ class TaskFolder {
     return this.hashOf(revision) === hash ? revision : undefined
   }
 
-  /** Ignored results are optional by the same rules as in a scan. */
+  /** Marks an ignored result file as optional (not uploaded) if it exceeds the size budget or matches `.populiignore`, as a scan does. */
   private judge(entry: Entry): Entry {
     if (!isFile(entry)) return entry
     const reason = this.rulesIn(parentOf(entry.path)).reasonAgainst(nameOf(entry.path), false)
@@ -219,7 +219,7 @@ class TaskFolder {
   }
 }
 
-/** Converts a logged result into a layer for this snapshot. A merged file's stamps derive from its content, so they are reproducible. */
+/** Converts a logged result into a layer for `LayeredFolder`. Merged files get `stat` values derived from their content, to be reproducible. */
 export function buildResultLayer(
   { content }: Store,
   result: LoggedResult,
@@ -264,7 +264,7 @@ export class TaskFolders {
     this.store = store
   }
 
-  /** An array member or rank uses its parent's snapshot, unless it follows edits. @throws CodedError `files.forgotten` */
+  /** Returns a task's folder. An array member or rank shares its parent's, unless it has its own snapshot. @throws CodedError `files.forgotten` */
   of(
     { task, partOf }: { readonly task: string; readonly partOf?: string | undefined },
     isDoubted = false,

@@ -8,10 +8,10 @@ import { wrapReadErrors } from '../disk.ts'
 
 const BLOCK_BYTES_MIN = 128 * KiB
 const BLOCK_BYTES_MAX = 16 * MiB
-/** The length of both a block's tag and the key that it is computed with. */
+/** The length of a block checksum (tag), and also of the checksum key. */
 export const TAG_BYTES = 16
 
-/** The size of the blocks of a file, so that most files have at most `fileBlocksUsual` of them. Both ends compute it from the manifest. */
+/** Chooses a file's block size, aiming for at most `fileBlocksUsual` blocks. Sender and receiver each compute it from the manifest. */
 export function blockBytes(size: number): number {
   let bytes = BLOCK_BYTES_MIN
   while (bytes < BLOCK_BYTES_MAX && size / bytes > LIMITS.fileBlocksUsual) bytes *= 2
@@ -39,11 +39,11 @@ function tagOf(block: Uint8Array, key: Uint8Array): Buffer {
 
 export type Tagger = (block: Uint8Array) => Buffer
 
-/** The source knows the key, and could compute 16 bytes of a receiver's block from its plain tag. So version 2 sends a hash of the tag. */
+/** Creates the block checksum function. Protocol 2 also hashes the GMAC tag, from which the sender could recover 16 bytes of the receiver's block. */
 export const createBlockTagger = (key: Uint8Array, version: number): Tagger =>
   version === 1 ? (block) => tagOf(block, key) : (block) => sha256(tagOf(block, key)).subarray(0, TAG_BYTES)
 
-/** Content is compared in steps, so that new content is received meanwhile. */
+/** Checksumming yields to the event loop after this many bytes, so that incoming content is still received. */
 const STEP_BYTES = 2 * MiB
 
 /** The number of blocks of the local file that can be compared with those of the source. */
@@ -55,7 +55,7 @@ export function comparableBlocks({ entry, present }: WantedFile): number {
     : Math.floor(Math.min(present.size, entry.size) / block)
 }
 
-/** Sends the tags of all comparable blocks. A block is overwritten only after its tag has been sent. */
+/** Sends the checksums of the receiver's existing blocks, so that the sender can skip them. No block is overwritten before its checksum is sent. */
 export async function sendTags(
   folder: string,
   files: readonly WantedFile[],

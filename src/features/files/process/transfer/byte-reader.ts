@@ -3,7 +3,7 @@ import { CodedError, KiB, MiB } from '../../../../base/index.ts'
 import { HEADER_BYTES, type Header, malformed, readHeader } from './wire.ts'
 
 const CAPACITY = 4 * MiB
-/** Headroom for the data that Node.js still decrypts and delivers after a pause. */
+/** Spare buffer space for the data that Node.js still decrypts and delivers after the socket is paused. */
 const MARGIN = 512 * KiB
 
 /** Buffers a connection's bytes, so that chunks of any size can be read without a promise each. A chunk is a view into the buffer, valid until the next `await`. */
@@ -17,14 +17,14 @@ export class ByteReader {
   private ended: Error | undefined
   private waiting: (PromiseWithResolvers<void> & { readonly bytes: number }) | undefined
 
-  /** With `isFed`, the receiver's socket calls `put` itself (`onread`), which saves allocating a buffer per 16 KiB. */
+  /** Starts reading from a socket. With `isFed`, the socket's `onread` calls `put` directly, which avoids an allocation per 16 KiB. */
   attach(socket: TLSSocket, isFed: boolean): void {
     this.socket = socket
     if (!isFed) socket.on('data', (bytes: Buffer) => void (this.put(bytes) || socket.pause()))
     socket.on('close', () => this.stop(new CodedError('net.files_interrupted')))
   }
 
-  /** Returns false when the socket has to pause. */
+  /** Appends received bytes. Returns false if the buffer is nearly full and the socket must pause. */
   put(bytes: Uint8Array): boolean {
     if (this.end + bytes.length > this.buffer.length) this.grow(bytes.length)
     this.buffer.set(bytes, this.end)
@@ -73,14 +73,14 @@ export class ByteReader {
     return payload
   }
 
-  /** Buffered bytes can still be read afterwards. */
+  /** Ends the input: waits for more data fail with `reason`. Buffered bytes can still be read. */
   stop(reason: Error): void {
     this.ended ??= reason
     this.waiting?.reject(this.ended)
     this.waiting = undefined
   }
 
-  /** Deferred, so that the reader resumes after all pending socket data has been read, not just the first 16 KiB. */
+  /** Resumes the waiting reader via `setImmediate`, so that all pending socket data is buffered first, not just 16 KiB. */
   private wake(): void {
     const { waiting } = this
     this.waiting = undefined

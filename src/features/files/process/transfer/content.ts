@@ -13,7 +13,7 @@ type Part =
 /** The content of all wanted files, which arrives as one sequential stream. */
 export class IncomingContent {
   private readonly reader: ByteReader
-  /** Bytes that were transferred. */
+  /** The number of data bytes received, not counting runs of zeros or unchanged blocks. */
   transferred = 0
   private kind: number = KIND.data
   /** The remaining bytes of the current message. */
@@ -23,7 +23,7 @@ export class IncomingContent {
     this.reader = reader
   }
 
-  /** Takes a small file at once. @returns `undefined` when its content is not there yet, or comes in parts. */
+  /** Reads a whole small file synchronously. @returns `undefined` if it is not fully buffered yet, or spans several messages. */
   takeWhole(bytes: number): Buffer | undefined {
     if (this.kind !== KIND.data || this.left < bytes || this.reader.available < bytes) return undefined
     this.left -= bytes
@@ -46,7 +46,7 @@ export class IncomingContent {
     return { kind: KIND.data, bytes }
   }
 
-  /** @throws CodedError when there is more than was wanted. */
+  /** Reads the end-of-content message. @throws CodedError if the sender sends more content than was requested. */
   async end(): Promise<void> {
     if (this.left === 0) await this.begin()
     if (this.kind !== KIND.end) throw malformed('more content than was wanted')
@@ -62,7 +62,7 @@ export class IncomingContent {
   }
 }
 
-/** The error that the source reports. */
+/** Reads and decodes the sender's error message. */
 export async function readTransferError(reader: ByteReader, length: number): Promise<CodedError> {
   const shape = decode(failedSchema, await reader.payload(length, 64 * KiB), 'error of a transfer')
   return CodedError.fromShape(shape)

@@ -34,7 +34,7 @@ import { type FilesOperationContext, type SourceTreeInfo, Transfer } from './tra
 import { malformed } from './wire.ts'
 
 interface CopyOrder extends CopyRequest {
-  /** A folder for the record that lets the next copy skip unchanged files without reading them. */
+  /** Where to save the list of copied files, which lets the next copy skip unchanged files without reading them. */
   readonly records?: string
   readonly makesParents?: boolean
   readonly merge?: CopyMergeHooks
@@ -43,9 +43,9 @@ interface CopyOrder extends CopyRequest {
 /** Hooks for copying into a target that has local changes. */
 export interface CopyMergeHooks {
   begin(entries: readonly Entry[]): void
-  /** Whether the target stays as it is at this path. */
+  /** Returns true to skip this entry and leave the target path untouched. */
   leaves(entry: Entry, here: Stats | undefined): boolean
-  /** @param isSame the local file already has this content. */
+  /** Called just before an entry is moved into the target. @param isSame whether the existing file already has the same content. */
   beforePut(entry: Entry, isSame: boolean): void
 }
 
@@ -86,8 +86,8 @@ export async function copyTree(
 }
 
 /**
- * Rejects a non-empty folder that is not an earlier copy, because `scp -r` would copy into it. Version 0.2 left no record, so its copies
- * are recognised by their modification times.
+ * Throws if the target is a non-empty folder that is not an earlier copy of the source, since `scp -r` would copy into it instead.
+ * Version 0.2 left no record, so its copies are recognised by their mtimes.
  */
 function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonly Entry[]): void {
   if (statIfExists(to)?.isDirectory() !== true || readdirSync(to).length === 0) return
@@ -107,7 +107,7 @@ class Copy {
   private readonly transfer: Transfer
   private readonly to: string
   private readonly old: PlacedTree | undefined
-  /** Gets the stamps that the files have at the target. */
+  /** The transfer record, which this class fills with each file's `stat` values at the target. */
   private readonly placed: PlacedTree
   private readonly isNew: boolean
 
@@ -136,7 +136,7 @@ class Copy {
     const { basisBytes, asBasis } = await this.stage(staging, differing)
     const same = new Set(Array.from(asBasis, ({ entry }) => entry.path))
     const entries = this.placed.entries.filter(({ path }) => differing.has(path))
-    // An empty file has no block that could be compared.
+    // Two empty files are identical, but the block comparison cannot detect that because they have no blocks.
     for (const entry of entries) {
       const here = differing.get(entry.path)
       if (entry.kind === 'file' && here?.isFile() === true && entry.size + here.size === 0)
@@ -156,7 +156,7 @@ class Copy {
     return { changed, bytes: sizeOf(changed).bytes - (basisBytes - sameBytes) }
   }
 
-  /** The paths at which the target may differ from the tree, with their current stats. */
+  /** Finds the paths where the target may differ from the source, each with the target's current `stat` result. */
   private differing(): Map<string, Stats | undefined> {
     const { placed, old } = this
     const found = new Map<string, Stats | undefined>()
@@ -203,7 +203,7 @@ class Copy {
     return applyChanges(this.transfer, changes, { folder, record, placed })
   }
 
-  /** @param isSame the local file already has this content. */
+  /** Moves one staged entry into the target. @param isSame the existing file has the same content, so only its mode and time are updated. */
   private put(entry: Entry, staging: Staging, here: Stats | undefined, isSame: boolean): void {
     const [staged, location] = [`${staging.folder}/${entry.path}`, this.at(entry)]
     wrapWriteErrors(location, () => {
@@ -223,7 +223,7 @@ class Copy {
   }
 }
 
-/** Rejects a symbolic link to a folder, through which files could be written anywhere. */
+/** Throws unless the path is a real directory. A symbolic link to one would let files be written anywhere. */
 function requireFolder(path: string, found = lstatSync(path)): void {
   if (!found.isDirectory())
     throw new CodedError('files.unwritable', { path, reason: 'there is something else with this name' })

@@ -19,24 +19,24 @@ import type { IncomingContent } from './content.ts'
 import { KIND, malformed } from './wire.ts'
 
 const { COPYFILE_FICLONE, O_CREAT, O_EXCL, O_NOFOLLOW, O_WRONLY } = constants
-/** Smaller files are written at once. */
+/** Files up to this size are written in a single call if they are fully buffered. */
 const SMALL_BYTES = 256 * KiB
 const ZEROS = Buffer.alloc(64 * KiB)
 
-/** The modification time for a file. @param hasChanged its content differs from that of `present`. */
+/** Chooses the modification time of a received file. @param hasChanged whether its content differs from the existing local file. */
 export type MtimeOf = (file: WantedFile, hasChanged: boolean) => number
 
 interface FilePlacerInit {
   readonly folder: string
   readonly content: IncomingContent
   readonly mtimeOf: MtimeOf | undefined
-  /** Called for all content, including bytes that did not have to be transferred. */
+  /** Progress callback. Also counts bytes that needed no transfer, such as unchanged blocks. */
   readonly onBytes: (bytes: number) => void
 }
 
-/** Writes the wanted files into a folder. No fsync is needed: the output of an interrupted transfer is compared again. */
+/** Writes received files into a folder. Skips fsync, because the files of an interrupted transfer are compared again anyway. */
 export class FilePlacer {
-  /** The number of bytes that were reused from the basis of a file. */
+  /** The number of bytes that were reused from existing local files (`WantedFile.basis`) instead of being transferred. */
   basisBytes = 0
   private readonly init: FilePlacerInit
   private file: number | undefined
@@ -46,10 +46,7 @@ export class FilePlacer {
     this.init = init
   }
 
-  /**
-   * @param keepsOld the present file has some of the content.
-   * @returns `undefined` for a file that is equal to its basis, and so was not written.
-   */
+  /** Receives and writes one file. @param keepsOld reuse blocks of the existing file. @returns `undefined` if it equals its `basis` and was not written. */
   async place(wanted: WantedFile, keepsOld: boolean): Promise<Stats | undefined> {
     const { entry, present, basis } = wanted
     const { content, mtimeOf } = this.init
@@ -96,7 +93,7 @@ export class FilePlacer {
     }
   }
 
-  /** A basis is copied only when the first difference arrives. */
+  /** Opens the destination on first use, so that the `basis` file is copied only if a difference arrives. */
   private open({ entry, present, basis }: WantedFile, keepsOld: boolean): number {
     if (this.file !== undefined) return this.file
     const location = `${this.init.folder}/${entry.path}`
@@ -122,7 +119,7 @@ export class FilePlacer {
   }
 }
 
-/** A file keeps the permissions of the one that it replaces, unless it is private. A program can be executed by those who can read it. */
+/** The mode for a replacement file: the old file's read and write bits, plus execute for each reader if executable. Private files are owner-only. */
 export function chooseFileMode(
   { isExecutable, isPrivate }: Pick<FileEntry, 'isExecutable' | 'isPrivate'>,
   before: number,

@@ -12,7 +12,7 @@ import { ServedTree } from './served-tree.ts'
  */
 export function pathTree(path: string, deleted: readonly string[] = []): ServedTree {
   const stats = wrapReadErrors(path, () => statSync(path))
-  // A log that is being written can be copied.
+  // Tolerate files that grow during the transfer, so that an active log can be copied.
   const how = { isFollowed: true, tolerates: 'growth' } as const
   if (stats.isDirectory()) {
     const skipped: string[] = []
@@ -25,7 +25,7 @@ export function pathTree(path: string, deleted: readonly string[] = []): ServedT
   return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
 }
 
-/** A file or folder in the copy of a running command. Symbolic links are not followed. */
+/** Builds the tree for a path inside a running command's folder copy (`within`). Symbolic links are not followed. */
 export function confinedPathTree(within: string, path: string): ServedTree {
   if (!staysInsideFolder(within, relative(within, path)))
     throw new CodedError('files.changed', { path: basename(path) })
@@ -39,7 +39,7 @@ export function confinedPathTree(within: string, path: string): ServedTree {
   return new ServedTree({ ...how, folder: path, entries })
 }
 
-/** @param around the folders already being listed. Following a link back to one of them would loop forever. */
+/** Lists a folder, replacing links that leave it with their targets. @param around the folders being listed, to detect link cycles. */
 function listed(folder: string, around: readonly string[], skip: (path: string) => void): Entry[] {
   return walk(folder, undefined, skip).flatMap((entry) => {
     if (entry.kind !== 'link' || linkStaysInside(entry.path, entry.target)) return entry

@@ -18,7 +18,7 @@ const recordSchema = z.strictObject({
   manifest: bytesSchema,
   /** Each entry's local stamps: size, modification time, change time and inode. All zero if it is not a file, or was not placed. */
   local: bytesSchema,
-  /** One byte per entry: 1 if any later change at the source is certain to change its stamps. */
+  /** One byte per entry: 1 if the source file was old enough that any later change will alter its `stat` values. */
   settled: bytesSchema,
 })
 
@@ -38,7 +38,7 @@ export class PlacedTree {
     this.settled = settled
   }
 
-  /** Creates a record in which no entry is placed yet. */
+  /** Creates the record for a manifest, with no file marked as written yet. */
   static of(hash: string, manifest: Uint8Array): PlacedTree {
     const entries = decodeManifest(manifest)
     const local = new Float64Array(entries.length * STAMPS)
@@ -91,7 +91,7 @@ export class PlacedTree {
     return { source, local: this.localAt(index), isSettled: this.settled[index] === 1 }
   }
 
-  /** Whether a file is unchanged since it was placed, and any change at the source would show in the source's stamps. */
+  /** Whether the local file is unchanged since it was written, and the source's `stat` values can be trusted to show changes. */
   isUnchanged(index: number, { size, mtimeMs, ctimeMs, ino }: Stamps): boolean {
     const { local, settled } = this
     const at = index * STAMPS

@@ -1,4 +1,4 @@
-/** Makes a folder equal to a tree that another machine serves. */
+/** Updates a local folder to match a tree that another machine serves. */
 
 import {
   closeSync,
@@ -69,13 +69,13 @@ export const stagedEntries = (folder: string, entries: readonly Entry[], label: 
   withDistinctNames(entries, namesOf(folder, entries), label)
 
 interface Target extends ReceiveOptions {
-  /** Where `placed` is written, also after a failure. */
+  /** The file to which the `placed` record is saved, even if the transfer fails. */
   readonly record: string | undefined
-  /** The entries of `placed`, under their local names. */
+  /** The tree's entries with their local paths, which differ if colliding names were renamed. */
   readonly entries?: readonly Entry[]
   /** Seeds the wanted files with content already on this machine. Called once their folders exist. */
   readonly preload?: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
-  /** Renames a non-empty folder whose name is needed. */
+  /** Renames a non-empty folder that occupies the path of an incoming entry. */
   readonly moveAway?: (path: string) => void
 }
 
@@ -123,7 +123,7 @@ function prepareFolder(
   for (const { path, target } of links) attempt(path, (location) => symlinkSync(target, location))
 }
 
-/** Also removes a folder with only caches like `__pycache__`, which Python would still import. @returns `false` if it has other content. */
+/** Removes a folder that is empty or holds only caches like `__pycache__`, which Python would still import. @returns `false` otherwise. */
 function removeFolder(location: string): boolean {
   try {
     rmdirSync(location)
@@ -145,7 +145,7 @@ export function requireDistinctNames(folder: string, entries: readonly Entry[]):
     throw new CodedError('files.same_name', { path: collision[0], other: collision[1] })
 }
 
-/** Probes with a temporary file which names the file system distinguishes. */
+/** Tests with a temporary file whether the file system distinguishes names by case and by Unicode form. */
 function namesOf(folder: string, entries: readonly Entry[]): NameSensitivity {
   // Checking a short list for collisions is faster than probing the disk.
   const few = entries.length < LIMITS.namedPathsMax && entries.map(({ path }) => path)

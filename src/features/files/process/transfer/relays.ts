@@ -1,6 +1,6 @@
 /**
- * Relays a file of another machine into an HTTP request to a server of this one, without a copy on the disk. The request
- * stays open while the other machine cannot be reached, so the next attempt continues at the same byte.
+ * Streams a file from another machine into an HTTP POST to a local server, without writing it to disk. The request stays open while the
+ * sender is unreachable, so a retry resumes at the same byte.
  */
 import type { ClientRequest } from 'node:http'
 import { KiB } from '../../../../base/index.ts'

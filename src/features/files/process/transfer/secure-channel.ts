@@ -1,4 +1,4 @@
-/** TLS 1.3 between two files processes. Both know the key of a tree from their nodes, so they need no certificates. */
+/** TLS 1.3 between two files processes. Their nodes give both the tree's pre-shared key, so no certificates are needed. */
 import type { Socket } from 'node:net'
 import { connect, createSecureContext, type TLSSocket, type TlsOptions } from 'node:tls'
 import { CodedError, KiB, LIMITS, raceStaggered } from '../../../../base/index.ts'
@@ -19,9 +19,9 @@ export interface Channel {
   readonly reader: ByteReader
 }
 
-/** The open connections that this process has made, with their hosts. */
+/** This process's open outgoing connections, each mapped to its remote host. */
 const dialled = new Map<TLSSocket, string>()
-/** This idle timeout can be short, because the transfer continues on the nodes' new network path. */
+/** The idle timeout for connections to an address that the nodes have stopped using. Short, because the transfer resumes on the new one. */
 const DOUBTED_SILENT_MS = 1500
 
 /** Shortens the idle timeout of connections to `host`, after the nodes have switched to another network path. */
@@ -94,8 +94,8 @@ function dialOne(
 const SILENT_POLLS_MAX = 6
 
 /**
- * Destroys an idle connection. A normal socket timeout would also fire after this process was blocked that long, such as by a stalled
- * disk, because it does not first read the bytes that arrived meanwhile.
+ * Destroys a socket once it is idle. `socket.setTimeout` would fire wrongly after this process was blocked (say, by a stalled disk),
+ * before reading the bytes that arrived meanwhile.
  */
 export function destroySocketWhenIdle(
   socket: Pick<Socket, 'bytesRead' | 'bytesWritten' | 'destroy' | 'once'>,

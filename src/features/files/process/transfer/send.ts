@@ -1,4 +1,4 @@
-/** The source's side of a pull. */
+/** The sending side of a file transfer. */
 
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -24,7 +24,7 @@ import {
 const PIECE_BYTES = 256 * KiB
 const ZEROS = Buffer.alloc(PIECE_BYTES)
 const WANTED_BYTES_MAX = 8 * LIMITS.folderEntriesMax + KiB
-/** The receiver gets a message at least this often, even if it already has all blocks. */
+/** The longest gap between messages to the receiver, even when it has all blocks and no data needs sending. */
 const TELL_MS = 200
 
 interface Wanted {
@@ -95,7 +95,7 @@ function pairs(bytes: Uint8Array): (readonly [number, number])[] {
   ])
 }
 
-/** Writes packs to the socket. Each is sent while the next one is being filled. */
+/** Writes buffers to the socket, sending each one while the next is being filled. */
 async function writePacks(packs: AsyncIterable<Buffer>, socket: TLSSocket): Promise<void> {
   const closed = once(socket, 'close').then(() => Promise.reject(new CodedError('net.files_interrupted')))
   closed.catch(() => undefined)
@@ -107,7 +107,7 @@ async function writePacks(packs: AsyncIterable<Buffer>, socket: TLSSocket): Prom
   await Promise.race([written, closed])
 }
 
-/** The content of all wanted files, in packs whose buffers `Outgoing` reuses. */
+/** Yields the content of all requested files as buffers, which `Outgoing` later reuses. */
 class Content implements AsyncIterable<Buffer> {
   private readonly tree: ServedTree
   private readonly wanted: Wanted
@@ -121,7 +121,7 @@ class Content implements AsyncIterable<Buffer> {
     this.wanted = wanted
     this.tags = tags
     this.tagOf = tagOf
-    // Each piece may need a header of its own.
+    // Size the buffers for the content plus message headers, since each chunk may need its own header.
     const files = [...wanted.whole, ...wanted.partly.map(([entry]) => entry)]
     this.outgoing = new Outgoing(files.reduce((sum, { size }) => sum + size + 2 * HEADER_BYTES, KiB))
   }
@@ -162,7 +162,7 @@ class Content implements AsyncIterable<Buffer> {
     file.check()
   }
 
-  /** Sends the blocks that differ from those of the receiver, which sends the tags of its first `blocks` meanwhile. */
+  /** Sends only the blocks that differ from the receiver's. The receiver concurrently sends the checksums of its first `blocks` blocks. */
   private async *compared(entry: FileEntry, blocks: number): AsyncGenerator<Buffer> {
     using file = this.tree.open(entry)
     const step = blockBytes(entry.size)
@@ -192,7 +192,7 @@ class Content implements AsyncIterable<Buffer> {
     }
   }
 
-  /** Adds a chunk that was already written into the pack's buffer. */
+  /** Commits a chunk that is already in the output buffer, or replaces it with a `zeros` message if it is all zeros. */
   private add(piece: Buffer): void {
     if (piece.equals(ZEROS.subarray(0, piece.length))) this.outgoing.mark(KIND.zeros, piece.length)
     else this.outgoing.add(piece.length)
@@ -209,9 +209,9 @@ class Content implements AsyncIterable<Buffer> {
 }
 
 const DATA_BYTES = MiB
-/** The extra KiB holds messages without data when the data fill a pack. */
+/** The size of an output buffer. The extra KiB leaves space for header-only messages when the data area is full. */
 const PACK_BYTES = DATA_BYTES + KiB
-/** One pack is filled while the other is written to the socket. */
+/** Double buffering: one buffer is filled while the other is written to the socket. */
 const PACKS = 2
 
 /**
@@ -236,7 +236,7 @@ class Outgoing {
     return this.packs[this.turn] as Buffer
   }
 
-  /** Bytes of data that still fit. */
+  /** How many more data bytes fit into the current buffer. */
   get freeBytes(): number {
     return DATA_BYTES - this.end
   }
@@ -256,7 +256,7 @@ class Outgoing {
     this.end += bytes
   }
 
-  /** Adds a message without data. The pack must not be full. */
+  /** Appends a header-only message. The current buffer must not be full. */
   mark(kind: Kind, length: number): void {
     this.close()
     writeHeader(this.pack, this.end, kind, length)

@@ -6,15 +6,15 @@ import { systemErrorCode, toReadError, wrapReadErrors } from '../disk.ts'
 import { sha256 } from './blocks.ts'
 import type { Hello, TreeMetadata } from './wire.ts'
 
-/** Gives the tree for one transfer. */
+/** Returns the tree to send in one transfer, given the receiver's hello message. */
 export type TreeSource = (hello: Hello) => ServedTree
 
 interface ServedTreeInit {
   readonly folder: string
   readonly entries: readonly Entry[]
-  /** The entries as bytes, if they are known. */
+  /** The encoded `entries`, if the caller already has them. */
   readonly manifest?: Uint8Array | undefined
-  /** Files that were sent, and that the command has deleted. */
+  /** The uploaded files that the command deleted. */
   readonly deleted?: readonly string[]
   readonly about?: TreeMetadata | undefined
   /** Whether a symbolic link at a file's path is followed. */
@@ -23,15 +23,15 @@ interface ServedTreeInit {
   readonly within?: string | undefined
   /** Whether the tree is a single file instead of a folder. */
   readonly isFile?: boolean
-  /** How a file may differ from its entry when it has been read. By default it may not. */
+  /** Which changes to a file since its listing are allowed: only `growth`, or any `changes`. By default, a change fails the transfer. */
   readonly tolerates?: 'growth' | 'changes'
   /** Overrides the tree's identifier, which defaults to the hash of its manifest. */
   readonly hash?: string
-  /** Returns the path of a file that needs no change check, or else the entry with the file's expected stamps in the folder. */
+  /** Finds a file's content. Returns a path to read unchecked, or an entry with the `stat` values that the file in `folder` must have. */
   readonly locate?: (entry: FileEntry) => string | FileEntry
 }
 
-/** A tree that others may pull. */
+/** A file tree that other machines can download. */
 export class ServedTree {
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
@@ -51,7 +51,7 @@ export class ServedTree {
     this.hash = init.hash ?? sha256(this.manifest).toString('hex')
   }
 
-  /** The content read from the file matches the manifest unless `check` throws. */
+  /** Opens a file for sending. Call `check` after reading, to verify that the content matched the manifest. */
   open(entry: FileEntry): OpenFile {
     const { folder, locate, isFollowed = false, tolerates, within } = this.init
     const found = locate?.(entry) ?? entry
@@ -99,7 +99,7 @@ class OpenFile {
     }
   }
 
-  /** Checks that the file still matches the manifest. If it does, it did all along, because every write updates `ctime`. */
+  /** Throws if the file changed since it was listed. One check after reading suffices, because every write updates `ctime`. */
   check(): void {
     const { tolerates } = this
     if (tolerates === 'changes') return

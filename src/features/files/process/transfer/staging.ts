@@ -10,7 +10,7 @@ const IGNORE = '.gitignore'
 
 /** A staging area in the user's folder, where files arrive before they are moved into place. The same id reopens it after an interruption. */
 export class Staging {
-  /** Where files arrive. */
+  /** The folder that downloaded files are written to. */
   readonly folder: string
   /** The path of the `PlacedTree` record for `folder`. */
   readonly record: string
@@ -35,7 +35,7 @@ export class Staging {
     return this.trees.find(this.id)
   }
 
-  /** Records that everything has arrived, so that it need not be asked for again. */
+  /** Marks the download as complete, so that a retry does not fetch it again. */
   finish({ placed, deleted, about }: SourceTreeInfo): KeptTree {
     return this.trees.keep(this.id, {
       folder: this.folder,

@@ -23,7 +23,7 @@ const REPORT_MS = 100
 const MEGABYTE = 1_000_000
 const STREAM_PART_BYTES = MiB
 
-/** The context of a running operation. */
+/** The abort signal and progress callback of an operation in the files process. */
 export interface FilesOperationContext {
   readonly signal: AbortSignal
   readonly report: (progress: Progress) => void
@@ -31,21 +31,21 @@ export interface FilesOperationContext {
 
 /** The source's description of its tree. */
 export interface SourceTreeInfo {
-  /** The receiver's existing record if the tree is unchanged, otherwise a new one. */
+  /** The manifest and local file state. This is the receiver's previous record if the tree is unchanged, otherwise a new one. */
   readonly placed: PlacedTree
-  /** Files that were sent, and that the command has deleted. */
+  /** The uploaded files that the command deleted. */
   readonly deleted: readonly string[]
   /** The tree is a single file instead of a folder. */
   readonly isFile: boolean
-  /** Absent when the source has version 0.2. */
+  /** The tree's metadata. Absent if the sender runs version 0.2. */
   readonly about?: TreeMetadata | undefined
-  /** The clock of the source. */
+  /** The sender's Unix time in ms at the start of the transfer. */
   readonly nowMs: number
 }
 
 export interface ReceiveOptions {
   readonly folder: string
-  /** Gets the stamps of each file that is written. */
+  /** The record in which the `stat` values of each written file are stored. */
   readonly placed: PlacedTree
   readonly mtimeOf?: MtimeOf | undefined
   /** The target is a user's disk, on which a reserve of free space must remain. */
@@ -53,9 +53,9 @@ export interface ReceiveOptions {
 }
 
 export interface ReceiveSummary {
-  /** Bytes that were transferred. */
+  /** The bytes of file content that crossed the network. */
   readonly bytes: number
-  /** The bytes reused from a `basis`, and the files that were not written because they equal their basis. */
+  /** `basisBytes`: bytes reused from existing local files. `asBasis`: files not written, because they equal their existing `basis` file. */
   readonly basisBytes: number
   readonly asBasis: ReadonlySet<WantedFile>
 }
@@ -112,7 +112,7 @@ export class Transfer {
     this.channel.socket.destroy()
   }
 
-  /** Whether the file is old enough that any later change at the source also changes its stamps. */
+  /** Whether the sender's file is old enough that any later edit is sure to change its `stat` values. */
   isSettled({ entry }: Pick<WantedFile, 'entry'>): boolean {
     return entry.ctimeMs < this.told.nowMs - LIMITS.folderFreshMs
   }

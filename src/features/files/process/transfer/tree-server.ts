@@ -22,8 +22,8 @@ interface Offer {
 }
 
 /**
- * Serves trees on one port, which is open only while a tree is served. Each tree has its own key. The port is bound to loopback and to
- * the node's listen addresses (P6). Otherwise, transfers are tunnelled through the connection between the nodes.
+ * Serves file trees on one TLS port, with a separate key per tree. The port is open only while a tree is served, and only on loopback and
+ * the node's listen addresses (P6). Peers that cannot reach it tunnel through the nodes.
  */
 export class TreeServer {
   private readonly offers = new Map<string, Offer>()
@@ -32,10 +32,10 @@ export class TreeServer {
   private readonly tls = this.createTls()
   private hosts: readonly string[] = [LOOPBACK]
   private readonly listeners = new Map<string, Server>()
-  /** Changes to the listeners are chained on this promise, so they run one at a time. */
+  /** Resolves to the listening port. Changes to the listeners are chained on this promise, so they run one at a time. */
   private port: Promise<number> | undefined
 
-  /** Sets the addresses on which the node listens. Running transfers go on. */
+  /** Rebinds the server to the node's listen addresses. Running transfers are not interrupted. */
   listenOn(hosts: readonly string[]): null {
     const wildcard = hosts.find(isWildcard)
     this.hosts = wildcard === undefined ? [...new Set([LOOPBACK, ...hosts])] : [wildcard]
@@ -58,7 +58,7 @@ export class TreeServer {
     return served
   }
 
-  /** Ends running transfers of the tree as well. */
+  /** Stops serving a tree and aborts its running transfers. */
   stopServing(id: string): void {
     const offer = this.offers.get(id)
     if (offer === undefined) return
@@ -86,7 +86,7 @@ export class TreeServer {
         await once(listener.listen(port, host), 'listening')
         port = (listener.address() as AddressInfo | null)?.port ?? port
       } catch (thrown) {
-        // An additional address may be gone, or have the port in use. Its peers then use the tunnel through the nodes.
+        // Failing to bind a further address (gone, or port in use) is not fatal: peers fall back to the tunnel through the nodes.
         this.listeners.delete(host)
         if (port === 0) throw thrown
       }
@@ -118,7 +118,7 @@ export class TreeServer {
     offer.connections.add(socket)
     socket.once('close', () => offer.connections.delete(socket))
     destroySocketWhenIdle(socket)
-    // The receiver reports why a transfer has failed.
+    // Ignore the error here: the receiver reports a failed transfer.
     sendTree(offer.tree, socket).catch(() => undefined)
   }
 }

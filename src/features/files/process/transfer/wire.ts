@@ -60,7 +60,7 @@ export const malformed = (reason: string): CodedError =>
 
 const hash = z.string().regex(/^[0-9a-f]{64}$/)
 
-/** Populi 0.2 speaks version 1, and rejects unknown fields. A receiver learns a source's version from the source's node. */
+/** The transfer protocol version. Populi 0.2 speaks 1 and rejects unknown fields, so receivers first get the version from the sender's node. */
 export const VERSION = 3
 
 const path = z.string().max(LIMITS.copyPathCharsMax)
@@ -69,9 +69,9 @@ const paths = z.array(path).max(LIMITS.folderEntriesMax)
 export const helloSchema = z.strictObject({
   version: z.literal([1, 2, VERSION]),
   has: hash.optional(),
-  /** From version 3 on: the receiver wants this earlier revision of a task's folder. */
+  /** Since protocol 3: requests this earlier revision of a task's folder instead of the latest. */
   revision: hash.optional(),
-  /** From version 3 on: the receiver has revision `since` except at these paths, so it needs only the differences. */
+  /** Since protocol 3: requests a delta. The receiver's folder matches revision `since`, except at `paths`. */
   changes: z.object({ since: hash, paths }).optional(),
 })
 export type Hello = z.infer<typeof helloSchema>
@@ -79,21 +79,21 @@ export type Hello = z.infer<typeof helloSchema>
 const number = z.number()
 const id = z.string().max(LIMITS.idBytesMax)
 
-/** These fields decide which results a task sees (`../../core/layers.ts`). */
+/** A task's position among the submissions from its folder, which decides whose results it gets as input (`../../core/layers.ts`). */
 export const submissionOrderSchema = z.object({
   order: number,
   after: z.array(z.array(number)).max(LIMITS.resultsNeededTasksMax),
   edited: z.array(z.tuple([path, number, number])),
-  /** In a folder with a Makefile or similar: backdated results with their mtimes on the submitter (`../placing/unseen-edits.ts`). */
+  /** Results whose mtime the submitter set back for tools like `make`, as `[path, mtime]` (`../placing/unseen-edits.ts`). */
   backdated: z.array(z.tuple([path, number])).optional(),
   pinned: paths,
   /** The paths of `--with` and `--checkpoint`. */
   also: paths,
-  /** The newest result from a keeper that was in the folder. */
+  /** The id of the last result that had been downloaded from a keeper when the snapshot was taken. */
   downloaded: id.optional(),
 })
 
-/** Identifies the task that produced a tree of results, and the versions of its paths that the command saw. */
+/** The metadata of a set of results: the task that produced it, and the file versions that the command started with. */
 export const resultSchema = z.object({
   id,
   task: id,
@@ -105,9 +105,9 @@ export const resultSchema = z.object({
   isLayer: z.boolean(),
   isInterim: z.boolean(),
   mayOverlap: z.boolean(),
-  /** See `../placing/pool-copies.ts`. */
+  /** For a pool's results: the folder copy that they came from (see `../placing/pool-copies.ts`). */
   poolCopy: z.string().optional(),
-  /** A manifest, and the SHA-256 of its files where stamps are not enough. */
+  /** `seen` is a manifest of the file versions that the command started with. `hashes` adds SHA-256 where `stat` values are not enough. */
   seen: bytesSchema,
   hashes: z.array(z.tuple([path, hash])),
 })
@@ -120,11 +120,11 @@ export type GitState = z.infer<typeof gitStateSchema>
 
 /** The metadata of a tree besides its entries. */
 export const treeMetadataSchema = z.object({
-  /** For a user's folder: the paths that stay on the worker, the commit, and the files that are newer than the task. */
+  /** For an uploaded folder: the `--keep` paths, the git state, and the files sent in a newer version than the snapshot's. */
   keep: z.array(path).max(LIMITS.keptPathsMax).optional(),
   git: gitStateSchema.optional(),
   newer: paths.optional(),
-  /** For results: the hash of the tree that the command started with, and that tree's optional files that the copy lacked. */
+  /** For results: `basis` is the hash of the command's input tree. `unseen` lists its optional files that the worker did not have. */
   basis: hash.optional(),
   unseen: paths.optional(),
   /** The tree has only the differences requested with `changes` in the hello message. */
@@ -132,7 +132,7 @@ export const treeMetadataSchema = z.object({
   /** `submitted` is set for a snapshot sent to a keeper, and `result` for a result sent from one. */
   submitted: submissionOrderSchema.optional(),
   result: resultSchema.optional(),
-  /** For results from a keeper of version 0.3: the versions that they replace or delete. */
+  /** For results from a version 0.3 keeper: the earlier file versions that these results replace or delete. */
   seen: z
     .array(
       z.discriminatedUnion('kind', [
@@ -143,7 +143,7 @@ export const treeMetadataSchema = z.object({
     )
     .max(LIMITS.folderEntriesMax)
     .optional(),
-  /** For checkpoints: the files that exist but are not served, and the subset that is still being written. */
+  /** For checkpoints: `withheld` files exist but are not sent. `writing` lists those that are still being written. */
   withheld: paths.optional(),
   writing: paths.optional(),
   /** For a copied folder: whether only its owner has permissions, and the paths that cannot be copied. */
@@ -156,19 +156,19 @@ export const treeSchema = z.strictObject({
   hash,
   /** Absent if the receiver already has the tree with this hash. */
   manifest: bytesSchema.optional(),
-  /** The clock of the source, with which the times in the manifest can be compared. */
+  /** The sender's Unix time in ms, for computing the age of the files in the manifest. */
   nowMs: z.number(),
-  /** Files that were sent, and that the command has deleted. */
+  /** The uploaded files that the command deleted. */
   deleted: z.array(z.string()).max(LIMITS.folderEntriesMax),
-  /** The key with which both sides compute the tags of blocks. */
+  /** The key with which both sides compute block checksums. */
   key: bytesSchema.refine(({ length }) => length === TAG_BYTES),
   /** The tree is a single file, which the receiver may save under another name. */
   isFile: z.boolean(),
-  /** From version 2 on. */
+  /** The tree's metadata. Sent since protocol version 2. */
   about: treeMetadataSchema.optional(),
 })
 
-/** Pairs of 32-bit numbers: `whole` has ranges of the manifest (first, count), and `partly` a file and how many of its blocks have tags. */
+/** The receiver's request, as uint32 pairs. `whole`: (first index, count) of files to send in full. `partly`: (index, checksummed blocks) for deltas. */
 export const wantedSchema = z.strictObject({
   whole: bytesSchema,
   partly: bytesSchema,

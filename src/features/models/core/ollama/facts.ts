@@ -41,7 +41,7 @@ export function parseModelFacts(entry: unknown, props: unknown): ModelFacts {
   }
 }
 
-/** Clients with strict response types reject a model that lacks any of these fields. */
+/** Empty placeholders for ollama's `details` object. Clients with strict response types reject a model that lacks any of these fields. */
 export const UNKNOWN_DETAILS = {
   parent_model: '',
   format: '',
@@ -52,8 +52,8 @@ export const UNKNOWN_DETAILS = {
 } as const
 
 /**
- * Clients silently drop tools and images if a model lacks the capability. So both capabilities are advertised unless the server
- * denies them. If the server lacks one after all, the client at least gets an error.
+ * Builds the `/api/show` response. Tools and vision are advertised unless the server denies them: clients silently drop unadvertised
+ * input, whereas a wrong claim at least produces an error.
  */
 export const buildShowAnswer = (name: string, facts: ModelFacts): object => ({
   modelfile: '',
@@ -62,7 +62,7 @@ export const buildShowAnswer = (name: string, facts: ModelFacts): object => ({
   // The editor extension Continue truncates its prompts to this length.
   parameters: facts.contextTokens === undefined ? '' : `num_ctx ${facts.contextTokens}`,
   model_info: {
-    // Clients find the length of the context under the name of the architecture.
+    // Clients read the context length from `<architecture>.context_length`, so this value must match the key below.
     'general.architecture': 'unknown',
     'general.basename': name,
     'general.parameter_count': facts.parameters,

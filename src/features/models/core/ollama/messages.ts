@@ -1,4 +1,4 @@
-/** The messages of a chat, with their images and tool calls, from ollama's form to OpenAI's. */
+/** Converts chat messages, including images and tool calls, from ollama's format to OpenAI's. */
 import { z } from 'zod'
 import { CodedError } from '../../../../base/index.ts'
 
@@ -72,7 +72,7 @@ const MEDIA_TYPES: readonly (readonly [RegExp, string])[] = [
   [/^52494646.{8}57415645/, 'audio/wav'],
 ]
 
-/** ollama also accepts audio in `images`. */
+/** Converts one base64 item of `images` to an OpenAI content part. ollama allows audio there too. */
 function mediaPart(base64: string): object {
   const data = base64.replace(/[\r\n]/g, '')
   const beginning = Buffer.from(data.slice(0, 16), 'base64').toString('hex')

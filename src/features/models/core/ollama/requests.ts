@@ -1,4 +1,4 @@
-/** Turns a request in ollama's dialect into one for another kind of server, or refuses it. */
+/** Translates an ollama API request for an OpenAI-compatible server, or rejects it if it uses unsupported features. */
 import { z } from 'zod'
 import { CodedError } from '../../../../base/index.ts'
 import { anyObject, messageSchema, type OllamaMessage, toOpenAiMessages } from './messages.ts'
@@ -11,13 +11,13 @@ interface Target {
   readonly model: string
   /** The model as the server names it. */
   readonly name: string
-  /** Such as `llama-server`. For a server that the node starts, this is the program of its command. */
+  /** The server software, such as `llama-server`. For a server that the node starts, the program name in its command. */
   readonly kind: string
   readonly isLoaded: boolean
 }
 
 export interface Translation {
-  /** `undefined` if the answer needs no server. */
+  /** The request to send to the model server. `undefined` if the proxy can answer by itself. */
   readonly call:
     | {
         readonly path: '/v1/chat/completions' | '/v1/completions' | '/v1/embeddings' | '/infill'
@@ -25,7 +25,7 @@ export interface Translation {
       }
     | undefined
   readonly answer: AnswerTranslator
-  /** Whether the client gets lines instead of one document. */
+  /** Whether the response is streamed as JSON lines instead of one JSON document. */
   readonly isStream?: boolean
   readonly hasTools?: boolean
 }
@@ -103,7 +103,7 @@ export function translateOllamaRequest(path: string, json: unknown, target: Targ
   }
 }
 
-/** The error names the field and never its value, which may be a prompt. */
+/** Validates a request body. The error names the invalid field but never its value, which may be a prompt. */
 function read<Request>(schema: z.ZodType<Request>, json: unknown): Request {
   const parsed = schema.safeParse(json)
   if (parsed.success) return parsed.data
@@ -115,7 +115,7 @@ function read<Request>(schema: z.ZodType<Request>, json: unknown): Request {
   })
 }
 
-/** Rejects the request if any value is truthy. @param fields unsupported fields, keyed by their name in the error message. */
+/** Rejects a request that uses a feature only ollama supports. @param fields maps each feature's name in the error to whether it is used. */
 function refuse({ model }: Target, fields: Readonly<Record<string, unknown>>): void {
   const what = Object.keys(fields).find((name) => fields[name])
   if (what !== undefined) throw new CodedError('models.needs_ollama', { model, what })
@@ -195,7 +195,7 @@ function generate(request: z.output<typeof generateSchema>, target: Target): Tra
   const isStream = request.stream !== false
   const options = sampling(request, target)
   return {
-    // llama-server ignores `suffix` at /v1/completions. On that route, other servers stop after 16 tokens unless `max_tokens` is null.
+    // A `suffix` needs `/infill`: llama-server ignores it at `/v1/completions`. There, `max_tokens: null` lifts other servers' 16-token default.
     call: raw
       ? { path: '/v1/completions', body: { ...options, prompt, max_tokens: options.max_tokens ?? null } }
       : { path: '/infill', body: { ...options, input_prefix: prompt ?? '', input_suffix: suffix } },
@@ -204,7 +204,7 @@ function generate(request: z.output<typeof generateSchema>, target: Target): Tra
   }
 }
 
-/** A request without a prompt loads the model. Other servers have no route for that, so they are asked for one token. */
+/** Emulates ollama's request without a prompt, which just loads the model. Other servers have no such route, so generate one token. */
 function load({ model, name, isLoaded }: Target, field: 'message' | 'response'): Translation {
   const body = { model: name, prompt: 'Hi', max_tokens: 1 }
   return {

@@ -37,7 +37,7 @@ const partSchema = z.object({
   choices: z.array(choice).nullish(),
   usage: z.object({ prompt_tokens: count, completion_tokens: count }).nullish(),
   timings: z.object({ prompt_ms: amount, predicted_ms: amount }).nullish(),
-  // These are the fields of `/infill`.
+  // The following fields occur only in llama-server's `/infill` responses.
   content: text,
   stop_type: text,
   tokens_evaluated: count,
@@ -65,7 +65,7 @@ interface Piece {
 
 const nothing = (): Piece => ({ content: '', thinking: '', logprobs: [] })
 
-/** A placeholder, because some clients require a `context`. A request that sends the placeholder back is rejected, because the conversation would be lost silently. */
+/** A dummy `context`, which some clients require. Requests that send it back are rejected, since it carries no conversation history. */
 const NO_CONTEXT = [0]
 
 export class TextAnswerTranslator implements AnswerTranslator {
@@ -176,7 +176,7 @@ class ToolCalls {
   private chars = 0
 
   add({ index, id, function: piece }: z.output<typeof callPiece>): void {
-    // Tool calls in a non-streaming response have no index.
+    // Without an index (as in non-streaming responses), a piece with an id or name starts a new tool call.
     const at = index ?? this.calls.size - (id || piece?.name ? 0 : 1)
     const call = this.calls.get(at) ?? { id: '', name: '', text: '' }
     const before = this.calls.has(at) ? call.id.length + call.name.length + call.text.length : -CALL_CHARS

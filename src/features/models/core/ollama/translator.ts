@@ -1,24 +1,24 @@
-/** The interface for translating one answer, and the errors of servers. */
+/** The interface for translating a model server's response to ollama's format, and helpers for parsing server errors. */
 import type { z } from 'zod'
 import { LIMITS } from '../../../../base/index.ts'
 
 export interface AnswerTiming {
-  /** As in RFC 3339. */
+  /** The current time as an RFC 3339 timestamp. */
   readonly createdAt: string
-  /** Since the request was sent to the server. */
+  /** Milliseconds since the request was sent to the model server. */
   readonly elapsedMs: number
 }
 
-/** The methods return text for the client, which may be empty. They throw `BadAnswer`. */
+/** Translates one response incrementally. Each method returns the text to send to the client (possibly empty), or throws `BadAnswer`. */
 export interface AnswerTranslator {
-  /** Takes an event of a stream, or the whole document. */
+  /** Translates one event of a streamed response, or the whole body of a non-streamed one. */
   part(json: unknown, now: AnswerTiming): string
   /** Translates one item of the document's list. If this method exists, `part` gets only the rest of the document, after all items. */
   item?(json: unknown): string
   end(now: AnswerTiming): string
 }
 
-/** The message says what is wrong with the answer. It may quote the prompt, so it is never logged. */
+/** A model server's response could not be translated. The message may quote the prompt, so it is never logged. */
 export class BadAnswer extends Error {}
 
 /** Finds the error message in the response formats of llama-server and OpenAI, whisper.cpp, vLLM and FastAPI. */

@@ -19,7 +19,7 @@ const restSchema = z.object({
 interface VectorsInit {
   readonly model: string
   readonly count: number
-  /** `/api/embeddings` has one vector, which is not normalized. */
+  /** True for the older route `/api/embeddings`, which returns a single, unnormalized vector. */
   readonly isLegacy: boolean
   readonly dimensions: number | null | undefined
 }
@@ -37,7 +37,7 @@ export class EmbeddingsTranslator implements AnswerTranslator {
   }
 
   item(json: unknown): string {
-    // Objects inside `usage` have the same nesting depth as the vectors, so they arrive here too.
+    // Skip objects inside `usage`. They are passed here only because they have the same nesting depth as the vectors.
     if (!('embedding' in Object(json))) return ''
     const { index = this.sent, embedding } = parseAnswerPart(itemSchema, json)
     if (index !== this.sent || index >= this.init.count) throw new BadAnswer('its vectors are out of order')

@@ -9,7 +9,7 @@ export interface CopyContext extends ModelsContext, Pick<AccessRuleContext, 'rem
   readonly files: () => FileTransfers
   readonly readConfig: () => ModelsConfig
   readonly isSharing: () => boolean
-  /** Lets the other machines see a new model at once. */
+  /** Called after a model has arrived. Rescans the local servers, so that other machines see it at once. */
   readonly onReceived: () => void
   readonly isTooOld: (peer: PeerId) => boolean
   readonly names: () => readonly NodeId[]

@@ -85,7 +85,7 @@ export class CopyCommand {
     }
   }
 
-  /** @throws CodedError `task.no_such_node`, or the refusal. */
+  /** Resolves a node name, and checks that the node can take part in a copy. @throws CodedError `task.no_such_node`, or why it cannot. */
   private reach(typed: string): PeerId {
     const { names, peerOf } = this.context
     const peer = peerOf(findMatchingName(typed, names()) ?? typed)
@@ -105,7 +105,7 @@ export class CopyCommand {
     return isTooOld(peer) ? new CodedError('models.copy_too_old', { node: nameOf(peer) }) : undefined
   }
 
-  /** @returns the target if no other machine has the model. @throws CodedError `models.unknown`, `models.ambiguous` */
+  /** Picks the machine to copy from. @returns the target itself if only it has the model. @throws CodedError `models.unknown`, `models.ambiguous` */
   private async chooseSource(model: string, target: PeerId): Promise<PeerId> {
     const { nameOf, transport, readConfig, self } = this.context
     const all = await this.holders(model)
@@ -152,7 +152,7 @@ export class CopyCommand {
     const sharing = context
       .nodes()
       .filter(({ self, status, surface }) => !self && status === 'alive' && surface !== 'cloud')
-      // Every connected machine is asked, because its record may not show yet that it has begun to share.
+      // Query every connected machine: one that has just started sharing may not advertise that in its record yet.
       .filter(({ peer, connected }) => connected || versionAt(peer) !== undefined)
       .sort((one, other) => one.nodeId.localeCompare(other.nodeId, 'en'))
     return (await Promise.all([own(), ...sharing.map(({ peer }) => shared(peer))])).flat()

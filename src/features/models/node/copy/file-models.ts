@@ -1,4 +1,4 @@
-/** Models that are plain files. Their servers take no uploads, so the user gets the `populi cp` command for them. */
+/** Handles models on servers other than ollama. Those accept no uploads, so the error suggests a `populi cp` command for the model's files. */
 
 import { realpath } from 'node:fs/promises'
 import { homedir } from 'node:os'
@@ -58,7 +58,7 @@ async function fileOf(
   return undefined
 }
 
-/** llama-server is given the first file of a split model, and finds the others by their names. */
+/** Lists all files of a split GGUF model, given the first. llama-server is given only that one, and derives the other names. */
 function partsOf(path: string): readonly string[] {
   const [, stem, count] = /^(.*)-00001-of-(000\d\d)\.gguf$/.exec(path) ?? []
   if (stem === undefined) return [path]

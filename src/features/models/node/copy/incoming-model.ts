@@ -30,13 +30,13 @@ import { resolveServerPath } from './ollama-store.ts'
 const TIMEOUT_MS = 30_000
 const RETRY_MS = 1000
 const HOLD_EVERY_MS = 5000
-/** After a reboot in the middle of a copy, ollama may start this much later than the node. */
+/** How long to wait for ollama when resuming a copy. After a reboot, it may start later than the node. */
 const OLLAMA_START_MS = 2 * MINUTE_MS
 
 type Copied = NonNullable<ReceiveAnswer['copied']>
 
 export class IncomingModel {
-  /** Resolves when the copy has ended in any way. */
+  /** Resolves when the copy has succeeded, failed or been stopped. */
   readonly ended: Promise<void>
   readonly request: ReceiveRequest
   state: ReceiveAnswer = { blobs: [], isWaiting: false }
@@ -77,7 +77,7 @@ export class IncomingModel {
     if (peer === this.source) this.attempt.abort()
   }
 
-  /** The names that most error messages of a copy contain. */
+  /** The model, target and source names, for error messages. */
   private get names(): { model: string; node: string; source: string } {
     return { model: this.request.model, node: this.context.self, source: this.context.nameOf(this.source) }
   }
@@ -135,7 +135,7 @@ export class IncomingModel {
     } catch (thrown) {
       const { code } = toCodedError(thrown)
       if (code === 'models.no_space' && arrived.length > 0) await ollama.discard(arrived)
-      // All files were readable when the source made its offer, so the model has changed since.
+      // An unreadable file means that the model changed during the copy, because all files were readable at the start.
       throw code === 'files.unreadable' ? new CodedError('models.changed', this.names) : thrown
     }
   }
@@ -152,10 +152,10 @@ export class IncomingModel {
     }
   }
 
-  /** @throws CodedError `models.name_taken` */
+  /** Whether this ollama already has an identical model. @throws CodedError `models.name_taken` if it differs and may not be replaced. */
   private async hasSameModel(ollama: Ollama, { traits }: ModelRecipe): Promise<boolean> {
     const { model, replaces } = this.request
-    // A model that ollama cannot read any more can still be replaced.
+    // With `replaces`, ignore errors, so that a model that ollama can no longer read can still be overwritten.
     const shown = await ollama
       .show(model)
       .catch((thrown: unknown) => (replaces ? undefined : Promise.reject(thrown)))
@@ -166,7 +166,7 @@ export class IncomingModel {
     return parts.length === 0
   }
 
-  /** Skips the check if this node cannot access ollama's store. Then only ollama detects a full disk. */
+  /** Checks that the model fits on ollama's disk. Skipped if this node cannot access the store; ollama then reports a full disk itself. */
   private async requireSpace(ollama: Ollama, bytes: number): Promise<void> {
     const folder = bytes === 0 ? undefined : await ollama.blobsFolder()
     const disk =
@@ -196,7 +196,7 @@ export class IncomingModel {
       })
       const [, got] = /^digest mismatch.* got "(sha256:\w+)"/.exec(formatOllamaError(answer)) ?? []
       if (got !== undefined) {
-        // ollama has stored the damaged file under its actual checksum.
+        // Delete the corrupt blob, which ollama has stored under its actual checksum.
         await ollama.discard([{ ...blob, digest: got }])
         throw new CodedError('models.damaged', { ...this.names, node: this.names.source, path })
       }
@@ -208,7 +208,7 @@ export class IncomingModel {
     }
   }
 
-  /** @returns the parts in which the new model differs from its source. */
+  /** Creates the model in ollama from the received blobs. @returns the parts in which it differs from the source model. */
   private async create(ollama: Ollama, recipe: ModelRecipe, bytes: number): Promise<Copied['differs']> {
     const { model } = this.request
     this.progressAt = undefined
@@ -233,7 +233,7 @@ export class IncomingModel {
       } catch (thrown) {
         const error = toCodedError(thrown)
         const isLost = this.attempt.signal.aborted || files().isLostLink(error)
-        // ollama updates a blob's timestamp when it creates another model from it. The checksum will show whether the content changed.
+        // Retry `files.changed` too: ollama touches a blob when it derives another model from it. The checksum catches real changes.
         const isTransient = error.code === 'models.not_offered' || error.code === 'files.changed'
         // A connection failure before the copy has begun is reported to the user instead of retried.
         if (!isTransient && !(isLost && this.hasBegun)) throw error

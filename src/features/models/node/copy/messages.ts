@@ -34,7 +34,7 @@ const traitsSchema = z.record(
 export type ModelPartHashes = z.output<typeof traitsSchema>
 
 export const recipeSchema = z.object({
-  /** The weights come first. */
+  /** The model's binary files, starting with the weights. */
   blobs: z
     .array(
       z.object({
@@ -63,7 +63,7 @@ export const recipeSchema = z.object({
 export type ModelRecipe = z.output<typeof recipeSchema>
 export type ModelBlob = ModelRecipe['blobs'][number]
 
-/** Lets the node `to` read a model. The answer has the name as ollama writes it. */
+/** Asks the source to let the node `to` download a model. Returns ollama's canonical name for the model. */
 export const OFFER_MODEL = peerRequest('models.offer', {
   roles: ADMIN,
   input: z.object({ model: typedName, to: id }),
@@ -72,7 +72,7 @@ export const OFFER_MODEL = peerRequest('models.offer', {
 
 const offered = z.object({ model: ollamaName })
 
-/** This request and the next two are open to all roles, because they require an offer. */
+/** Fetches an offered model's blob list and settings. This request and the next two are open to all roles, because they need a prior offer. */
 export const READ_RECIPE = peerRequest('models.recipe', {
   roles: ALL,
   input: offered,
@@ -83,7 +83,7 @@ export const SERVE_BLOB = peerRequest('models.blob', {
   input: offered.extend({ digest }),
   output: servedSchema,
 })
-/** Renews the offer, or with `isOver` ends it. */
+/** Extends the target's permission to download the model or, with `isOver`, ends it. */
 export const HOLD_OFFER = peerRequest('models.hold', {
   roles: ALL,
   input: offered.extend({ isOver: z.boolean() }),
@@ -101,9 +101,9 @@ const receiveRequest = offered.extend({
 export type ReceiveRequest = z.output<typeof receiveRequest>
 
 const receiveAnswer = z.object({
-  /** The files that the target lacked. */
+  /** The progress of each blob that the target did not already have. */
   blobs: z.array(blobProgressSchema.extend({ digest })).max(LIMITS.modelBlobsMax),
-  /** The source cannot be reached, or has forgotten its offer. */
+  /** The copy is paused, because the source is unreachable or has lost its offer. */
   isWaiting: z.boolean(),
   copied: copiedSchema
     .extend({ differs: z.array(traitsSchema.keyType).max(traitsSchema.keyType.options.length) })

@@ -72,7 +72,7 @@ export async function readRecipe(ollama: Ollama, model: string, node: string): P
   }
 }
 
-/** Translates a path from the server at `address` for this node. The server may run in another folder or in a container. */
+/** Converts a path reported by the server at `address` into one that this node can open. The server may run in another folder or a container. */
 export async function resolveServerPath(address: string, path: string): Promise<string> {
   const pid = await findSocketPid((await listeningPorts())?.get(Number(splitHostPort(address).port)))
   if (pid === undefined) return path

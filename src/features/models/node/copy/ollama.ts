@@ -1,4 +1,4 @@
-/** The routes of a local ollama that describe and import models. Its store usually belongs to another account. */
+/** A client for the local ollama's API to inspect and import models. Its files usually belong to another account. */
 
 import { hash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
@@ -28,13 +28,13 @@ const shownSchema = z.object({
 })
 
 export interface OllamaResponse {
-  /** 0 when the connection has failed. */
+  /** The HTTP status, or 0 if the connection failed. */
   readonly status: number
   readonly text: string
 }
 
 interface Shown {
-  /** The file of the weights, as ollama names it. A cloud model has none. */
+  /** The path of the weights file, as ollama reports it. `undefined` for a cloud model. */
   readonly path: string | undefined
   readonly traits: ModelPartHashes
 }
@@ -66,7 +66,7 @@ export class Ollama {
     return (await Promise.all(listServerAddresses(config).map(probe))).flat()
   }
 
-  /** The name as this ollama writes it. */
+  /** Returns this ollama's spelling of a model name, or `undefined` if it lacks the model. */
   nameOf(model: string): string | undefined {
     return this.names.find((name) => normalizeModelName(name) === normalizeModelName(model))
   }
@@ -109,7 +109,7 @@ export class Ollama {
     return (await this.send('HEAD', `/api/blobs/${digest}`)).status === 200
   }
 
-  /** No route returns the blobs folder, but the error for a missing blob contains it, even if there are no models. */
+  /** Finds ollama's blobs folder by provoking a missing-blob error, which contains the path. No route returns it; this works even without models. */
   async blobsFolder(): Promise<string | undefined> {
     const files = { 'none.gguf': `sha256:${NO_BLOB}` }
     const answer = await this.send('POST', '/api/create', { model: 'populi-probe', files, stream: false })
@@ -139,14 +139,14 @@ export class Ollama {
     return this.send('POST', '/api/create', body, Number.POSITIVE_INFINITY)
   }
 
-  /** No route deletes a blob, so this creates a temporary model from the blobs. Deleting the model removes the blobs that no other model uses. */
+  /** Deletes unused blobs. ollama has no route for that, so this builds a temporary model from them and deletes the model. */
   async discard(blobs: readonly ModelBlob[]): Promise<void> {
     const model = `populi-discarded-${randomBytes(4).toString('hex')}`
     await this.create(model, { blobs: blobs.map((blob) => ({ ...blob, isAdapter: false })), fields: {} })
     await this.send('DELETE', '/api/delete', { model })
   }
 
-  /** Never rejects. The usual timeout is long, because ollama reads the head of a model from a disk that may be busy. */
+  /** Sends a request to ollama. Never rejects. The default timeout is long, because ollama may read a model's header from a busy disk. */
   private send(
     method: string,
     path: string,

@@ -44,7 +44,7 @@ export function pullToNode(
   }
 }
 
-/** The token and `models.origins` grant the right to query models, but not to fill the disks of other machines. */
+/** Whether the caller is a local program. Only those may pull: the token and `models.origins` allow queries, not filling other machines' disks. */
 async function isLocalProgram(
   { mayBeGuest }: CopyContext,
   { headers, socket }: IncomingMessage,

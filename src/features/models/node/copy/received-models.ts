@@ -83,7 +83,7 @@ export class ReceivedModels {
     return follower
   }
 
-  /** @throws CodedError `models.copy_running` */
+  /** Finds a running copy of the same model to share. @throws CodedError `models.copy_running` if a conflicting copy is still being polled. */
   private joined({ model, from, replaces }: ReceiveRequest): IncomingModel | undefined {
     const { self, nameOf } = this.context
     const copy = this.running.find(
@@ -123,7 +123,7 @@ export class ReceivedModels {
     const now = this.context.scheduler.now()
     for (const [key, { copy, peer, askedAt }] of this.followers) {
       const refusal = this.refusal(peer, copy.request, true)
-      // The follower is kept, so that its next poll returns why the copy ended.
+      // Stop the copy but keep the polling command's entry, so that its next poll returns the reason.
       if (refusal !== undefined) copy.stop(refusal)
       if (copy.isOver && now - askedAt > LIMITS.copySilenceMsMax) this.followers.delete(key)
     }

@@ -78,7 +78,7 @@ export class SentModels {
     this.offers.set(key, { ...made, expiresAt, served: new Set(), stopChecks, letSleep: ended.resolve })
   }
 
-  /** @throws CodedError `models.not_offered`, or why the copy may not go on. */
+  /** Extends an offer's expiry after rechecking access. @throws CodedError `models.not_offered`, or the access error. */
   private renew(to: PeerId, model: string): Offer {
     const offer = this.offers.get(keyOf(to, model))
     if (offer === undefined) throw new CodedError('models.not_offered', { node: this.context.self, model })
@@ -116,7 +116,7 @@ export class SentModels {
     else transport.want(offer.to, KEEP_CONNECTED_MS)
   }
 
-  /** The local user may send a model even if model sharing is off. */
+  /** Returns why sending the model is not allowed, if so. The local user may send one even if model sharing is off. */
   private refusal({ by, to }: Pick<Offer, 'by' | 'to'>, isOpen: boolean): CodedError | undefined {
     const { context } = this
     const { self: owner } = context.transport

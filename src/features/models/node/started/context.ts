@@ -17,7 +17,7 @@ export interface StartContext {
   readonly memory: () => { readonly totalMib: number; readonly freeMib: number }
   /** How many times a peer has disconnected. Each disconnect also ends all forwarded connections to it. */
   readonly disconnectsOf: (peer: PeerId) => number
-  /** A guest of this machine other than `asker`. A guest's tasks could escape their sandbox through the port of a helper. */
+  /** Finds a guest (sandboxed submitter) other than `asker`. Its tasks could escape their sandbox through a helper's port. */
   readonly guestBeside: (asker: PeerId) => PeerId | undefined
   /** A task of another node that runs on this machine. */
   readonly taskOf: (submitter: PeerId, taskId: string) => { end(): Promise<void> } | undefined

@@ -1,4 +1,4 @@
-/** Chooses the machines for the helpers of a server. Either every helper gets a machine, or none does. */
+/** Chooses machines for a model server's helpers, the processes that lend it remote GPUs. Either all helpers are placed, or none. */
 
 import { CodedError, LIMITS, type Reason, type Resources, toCodedError } from '../../../../base/index.ts'
 import type { RunRequest } from '../../../../node/control/index.ts'
@@ -99,7 +99,7 @@ async function judge(
   const { reasons = [], conditions = [], score } = nodes.find((one) => one.node === node.nodeId) ?? {}
   if (lacks.length === 0 && score !== undefined)
     return { node, rank: score.load + score.link + score.fit + score.owner }
-  // The loaded model will be evicted for the waiting task, so it does not matter what blocks the machine's other GPUs.
+  // A GPU that only holds a model counts as available, since the model will be evicted. The machine's other GPUs then do not matter.
   const isServing = reasons.includes('gpu_serving') && reasons.every((reason) => reason.startsWith('gpu_'))
   if (lacks.length === 0 && isServing) return { node, rank: SERVING_RANK }
   const onCpu = reasons.includes('gpu_missing') ? ['`helpers.gpus = 0` would use its CPU'] : []

@@ -1,4 +1,4 @@
-/** Answers the nodes whose servers want a helper on this machine, or have one. */
+/** Handles the requests of nodes whose model server borrows this machine's GPU through a helper process. */
 
 import { CodedError, taskId } from '../../../../base/index.ts'
 import { refusalByAdminOrder } from '../../../../node/index.ts'

@@ -1,4 +1,4 @@
-/** A helper, seen from the node that runs its model server: a task on another machine, and a forward to its port. */
+/** Starts and monitors a helper: a task that lends another machine's GPU to a local model server, through a forwarded port. */
 
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../../base/index.ts'
 import { sleep } from '../../../../node/index.ts'
@@ -20,7 +20,7 @@ export interface Helper {
 export const joinHelperAddresses = (helpers: readonly Helper[]): string | undefined =>
   helpers.map(({ localPort }) => `127.0.0.1:${localPort}`).join() || undefined
 
-/** Without this variable, `--split-mode tensor` makes each helper listen on all interfaces for other helpers, which cannot find it anyway. */
+/** Keeps helpers from listening on all interfaces under `--split-mode tensor`. They do so for other helpers, which cannot find them anyway. */
 export const SPLIT_SERVER_ENV = { GGML_RPC_NO_COMM: '1' }
 
 /** Finds a helper without a connection. llama-server skips a helper with a different protocol version, and then runs on the CPU. */

@@ -1,4 +1,4 @@
-/** A helper that runs here for the model server of another machine. It yields its GPU like a server of this machine. */
+/** A process that lends this machine's GPU to a model server on another machine. It vacates the GPU on demand, as local servers do. */
 
 import { LIMITS, type Resources, type TaskId } from '../../../../base/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'
@@ -9,7 +9,7 @@ const END_CHECK_MS = 200
 
 interface HostedHelperInit {
   readonly taskId: TaskId
-  /** `undefined` when the task has ended. */
+  /** Returns a handle to the helper's task, or `undefined` once the task has ended. */
   readonly running: () => { end(): Promise<void> } | undefined
   readonly onEnd: () => void
 }
@@ -51,7 +51,7 @@ export class HostedHelper extends OwnServer {
     // A helper has no list of models.
   }
 
-  /** Signals the server's node, which finishes its open requests and then stops the server and all its helpers. */
+  /** Sets `mustLeave`. At its next poll, the server's node finishes its open requests, then stops the server and all its helpers. */
   unload(): Promise<void> {
     this.mustLeave = true
     return this.ended.promise

@@ -19,7 +19,7 @@ interface Holder {
 }
 
 export class ServerMemoryQueue {
-  /** The setting `models.memory`. */
+  /** The total memory that started model servers may use, from the setting `models.memory`. */
   budgetMib: number | undefined
   private readonly memory: StartContext['memory']
   private readonly holders = new Set<Holder>()

@@ -1,4 +1,4 @@
-/** The requests of a node with a model server to the machines of its helpers. */
+/** The requests from a model server's node to the machines that lend it their GPUs through helper processes. */
 
 import { z } from 'zod'
 import { NO_FIELDS, peerRequest } from '../../../../node/peers/index.ts'
@@ -6,7 +6,7 @@ import { SUBMITTING_ROLES } from '../../../../node/roles/index.ts'
 
 const port = z.int().min(1).max(65_535)
 
-/** A free port for a helper. It is refused while the machine clears its GPUs for other work. */
+/** Asks a machine for a free port for a GPU helper process. Refused while that machine is freeing its GPUs for other work. */
 export const HELPER_PORT = peerRequest('models.helper_port', {
   roles: SUBMITTING_ROLES,
   input: NO_FIELDS,
@@ -19,7 +19,7 @@ export const POLL_HELPER = peerRequest('models.helper', {
   input: z.object({ taskId: z.string().regex(/^\d{1,20}$/), port }),
   output: z.object({
     listens: z.enum(['not', 'on_loopback', 'beyond_loopback']),
-    /** The owner or other work wants the GPU. */
+    /** The helper must stop, for example because the machine's owner or another task needs the GPU. */
     mustLeave: z.boolean(),
   }),
 })

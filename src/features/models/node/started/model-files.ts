@@ -13,7 +13,7 @@ const pathHere = (typed: string): string => resolve(homedir(), typed.replace(/^~
 
 const statOf = (path: string) => stat(path).catch(() => undefined)
 
-/** An empty folder counts as missing, and the final rename replaces it. */
+/** Whether the path still has to be fetched. An empty folder counts as missing, and the download replaces it. */
 const isMissing = (path: string): Promise<boolean> =>
   readdir(path).then(
     (names) => names.length === 0,
@@ -71,7 +71,7 @@ const WEIGHTS = /\.(gguf|bin|safetensors|onnx|llamafile)$/i
 /** Captures the number of parts of a split model. A llama.cpp command names only the first part. */
 const PARTS = /-00001-of-(\d{5})\.gguf$/
 
-/** Only these programs are checked, because the model path of another program may be inside a container. With a `DOWNLOADS` option, llama-server fetches the file itself. */
+/** The programs whose model path can be checked; for others it may be inside a container. A `DOWNLOADS` option makes llama-server fetch the file. */
 const READS_LOCAL_FILE = /(^|\/)(llama|whisper)-server$/
 const DOWNLOADS = /^(-mu|-dr|-hfr?|--model-url|--docker-repo|--hf-repo)$/
 
@@ -90,7 +90,7 @@ export async function findMissingWeightsFile(
   )
 }
 
-/** The size of the files with weights that a command names. Infinite if it names none. */
+/** The total size of the weights files in a command's arguments. Infinite if there are none, or one is missing. */
 export async function measureWeightsMib(command: readonly string[], folder: string): Promise<number> {
   const paths = command.filter((word) => WEIGHTS.test(word)).map((word) => word.replace(/^--?[\w-]+=/, ''))
   const sizes = await Promise.all(

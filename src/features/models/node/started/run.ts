@@ -1,4 +1,4 @@
-/** One start of a server of `[models.start]`, with the tasks that belong to it. */
+/** One run of an on-demand model server (`[models.start]`), from start to stop, with its server and helper tasks. */
 
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../../base/index.ts'
 import type { RunEvent, RunRequest } from '../../../../node/control/index.ts'
@@ -12,13 +12,13 @@ const READY_CHECK_MS = 100
 const QUEUED_MS = 10_000
 
 export class ServerRun {
-  /** `preparing`: nothing has changed that other nodes need to know. `waiting`: other servers hold the memory that this one needs. */
+  /** The run's progress. `preparing` is not yet visible to other nodes. `waiting` means that other servers hold the memory it needs. */
   stage: 'preparing' | 'fetching' | 'waiting' | 'starting' | 'ready' = 'preparing'
   /** Human-readable details of the stage. */
   detail: string | undefined
   /** When the last request ended. */
   usedAt = 0
-  /** A busy server may keep its memory for as long as it took to start, so that at most half of the time is spent loading. */
+  /** Until this time, a busy server is not evicted for memory. It gets as long as it took to start, so at most half the time goes to loading. */
   turnEndsAt = Number.POSITIVE_INFINITY
   task: RunTask | undefined
   /** The server accepts no new requests, and stops when the open ones finish. */
@@ -61,7 +61,7 @@ export class ServerRun {
     this.onChange()
   }
 
-  /** Cancels the tasks. Requests that wait for the server get `cause`. */
+  /** Ends the run and cancels its tasks. Requests that are waiting for the server fail with `cause`. */
   end(cause: CodedError): void {
     this.isLeaving = true
     this.cause ??= cause
@@ -89,7 +89,7 @@ export class ServerRun {
 /** The task of the server or of a helper. The run ends when any such task ends. */
 export class RunTask {
   id: TaskId | undefined
-  /** Resolves when nothing of the task is left. Never rejects. */
+  /** Resolves when the task and all its processes have ended. Never rejects. */
   readonly done: Promise<void>
   private state: 'placing' | 'queued' | 'running' = 'placing'
   private readonly run: ServerRun
@@ -137,7 +137,7 @@ export class RunTask {
     this.id = event.taskId
     if (this.state !== 'running')
       this.state = event.state === 'running' || event.state === 'queued' ? event.state : 'placing'
-    // The task's fallback is not used, because the next request restarts the server.
+    // If the task loses its lease, end the run instead of letting the task fall back. The next request restarts the server.
     else if (event.state === 'fallback') run.end(run.refusal('the task of its server has lost its lease'))
     run.onChange()
   }

@@ -58,7 +58,7 @@ export class StartedServer extends OwnServer {
     return expandHomeInCommand(this.model.command, homedir())
   }
 
-  /** A server that is ready finishes its requests with the earlier settings. One that is still starting is restarted. */
+  /** Applies changed settings. A ready server first finishes its open requests; one that is still starting is restarted. */
   follow(model: StartedModel): void {
     const before = this.model
     this.model = model
@@ -130,7 +130,7 @@ export class StartedServer extends OwnServer {
     try {
       await super.ask(...request)
     } catch (thrown) {
-      // A server that is stopped or loses a helper just drops the connection, so the run's cause is the better error.
+      // Prefer the reason why the run ended: a server that is stopped or loses a helper only drops the connection.
       const { cause } = this.runs.get(cancel) ?? {}
       throw cancel.reason === undefined && cause !== undefined && cause.code !== 'models.not_started'
         ? cause
@@ -152,7 +152,7 @@ export class StartedServer extends OwnServer {
   }
 
   async renew(): Promise<void> {
-    // The events of the task keep the state up to date.
+    // Nothing to poll: the task's events keep the state up to date.
   }
 
   async unload(): Promise<void> {
@@ -166,7 +166,7 @@ export class StartedServer extends OwnServer {
     void this.unload()
   }
 
-  /** Lets open requests finish, because the server's table in the settings may only have been renamed. */
+  /** Stops a server that was removed from the settings. Open requests may finish, because it may only have been renamed. */
   override retire(): void {
     this.isClosed = true
     this.finish()
@@ -197,7 +197,7 @@ export class StartedServer extends OwnServer {
       this.stopIdleTimer = scheduler.after(this.model.idleMs, () => void this.unload())
   }
 
-  /** Resolves when nothing of the server is left on this machine. Never rejects. */
+  /** Starts the server, and resolves once it has stopped and been cleaned up. Never rejects. */
   private async execute(run: ServerRun): Promise<void> {
     const { scheduler, adminState, transport } = this.context
     // Stop the server on a drain, which would otherwise keep waiting for its task.
@@ -250,7 +250,7 @@ export class StartedServer extends OwnServer {
     this.onChange()
   }
 
-  /** Gets the files, the memory and the helpers. */
+  /** Fetches missing files, reserves memory, and starts the GPU helpers on other machines. */
   private async prepare(run: ServerRun): Promise<readonly Helper[]> {
     const { fetch = [], helpers, memoryMib } = this.model
     const [command, folder] = [this.command, this.context.starts.folder()]

@@ -22,7 +22,7 @@ interface Applied {
   readonly schedules: readonly Difference[]
 }
 
-/** Prints a human-readable diff before anything changes. The caller prints the result. */
+/** Prints how the mesh's schedules differ from `wanted` and, with `yes`, makes the changes. The caller prints the summary. */
 export async function applySchedules(
   cli: Cli,
   wanted: readonly WantedSchedule[],
@@ -96,7 +96,7 @@ async function changeFor(client: Client<typeof SCHEDULE_CALLS>, wanted: WantedSc
 
 const isDue = ({ action }: Change): boolean => action !== 'none' && action !== 'keep'
 
-/** Stops at the first error, and adds the number of completed changes to its message. */
+/** Applies the schedule changes in order. Stops at the first error, and adds the number of completed changes to its message. */
 async function makeChanges(cli: Cli, changes: readonly Change[]): Promise<void> {
   const due = changes.filter(isDue)
   for (const [made, change] of due.entries()) {

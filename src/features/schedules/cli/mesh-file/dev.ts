@@ -50,7 +50,7 @@ function prepareFolder(
     Array.from(devPaths, ([name, path]) => [name, /^~(\/|$)/.test(path) ? path : resolve(folder, path)]),
   )
   try {
-    // Refuses a symlink or non-private folder, as a git checkout would create: a populi.toml from a repository could run commands.
+    // Refuse a symlink or non-private folder: it may come from a git checkout, and a populi.toml from a repository could run commands.
     const [outer, inner] = [around, dataDir].map((path) => lstatSync(path, { throwIfNoEntry: false }))
     if (outer?.isDirectory() === false) throw new CodedError('dev.foreign_folder', { path: around })
     if (
@@ -83,12 +83,12 @@ async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
   const kept = Object.entries(io.env).filter(
     ([name]) => !/^(POPULI|VOX)_/.test(name) || SETTINGS.nvmlLibrary.env.includes(name),
   )
-  // Commands inherit the data directory, so a script that calls populi stays in this mesh.
+  // Tasks inherit POPULI_DATA_DIR, so a script that calls populi talks to the dev node.
   const env = { ...Object.fromEntries(kept), POPULI_DATA_DIR: dataDir }
   await deps.startDetached(['up', '--json', '--data-dir', dataDir], nodeLogPath(dataDir), cli.untilEnd, env)
 }
 
-/** The dev node has its own secret store, so that a test run does not use real tokens by mistake. */
+/** Keeps a schedule's secrets only if the dev node has them all. Its secret store is separate, so that a test run cannot use real tokens by mistake. */
 async function secretsHere(
   cli: Cli,
   { name, settings }: WantedSchedule,

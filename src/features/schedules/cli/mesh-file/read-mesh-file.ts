@@ -28,9 +28,9 @@ export interface WantedSchedule {
 export interface MeshFile {
   readonly folder: string
   readonly schedules: readonly WantedSchedule[]
-  /** The error for `--prune` with a file that does not mention schedules, such as an empty one that a failed script has left. */
+  /** The error to throw if `--prune` is given. Set if the file has no `schedules` table, for example because a failed script left it empty. */
   readonly pruneRefusal: CodedError | undefined
-  /** The paths by name, not yet resolved. */
+  /** The `[dev.paths]` table: each name with its path as written, not yet resolved. */
   readonly devPaths: ReadonlyMap<string, string>
 }
 

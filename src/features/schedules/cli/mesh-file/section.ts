@@ -23,7 +23,7 @@ export class MeshFileSection {
 
   /** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
   static ofFile(path: string): MeshFileSection {
-    // A shell would treat the carriage return of a Windows line ending as part of the last word.
+    // Convert CRLF line endings, because a shell would treat the carriage return as part of a command's last word.
     const text = textOf(path).replaceAll('\r\n', '\n')
     // The error does not quote the line, which may contain the value of an environment variable.
     const table = parseToml(text, ({ line, why, expected }) => {
@@ -33,7 +33,7 @@ export class MeshFileSection {
     return new MeshFileSection({ path, text }, [], table)
   }
 
-  /** Such as `/home/ada/fleet/mesh.toml:12`. */
+  /** The file and line of a key, such as `/home/ada/fleet/mesh.toml:12`. */
   where(...keys: readonly string[]): string {
     return `${this.file.path}:${lineOfKey(this.file.text, [...this.keys, ...keys]) ?? 1}`
   }
