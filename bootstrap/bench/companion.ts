@@ -2,7 +2,7 @@
 
 import { setTimeout } from 'node:timers/promises'
 import type { Browser } from 'playwright-core'
-import type { PageLinkView } from '../../src/features/dashboard/spec.ts'
+import type { SignInLinkView } from '../../src/features/dashboard/spec.ts'
 import { controlClient } from '../testbeds/control-client.ts'
 import type { Bench, Report } from './bench.ts'
 import { BreakableLink } from './breakable-link.ts'
@@ -35,7 +35,7 @@ export async function reportCompanion(bench: Bench): Promise<Report> {
   return { ours, peer: null, ratio: null }
 }
 
-async function returnsOf(browser: Browser, made: PageLinkView, rounds: number): Promise<readonly number[]> {
+async function returnsOf(browser: Browser, made: SignInLinkView, rounds: number): Promise<readonly number[]> {
   const link = new BreakableLink(made.port)
   const page = await browser.newPage()
   await page.goto(await link.open(made.link))

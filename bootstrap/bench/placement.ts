@@ -6,7 +6,7 @@
 import { LIMITS, nodeId, type PeerId, taskId } from '../../src/base/index.ts'
 import {
   type Candidate,
-  type Device,
+  type PlacementGpu,
   placeWaitingTasks,
   type TaskAwaitingPlacement,
 } from '../../src/placement/index.ts'
@@ -72,7 +72,7 @@ function machine(at: number): Candidate {
   }
 }
 
-function device(machineAt: number, at: number): Device {
+function device(machineAt: number, at: number): PlacementGpu {
   const memoryMib = SIZES_MIB[(machineAt + at) % SIZES_MIB.length] ?? 0
   const isBusy = (machineAt + at) % 2 === 0
   return {

@@ -4,8 +4,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
 import { z } from 'zod'
-import { freePort } from '../../src/features/models/http/index.ts'
-import { listenScopeOf } from '../../src/os/index.ts'
+import { findFreeLoopbackPort } from '../../src/features/models/http/index.ts'
+import { readPortExposure } from '../../src/os/index.ts'
 import { ServerProcess } from '../testbeds/models/real-servers.ts'
 import { rpcServerCommand, splitServerCommand } from '../testbeds/models/split.ts'
 import type { Bench } from './bench.ts'
@@ -32,13 +32,13 @@ async function complete(url: string): Promise<{ readonly text: string; readonly 
 }
 
 async function startPlain({ started }: Bench): Promise<string> {
-  const port = await freePort()
+  const port = await findFreeLoopbackPort()
   const [program = '', ...args] = rpcServerCommand(`${port}`)
   const helper = spawn(program, args, { stdio: 'ignore' })
   const closed = once(helper, 'close')
   await started({
     start: async () => {
-      while (helper.exitCode === null && (await listenScopeOf(port)) === 'not') await setTimeout(50)
+      while (helper.exitCode === null && (await readPortExposure(port)) === 'not') await setTimeout(50)
     },
     end: async () => void (helper.kill() && (await closed)),
   })

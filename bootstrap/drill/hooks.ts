@@ -49,7 +49,7 @@ const asked = (type: ClientCommand['type'], when: Hook['when']): Hook => ({
 /** A message between submitter and worker that was not sent, or that has arrived and was not processed. */
 const message = (method: 'send' | 'dispatch', type: TaskMessage['type'], nth = 1): Hook => ({
   file: 'src/node/transport/task-link.ts',
-  class: 'TaskLink',
+  class: 'TaskMessageChannel',
   method,
   when: 'before',
   nth,

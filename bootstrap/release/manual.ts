@@ -7,10 +7,10 @@ import {
   type CliDeps,
   type CliIo,
   COMMON_OPTIONS,
-  commandTexts,
   commandWordsOf,
   flattenCommandTree,
-  groupedCommands,
+  groupCommandsByHeading,
+  metadataByCommand,
 } from '../../src/cli/index.ts'
 import { FEATURES } from '../../src/features/index.ts'
 
@@ -73,7 +73,7 @@ const parameters = (command: Command, options = ownOptions(command)): string[] =
 const programPage = (program: Command): string[] => [
   ...section(
     'COMMANDS',
-    groupedCommands(program).flatMap(([title, members]) => [
+    groupCommandsByHeading(program).flatMap(([title, members]) => [
       `.SS ${title}`,
       ...members.map((one) => item(`populi-${one.name()}(1)`, one.summary())),
     ]),
@@ -103,8 +103,8 @@ const commandPage = (command: Command): string[] => [
 /** The roff source of each page, by its file name. */
 export async function manualPages(version: string, at: Date): Promise<ReadonlyMap<string, string>> {
   const program = commandTree()
-  for (const command of flattenCommandTree(program)) await commandTexts.get(command)?.loadOptions?.()
-  const commands = groupedCommands(program).flatMap(([, members]) => members)
+  for (const command of flattenCommandTree(program)) await metadataByCommand.get(command)?.loadOptions?.()
+  const commands = groupCommandsByHeading(program).flatMap(([, members]) => members)
   return new Map(
     [program, ...commands].map((command) => {
       const name = commandWordsOf(command).join('-')

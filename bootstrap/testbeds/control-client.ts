@@ -1,8 +1,8 @@
 /** A client for the calls of the core and of all features, for drills, benchmarks and tests. */
 import { ALL_CALLS } from '../../src/features/index.ts'
-import { type Client, connect } from '../../src/node/control/index.ts'
+import { type Client, createControlClient } from '../../src/node/control/index.ts'
 
 export type ControlClient = Client<typeof ALL_CALLS>
 
 export const controlClient = (dataDir: string, silenceMsMax?: number): ControlClient =>
-  connect(dataDir, ALL_CALLS, silenceMsMax)
+  createControlClient(dataDir, ALL_CALLS, silenceMsMax)

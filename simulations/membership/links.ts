@@ -6,7 +6,7 @@
  * A connection has two *ends*. Each stays open until it is closed or notices the loss. When a process is killed, its
  * kernel closes its ends and informs the others. When a machine loses its power, the others are not informed, and data
  * sent to it is lost until their kernels give up. A sender on a connection that the other side no longer knows is
- * informed by a TCP reset. Times are those of `DEFAULT_SETTINGS` in `src/net/settings.ts`.
+ * informed by a TCP reset. Times are those of `DEFAULT_NET_SETTINGS` in `src/net/settings.ts`.
  */
 import type { Random } from '../../src/base/index.ts'
 import type { StreamMessage } from '../../src/membership/index.ts'

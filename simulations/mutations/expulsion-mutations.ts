@@ -22,8 +22,8 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/membership/order-table.ts',
-        find: 'judgeExpulsions(this.expulsions(), this.self)',
-        replace: 'judgeExpulsions(this.expulsions())',
+        find: 'resolveExpelledPeers(this.expulsions(), this.self)',
+        replace: 'resolveExpelledPeers(this.expulsions())',
       },
     ],
     scenarios,

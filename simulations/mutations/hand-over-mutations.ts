@@ -72,7 +72,7 @@ export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'withdrawal-overtaken-by-the-answer',
     why: 'The answer to an offer replaces a withdrawal that the keeper has not heard of.',
-    edits: [{ file: LAPTOP, find: 'now.state === entry.state ?', replace: 'isUnanswered(now) ?' }],
+    edits: [{ file: LAPTOP, find: 'now.state === entry.state ?', replace: 'isAwaitingKeeperReply(now) ?' }],
     scenarios,
   },
   {

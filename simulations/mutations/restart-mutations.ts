@@ -46,7 +46,7 @@ export const RESTART_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/node/worker/attempt-leases.ts',
-        find: 'bootMs(killAt - planLease(bootMs(0), ttlMs, driftRatio, stopBudget).killAt)',
+        find: 'bootMs(killAt - planLeaseDeadlines(bootMs(0), ttlMs, driftRatio, stopBudget).killAt)',
         replace: 'now()',
       },
     ],

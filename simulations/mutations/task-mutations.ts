@@ -91,8 +91,8 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/newest-attempt.ts',
-          find: '    this.beginSpan()\n    this.send(renewedMessage(message))',
-          replace: '    this.send(renewedMessage(message))',
+          find: '    this.beginSpan()\n    this.send(buildLeaseRenewedMessage(message))',
+          replace: '    this.send(buildLeaseRenewedMessage(message))',
         },
       ],
       scenarios: ['tasks'],
@@ -298,9 +298,9 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/submitter-messages.ts',
-          find: "'remote_task_envelope',\n    ...attemptFields(task.idempotencyKey, attempt),",
+          find: "'remote_task_envelope',\n    ...buildAttemptIdFields(task.idempotencyKey, attempt),",
           replace:
-            "'remote_task_envelope',\n    ...attemptFields(task.idempotencyKey + (task.runs.length || ''), attempt),",
+            "'remote_task_envelope',\n    ...buildAttemptIdFields(task.idempotencyKey + (task.runs.length || ''), attempt),",
         },
         {
           file: 'src/node/worker/worker.ts',

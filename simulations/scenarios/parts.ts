@@ -1,6 +1,6 @@
 /** Parts that scenarios share: paths and disks of an ordinary home, and the timing of the `lan` and `wan` presets. */
 import type { Random } from '../../src/base/index.ts'
-import { type NodeConfig, PRESETS } from '../../src/node/config/index.ts'
+import { type NodeConfig, TIMING_PRESETS } from '../../src/node/config/index.ts'
 import type { RaftOptions } from '../../src/raft/index.ts'
 import type { PathQuality } from '../world/path.ts'
 import type { DiskQuality } from '../world/virtual-disk.ts'
@@ -30,7 +30,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     facadePort: 0,
     announceUrls: [],
     preset,
-    timings: PRESETS[preset],
+    timings: TIMING_PRESETS[preset],
     leaseTtlMs: LEASE_TTL_MS,
     bindsTasks: true,
     hasPrivateTasks: false,
@@ -95,9 +95,9 @@ export const drawRaftOptions = (random: Random): Partial<RaftOptions> =>
 /** Timings with which the autopilot does within a run what takes minutes in a home. */
 export function drawTimings(random: Random): NodeConfig['timings'] {
   return {
-    ...PRESETS.lan,
+    ...TIMING_PRESETS.lan,
     stableLearnerMs: random.integer(200, 2000),
     deadVoterMs: random.integer(2000, 20_000),
-    shrinkVotersMs: random.float() < 0.5 ? PRESETS.lan.shrinkVotersMs : random.integer(6000, 20_000),
+    shrinkVotersMs: random.float() < 0.5 ? TIMING_PRESETS.lan.shrinkVotersMs : random.integer(6000, 20_000),
   }
 }

@@ -4,7 +4,11 @@
  */
 
 import { type Random, type TaskId, taskId } from '../../src/base/index.ts'
-import { type HandOverRecord, isGivenUp, KEEPER_TAKE } from '../../src/features/keepers/node/index.ts'
+import {
+  type HandOverRecord,
+  isHandOverAbandoned,
+  OFFER_TASK_TO_KEEPER,
+} from '../../src/features/keepers/node/index.ts'
 import type { Keeping } from '../world/keeping.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
@@ -57,7 +61,7 @@ export class HandOverClient {
   get isAtRest(): boolean {
     const notices = this.laptop.keeping?.handOvers.all()
     return (
-      notices?.every((observe) => observe.state === 'over' && !isGivenUp(observe)) === true &&
+      notices?.every((observe) => observe.state === 'over' && !isHandOverAbandoned(observe)) === true &&
       this.world.machines.every(({ running }) => running?.submitter.unfinishedCount === 0)
     )
   }
@@ -108,7 +112,7 @@ export class HandOverClient {
     this.world.queue.after(this.random.integer(0, LATE_MS_MAX), () =>
       this.atLaptop(async () => {
         if (offer && !this.isStopped)
-          await this.laptop.running?.rpc.request(keeper.peer, KEEPER_TAKE, offer, AGAIN_MS)
+          await this.laptop.running?.rpc.request(keeper.peer, OFFER_TASK_TO_KEEPER, offer, AGAIN_MS)
       }),
     )
   }

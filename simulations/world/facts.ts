@@ -1,5 +1,5 @@
 /** Converts objects of the cores into facts for observers, with digests instead of bytes. */
-import type { SavedState } from '../../src/authority/index.ts'
+import type { SavedAuthorityState } from '../../src/authority/index.ts'
 import {
   decodeConfiguration,
   type Entry,
@@ -57,7 +57,7 @@ function votersFact(data: Uint8Array): VotersFact {
 }
 
 /** Digest of all records of the state machine. It is a sum, so their order does not matter. */
-export function stateDigest(records: SavedState['records']): Digest {
+export function stateDigest(records: SavedAuthorityState['records']): Digest {
   let [a, b] = [0, 0]
   for (const [key, value] of records) {
     const part = lanes(value, lanes(Buffer.from(key), 0)[0])

@@ -2,16 +2,16 @@
 import type { PeerId, TaskId } from '../../src/base/index.ts'
 import { handOverSchema } from '../../src/features/keepers/node/index.ts'
 import { fromJson } from '../../src/node/index.ts'
-import type { ListedMetaStore } from '../../src/store/index.ts'
+import type { ListableMetaStore } from '../../src/store/index.ts'
 import type { HandOverFact } from '../hand-over-facts.ts'
 
 const PREFIX = 'hand-over/'
 
 export function watchNotices(
   node: PeerId,
-  meta: ListedMetaStore,
+  meta: ListableMetaStore,
   observe: (fact: HandOverFact) => void,
-): ListedMetaStore {
+): ListableMetaStore {
   const type = 'hand-over-noted'
   const recorded = (bytes: Uint8Array): void => {
     const { taskId, state } = fromJson(handOverSchema, Buffer.from(bytes).toString(), 'note')

@@ -1,31 +1,31 @@
 /**
- * Both sides of a hand-over in one process: the production `HandOvers` and `Keeper` on a `MeshNode`, without files and without the
+ * Both sides of a hand-over in one process: the production `KeeperHandOverSender` and `Keeper` on a `MeshNode`, without files and without the
  * choice of a keeper. The history of dropped tasks lasts as long as the process, because no task may depend on it.
  */
 
 import { type Clock, type NodeId, type PeerId, silentLogger, type TaskId } from '../../src/base/index.ts'
 import {
   type HandOverRecord,
-  HandOvers,
-  isUnanswered,
+  isAwaitingKeeperReply,
   Keeper,
+  KeeperHandOverSender,
   markEndedLocally,
 } from '../../src/features/keepers/node/index.ts'
 import type { RunRequest, TaskView } from '../../src/node/control/index.ts'
-import { type MeshNode, type Scheduler, taskView } from '../../src/node/index.ts'
-import type { ListedMetaStore } from '../../src/store/index.ts'
+import { buildTaskView, type MeshNode, type Scheduler } from '../../src/node/index.ts'
+import type { ListableMetaStore } from '../../src/store/index.ts'
 
 interface KeepingInit {
   readonly name: string
   readonly node: MeshNode
-  readonly meta: ListedMetaStore
+  readonly meta: ListableMetaStore
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly lends: () => boolean
 }
 
 export class Keeping {
-  readonly handOvers: HandOvers
+  readonly handOvers: KeeperHandOverSender
   readonly history = new Map<TaskId, TaskView>()
   private readonly keeper: Keeper
   private readonly init: KeepingInit
@@ -44,7 +44,7 @@ export class Keeping {
       blocker: () => (init.lends() ? undefined : 'it does not lend itself'),
       remembered: (id) => this.history.get(id),
     })
-    this.handOvers = new HandOvers({
+    this.handOvers = new KeeperHandOverSender({
       ...shared,
       isThere: (peer) => membership.isThere(peer) && membership.member(peer)?.status !== 'dead',
       isGone: (peer) => node.orders.isOut(peer),
@@ -54,7 +54,7 @@ export class Keeping {
       onWorkStart: () => this.start(),
       onWorkStop: () => this.stop(),
       onTasksForgotten: (records) => {
-        for (const record of records) this.history.set(record.taskId, taskView(record))
+        for (const record of records) this.history.set(record.taskId, buildTaskView(record))
       },
     })
   }
@@ -95,7 +95,7 @@ export class Keeping {
     const entry = await this.handOvers.change(id, (now) =>
       now.state === 'offered' ? { ...now, state: 'withdrawn' } : now,
     )
-    return entry !== undefined && isUnanswered(entry)
+    return entry !== undefined && isAwaitingKeeperReply(entry)
   }
 
   /** `populi cancel --force`, after a withdrawal that the keeper has not answered. */

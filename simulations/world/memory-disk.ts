@@ -11,18 +11,18 @@
 
 import { assert, CodedError, present } from '../../src/base/index.ts'
 import {
+  addOutputLogsToStores,
   corruptStoreError,
   DiskBudget,
   type DiskSpace,
-  type Engine,
   type HighWaterMark,
   type NodeStores,
   type OpenOptions,
   type Operation,
   openOutputLogs,
   openStoresOnEngine,
-  type Visitor,
-  withOutputs,
+  type StorageEngine,
+  type StoreRecordVisitor,
 } from '../../src/store/index.ts'
 import { MemoryFolder } from './memory-files.ts'
 
@@ -78,7 +78,7 @@ export class MemoryDisk {
   }
 
   /** @throws CodedError `store.in_use` while another handle is open. */
-  open(): Engine {
+  open(): StorageEngine {
     if (this.holder !== undefined) throw new CodedError('store.in_use', { path: this.path })
     this.holder = new MemoryEngine(this)
     return this.holder
@@ -229,7 +229,7 @@ function keyText(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
 }
 
-class MemoryEngine implements Engine {
+class MemoryEngine implements StorageEngine {
   readonly mark: HighWaterMark
   isClosing = false
   private readonly disk: MemoryDisk
@@ -243,7 +243,7 @@ class MemoryEngine implements Engine {
     return this.disk.path
   }
 
-  async scan(prefix: number, visit: Visitor): Promise<void> {
+  async scan(prefix: number, visit: StoreRecordVisitor): Promise<void> {
     assert(this.disk.isHeldBy(this), 'a closed store was read')
     if (!this.disk.isReadable) throw corruptStoreError(this.path, 'EIO: i/o error, read')
     // Latin-1 text sorts like the bytes that it stands for.
@@ -307,7 +307,7 @@ export async function openMemoryStores(
   const { stores } = await openStoresOnEngine(disk.open(), options)
   try {
     const files = { submitter: submitter.open(), worker: worker.open() }
-    return withOutputs(stores, await openOutputLogs(files, space, options.onProblem))
+    return addOutputLogsToStores(stores, await openOutputLogs(files, space, options.onProblem))
   } catch (thrown) {
     await stores.close()
     throw thrown

@@ -9,7 +9,7 @@ import {
   type AuthorityStateMachine,
   type ClientCommand,
   decodeSnapshot,
-  type SavedState,
+  type SavedAuthorityState,
 } from '../../src/authority/index.ts'
 import {
   type LeaseId,
@@ -82,7 +82,7 @@ export class NodeTap {
     this.over = true
   }
 
-  began(life: number, log: SavedLog, saved: SavedState): void {
+  began(life: number, log: SavedLog, saved: SavedAuthorityState): void {
     const { node } = this
     const { appliedIndex } = saved
     this.tell({

@@ -8,8 +8,8 @@ import type {
   ExecutionEnd,
   ExecutionSpec,
   OutputReader,
-  SurvivalTerms,
-  Survivors,
+  RestartSurvivalOptions,
+  SurvivingCommandControl,
 } from '../../src/exec/index.ts'
 import { computeOutputCredit, type GuardianEvent } from '../../src/exec/protocol.ts'
 import { SurvivingCommand } from '../../src/exec/surviving-command.ts'
@@ -29,7 +29,11 @@ class KeptCommand {
   private acknowledged = Promise.withResolvers<void>()
   private pieces = 0
 
-  constructor(spec: ExecutionSpec, terms: SurvivalTerms, { guardian, guardianProcess: process }: Processes) {
+  constructor(
+    spec: ExecutionSpec,
+    terms: RestartSurvivalOptions,
+    { guardian, guardianProcess: process }: Processes,
+  ) {
     const { executionId, deadline } = spec
     this.memory = new SurvivingCommand({
       executionId,
@@ -101,7 +105,7 @@ export class VirtualSurvivors {
   private readonly commands = new Map<ExecutionId, KeptCommand>()
 
   /** The guardians of the machine, as one process of the node sees them. */
-  connect(life: Processes): { readonly executor: Executor; readonly survivors: Survivors } {
+  connect(life: Processes): { readonly executor: Executor; readonly survivors: SurvivingCommandControl } {
     const { process, guardian } = life
     const found = Array.from(this.commands.values(), ({ memory }) => memory.describe())
     // Promises of a process that has ended may still settle.
@@ -112,7 +116,7 @@ export class VirtualSurvivors {
       else if (isResumed !== true) return guardian.executorFor(process).run(spec, reader)
       return present(this.commands.get(executionId), 'the survivor').attach(process, reader)
     }
-    const survivors: Survivors = {
+    const survivors: SurvivingCommandControl = {
       takeSurvivors: () => found.splice(0),
       reportOutput: (id, progress) => find(id)?.memory.onProgress(progress),
       release: (id) => {

@@ -2,7 +2,7 @@ import type { LogIndex, Term } from '../base/index.ts'
 import type { Proposal, RosterEntry } from './commands.ts'
 import type { LegacyNode } from './legacy-rows.ts'
 import type { Lease } from './rows.ts'
-import type { Tables } from './tables.ts'
+import type { AuthorityTables } from './tables.ts'
 
 /**
  * Why a lease is no longer live.
@@ -12,7 +12,7 @@ import type { Tables } from './tables.ts'
  *   node that asked for it.
  * - `unseen`: it ended in entries that this replica received only as a snapshot, so the reason is unknown here.
  */
-export type LeaseEnd = 'released' | 'expired' | 'forced' | 'unseen'
+export type LeaseEndReason = 'released' | 'expired' | 'forced' | 'unseen'
 
 /** An event for the node, caused by an applied entry or an installed snapshot. */
 export type AuthorityEvent =
@@ -20,7 +20,7 @@ export type AuthorityEvent =
   | { readonly type: 'lease-renewed'; readonly lease: Lease }
   /** The holder must stop now. The key stays taken until the lease ends. */
   | { readonly type: 'lease-revoked'; readonly lease: Lease }
-  | { readonly type: 'lease-ended'; readonly lease: Lease; readonly how: LeaseEnd }
+  | { readonly type: 'lease-ended'; readonly lease: Lease; readonly how: LeaseEndReason }
   | { readonly type: 'peer-admitted'; readonly entry: RosterEntry }
   /** Not emitted for an installed snapshot, because only the leader needs this event. */
   | { readonly type: 'schedule-changed'; readonly name: string }
@@ -41,7 +41,7 @@ export type AuthorityEvent =
 
 /** The input of a command handler: the tables, the entry's place in the log, and a list for the events. */
 export interface ApplyContext {
-  readonly tables: Tables
+  readonly tables: AuthorityTables
   readonly index: LogIndex
   readonly term: Term
   readonly proposal: Proposal

@@ -31,16 +31,16 @@ import {
   proposalSchema,
   type RequestId,
 } from './commands.ts'
-import { leaseId, peer, positive, scopeKey, text, ttlMs, unixMs } from './fields.ts'
+import { boundedTextSchema, leaseId, peer, positiveIntSchema, scopeKey, ttlMs, unixMs } from './fields.ts'
 import {
-  CLIENT_GRANT,
-  CLIENT_RELEASE,
-  CLIENT_RENEW,
-  GRANT,
-  RELEASE,
-  RENEW,
-  readClientRequest,
-  readProposal,
+  GRANT_OPCODE,
+  LEGACY_GRANT_OPCODE,
+  LEGACY_RELEASE_OPCODE,
+  LEGACY_RENEW_OPCODE,
+  RELEASE_OPCODE,
+  RENEW_OPCODE,
+  tryFastParseProposal,
+  tryFastParseRequest,
 } from './hot-commands.ts'
 
 type Packed = AuthorityCommand | readonly (string | number)[]
@@ -48,17 +48,19 @@ type Packed = AuthorityCommand | readonly (string | number)[]
 function pack(command: AuthorityCommand): Packed {
   switch (command.type) {
     case 'lease.grant':
-      return [GRANT, command.scopeKey, command.holder, command.ttlMs]
+      return [GRANT_OPCODE, command.scopeKey, command.holder, command.ttlMs]
     case 'lease.renew':
-      return command.ttlMs === undefined ? [RENEW, command.leaseId] : [RENEW, command.leaseId, command.ttlMs]
+      return command.ttlMs === undefined
+        ? [RENEW_OPCODE, command.leaseId]
+        : [RENEW_OPCODE, command.leaseId, command.ttlMs]
     case 'lease.release':
-      return [RELEASE, command.leaseId]
+      return [RELEASE_OPCODE, command.leaseId]
     case 'exec.grant':
-      return [CLIENT_GRANT, command.scopeKey, command.claimer, command.ttlMs]
+      return [LEGACY_GRANT_OPCODE, command.scopeKey, command.claimer, command.ttlMs]
     case 'exec.renew':
-      return [CLIENT_RENEW, command.leaseId, command.claimer]
+      return [LEGACY_RENEW_OPCODE, command.leaseId, command.claimer]
     case 'exec.release':
-      return [CLIENT_RELEASE, command.leaseId, command.claimer]
+      return [LEGACY_RELEASE_OPCODE, command.leaseId, command.claimer]
     default:
       return command
   }
@@ -81,38 +83,40 @@ function checkSame(read: AuthorityCommand, given: AuthorityCommand): void {
 const packRequest = (request: RequestId | undefined): readonly number[] | null =>
   request === undefined ? null : [request.session, request.sequence, request.answeredBelow]
 
-const claimer = text(LIMITS.legacyNodeIdBytesMax)
+const claimer = boundedTextSchema(LIMITS.legacyNodeIdBytesMax)
 
 const hotCommand = z.union([
-  z.tuple([z.literal(RENEW), leaseId]).transform(([, id]) => ({ type: 'lease.renew' as const, leaseId: id })),
   z
-    .tuple([z.literal(RENEW), leaseId, ttlMs])
+    .tuple([z.literal(RENEW_OPCODE), leaseId])
+    .transform(([, id]) => ({ type: 'lease.renew' as const, leaseId: id })),
+  z
+    .tuple([z.literal(RENEW_OPCODE), leaseId, ttlMs])
     .transform(([, id, ttl]) => ({ type: 'lease.renew' as const, leaseId: id, ttlMs: ttl })),
-  z.tuple([z.literal(GRANT), scopeKey, peer, ttlMs]).transform(([, key, holder, ttl]) => ({
+  z.tuple([z.literal(GRANT_OPCODE), scopeKey, peer, ttlMs]).transform(([, key, holder, ttl]) => ({
     type: 'lease.grant' as const,
     scopeKey: key,
     holder,
     ttlMs: ttl,
   })),
   z
-    .tuple([z.literal(RELEASE), leaseId])
+    .tuple([z.literal(RELEASE_OPCODE), leaseId])
     .transform(([, id]) => ({ type: 'lease.release' as const, leaseId: id })),
-  z.tuple([z.literal(CLIENT_GRANT), scopeKey, claimer, ttlMs]).transform(([, key, name, ttl]) => ({
+  z.tuple([z.literal(LEGACY_GRANT_OPCODE), scopeKey, claimer, ttlMs]).transform(([, key, name, ttl]) => ({
     type: 'exec.grant' as const,
     scopeKey: key,
     claimer: name,
     ttlMs: ttl,
   })),
   z
-    .tuple([z.literal(CLIENT_RENEW), leaseId, claimer])
+    .tuple([z.literal(LEGACY_RENEW_OPCODE), leaseId, claimer])
     .transform(([, id, name]) => ({ type: 'exec.renew' as const, leaseId: id, claimer: name })),
   z
-    .tuple([z.literal(CLIENT_RELEASE), leaseId, claimer])
+    .tuple([z.literal(LEGACY_RELEASE_OPCODE), leaseId, claimer])
     .transform(([, id, name]) => ({ type: 'exec.release' as const, leaseId: id, claimer: name })),
 ])
 
 const packedRequest = z
-  .tuple([positive, positive, positive])
+  .tuple([positiveIntSchema, positiveIntSchema, positiveIntSchema])
   .nullable()
   .transform((request): RequestId | undefined =>
     request === null ? undefined : { session: request[0], sequence: request[1], answeredBelow: request[2] },
@@ -145,18 +149,25 @@ export function encodeProposal(proposal: Proposal): Uint8Array {
 
 const KINDS: ReadonlySet<unknown> = new Set<unknown>([
   ...commandSchema.options.map(({ shape }) => shape.type.value),
-  ...[GRANT, RENEW, RELEASE, CLIENT_GRANT, CLIENT_RENEW, CLIENT_RELEASE],
+  ...[
+    GRANT_OPCODE,
+    RENEW_OPCODE,
+    RELEASE_OPCODE,
+    LEGACY_GRANT_OPCODE,
+    LEGACY_RENEW_OPCODE,
+    LEGACY_RELEASE_OPCODE,
+  ],
 ])
 
 /** Decodes a log entry, in the same way in every version. @throws CodedError `wire.unknown_type` for a command of a newer version; `wire.malformed` */
 export function decodeProposal(data: Uint8Array): Proposal {
   const value = decodeUnchecked(data, 'authority command', 0)
-  const hot = readProposal(value)
+  const hot = tryFastParseProposal(value)
   if (hot !== undefined) return hot
   const kind = kindOf(value)
   if (kind !== undefined && !KINDS.has(kind))
     throw new CodedError('wire.unknown_type', { what: 'authority command', got: kind })
-  return checkProposal(value)
+  return parseProposalWithSchema(value)
 }
 
 /** The command type or code of an unvalidated proposal; `undefined` if it has none. */
@@ -167,7 +178,7 @@ function kindOf(value: unknown): string | number | undefined {
 }
 
 /** Validates a decoded proposal with the schema, bypassing the fast readers. @throws CodedError `wire.malformed` */
-export const checkProposal = (value: unknown): Proposal =>
+export const parseProposalWithSchema = (value: unknown): Proposal =>
   validateDecoded(Array.isArray(value) ? packedProposal : proposalSchema, value, 'authority command')
 
 /** @throws CodedError as `encodeProposal` */
@@ -180,16 +191,16 @@ export function encodeClientRequest({ request, command }: ClientRequest): Uint8A
 /** @throws CodedError `wire.malformed` */
 export function decodeClientRequest(data: Uint8Array): ClientRequest {
   const value = decodeUnchecked(data, 'authority request', READINGS)
-  return readClientRequest(value) ?? checkClientRequest(value)
+  return tryFastParseRequest(value) ?? parseRequestWithSchema(value)
 }
 
 /** Validates a request that is handled locally instead of being sent to another node. @throws CodedError `input.invalid`, `wire.malformed` */
 export function validateLocalRequest(asked: ClientRequest): ClientRequest {
-  const read = readClientRequest([packRequest(asked.request), pack(asked.command)])
+  const read = tryFastParseRequest([packRequest(asked.request), pack(asked.command)])
   if (read === undefined) encodeClientRequest(asked)
   return read ?? asked
 }
 
 /** Validates a decoded request with the schema, bypassing the fast readers. @throws CodedError `wire.malformed` */
-export const checkClientRequest = (value: unknown): ClientRequest =>
+export const parseRequestWithSchema = (value: unknown): ClientRequest =>
   validateDecoded(packedClientRequest, value, 'authority request')

@@ -7,19 +7,19 @@ import { z } from 'zod'
 import { decode, encode, LIMITS } from '../base/index.ts'
 import {
   admissionTermsSchema,
-  bytes,
+  boundedBytesSchema,
+  boundedTextSchema,
   count,
   leaseId,
   peer,
-  positive,
-  revokeReason,
+  positiveIntSchema,
+  revokeReasonSchema,
   scopeKey,
-  text,
   ttlMs,
   unixMs,
 } from './fields.ts'
 import { LEGACY_COMMANDS } from './legacy-commands.ts'
-import { SCHEDULE_COMMANDS, SCHEDULE_STEPS } from './schedule-rows.ts'
+import { LEADER_SCHEDULE_COMMANDS, SCHEDULE_COMMANDS } from './schedule-rows.ts'
 
 /** Opens a session. The entry's index becomes the client id by which repeated requests are recognized. */
 const openSession = z.object({ type: z.literal('session.open') })
@@ -47,7 +47,7 @@ const revokeLease = z.object({
   type: z.literal('lease.revoke'),
   leaseId,
   force: z.boolean(),
-  reason: revokeReason.optional(),
+  reason: revokeReasonSchema.optional(),
 })
 
 /** Proposed only by the leader. `term` and `renewals` let replicas ignore an expiry after a leader change or a newer renewal. */
@@ -59,9 +59,9 @@ const expireLeases = z.object({
 
 const createInvite = z.object({
   type: z.literal('invite.create'),
-  inviteId: text(LIMITS.idBytesMax),
+  inviteId: boundedTextSchema(LIMITS.idBytesMax),
   /** A key derived from the invite's secret, for verifying that a joining machine knows the secret. Only the invite holds the secret itself. */
-  derivedKey: bytes(LIMITS.inviteKeyBytesMax),
+  derivedKey: boundedBytesSchema(LIMITS.inviteKeyBytesMax),
   expiresUnixMs: unixMs,
   /** The role and duration to grant. Set if the inviter signs the credential with its own key (ADR 0048). Requires the log feature `own_keys`. */
   admits: admissionTermsSchema.optional(),
@@ -70,16 +70,16 @@ const createInvite = z.object({
 /** A signed credential, and the addresses of its owner. */
 export const rosterEntrySchema = z.object({
   peer,
-  nodeId: text(63),
-  statement: bytes(LIMITS.credentialBytesMax),
-  signature: bytes(LIMITS.credentialBytesMax),
-  addresses: z.array(text(LIMITS.addressBytesMax)).max(LIMITS.addressesMax),
+  nodeId: boundedTextSchema(63),
+  statement: boundedBytesSchema(LIMITS.credentialBytesMax),
+  signature: boundedBytesSchema(LIMITS.credentialBytesMax),
+  addresses: z.array(boundedTextSchema(LIMITS.addressBytesMax)).max(LIMITS.addressesMax),
 })
 
 /** Adds a machine to the roster and consumes its invite. The leader verifies proof and credential first: the state machine has no cryptography. */
 const admit = z.object({
   type: z.literal('roster.admit'),
-  inviteId: text(LIMITS.idBytesMax),
+  inviteId: boundedTextSchema(LIMITS.idBytesMax),
   entry: rosterEntrySchema,
 })
 
@@ -87,7 +87,10 @@ const admit = z.object({
 const found = z.object({ type: z.literal('roster.found'), entry: rosterEntrySchema })
 
 /** Allows later log entries to use a feature. Only the leader proposes this, once every machine of the mesh supports the feature. */
-const enableFeature = z.object({ type: z.literal('feature.enable'), feature: text(LIMITS.idBytesMax) })
+const enableFeature = z.object({
+  type: z.literal('feature.enable'),
+  feature: boundedTextSchema(LIMITS.idBytesMax),
+})
 
 export const clientCommandSchema = z.discriminatedUnion('type', [
   openSession,
@@ -106,7 +109,7 @@ export const commandSchema = z.discriminatedUnion('type', [
   expireLeases,
   found,
   enableFeature,
-  ...SCHEDULE_STEPS,
+  ...LEADER_SCHEDULE_COMMANDS,
 ])
 
 /** The commands that a node may request. */
@@ -119,11 +122,11 @@ export type RosterEntry = z.output<typeof rosterEntrySchema>
 /** Identifies one request over all its retries. */
 const requestIdSchema = z.object({
   /** Index of the `session.open` entry. */
-  session: positive,
+  session: positiveIntSchema,
   /** 1, 2, 3, … within the session. */
-  sequence: positive,
+  sequence: positiveIntSchema,
   /** The requester has received the answers to all lower sequence numbers, so the authority can drop them from its cache. */
-  answeredBelow: positive,
+  answeredBelow: positiveIntSchema,
 })
 export type RequestId = z.output<typeof requestIdSchema>
 

@@ -6,13 +6,13 @@
  */
 import type { BootMs } from '../base/index.ts'
 
-export interface Deadline {
+export interface DeadlineHeapItem {
   deadline: BootMs
   /** The item's index in the heap. Only the heap changes it. */
   place: number
 }
 
-export class DeadlineHeap<Item extends Deadline> {
+export class DeadlineHeap<Item extends DeadlineHeapItem> {
   private readonly items: Item[] = []
 
   add(item: Item): void {

@@ -23,32 +23,32 @@ function fitsUtf8(value: string, bytesMax: number): boolean {
 }
 
 /** Whether `value` is a non-empty string of at most `bytesMax` UTF-8 bytes. */
-export const isText = (value: unknown, bytesMax: number): value is string =>
+export const isBoundedText = (value: unknown, bytesMax: number): value is string =>
   typeof value === 'string' && value.length > 0 && fitsUtf8(value, bytesMax)
 
 /** Text of 1 to `bytesMax` bytes of UTF-8. */
-export const text = (bytesMax: number) =>
+export const boundedTextSchema = (bytesMax: number) =>
   z
     .string()
     .min(1)
     .refine((value) => fitsUtf8(value, bytesMax), { error: `longer than ${bytesMax} bytes` })
 
 /** A string of at most `bytesMax` UTF-8 bytes, which may be empty. */
-export const anyText = (bytesMax: number) =>
+export const textOrEmptySchema = (bytesMax: number) =>
   z.string().refine((value) => fitsUtf8(value, bytesMax), { error: `longer than ${bytesMax} bytes` })
 
-export const bytes = (bytesMax: number) =>
+export const boundedBytesSchema = (bytesMax: number) =>
   bytesSchema.refine((value) => value.length <= bytesMax, { error: `longer than ${bytesMax} bytes` })
 
-export const peer = text(LIMITS.idBytesMax).transform((value) => value as PeerId)
-export const scopeKey = text(LIMITS.scopeKeyBytesMax).transform((value) => value as ScopeKey)
+export const peer = boundedTextSchema(LIMITS.idBytesMax).transform((value) => value as PeerId)
+export const scopeKey = boundedTextSchema(LIMITS.scopeKeyBytesMax).transform((value) => value as ScopeKey)
 export const ttlMs = z.number().int().min(LIMITS.leaseTtlMsMin).max(LIMITS.leaseTtlMsMax)
-export const revokeReason = text(LIMITS.revokeReasonBytesMax)
+export const revokeReasonSchema = boundedTextSchema(LIMITS.revokeReasonBytesMax)
 
 /** Counters: renewals, sequences, log indexes. */
 export const count = z.number().int().nonnegative()
-export const positive = z.number().int().positive()
-export const leaseId = positive.transform((value) => value as LeaseId)
+export const positiveIntSchema = z.number().int().positive()
+export const leaseId = positiveIntSchema.transform((value) => value as LeaseId)
 export const unixMs = count.transform((value) => value as UnixMs)
 
 /** The role that an invite grants, and for how long. Without `forMs`, the machine stays until it leaves or is expelled. */

@@ -47,7 +47,12 @@ const TERM_PART_MIN = 1 / 2
  * The holder chooses the grace and the grantor the TTL, so the grace may be longer than the TTL. In this case the grace
  * is shortened: TERM comes no earlier than half of the TTL, and KILL never later than `terminatedBy − proofMs`.
  */
-export function planLease(from: BootMs, ttlMs: number, driftRatio: number, budget: StopBudget): LeasePlan {
+export function planLeaseDeadlines(
+  from: BootMs,
+  ttlMs: number,
+  driftRatio: number,
+  budget: StopBudget,
+): LeasePlan {
   const terminatedBy = from + ttlMs * (1 - driftRatio)
   const killAt = terminatedBy - budget.proofMs
   const renewAt = from + ttlMs * RENEW_PART
@@ -86,7 +91,7 @@ export class HeldLease {
     this.currentTtlMs = init.ttlMs
     this.driftRatio = init.driftRatio
     this.budget = init.budget
-    this.current = planLease(init.from, init.ttlMs, init.driftRatio, init.budget)
+    this.current = planLeaseDeadlines(init.from, init.ttlMs, init.driftRatio, init.budget)
     this.nextAttemptAt = bootMs(Math.min(this.current.renewAt, init.renewAt ?? this.current.renewAt))
   }
 
@@ -107,7 +112,7 @@ export class HeldLease {
   /** Extends the deadlines after the renewal sent at `sentAt` succeeded. An out-of-order answer never moves them earlier. */
   renewed(sentAt: BootMs, ttlMs: number): void {
     if (this.end !== undefined) return
-    const plan = planLease(sentAt, ttlMs, this.driftRatio, this.budget)
+    const plan = planLeaseDeadlines(sentAt, ttlMs, this.driftRatio, this.budget)
     if (plan.terminatedBy <= this.current.terminatedBy) return
     this.currentTtlMs = ttlMs
     this.current = plan

@@ -3,7 +3,7 @@
  * argument for leases. Pure: `node/` passes in committed entries and time, and stores the changes.
  */
 
-export { type Answer, answerSchema, decodeAnswerExpiry, unwrapAnswer } from './answers.ts'
+export { type AuthorityAnswer, authorityAnswerSchema, decodeAnswerExpiry, unwrapAnswer } from './answers.ts'
 export type { AuthorityEvent } from './apply-context.ts'
 export { planVoters } from './autopilot.ts'
 export {
@@ -21,33 +21,33 @@ export {
   type RosterEntry,
   rosterEntrySchema,
 } from './commands.ts'
-export { HeldLease, planLease, RETRY_TTL_FRACTION, type StopBudget } from './held-lease.ts'
-export { findNearerVoter, isFarFromMajority, majorityDistanceMs } from './leader-place.ts'
+export { HeldLease, planLeaseDeadlines, RETRY_TTL_FRACTION, type StopBudget } from './held-lease.ts'
+export { findNearerVoter, isFarFromMajority, majorityRoundTripMs } from './leader-place.ts'
 export { expirySpanMs, LeaseExpiry } from './lease-expiry.ts'
 export { buildLegacyPeerId, parseLegacyJoinIndex } from './legacy-peer.ts'
 export type { LegacyNode, MailMessage } from './legacy-rows.ts'
 export { featureNeededByEntry, LOG_FEATURES, type LogFeatures } from './log-features.ts'
-export { PeerHealth } from './peer-health.ts'
+export { PeerHealthTracker } from './peer-health.ts'
 export type { Lease } from './rows.ts'
 export { isRunningOnAnchor, withReportedRun } from './schedule-commands.ts'
 export {
   type EndedRun,
   findLastRunDueTime,
   isRunFromBeforeTakeover,
+  type LeaderScheduleCommand,
   leaseKeyOfRun,
-  type OpenRun,
   type RunAssignment,
   type RunResult,
   runResultSchema,
   type Schedule,
-  type ScheduleStep,
   type ScheduleVersion,
   type SignedScheduleDefinition,
   signedScheduleDefinitionSchema,
+  type UnfinishedScheduleRun,
 } from './schedule-rows.ts'
 export { decodeSnapshot } from './snapshot.ts'
 export { type AppliedEntryResult, AuthorityStateMachine } from './state-machine.ts'
-export type { RecordChange, SavedState, StateStore } from './state-store.ts'
+export type { RecordChange, SavedAuthorityState, StateStore } from './state-store.ts'
 export { isTakeoverWait } from './takeover-wait.ts'
 export type {
   AutopilotInput,

@@ -9,11 +9,11 @@ import { findFirstDifference } from '../base/index.ts'
 import type { AuthorityEvent } from './apply-context.ts'
 import type { LegacyNode } from './legacy-rows.ts'
 import type { Lease } from './rows.ts'
-import type { Tables } from './tables.ts'
+import type { AuthorityTables } from './tables.ts'
 
 export function deriveSnapshotEvents(
-  before: Tables,
-  after: Tables,
+  before: AuthorityTables,
+  after: AuthorityTables,
   appliedIndex: LogIndex,
 ): readonly AuthorityEvent[] {
   return [
@@ -27,14 +27,14 @@ export function deriveSnapshotEvents(
   ]
 }
 
-function admissions(before: Tables, after: Tables): AuthorityEvent[] {
+function admissions(before: AuthorityTables, after: AuthorityTables): AuthorityEvent[] {
   return [...after.roster.values()]
     .filter((entry) => findFirstDifference(before.roster.get(entry.peer), entry) !== undefined)
     .sort((left, right) => (left.peer < right.peer ? -1 : 1))
     .map((entry) => ({ type: 'peer-admitted', entry }))
 }
 
-function ends(before: Tables, after: Tables): AuthorityEvent[] {
+function ends(before: AuthorityTables, after: AuthorityTables): AuthorityEvent[] {
   return [...before.leases.values()]
     .filter(({ leaseId }) => after.leases.get(leaseId) === undefined)
     .sort(byId)
@@ -51,8 +51,8 @@ function leaseEvents(known: Lease | undefined, lease: Lease): AuthorityEvent[] {
 }
 
 /** Events for legacy nodes that joined or left between the two states. A node that left and rejoined counts as a new node. */
-function legacyChanges(before: Tables, after: Tables): AuthorityEvent[] {
-  const isIn = ({ legacy }: Tables, { nodeId, since }: LegacyNode): boolean =>
+function legacyChanges(before: AuthorityTables, after: AuthorityTables): AuthorityEvent[] {
+  const isIn = ({ legacy }: AuthorityTables, { nodeId, since }: LegacyNode): boolean =>
     legacy.nodes.get(nodeId)?.since === since
   const left = [...before.legacy.nodes.values()].filter((node) => !isIn(after, node))
   const joined = [...after.legacy.nodes.values()].filter((node) => !isIn(before, node))

@@ -14,7 +14,7 @@ type VoterDistances = ReadonlyMap<PeerId, readonly number[]>
 const GAIN_MS_MIN = 20
 
 /** The round-trip time in which a voter reaches a majority of the voters; infinite when too few answer. */
-export function majorityDistanceMs(roundTripsMs: readonly number[], voters: number): number {
+export function majorityRoundTripMs(roundTripsMs: readonly number[], voters: number): number {
   const others = Math.floor(voters / 2)
   if (others === 0) return 0
   return roundTripsMs.toSorted((left, right) => left - right)[others - 1] ?? Number.POSITIVE_INFINITY
@@ -34,7 +34,7 @@ export function findNearerVoter(
   voters: number,
 ): PeerId | undefined {
   const [best] = [...others]
-    .map(([peer, roundTripsMs]) => ({ peer, distanceMs: majorityDistanceMs(roundTripsMs, voters) }))
+    .map(([peer, roundTripsMs]) => ({ peer, distanceMs: majorityRoundTripMs(roundTripsMs, voters) }))
     .sort((left, right) => left.distanceMs - right.distanceMs)
   if (best === undefined || best.distanceMs > leaderDistanceMs / 2) return undefined
   return leaderDistanceMs - best.distanceMs >= GAIN_MS_MIN ? best.peer : undefined

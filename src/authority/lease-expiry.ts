@@ -15,14 +15,14 @@
  * no harm, because `expireLeases` checks the term and the renewals.
  */
 import { type BootMs, bootMs, type LeaseId, LIMITS } from '../base/index.ts'
-import { type Deadline, DeadlineHeap } from './deadline-heap.ts'
+import { DeadlineHeap, type DeadlineHeapItem } from './deadline-heap.ts'
 import type { Lease } from './rows.ts'
 import { isTakeoverWait } from './takeover-wait.ts'
 
 /** The delay before retrying a rejected expiry proposal. Rejection means that the leader is overloaded, and expiry is not urgent. */
 const RETRY_AFTER_MS = 500
 
-interface Span extends Deadline {
+interface Span extends DeadlineHeapItem {
   readonly leaseId: LeaseId
   renewals: number
 }

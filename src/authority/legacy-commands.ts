@@ -4,11 +4,21 @@
  */
 import { z } from 'zod'
 import { isPlainData, LIMITS } from '../base/index.ts'
-import { anyText, bytes, count, leaseId, positive, scopeKey, text, ttlMs, unixMs } from './fields.ts'
+import {
+  boundedBytesSchema,
+  boundedTextSchema,
+  count,
+  leaseId,
+  positiveIntSchema,
+  scopeKey,
+  textOrEmptySchema,
+  ttlMs,
+  unixMs,
+} from './fields.ts'
 
-const nodeId = anyText(LIMITS.legacyNodeIdBytesMax)
-const claimer = text(LIMITS.legacyNodeIdBytesMax)
-const word = anyText(LIMITS.mailFieldBytesMax)
+const nodeId = textOrEmptySchema(LIMITS.legacyNodeIdBytesMax)
+const claimer = boundedTextSchema(LIMITS.legacyNodeIdBytesMax)
+const word = textOrEmptySchema(LIMITS.mailFieldBytesMax)
 
 /** A legacy node's self-reported record. It is opaque here, except for the fields read in `legacy-node-commands.ts` and `claim-policy.ts`. */
 const record = z.custom<Readonly<Record<string, unknown>>>(
@@ -33,16 +43,18 @@ const deliver = z.object({
   type: z.literal('mail.deliver'),
   receiver: word,
   priority: z.number().int().min(0).max(255),
-  dedupeKey: text(LIMITS.mailKeyBytesMax).optional(),
+  dedupeKey: boundedTextSchema(LIMITS.mailKeyBytesMax).optional(),
   privacyClass: word.optional(),
   taskKind: word.optional(),
   senderNodeId: nodeId.optional(),
   /** The remaining fields of the message, already encoded for its recipients. */
-  content: bytes(LIMITS.mailMessageBytesMax),
+  content: boundedBytesSchema(LIMITS.mailMessageBytesMax),
   /** The source and original id of a message imported from a former hub. Ids arrive in ascending order, so repeats are recognized. */
-  origin: z.object({ source: text(LIMITS.idBytesMax), id: positive, createdUnixMs: unixMs }).optional(),
+  origin: z
+    .object({ source: boundedTextSchema(LIMITS.idBytesMax), id: positiveIntSchema, createdUnixMs: unixMs })
+    .optional(),
   /** How many messages are kept, acknowledged ones included. The oldest are removed first. */
-  rowsMax: positive.max(LIMITS.mailboxRowsMax),
+  rowsMax: positiveIntSchema.max(LIMITS.mailboxRowsMax),
 })
 /** Claims the receiver's next message. Returns the message id and the claim's expiry time, or 0 if there is none for this claimer. */
 const claim = z.object({ type: z.literal('mail.claim'), receiver: word, claimer, ttlMs })
@@ -64,7 +76,7 @@ const release = z.object({ type: z.literal('exec.release'), leaseId, claimer })
 const useOnce = z.object({
   type: z.literal('once.use'),
   /** The single-use key. If the key is a secret, pass its digest instead. */
-  key: text(LIMITS.idBytesMax),
+  key: boundedTextSchema(LIMITS.idBytesMax),
   /** The key is remembered as used until this time. */
   untilUnixMs: unixMs,
 })

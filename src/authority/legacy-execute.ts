@@ -1,5 +1,5 @@
 import { unreachable } from '../base/index.ts'
-import type { Answer } from './answers.ts'
+import type { AuthorityAnswer } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
 import { grantLegacyLease, releaseLegacyLease, renewLegacyLease } from './exec-lease-commands.ts'
@@ -10,13 +10,13 @@ import {
   joinLegacyNode,
   leaveLegacyNode,
 } from './legacy-node-commands.ts'
-import { acknowledgeMessage, claimMessage, deliverMessage, renewClaim } from './mail-commands.ts'
+import { acknowledgeMessage, claimMessage, deliverMessage, renewMessageClaim } from './mail-commands.ts'
 import { consumeSingleUseKey } from './once-command.ts'
 
 type LegacyCommand = CommandOf<(typeof LEGACY_COMMANDS)[number]['_output']['type']>
 
 /** Executes the commands that the façade requests on behalf of legacy clients. */
-export function applyLegacyCommand(context: ApplyContext, command: LegacyCommand): Answer {
+export function applyLegacyCommand(context: ApplyContext, command: LegacyCommand): AuthorityAnswer {
   switch (command.type) {
     case 'legacy.join':
       return joinLegacyNode(context, command)
@@ -31,7 +31,7 @@ export function applyLegacyCommand(context: ApplyContext, command: LegacyCommand
     case 'mail.claim':
       return claimMessage(context, command)
     case 'mail.renew':
-      return renewClaim(context, command)
+      return renewMessageClaim(context, command)
     case 'mail.acknowledge':
       return acknowledgeMessage(context, command)
     case 'exec.grant':

@@ -3,7 +3,7 @@
  * and neither changes the state that admins have set.
  */
 import { LIMITS } from '../base/index.ts'
-import { type Answer, accepted, refused } from './answers.ts'
+import { type AuthorityAnswer, acceptedAnswer, refusedAnswer } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
 import type { LegacyNode } from './legacy-rows.ts'
@@ -30,7 +30,7 @@ const HEARTBEAT_FIELDS = [
   'ed25519_pub_key_b64',
 ] as const
 
-export function joinLegacyNode(context: ApplyContext, command: CommandOf<'legacy.join'>): Answer {
+export function joinLegacyNode(context: ApplyContext, command: CommandOf<'legacy.join'>): AuthorityAnswer {
   const { nodeId, record } = command
   const known = context.tables.legacy.nodes.get(nodeId)
   if (known === undefined) return addNode(context, command)
@@ -40,35 +40,44 @@ export function joinLegacyNode(context: ApplyContext, command: CommandOf<'legacy
   })
 }
 
-export function applyLegacyHeartbeat(context: ApplyContext, command: CommandOf<'legacy.beat'>): Answer {
+export function applyLegacyHeartbeat(
+  context: ApplyContext,
+  command: CommandOf<'legacy.beat'>,
+): AuthorityAnswer {
   const known = context.tables.legacy.nodes.get(command.nodeId)
   if (known === undefined) return addNode(context, command)
   return keep(context, known, { ...known.record, ...only(command.record, HEARTBEAT_FIELDS) })
 }
 
 /** Removes a legacy node. Its leases and message claims stay until they expire. */
-export function leaveLegacyNode(context: ApplyContext, { nodeId }: CommandOf<'legacy.leave'>): Answer {
+export function leaveLegacyNode(
+  context: ApplyContext,
+  { nodeId }: CommandOf<'legacy.leave'>,
+): AuthorityAnswer {
   const known = context.tables.legacy.nodes.get(nodeId)
-  if (known === undefined) return refused('member.unknown', { node: nodeId })
+  if (known === undefined) return refusedAnswer('member.unknown', { node: nodeId })
   removeNode(context, known, 'left')
-  return accepted()
+  return acceptedAnswer()
 }
 
-export function degradeLegacyNode(context: ApplyContext, { nodeId }: CommandOf<'legacy.degrade'>): Answer {
+export function degradeLegacyNode(
+  context: ApplyContext,
+  { nodeId }: CommandOf<'legacy.degrade'>,
+): AuthorityAnswer {
   const known = context.tables.legacy.nodes.get(nodeId)
   if (known !== undefined)
     context.tables.legacy.nodes.put(nodeId, { ...known, record: { ...known.record, trust_tier: 'degraded' } })
-  return accepted()
+  return acceptedAnswer()
 }
 
 function addNode(
   context: ApplyContext,
   { nodeId, record }: CommandOf<'legacy.join' | 'legacy.beat'>,
-): Answer {
+): AuthorityAnswer {
   const { tables, index, proposal } = context
   const max = LIMITS.legacyNodesMax
   if (tables.legacy.nodes.size >= max && !makeSpace(context))
-    return refused('limit.exceeded', { what: 'number of legacy nodes', got: max + 1, max })
+    return refusedAnswer('limit.exceeded', { what: 'number of legacy nodes', got: max + 1, max })
   const node: LegacyNode = {
     nodeId,
     since: index,
@@ -77,12 +86,12 @@ function addNode(
   }
   tables.legacy.nodes.put(nodeId, node)
   context.events.push({ type: 'legacy-joined', node })
-  return accepted(index)
+  return acceptedAnswer(index)
 }
 
-function keep({ tables, index, proposal }: ApplyContext, known: LegacyNode, record: Fields): Answer {
+function keep({ tables, index, proposal }: ApplyContext, known: LegacyNode, record: Fields): AuthorityAnswer {
   tables.legacy.nodes.put(known.nodeId, { ...known, seenUnixMs: proposal.atUnixMs, record })
-  return accepted(index)
+  return acceptedAnswer(index)
 }
 
 /** Evicts the least recently seen node, if it has been silent for `LIMITS.legacyNodeKeptMs`. */

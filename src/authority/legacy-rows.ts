@@ -9,7 +9,7 @@ import {
   type LogIndex,
   type UnixMs,
 } from '../base/index.ts'
-import { count, positive, unixMs } from './fields.ts'
+import { count, positiveIntSchema, unixMs } from './fields.ts'
 import type { RowFormat } from './rows.ts'
 
 const VERSION = z.literal(1, { error: 'another version of populi wrote it' })
@@ -31,7 +31,7 @@ const packedNode = z
   .tuple([
     VERSION,
     z.string(),
-    positive.transform((value) => value as LogIndex),
+    positiveIntSchema.transform((value) => value as LogIndex),
     unixMs,
     z.custom<LegacyNode['record']>(
       (value) => typeof value === 'object' && value !== null && isPlainData(value, LIMITS.nodeRecordDepthMax),
@@ -73,7 +73,7 @@ const packedMessage = z.union([
   z
     .tuple([
       VERSION,
-      positive,
+      positiveIntSchema,
       z.string(),
       count,
       unixMs,
@@ -97,7 +97,7 @@ const packedMessage = z.union([
         content,
       }
     }),
-  z.tuple([VERSION, positive, z.string()]).transform(([, id, receiver]) => ({ id, receiver })),
+  z.tuple([VERSION, positiveIntSchema, z.string()]).transform(([, id, receiver]) => ({ id, receiver })),
 ])
 
 export const messageFormat: RowFormat<MailMessage | AcknowledgedMessage> = {
@@ -135,7 +135,7 @@ export const claimFormat: RowFormat<MessageClaim> = {
 }
 
 /** The highest message id imported from a former hub's mailbox, keyed by hub name. */
-const packedImportedId = z.tuple([VERSION, positive]).transform(([, id]) => id)
+const packedImportedId = z.tuple([VERSION, positiveIntSchema]).transform(([, id]) => id)
 
 export const lastImportedIdFormat: RowFormat<number> = {
   encode: (id) => encode([1, id]),
@@ -152,7 +152,7 @@ export interface MailboxCounters {
 }
 
 const packedCounters = z
-  .tuple([VERSION, positive, count, unixMs])
+  .tuple([VERSION, positiveIntSchema, count, unixMs])
   .transform(([, nextId, timeMs, wallUnixMs]): MailboxCounters => ({ nextId, timeMs, wallUnixMs }))
 
 export const mailboxCountersFormat: RowFormat<MailboxCounters> = {
@@ -163,7 +163,7 @@ export const mailboxCountersFormat: RowFormat<MailboxCounters> = {
 /** The time until which a consumed single-use key must be remembered. */
 const packedUse = z.tuple([VERSION, unixMs]).transform(([, untilUnixMs]) => untilUnixMs)
 
-export const usedOnceFormat: RowFormat<UnixMs> = {
+export const singleUseKeyRowFormat: RowFormat<UnixMs> = {
   encode: (untilUnixMs) => encode([1, untilUnixMs]),
   decode: (value) => decode(packedUse, value, 'record of what was used'),
 }

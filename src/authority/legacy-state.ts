@@ -2,17 +2,17 @@
 import type { PeerId, UnixMs } from '../base/index.ts'
 import { mayHandleMessage } from './claim-policy.ts'
 import { buildLegacyPeerId, parseLegacyJoinIndex } from './legacy-peer.ts'
-import { type LegacyNode, legacyNodeFormat, type MailMessage, usedOnceFormat } from './legacy-rows.ts'
+import { type LegacyNode, legacyNodeFormat, type MailMessage, singleUseKeyRowFormat } from './legacy-rows.ts'
 import { Mailbox } from './mailbox.ts'
-import { Table } from './table.ts'
+import { ReplicatedTable } from './table.ts'
 
 const NOTHING: LegacyNode['record'] = {}
 
 export class LegacyState {
   /** By node id, in the order in which they joined. */
-  readonly nodes = new Table<LegacyNode>('legacy', legacyNodeFormat)
+  readonly nodes = new ReplicatedTable<LegacyNode>('legacy', legacyNodeFormat)
   readonly mailbox = new Mailbox()
-  readonly usedOnce = new Table<UnixMs>('once', usedOnceFormat)
+  readonly usedOnce = new ReplicatedTable<UnixMs>('once', singleUseKeyRowFormat)
   readonly tables = [this.nodes, this.usedOnce, ...this.mailbox.tables] as const
   /** Cache of the legacy nodes' peer ids, because every lease request needs one. */
   private readonly peers = new WeakMap<LegacyNode, PeerId>()

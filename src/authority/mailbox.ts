@@ -22,18 +22,18 @@ import {
   mailboxCountersFormat,
   messageFormat,
 } from './legacy-rows.ts'
-import { Table } from './table.ts'
+import { ReplicatedTable } from './table.ts'
 
 const COUNTERS_KEY = 'marks'
 /** The approximate per-message overhead in memory and in the store, rounded up. */
 const MESSAGE_OVERHEAD_BYTES = 512
 
 export class Mailbox {
-  private readonly messages = new Table<MailMessage | AcknowledgedMessage>('mail', messageFormat)
-  private readonly claims = new Table<MessageClaim>('claim', claimFormat)
-  private readonly countersTable = new Table<MailboxCounters>('mailbox', mailboxCountersFormat)
+  private readonly messages = new ReplicatedTable<MailMessage | AcknowledgedMessage>('mail', messageFormat)
+  private readonly claims = new ReplicatedTable<MessageClaim>('claim', claimFormat)
+  private readonly countersTable = new ReplicatedTable<MailboxCounters>('mailbox', mailboxCountersFormat)
   /** The highest message id imported from each former hub, keyed by hub name. */
-  readonly taken = new Table<number>('hub', lastImportedIdFormat)
+  readonly taken = new ReplicatedTable<number>('hub', lastImportedIdFormat)
   readonly tables = [this.messages, this.claims, this.countersTable, this.taken] as const
 
   /** Derived: the ids of unacknowledged messages, by receiver. */

@@ -1,5 +1,5 @@
 import { LIMITS } from '../base/index.ts'
-import { type Answer, accepted, refused } from './answers.ts'
+import { type AuthorityAnswer, acceptedAnswer, refusedAnswer } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
 
@@ -10,15 +10,15 @@ const SWEEP_EVERY = 256
 export function consumeSingleUseKey(
   { tables, proposal }: ApplyContext,
   command: CommandOf<'once.use'>,
-): Answer {
+): AuthorityAnswer {
   const { usedOnce } = tables.legacy
   const { key, untilUnixMs } = command
   const now = proposal.atUnixMs
   if (usedOnce.size % SWEEP_EVERY === SWEEP_EVERY - 1 || usedOnce.size >= LIMITS.usedOnceMax)
     for (const [old, until] of [...usedOnce.entries()]) if (until < now) usedOnce.delete(old)
   const known = usedOnce.get(key)
-  if (known !== undefined && known >= now) return accepted(0)
-  if (usedOnce.size >= LIMITS.usedOnceMax) return refused('authority.overloaded')
+  if (known !== undefined && known >= now) return acceptedAnswer(0)
+  if (usedOnce.size >= LIMITS.usedOnceMax) return refusedAnswer('authority.overloaded')
   usedOnce.put(key, untilUnixMs)
-  return accepted(1)
+  return acceptedAnswer(1)
 }

@@ -38,7 +38,7 @@ interface Known extends PeerHealthState {
   readonly goal: number | undefined
 }
 
-export class PeerHealth {
+export class PeerHealthTracker {
   private known = new Map<PeerId, Known>()
 
   /** Records the present state of every admitted peer. Peers that are no longer listed are forgotten. */

@@ -1,15 +1,15 @@
 import { LIMITS } from '../base/index.ts'
-import { type Answer, accepted, refused } from './answers.ts'
+import { type AuthorityAnswer, acceptedAnswer, refusedAnswer } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import { type CommandOf, encodeRosterEntry, type RosterEntry } from './commands.ts'
 
-export function createInvite(context: ApplyContext, command: CommandOf<'invite.create'>): Answer {
+export function createInvite(context: ApplyContext, command: CommandOf<'invite.create'>): AuthorityAnswer {
   const { tables, proposal } = context
   for (const [key, invite] of [...tables.invites.entries()]) {
     if (invite.expiresUnixMs <= proposal.atUnixMs) tables.invites.delete(key)
   }
   if (tables.invites.size >= LIMITS.invitesMax) {
-    return refused('limit.exceeded', {
+    return refusedAnswer('limit.exceeded', {
       what: 'number of open invites',
       got: tables.invites.size + 1,
       max: LIMITS.invitesMax,
@@ -18,7 +18,7 @@ export function createInvite(context: ApplyContext, command: CommandOf<'invite.c
   const { inviteId, derivedKey, expiresUnixMs, admits } = command
   const ofOwnKey = admits && { admits, by: proposal.requester }
   tables.invites.put(inviteId, { inviteId, derivedKey, expiresUnixMs, ...ofOwnKey })
-  return accepted()
+  return acceptedAnswer()
 }
 
 /**
@@ -26,24 +26,24 @@ export function createInvite(context: ApplyContext, command: CommandOf<'invite.c
  * it gets the entry that was admitted the first time. With another invite, a known peer gets a new entry; in this way a
  * retired machine gives up its node id (ADR 0029).
  */
-export function admitPeer(context: ApplyContext, command: CommandOf<'roster.admit'>): Answer {
+export function admitPeer(context: ApplyContext, command: CommandOf<'roster.admit'>): AuthorityAnswer {
   const { tables, proposal } = context
   const { entry, inviteId } = command
   const invite = tables.invites.get(inviteId)
-  if (invite === undefined) return refused('enrol.invite_unknown')
+  if (invite === undefined) return refusedAnswer('enrol.invite_unknown')
   if (invite.usedBy !== undefined) {
     const admitted = tables.roster.get(entry.peer)
-    if (invite.usedBy !== entry.peer || admitted === undefined) return refused('enrol.invite_used')
-    return accepted(0, { data: encodeRosterEntry(admitted) })
+    if (invite.usedBy !== entry.peer || admitted === undefined) return refusedAnswer('enrol.invite_used')
+    return acceptedAnswer(0, { data: encodeRosterEntry(admitted) })
   }
-  if (invite.expiresUnixMs <= proposal.atUnixMs) return refused('enrol.invite_expired')
+  if (invite.expiresUnixMs <= proposal.atUnixMs) return refusedAnswer('enrol.invite_expired')
   for (const other of tables.roster.values()) {
     if (other.nodeId === entry.nodeId && other.peer !== entry.peer) {
-      return refused('enrol.node_id_taken', { node: entry.nodeId })
+      return refusedAnswer('enrol.node_id_taken', { node: entry.nodeId })
     }
   }
   if (tables.roster.size >= LIMITS.rosterMax) {
-    return refused('limit.exceeded', {
+    return refusedAnswer('limit.exceeded', {
       what: 'number of machines',
       got: tables.roster.size + 1,
       max: LIMITS.rosterMax,
@@ -51,14 +51,14 @@ export function admitPeer(context: ApplyContext, command: CommandOf<'roster.admi
   }
   tables.invites.put(inviteId, { ...invite, usedBy: entry.peer })
   admit(context, entry)
-  return accepted(0, { data: encodeRosterEntry(entry) })
+  return acceptedAnswer(0, { data: encodeRosterEntry(entry) })
 }
 
 /** Adds the founding machine to the roster. Refused unless the roster is empty, so a scope can have only one founder. */
-export function admitFounder(context: ApplyContext, command: CommandOf<'roster.found'>): Answer {
-  if (context.tables.roster.size > 0) return refused('internal', { reason: 'the scope has a founder' })
+export function admitFounder(context: ApplyContext, command: CommandOf<'roster.found'>): AuthorityAnswer {
+  if (context.tables.roster.size > 0) return refusedAnswer('internal', { reason: 'the scope has a founder' })
   admit(context, command.entry)
-  return accepted()
+  return acceptedAnswer()
 }
 
 function admit(context: ApplyContext, entry: RosterEntry): void {

@@ -8,18 +8,18 @@
  */
 import { z } from 'zod'
 import { bytesSchema, decode, encode, LIMITS, type UnixMs } from '../base/index.ts'
-import { type Answer, accepted, answerSchema } from './answers.ts'
+import { type AuthorityAnswer, acceptedAnswer, authorityAnswerSchema } from './answers.ts'
 import { type RosterEntry, rosterEntrySchema } from './commands.ts'
 import {
   admissionTermsSchema,
-  bytes,
+  boundedBytesSchema,
+  boundedTextSchema,
   count,
   leaseId,
   peer,
-  positive,
-  revokeReason,
+  positiveIntSchema,
+  revokeReasonSchema,
   scopeKey,
-  text,
   ttlMs,
   unixMs,
 } from './fields.ts'
@@ -35,7 +35,7 @@ const VERSION = z.literal(2, { error: 'another version of populi wrote it' })
 /** Whether version 0.1 wrote this row. That version stored rows as CBOR maps (major type 5). */
 export const isVersion1Row = (value: Uint8Array): boolean => (value[0] ?? 0) >> 5 === 5
 
-const revocation = z.object({ by: peer, atUnixMs: unixMs, reason: revokeReason.optional() })
+const revocation = z.object({ by: peer, atUnixMs: unixMs, reason: revokeReasonSchema.optional() })
 
 const leaseFields = z.object({
   leaseId,
@@ -58,7 +58,7 @@ interface LeaseClient {
 }
 /** A live lease. A lease that has ended has no row. */
 export type Lease = z.output<typeof leaseFields> & { readonly client?: LeaseClient }
-export type ClientLease = Lease & { readonly client: LeaseClient }
+export type LegacyClientLease = Lease & { readonly client: LeaseClient }
 
 const packedLease = z
   .tuple([VERSION, leaseId, scopeKey, peer, peer, ttlMs, unixMs, count, revocation.nullable()])
@@ -123,7 +123,7 @@ const packClientLease = (lease: Lease, { nodeId, untilUnixMs }: LeaseClient): re
   untilUnixMs,
 ]
 
-export interface Session {
+export interface AuthoritySession {
   /** Log index of the last request. When there are too many sessions, the least recently used one is evicted. */
   readonly lastUsed: number
   readonly requester: string
@@ -132,10 +132,12 @@ export interface Session {
 }
 
 const packedSession = z
-  .tuple([VERSION, count, peer, positive])
-  .transform(([, lastUsed, requester, answeredBelow]): Session => ({ lastUsed, requester, answeredBelow }))
+  .tuple([VERSION, count, peer, positiveIntSchema])
+  .transform(
+    ([, lastUsed, requester, answeredBelow]): AuthoritySession => ({ lastUsed, requester, answeredBelow }),
+  )
 
-export const sessionFormat: RowFormat<Session> = {
+export const sessionFormat: RowFormat<AuthoritySession> = {
   encode: ({ lastUsed, requester, answeredBelow }) => encode([2, lastUsed, requester, answeredBelow]),
   decode: (value) => decode(packedSession, value, 'session record'),
 }
@@ -146,17 +148,17 @@ const session1 = z.object({
   answers: z
     .array(
       z.object({
-        sequence: positive,
-        answer: bytesSchema.transform((value) => decode(answerSchema, value, 'remembered answer')),
+        sequence: positiveIntSchema,
+        answer: bytesSchema.transform((value) => decode(authorityAnswerSchema, value, 'remembered answer')),
       }),
     )
     .max(LIMITS.sessionInFlightMax),
-  answeredBelow: positive,
+  answeredBelow: positiveIntSchema,
 })
 
 /** Decodes a session of version 0.1 with its answers. @throws CodedError `wire.malformed` */
 export function decodeVersion1Session(value: Uint8Array): {
-  session: Session
+  session: AuthoritySession
   answers: readonly RememberedAnswer[]
 } {
   const { answers, ...session } = decode(session1, value, 'session record')
@@ -165,7 +167,7 @@ export function decodeVersion1Session(value: Uint8Array): {
 
 interface RememberedAnswer {
   readonly sequence: number
-  readonly answer: Answer
+  readonly answer: AuthorityAnswer
 }
 
 /** How many cached answers share one row: few enough that rewriting the row is cheap, and enough that most requests add no row. */
@@ -174,17 +176,17 @@ export const answerPageNumber = (sequence: number): number => Math.floor(sequenc
 export const answerPageKey = (session: string | number, page: number): string => `${session}/${page}`
 
 /** The remembered answers of one session for `ANSWERS_PER_PAGE` successive sequences, in ascending order. */
-export type AnswerPage = readonly RememberedAnswer[]
+export type CachedAnswerPage = readonly RememberedAnswer[]
 
 const details = z.record(z.string(), z.union([z.string(), z.number(), z.boolean()]))
 const packedAnswer = z.union([
   z
-    .tuple([positive, count, positive.nullable(), bytesSchema.nullable()])
+    .tuple([positiveIntSchema, count, positiveIntSchema.nullable(), bytesSchema.nullable()])
     .transform(([sequence, id, ttl, data]): RememberedAnswer => {
       const more = { ...(ttl === null ? {} : { ttlMs: ttl }), ...(data === null ? {} : { data }) }
-      return { sequence, answer: accepted(id, more) }
+      return { sequence, answer: acceptedAnswer(id, more) }
     }),
-  z.tuple([positive, z.string(), details]).transform(
+  z.tuple([positiveIntSchema, z.string(), details]).transform(
     ([sequence, code, given]): RememberedAnswer => ({
       sequence,
       answer: { ok: false, code, details: given },
@@ -194,9 +196,9 @@ const packedAnswer = z.union([
 
 const packedPage = z
   .tuple([VERSION, z.array(packedAnswer).min(1).max(ANSWERS_PER_PAGE)])
-  .transform(([, page]): AnswerPage => page)
+  .transform(([, page]): CachedAnswerPage => page)
 
-export const answersFormat: RowFormat<AnswerPage> = {
+export const answerPageRowFormat: RowFormat<CachedAnswerPage> = {
   encode: (page) => encode([2, page.map(packAnswer)]),
   decode: (value) => decode(packedPage, value, 'answers record'),
 }
@@ -208,8 +210,8 @@ function packAnswer({ sequence, answer }: RememberedAnswer): readonly unknown[] 
 }
 
 const invite = z.object({
-  inviteId: text(LIMITS.idBytesMax),
-  derivedKey: bytes(LIMITS.inviteKeyBytesMax),
+  inviteId: boundedTextSchema(LIMITS.idBytesMax),
+  derivedKey: boundedBytesSchema(LIMITS.inviteKeyBytesMax),
   expiresUnixMs: unixMs,
   admits: admissionTermsSchema.optional(),
   /** The machine that created the invite. Only that machine may admit the invited one. Set only together with `admits`. */
@@ -225,7 +227,7 @@ export const inviteFormat: RowFormat<Invite> = {
 }
 
 /** The row format for enabled log features. The key is the feature's name, and the value carries no data. */
-export const featureFormat: RowFormat<true> = {
+export const logFeatureRowFormat: RowFormat<true> = {
   encode: () => encode([1]),
   decode: (value) => decode(z.tuple([z.literal(1)]), value, 'record of a feature') && true,
 }

@@ -6,7 +6,7 @@
  * - A run moves or ends only while it has no lease, and has had none since the leader checked.
  */
 import { LIMITS, type UnixMs, unixMs, unreachable } from '../base/index.ts'
-import { type Answer, accepted, refused } from './answers.ts'
+import { type AuthorityAnswer, acceptedAnswer, refusedAnswer } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { CommandOf } from './commands.ts'
 import { grantLease } from './lease-commands.ts'
@@ -15,31 +15,31 @@ import {
   findLastRunDueTime,
   isRunFromBeforeTakeover,
   leaseKeyOfRun,
-  type OpenRun,
   type Schedule,
   type ScheduleCommand,
+  type UnfinishedScheduleRun,
 } from './schedule-rows.ts'
-import type { Tables } from './tables.ts'
+import type { AuthorityTables } from './tables.ts'
 
-export function applyScheduleCommand(context: ApplyContext, command: ScheduleCommand): Answer {
+export function applyScheduleCommand(context: ApplyContext, command: ScheduleCommand): AuthorityAnswer {
   const { tables, proposal } = context
   const { name } = command
   const row = tables.schedules.get(name)
   if (command.type === 'schedule.put') return put(context, row, command)
-  if (row === undefined) return refused('schedule.unknown', { name })
+  if (row === undefined) return refusedAnswer('schedule.unknown', { name })
   switch (command.type) {
     case 'schedule.remove':
       if (isLeased(tables, row) || isRunningOnAnchor(row)) return refuseAsRunning(row)
       tables.schedules.delete(name)
-      return accepted()
+      return acceptedAnswer()
     case 'schedule.pause':
-      if (row.isPaused === command.on) return accepted()
+      if (row.isPaused === command.on) return acceptedAnswer()
       return store(context, { ...skipPastDueTimes(context, row), isPaused: command.on })
     case 'schedule.run':
       if (command.version !== row.versions[0].number) return refuseAsChanged(row)
       return open(context, row, { text: { ...command.signed, author: proposal.requester } })
     case 'schedule.cancel':
-      if (row.open === undefined) return refused('schedule.lacks', { name, what: 'unfinished run' })
+      if (row.open === undefined) return refusedAnswer('schedule.lacks', { name, what: 'unfinished run' })
       return store(context, { ...row, open: { ...row.open, isCancelled: true } })
     case 'schedule.lease':
       return lease(context, row, command)
@@ -62,11 +62,15 @@ export function applyScheduleCommand(context: ApplyContext, command: ScheduleCom
   }
 }
 
-export function recordTakeover({ schedules }: Tables, takenOverUnixMs: UnixMs): void {
+export function markSchedulesTakenOver({ schedules }: AuthorityTables, takenOverUnixMs: UnixMs): void {
   for (const row of schedules.values()) schedules.put(row.name, { ...row, takenOverUnixMs })
 }
 
-function put(context: ApplyContext, row: Schedule | undefined, command: CommandOf<'schedule.put'>): Answer {
+function put(
+  context: ApplyContext,
+  row: Schedule | undefined,
+  command: CommandOf<'schedule.put'>,
+): AuthorityAnswer {
   const { name, replaces, signed } = command
   const { atUnixMs, requester: author } = context.proposal
   if (replaces !== (row?.versions[0].number ?? 0)) return refuseAsChanged(command)
@@ -86,7 +90,7 @@ function put(context: ApplyContext, row: Schedule | undefined, command: CommandO
     })
   }
   const max = LIMITS.schedulesMax
-  if (context.tables.schedules.size >= max) return refused('schedule.too_many', { max })
+  if (context.tables.schedules.size >= max) return refusedAnswer('schedule.too_many', { max })
   const unused = { isPaused, doneUntilUnixMs: atUnixMs, runs: 0, ended: [] }
   return store(context, { name, versions: [version], ...unused })
 }
@@ -101,7 +105,7 @@ function passDueTime(
   context: ApplyContext,
   before: Schedule,
   command: CommandOf<'schedule.begin' | 'schedule.miss'>,
-): Answer {
+): AuthorityAnswer {
   const { dueUnixMs } = command
   const [{ number, text }] = before.versions
   if (dueUnixMs <= before.doneUntilUnixMs || command.version !== number) return refuseAsChanged(before)
@@ -159,8 +163,8 @@ export const isRunningOnAnchor = ({ open: run, anchor }: Schedule): boolean =>
 function open(
   context: ApplyContext,
   row: Schedule,
-  run: Pick<OpenRun, 'text' | 'dueUnixMs' | 'place'>,
-): Answer {
+  run: Pick<UnfinishedScheduleRun, 'text' | 'dueUnixMs' | 'place'>,
+): AuthorityAnswer {
   if (row.open !== undefined) return refuseAsRunning(row)
   const next = nextRun(context, row)
   return store(context, { ...row, runs: next.number, open: { ...next, ...run, isCancelled: false } })
@@ -173,7 +177,11 @@ const nextRun = ({ proposal }: ApplyContext, { runs, versions }: Schedule): Omit
   leases: 0,
 })
 
-function lease(context: ApplyContext, row: Schedule, { taskId, ttlMs }: CommandOf<'schedule.lease'>): Answer {
+function lease(
+  context: ApplyContext,
+  row: Schedule,
+  { taskId, ttlMs }: CommandOf<'schedule.lease'>,
+): AuthorityAnswer {
   const { open: run } = row
   const holder = context.proposal.requester
   if (run?.place?.peer !== holder || run.place.taskId !== taskId) return refuseAsChanged(row)
@@ -192,7 +200,7 @@ function moveOrEndRun(
   context: ApplyContext,
   row: Schedule,
   command: CommandOf<'schedule.move' | 'schedule.end'>,
-): Answer {
+): AuthorityAnswer {
   const { open: run, ...closed } = row
   if (run?.number !== command.run) return refuseAsChanged(row)
   if (run.leases !== command.leases || isLeased(context.tables, row)) return refuseAsChanged(row)
@@ -207,15 +215,17 @@ const withEnded = (row: Schedule, run: EndedRun): Schedule => ({
   ended: [run, ...row.ended].slice(0, LIMITS.scheduleRunsKeptMax),
 })
 
-const isLeased = (tables: Tables, { open: run }: Schedule): boolean =>
+const isLeased = (tables: AuthorityTables, { open: run }: Schedule): boolean =>
   run?.place !== undefined && tables.leaseOfKey.has(leaseKeyOfRun(run.place))
 
 /** Saves the schedule, emits `schedule-changed`, and answers with the number of the newest run. */
-function store({ tables, events }: ApplyContext, row: Schedule): Answer {
+function store({ tables, events }: ApplyContext, row: Schedule): AuthorityAnswer {
   tables.schedules.put(row.name, row)
   events.push({ type: 'schedule-changed', name: row.name })
-  return accepted(row.runs)
+  return acceptedAnswer(row.runs)
 }
 
-const refuseAsChanged = ({ name }: { readonly name: string }): Answer => refused('schedule.changed', { name })
-const refuseAsRunning = ({ name, runs }: Schedule): Answer => refused('schedule.running', { name, run: runs })
+const refuseAsChanged = ({ name }: { readonly name: string }): AuthorityAnswer =>
+  refusedAnswer('schedule.changed', { name })
+const refuseAsRunning = ({ name, runs }: Schedule): AuthorityAnswer =>
+  refusedAnswer('schedule.running', { name, run: runs })

@@ -1,21 +1,36 @@
 /** Schedules in the replicated state, and the commands that change them. */
 import { z } from 'zod'
 import { decode, encode, LIMITS, type ScopeKey, type TaskId } from '../base/index.ts'
-import { bytes, count, peer, positive, text, ttlMs, unixMs } from './fields.ts'
+import {
+  boundedBytesSchema,
+  boundedTextSchema,
+  count,
+  peer,
+  positiveIntSchema,
+  ttlMs,
+  unixMs,
+} from './fields.ts'
 
-const name = text(LIMITS.scheduleNameBytesMax)
-const word = text(LIMITS.idBytesMax)
+const name = boundedTextSchema(LIMITS.scheduleNameBytesMax)
+const word = boundedTextSchema(LIMITS.idBytesMax)
 const taskId = word.transform((value) => value as TaskId)
 const why = z.string().max(LIMITS.scheduleWhyCharsMax)
 
 /** The signed schedule definition. Replicas do not parse `json`, so they need no clock or time zone table. */
-const signed = z.object({ json: text(LIMITS.scheduleBytesMax), signature: bytes(LIMITS.credentialBytesMax) })
+const signed = z.object({
+  json: boundedTextSchema(LIMITS.scheduleBytesMax),
+  signature: boundedBytesSchema(LIMITS.credentialBytesMax),
+})
 
 /** A signed schedule definition with its author: the machine that submitted it to the log. */
 export const signedScheduleDefinitionSchema = signed.extend({ author: peer })
 export type SignedScheduleDefinition = z.output<typeof signedScheduleDefinitionSchema>
 
-const version = z.object({ number: positive, atUnixMs: unixMs, text: signedScheduleDefinitionSchema })
+const version = z.object({
+  number: positiveIntSchema,
+  atUnixMs: unixMs,
+  text: signedScheduleDefinitionSchema,
+})
 export type ScheduleVersion = z.output<typeof version>
 
 /** The machine that a run is assigned to, and the run's task id on that machine. */
@@ -36,8 +51,8 @@ export const runResultSchema = z.object({
 export type RunResult = z.output<typeof runResultSchema>
 
 const run = z.object({
-  number: positive,
-  version: positive,
+  number: positiveIntSchema,
+  version: positiveIntSchema,
   /** The time for which the run was scheduled. Absent for a manual run. */
   dueUnixMs: unixMs.optional(),
   beganUnixMs: unixMs,
@@ -47,10 +62,10 @@ const run = z.object({
 })
 
 const openRun = run.extend({ text: signedScheduleDefinitionSchema, isCancelled: z.boolean() })
-export type OpenRun = z.output<typeof openRun>
+export type UnfinishedScheduleRun = z.output<typeof openRun>
 
 /** A finished or missed run. Consecutive misses share one entry: `times` counts them, and `dueUnixMs` is the latest. */
-const endedRun = run.extend({ result: runResultSchema, times: positive.optional() })
+const endedRun = run.extend({ result: runResultSchema, times: positiveIntSchema.optional() })
 export type EndedRun = z.output<typeof endedRun>
 
 const schedule = z.object({
@@ -103,26 +118,26 @@ export const SCHEDULE_COMMANDS = [
     /** Set if the update leaves the timetable unchanged, so that overdue runs can still start. */
     keepsDue: z.literal(true).optional(),
     /** Overdue runs to record as missed, because the update changes the timetable. */
-    missed: z.object({ dueUnixMs: unixMs, times: positive }).optional(),
+    missed: z.object({ dueUnixMs: unixMs, times: positiveIntSchema }).optional(),
   }),
   z.object({ type: z.literal('schedule.remove'), name }),
   z.object({ type: z.literal('schedule.pause'), name, on: z.boolean() }),
   /** Starts a manual run. */
-  z.object({ type: z.literal('schedule.run'), name, version: positive, signed }),
+  z.object({ type: z.literal('schedule.run'), name, version: positiveIntSchema, signed }),
   z.object({ type: z.literal('schedule.cancel'), name }),
   /** Requests a lease for a scheduled run. Granted only if `taskId` is the schedule's unfinished run and is assigned to the requester. */
   z.object({ type: z.literal('schedule.lease'), name, taskId, ttlMs }),
 ] as const
 
 /** Identifies a due time of one schedule version. */
-const due = { name, version: positive, dueUnixMs: unixMs }
+const due = { name, version: positiveIntSchema, dueUnixMs: unixMs }
 /** The open run as the proposing leader saw it. The command is refused if the run has changed since. */
-const seen = { name, run: positive, leases: count }
+const seen = { name, run: positiveIntSchema, leases: count }
 
 /** The schedule commands that only the leader proposes. */
-export const SCHEDULE_STEPS = [
+export const LEADER_SCHEDULE_COMMANDS = [
   z.object({ type: z.literal('schedule.begin'), ...due, place }),
-  z.object({ type: z.literal('schedule.miss'), ...due, times: positive, why }),
+  z.object({ type: z.literal('schedule.miss'), ...due, times: positiveIntSchema, why }),
   z.object({ type: z.literal('schedule.move'), ...seen, place }),
   z.object({ type: z.literal('schedule.end'), ...seen, result: runResultSchema }),
   z.object({ type: z.literal('schedule.anchor'), name, peer: peer.optional() }),
@@ -136,8 +151,8 @@ export const SCHEDULE_STEPS = [
   }),
 ] as const
 
-export type ScheduleStep = z.output<(typeof SCHEDULE_STEPS)[number]>
-export type ScheduleCommand = z.output<(typeof SCHEDULE_COMMANDS)[number]> | ScheduleStep
+export type LeaderScheduleCommand = z.output<(typeof LEADER_SCHEDULE_COMMANDS)[number]>
+export type ScheduleCommand = z.output<(typeof SCHEDULE_COMMANDS)[number]> | LeaderScheduleCommand
 
 export const isScheduleCommand = (command: { readonly type: string }): command is ScheduleCommand =>
   command.type.startsWith('schedule.')

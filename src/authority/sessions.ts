@@ -12,40 +12,41 @@
  * come in bursts, and the same when they come one by one).
  */
 import { LIMITS } from '../base/index.ts'
-import { type Answer, accepted, refused } from './answers.ts'
+import { type AuthorityAnswer, acceptedAnswer, refusedAnswer } from './answers.ts'
 import type { ApplyContext } from './apply-context.ts'
 import type { RequestId } from './commands.ts'
 import { ANSWERS_PER_PAGE, answerPageKey, answerPageNumber } from './rows.ts'
-import type { Tables } from './tables.ts'
+import type { AuthorityTables } from './tables.ts'
 
 /** The maximum number of pages with answers of one session, counted from the page that contains `answeredBelow`. */
 const PAGES_PER_SESSION = Math.ceil(LIMITS.sessionInFlightMax / ANSWERS_PER_PAGE) + 1
 
-export function openSession(context: ApplyContext): Answer {
+export function openSession(context: ApplyContext): AuthorityAnswer {
   const { tables, index } = context
   if (tables.sessions.size >= LIMITS.sessionsMax) forgetLongestUnused(tables)
   const { requester } = context.proposal
   tables.sessions.putLast(index, { lastUsed: index, requester, answeredBelow: 1 })
-  return accepted(index)
+  return acceptedAnswer(index)
 }
 
 /** Deduplicates a request. Returns its cached answer or a refusal, or `undefined` if the request is new and must be executed. */
-export function recallAnswer(context: ApplyContext, request: RequestId): Answer | undefined {
+export function findCachedAnswer(context: ApplyContext, request: RequestId): AuthorityAnswer | undefined {
   const { tables, proposal } = context
   const { sequence } = request
   const session = tables.sessions.get(request.session)
   const isKnown = session !== undefined && session.requester === proposal.requester
   if (!isKnown || sequence < session.answeredBelow) {
-    return refused('authority.session_expired', { max: LIMITS.sessionsMax })
+    return refusedAnswer('authority.session_expired', { max: LIMITS.sessionsMax })
   }
   const page = tables.answers.get(answerPageKey(request.session, answerPageNumber(sequence)))
   const remembered = page?.find((one) => one.sequence === sequence)
   if (remembered !== undefined) return remembered.answer
-  if (sequence - request.answeredBelow >= LIMITS.sessionInFlightMax) return refused('authority.overloaded')
+  if (sequence - request.answeredBelow >= LIMITS.sessionInFlightMax)
+    return refusedAnswer('authority.overloaded')
   return undefined
 }
 
-export function rememberAnswer(context: ApplyContext, request: RequestId, answer: Answer): void {
+export function cacheSessionAnswer(context: ApplyContext, request: RequestId, answer: AuthorityAnswer): void {
   const { tables, index } = context
   const { sequence } = request
   const session = tables.sessions.get(request.session)
@@ -64,7 +65,7 @@ export function rememberAnswer(context: ApplyContext, request: RequestId, answer
 }
 
 /** Deletes a session's cached answers with sequence numbers below `to`. Those below `from` are already deleted. */
-function dropAnswers(tables: Tables, session: string | number, from: number, to: number): void {
+function dropAnswers(tables: AuthorityTables, session: string | number, from: number, to: number): void {
   const first = answerPageNumber(from)
   const last = Math.min(answerPageNumber(to), first + PAGES_PER_SESSION - 1)
   for (let number = first; number <= last; number++) {
@@ -79,7 +80,7 @@ function dropAnswers(tables: Tables, session: string | number, from: number, to:
   }
 }
 
-function forgetLongestUnused(tables: Tables): void {
+function forgetLongestUnused(tables: AuthorityTables): void {
   const [oldest] = tables.sessions.entries()
   if (oldest === undefined) return
   const [key, { answeredBelow }] = oldest

@@ -7,7 +7,7 @@
  */
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode, LIMITS } from '../base/index.ts'
-import { Tables } from './tables.ts'
+import { AuthorityTables } from './tables.ts'
 
 const SNAPSHOT_VERSION = 1
 
@@ -16,7 +16,7 @@ const snapshot = z.tuple([
   z.array(z.tuple([z.string(), bytesSchema])),
 ])
 
-export function encodeSnapshot(tables: Tables): Uint8Array {
+export function encodeSnapshot(tables: AuthorityTables): Uint8Array {
   return encode([SNAPSHOT_VERSION, tables.records()])
 }
 
@@ -38,6 +38,6 @@ export function decodeSnapshot(data: Uint8Array): ReadonlyMap<string, Uint8Array
   if (!isOrdered) {
     throw new CodedError('wire.malformed', { what: 'authority snapshot', reason: 'records out of order' })
   }
-  new Tables().restore(records)
+  new AuthorityTables().restore(records)
   return records
 }

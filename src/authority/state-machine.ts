@@ -25,7 +25,7 @@ import {
   toCodedError,
   type UnixMs,
 } from '../base/index.ts'
-import { type Answer, accepted, refused } from './answers.ts'
+import { type AuthorityAnswer, acceptedAnswer, refusedAnswer } from './answers.ts'
 import type { ApplyContext, AuthorityEvent } from './apply-context.ts'
 import { decodeProposal } from './command-codec.ts'
 import type { AuthorityCommand, Proposal, RosterEntry } from './commands.ts'
@@ -36,29 +36,29 @@ import type { LegacyView } from './legacy-state.ts'
 import { findUnknownFeature, LOG_FEATURES, type LogFeatures, readUnknownTypeName } from './log-features.ts'
 import { admitFounder, admitPeer, createInvite } from './roster-commands.ts'
 import type { Invite, Lease } from './rows.ts'
-import { applyScheduleCommand, recordTakeover } from './schedule-commands.ts'
+import { applyScheduleCommand, markSchedulesTakenOver } from './schedule-commands.ts'
 import { isScheduleCommand, type Schedule } from './schedule-rows.ts'
-import { openSession, recallAnswer, rememberAnswer } from './sessions.ts'
+import { cacheSessionAnswer, findCachedAnswer, openSession } from './sessions.ts'
 import { encodeSnapshot } from './snapshot.ts'
-import type { RecordChange, SavedState } from './state-store.ts'
-import { Tables } from './tables.ts'
+import type { RecordChange, SavedAuthorityState } from './state-store.ts'
+import { AuthorityTables } from './tables.ts'
 import { beginTakeoverWait, findTakeoverWait, type TakeoverWait } from './takeover-wait.ts'
 
 export interface AppliedEntryResult {
-  readonly answer: Answer
+  readonly answer: AuthorityAnswer
   readonly events: readonly AuthorityEvent[]
   /** Why the entry was not applied. */
   readonly error?: CodedError
 }
 
 export class AuthorityStateMachine {
-  private tables = new Tables()
+  private tables = new AuthorityTables()
   private applied: LogIndex
   private readonly knows: LogFeatures
   private unknown: string | undefined
 
   /** @throws CodedError `store.corrupt` for an unreadable record. Skipping the record would make this replica diverge from the others. */
-  constructor(saved: SavedState, knows = LOG_FEATURES) {
+  constructor(saved: SavedAuthorityState, knows = LOG_FEATURES) {
     this.applied = saved.appliedIndex
     this.knows = knows
     this.unknown = findUnknownFeature(saved.records, knows)
@@ -96,7 +96,7 @@ export class AuthorityStateMachine {
       const error = toCodedError(thrown)
       this.unknown = readUnknownTypeName(error)
       if (this.unknown !== undefined) this.applied = before
-      return { answer: refused(error.code, error.details), events: [], error }
+      return { answer: refusedAnswer(error.code, error.details), events: [], error }
     }
   }
 
@@ -111,10 +111,10 @@ export class AuthorityStateMachine {
     const context: ApplyContext = { tables: this.tables, index, term, proposal, events: [] }
     const { request } = proposal
     if (request === undefined) return { answer: execute(context, proposal.command), events: context.events }
-    const recalled = recallAnswer(context, request)
+    const recalled = findCachedAnswer(context, request)
     if (recalled !== undefined) return { answer: recalled, events: [] }
     const answer = execute(context, proposal.command)
-    rememberAnswer(context, request, answer)
+    cacheSessionAnswer(context, request, answer)
     return { answer, events: context.events }
   }
 
@@ -134,7 +134,7 @@ export class AuthorityStateMachine {
   }
 
   /** The whole state, as key-value records for the store. */
-  records(): ReturnType<Tables['records']> {
+  records(): ReturnType<AuthorityTables['records']> {
     return this.tables.records()
   }
 
@@ -153,7 +153,7 @@ export class AuthorityStateMachine {
   /** Applies a takeover to this state directly, outside any log. Never call this on the state of a running replica. */
   beginTakeover(index: LogIndex, wait: TakeoverWait | undefined, now: UnixMs): void {
     if (wait !== undefined) beginTakeoverWait(this.tables, index, wait)
-    recordTakeover(this.tables, now)
+    markSchedulesTakenOver(this.tables, now)
   }
 
   /** The lease that represents the waiting period after a takeover, in which leases missing from the new log run out. */
@@ -177,7 +177,7 @@ export class AuthorityStateMachine {
   install(records: ReadonlyMap<string, Uint8Array>, appliedIndex: LogIndex): readonly AuthorityEvent[] {
     assert(appliedIndex >= this.applied, `a snapshot at ${appliedIndex} is older than ${this.applied}`)
     const before = this.tables
-    const after = new Tables()
+    const after = new AuthorityTables()
     after.restore(records)
     this.tables = after
     this.applied = appliedIndex
@@ -247,7 +247,7 @@ export class AuthorityStateMachine {
   }
 }
 
-function execute(context: ApplyContext, command: AuthorityCommand): Answer {
+function execute(context: ApplyContext, command: AuthorityCommand): AuthorityAnswer {
   switch (command.type) {
     case 'session.open':
       return openSession(context)
@@ -269,7 +269,7 @@ function execute(context: ApplyContext, command: AuthorityCommand): Answer {
       return admitFounder(context, command)
     case 'feature.enable':
       context.tables.features.put(command.feature, true)
-      return accepted()
+      return acceptedAnswer()
     default:
       return isScheduleCommand(command)
         ? applyScheduleCommand(context, command)

@@ -7,7 +7,7 @@ export interface RecordChange {
   readonly value: Uint8Array | undefined
 }
 
-export interface SavedState {
+export interface SavedAuthorityState {
   /** The last log index whose effects are in `records`; 0 for a new store. */
   readonly appliedIndex: LogIndex
   readonly records: ReadonlyMap<string, Uint8Array>
@@ -16,7 +16,7 @@ export interface SavedState {
 /** The storage interface of the replicated state machine. State changes and the applied index are committed atomically. */
 export interface StateStore {
   /** @throws CodedError `store.corrupt` */
-  load(): Promise<SavedState>
+  load(): Promise<SavedAuthorityState>
   /**
    * Writes all changes together with the applied index, or nothing. The write need not be synced, because after a crash
    * the log, which is synced, is applied again from `appliedIndex`.

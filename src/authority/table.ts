@@ -8,7 +8,7 @@
 import type { RowFormat } from './rows.ts'
 import type { RecordChange } from './state-store.ts'
 
-export class Table<Row> {
+export class ReplicatedTable<Row> {
   readonly name: string
   private readonly format: RowFormat<Row>
   private readonly rows = new Map<string, Row>()

@@ -8,36 +8,36 @@ import { CodedError, type LeaseId, type PeerId, type ScopeKey } from '../base/in
 import type { RosterEntry } from './commands.ts'
 import { LegacyState } from './legacy-state.ts'
 import {
-  type AnswerPage,
+  type AuthoritySession,
   answerPageKey,
   answerPageNumber,
-  answersFormat,
+  answerPageRowFormat,
+  type CachedAnswerPage,
   decodeVersion1Session,
-  featureFormat,
   type Invite,
   inviteFormat,
   isVersion1Row,
   type Lease,
   leaseFormat,
+  logFeatureRowFormat,
   rosterFormat,
-  type Session,
   sessionFormat,
 } from './rows.ts'
 import { type Schedule, scheduleFormat } from './schedule-rows.ts'
 import type { RecordChange } from './state-store.ts'
-import { Table } from './table.ts'
+import { ReplicatedTable } from './table.ts'
 
-export class Tables {
-  readonly leases = new Table<Lease>('lease', leaseFormat)
+export class AuthorityTables {
+  readonly leases = new ReplicatedTable<Lease>('lease', leaseFormat)
   /** Client sessions, keyed by the log index of their `session.open` entry, least recently used first. */
-  readonly sessions = new Table<Session>('session', sessionFormat)
+  readonly sessions = new ReplicatedTable<AuthoritySession>('session', sessionFormat)
   /** Cached answers for deduplicating retries, keyed by `answerPageKey`. */
-  readonly answers = new Table<AnswerPage>('answers', answersFormat)
-  readonly invites = new Table<Invite>('invite', inviteFormat)
-  readonly roster = new Table<RosterEntry>('roster', rosterFormat)
+  readonly answers = new ReplicatedTable<CachedAnswerPage>('answers', answerPageRowFormat)
+  readonly invites = new ReplicatedTable<Invite>('invite', inviteFormat)
+  readonly roster = new ReplicatedTable<RosterEntry>('roster', rosterFormat)
   /** Features that entries of the log may use, by name. */
-  readonly features = new Table<true>('feature', featureFormat)
-  readonly schedules = new Table<Schedule>('schedule', scheduleFormat)
+  readonly features = new ReplicatedTable<true>('feature', logFeatureRowFormat)
+  readonly schedules = new ReplicatedTable<Schedule>('schedule', scheduleFormat)
   readonly legacy = new LegacyState()
   private readonly all = [
     this.leases,

@@ -8,7 +8,7 @@
  */
 import type { LeaseId, LogIndex, PeerId, ScopeKey, UnixMs } from '../base/index.ts'
 import type { Lease } from './rows.ts'
-import type { Tables } from './tables.ts'
+import type { AuthorityTables } from './tables.ts'
 
 const KEY = 'takeover' as ScopeKey
 
@@ -22,13 +22,13 @@ export interface TakeoverWait {
 export const isTakeoverWait = ({ scopeKey, client }: Lease): boolean =>
   scopeKey === KEY && client === undefined
 
-export function findTakeoverWait(tables: Tables): Lease | undefined {
+export function findTakeoverWait(tables: AuthorityTables): Lease | undefined {
   const lease = tables.leaseOf(KEY)
   return lease !== undefined && isTakeoverWait(lease) ? lease : undefined
 }
 
 /** Starts the post-takeover wait. Replaces any earlier wait, whose expiry would free the shared key. @param index the new log's first index. */
-export function beginTakeoverWait(tables: Tables, index: LogIndex, wait: TakeoverWait): void {
+export function beginTakeoverWait(tables: AuthorityTables, index: LogIndex, wait: TakeoverWait): void {
   const leaseId = index as number as LeaseId
   const former = findTakeoverWait(tables)
   if (former !== undefined) tables.leases.delete(former.leaseId)

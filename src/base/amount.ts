@@ -7,7 +7,7 @@ export interface ResourceAmount {
   readonly memoryMib: number
 }
 
-export const NO_AMOUNT: ResourceAmount = { cores: 0, memoryMib: 0 }
+export const ZERO_RESOURCES: ResourceAmount = { cores: 0, memoryMib: 0 }
 
 /** Floating-point tolerance: ten reservations of 0.1 cores must fit into one core. */
 const ROUNDING = 1e-6
@@ -25,7 +25,7 @@ export const subtractAmounts = (one: ResourceAmount, other: ResourceAmount): Res
   addAmounts(one, other, -1)
 
 /** The first insufficient resource, or `undefined` if `need` fits. A resource that is not needed always fits, even if `free` is negative. */
-export function findShortResource(
+export function findInsufficientResource(
   need: ResourceAmount,
   free: ResourceAmount,
 ): 'cores' | 'memory' | undefined {

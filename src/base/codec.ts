@@ -5,10 +5,10 @@
 import { decode as cborDecode, encode as cborEncode } from 'cborg'
 import { z } from 'zod'
 import { assert, present } from './assert.ts'
-import { BULK_BYTES_MIN, BulkTokenizer, encodeBulkHeader } from './bulk-cbor.ts'
+import { encodeCborBytesHeader, ZERO_COPY_BYTES_MIN, ZeroCopyCborTokenizer } from './bulk-cbor.ts'
 import { CodedError } from './errors.ts'
-import { decodePlain, encodePlain } from './plain-cbor.ts'
-import { createBomEncoders, type DecodeCount, mayContainBom, TextTokenizer } from './text-marks.ts'
+import { tryFastDecodeCbor, tryFastEncodeCbor } from './plain-cbor.ts'
+import { BomPreservingTokenizer, createBomEncoders, type DecodeCount, mayContainBom } from './text-marks.ts'
 
 const DECODE_OPTIONS = {
   strict: true,
@@ -30,7 +30,7 @@ const ENCODE_OPTIONS = { ignoreUndefinedProperties: true } as const
  * @param readings how often the bytes will be decoded (see text-marks.ts): 0 for bytes that are only compared or signed, and 2 for bytes that a leader of version 0.1 may read and write again.
  */
 export function encode(value: unknown, readings: DecodeCount = 1): Uint8Array {
-  const plain = encodePlain(value)
+  const plain = tryFastEncodeCbor(value)
   if (plain !== undefined) return plain
   const short = cborEncode(value, ENCODE_OPTIONS)
   const bytes =
@@ -46,12 +46,12 @@ export function encode(value: unknown, readings: DecodeCount = 1): Uint8Array {
 /** Like `encode`, but returns chunks. A large `bytes` field becomes the last chunk, without being copied. */
 export function encodeZeroCopy(message: object): readonly Uint8Array[] {
   const bytes = 'bytes' in message ? message.bytes : undefined
-  if (!(bytes instanceof Uint8Array) || bytes.length < BULK_BYTES_MIN) return [encode(message)]
+  if (!(bytes instanceof Uint8Array) || bytes.length < ZERO_COPY_BYTES_MIN) return [encode(message)]
   const others = encode({ ...message, bytes: undefined })
   const head = present(others[0], 'the head of a map')
   assert(head < SHORT_MAP_MAX, 'a message has few fields')
   others[0] = head + 1
-  return [Buffer.concat([others, encode('bytes'), encodeBulkHeader(bytes.length)]), bytes]
+  return [Buffer.concat([others, encode('bytes'), encodeCborBytesHeader(bytes.length)]), bytes]
 }
 
 /**
@@ -72,12 +72,12 @@ export function decode<Schema extends z.ZodType>(
  * @throws as `decode`
  */
 export function decodeUnchecked(bytes: Uint8Array, what: string, readings: DecodeCount = 1): unknown {
-  const plain = decodePlain(bytes)
+  const plain = tryFastDecodeCbor(bytes)
   if (plain !== undefined) return plain
   try {
     if (readings === 0 || !mayContainBom(bytes)) return cborDecode(bytes, DECODE_OPTIONS)
     const view = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
-    const tokenizer = new TextTokenizer(view, DECODE_OPTIONS, readings)
+    const tokenizer = new BomPreservingTokenizer(view, DECODE_OPTIONS, readings)
     return cborDecode(bytes, { ...DECODE_OPTIONS, tokenizer })
   } catch (cause) {
     throw notCbor(what, cause)
@@ -86,9 +86,12 @@ export function decodeUnchecked(bytes: Uint8Array, what: string, readings: Decod
 
 /** Like `decodeUnchecked`, but large byte strings are views of `bytes`. @throws as `decode` */
 export function decodeZeroCopy(bytes: Uint8Array, what: string): unknown {
-  if (bytes.length < BULK_BYTES_MIN) return decodeUnchecked(bytes, what)
+  if (bytes.length < ZERO_COPY_BYTES_MIN) return decodeUnchecked(bytes, what)
   try {
-    return cborDecode(bytes, { ...DECODE_OPTIONS, tokenizer: new BulkTokenizer(bytes, DECODE_OPTIONS) })
+    return cborDecode(bytes, {
+      ...DECODE_OPTIONS,
+      tokenizer: new ZeroCopyCborTokenizer(bytes, DECODE_OPTIONS),
+    })
   } catch (cause) {
     throw notCbor(what, cause)
   }

@@ -16,7 +16,7 @@ export type LimitBlocker = keyof typeof BLOCKERS
 export const isLimitBlocker = (code: string | undefined): code is LimitBlocker =>
   code !== undefined && Object.hasOwn(BLOCKERS, code)
 
-export const hasLimits = ({ max_memory_mib, max_cores }: Resources = {}): boolean =>
+export const hasResourceLimits = ({ max_memory_mib, max_cores }: Resources = {}): boolean =>
   max_memory_mib !== undefined || max_cores !== undefined
 
 /** The reasons why a machine cannot enforce the task's limits. @param blockers as reported by the machine; absent if its version has no limits. */

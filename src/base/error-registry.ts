@@ -1,19 +1,19 @@
 import { type ErrorEntry, entry } from './error-entry.ts'
-import { SHARED_TASK_ERRORS } from './errors-of/anywhere.ts'
+import { CROSS_MACHINE_TASK_ERRORS } from './errors-of/anywhere.ts'
 import { BACKUP_ERRORS } from './errors-of/backup.ts'
 import { CONTAINER_ERRORS } from './errors-of/containers.ts'
 import { DOCTOR_ERRORS } from './errors-of/doctor.ts'
 import { ENROLMENT_ERRORS } from './errors-of/enrolment.ts'
-import { FILES_ERRORS } from './errors-of/files.ts'
+import { FILE_TRANSFER_ERRORS } from './errors-of/files.ts'
 import { FLEET_ERRORS } from './errors-of/fleet.ts'
-import { FORWARD_ERRORS } from './errors-of/forward.ts'
+import { PORT_FORWARD_ERRORS } from './errors-of/forward.ts'
 import { GUEST_ERRORS } from './errors-of/guests.ts'
-import { LEGACY_ERRORS } from './errors-of/legacy.ts'
+import { LEGACY_CLIENT_ERRORS } from './errors-of/legacy.ts'
 import { MESH_FILE_ERRORS } from './errors-of/mesh-file.ts'
 import { MODEL_COPIES_ERRORS } from './errors-of/model-copies.ts'
 import { MODELS_ERRORS } from './errors-of/models.ts'
-import { PAGE_ERRORS } from './errors-of/page.ts'
-import { PROBLEM_ERRORS } from './errors-of/problems.ts'
+import { DASHBOARD_ERRORS } from './errors-of/page.ts'
+import { HEALTH_PROBLEM_ERRORS } from './errors-of/problems.ts'
 import { PROJECT_ERRORS } from './errors-of/project.ts'
 import { REACTION_ERRORS } from './errors-of/reaction.ts'
 import { ROLLOUT_ERRORS } from './errors-of/rollout.ts'
@@ -217,7 +217,7 @@ export const ERRORS = {
     'wait until some of them end; `populi leases` lists them',
   ),
   // facade
-  ...LEGACY_ERRORS,
+  ...LEGACY_CLIENT_ERRORS,
   'http.content_type': entry(
     'the request body is not marked as JSON',
     415,
@@ -231,9 +231,9 @@ export const ERRORS = {
     'set VOX_MESH_TOKEN to the same long random text on every node; or, if no client uses the older HTTP interface, start with `--facade-legacy false`, which still lets machines join',
   ),
   ...TASK_ERRORS,
-  ...SHARED_TASK_ERRORS,
-  ...FILES_ERRORS,
-  ...PROBLEM_ERRORS,
+  ...CROSS_MACHINE_TASK_ERRORS,
+  ...FILE_TRANSFER_ERRORS,
+  ...HEALTH_PROBLEM_ERRORS,
   ...PROJECT_ERRORS,
   // Errors of individual features.
   ...MESH_FILE_ERRORS,
@@ -241,13 +241,13 @@ export const ERRORS = {
   ...BACKUP_ERRORS,
   ...SCHEDULE_ERRORS,
   ...FLEET_ERRORS,
-  ...FORWARD_ERRORS,
+  ...PORT_FORWARD_ERRORS,
   ...WAKE_ERRORS,
   ...CONTAINER_ERRORS,
   ...SECRET_ERRORS,
   ...GUEST_ERRORS,
   ...ROLLOUT_ERRORS,
-  ...PAGE_ERRORS,
+  ...DASHBOARD_ERRORS,
   ...MODELS_ERRORS,
   ...MODEL_COPIES_ERRORS,
   // node and cli

@@ -10,7 +10,7 @@ export type { ErrorCode } from './error-registry.ts'
 export type ErrorDetails = Readonly<Record<string, string | number | boolean>>
 
 /** A serialized error, as sent over HTTP, the control socket or the peer protocol. */
-export interface ErrorShape {
+export interface SerializedError {
   readonly code: ErrorCode
   readonly message: string
   readonly hint: string
@@ -42,7 +42,7 @@ export class CodedError extends Error {
     return meant === undefined ? hint : `did you mean ${meant}? ${hint}`
   }
 
-  toShape(): ErrorShape {
+  toShape(): SerializedError {
     return { code: this.code, message: this.message, hint: this.hint }
   }
 
@@ -80,7 +80,7 @@ export const isErrorWithCode = (thrown: unknown, ...codes: readonly ErrorCode[])
   thrown instanceof CodedError && codes.includes(thrown.code)
 
 /** All entries of the registry, for the documentation and for tests. */
-export function errorEntries(): readonly (readonly [ErrorCode, ErrorEntry])[] {
+export function listRegisteredErrors(): readonly (readonly [ErrorCode, ErrorEntry])[] {
   return Object.entries(ERRORS) as [ErrorCode, ErrorEntry][]
 }
 

@@ -10,7 +10,7 @@ const PROXY_HEADERS = [
   'tailscale-user-login',
 ]
 
-export const isForwarded = (headers: Readonly<Record<string, unknown>>): boolean =>
+export const hasReverseProxyHeaders = (headers: Readonly<Record<string, unknown>>): boolean =>
   PROXY_HEADERS.some((name) => headers[name] !== undefined)
 
 /** Host names that mean this machine. `.localhost` and `.internal` cannot be registered; containers use `host.docker.internal`. */

@@ -5,10 +5,11 @@
  */
 import { z } from 'zod'
 
-export const LAUNCHER_FIELDS = { ray: z.boolean().optional() }
+export const CLUSTER_LAUNCHER_FIELDS = { ray: z.boolean().optional() }
 
 /** The environment variable that holds the secret with which the cluster's machines authenticate each other. */
-export const LAUNCHER_TOKEN = 'POPULI_RAY_TOKEN'
+export const LAUNCHER_TOKEN_VARIABLE = 'POPULI_RAY_TOKEN'
 
-export const pickLauncher = (from: { readonly ray?: boolean | undefined } = {}): { ray: true } | undefined =>
-  from.ray ? { ray: true } : undefined
+export const pickLauncherFields = (
+  from: { readonly ray?: boolean | undefined } = {},
+): { ray: true } | undefined => (from.ray ? { ray: true } : undefined)

@@ -2,7 +2,7 @@
  * Identifiers and counters as branded types, so that a `Term` cannot be passed instead of a `LogIndex`.
  *
  * Brands exist only for the compiler. At run time these are plain strings and numbers. Values from outside are checked once, by functions such
- * as `nodeId()` and `leaseIdFromText()`.
+ * as `nodeId()` and `parseLeaseId()`.
  */
 import { CodedError } from './errors.ts'
 
@@ -39,7 +39,7 @@ export type UnixMs = Brand<number, 'UnixMs'>
 
 export const term = (value: number): Term => value as Term
 export const logIndex = (value: number): LogIndex => value as LogIndex
-export const incarnation = (value: number): Incarnation => value as Incarnation
+export const asIncarnation = (value: number): Incarnation => value as Incarnation
 export const bootMs = (value: number): BootMs => value as BootMs
 export const unixMs = (value: number): UnixMs => value as UnixMs
 
@@ -56,12 +56,12 @@ export function nodeId(value: string): NodeId {
 }
 
 /** @throws CodedError `input.invalid` unless `value` is the text form of an Ed25519 peer id. */
-export function peerId(value: string): PeerId {
+export function parsePeerId(value: string): PeerId {
   return checked<PeerId>(value, PEER_ID, 'peer id', 'a libp2p peer id with an Ed25519 key (12D3KooW…)')
 }
 
 /** @throws CodedError `input.invalid` unless `value` is lower-case base32 without padding. */
-export function scopeId(value: string): ScopeId {
+export function parseScopeId(value: string): ScopeId {
   return checked<ScopeId>(value, SCOPE_ID, 'scope id', '16 to 52 characters from a to z and 2 to 7')
 }
 
@@ -71,7 +71,7 @@ export function taskId(value: string): TaskId {
 }
 
 /** @throws CodedError `input.invalid` unless `text` is a positive decimal number without leading zero. */
-export function leaseIdFromText(text: string): LeaseId {
+export function parseLeaseId(text: string): LeaseId {
   checked(text, LEASE_ID, 'lease id', 'a positive decimal number')
   return Number(text) as LeaseId
 }

@@ -4,12 +4,12 @@
  */
 export {
   addAmounts,
-  findShortResource,
+  findInsufficientResource,
   isReservationShortage,
-  NO_AMOUNT,
   type ResourceAmount,
   reservationOf,
   subtractAmounts,
+  ZERO_RESOURCES,
 } from './amount.ts'
 export { assert, InvariantError, present, unreachable } from './assert.ts'
 export { type Clock, type ClockSource, SystemClock } from './clock.ts'
@@ -23,28 +23,28 @@ export {
   validateDecoded,
 } from './codec.ts'
 export { collectGarbage } from './collect-garbage.ts'
-export { findLimitBlockers, hasLimits, isLimitBlocker, type LimitBlocker } from './command-limits.ts'
+export { findLimitBlockers, hasResourceLimits, isLimitBlocker, type LimitBlocker } from './command-limits.ts'
 export { quoteForShell } from './command-line.ts'
 export {
   CodedError,
   type ErrorCode,
   type ErrorDetails,
-  type ErrorShape,
-  errorEntries,
   isErrorCode,
   isErrorWithCode,
+  listRegisteredErrors,
+  type SerializedError,
   toCodedError,
 } from './errors.ts'
 export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventKindOf, type EventType } from './event-types.ts'
 export { featureNameForOption, PROTOCOL_FEATURES, type ProtocolFeature } from './features.ts'
 export { describeFileError } from './file-error.ts'
-export { isForwarded, isLocalHost } from './forwarded.ts'
-export { LAUNCHER_FIELDS, LAUNCHER_TOKEN, pickLauncher } from './group-launcher.ts'
+export { hasReverseProxyHeaders, isLocalHost } from './forwarded.ts'
+export { CLUSTER_LAUNCHER_FIELDS, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields } from './group-launcher.ts'
 export * from './ids.ts'
 export { LIMITS } from './limits.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'
 export { countStreamedBytes } from './passing-buffers.ts'
-export { findFirstDifference, isPlainData, refuseUnstorable } from './plain-data.ts'
+export { findFirstDifference, isPlainData, requireEncodableData } from './plain-data.ts'
 export { Random } from './random.ts'
 export { REASONS, type Reason } from './reasons.ts'
 export {
@@ -53,7 +53,7 @@ export {
   GPU_KIND_CHOICES,
   GPU_KINDS,
   type GpuKind,
-  IMAGE_NAME,
+  IMAGE_NAME_PATTERN,
   needsNvidia,
   QUEUE_MODES,
   type Resources,
@@ -65,7 +65,7 @@ export {
   workTypeOf,
 } from './resources.ts'
 export { ROLES, type Role } from './roles.ts'
-export { isSecretVariable } from './secret-variables.ts'
+export { isNodeSecretVariable } from './secret-variables.ts'
 export { raceStaggered } from './side-by-side.ts'
 export { formatMemory, formatSize, SIZE_UNITS } from './size-text.ts'
 export { TASK_STATES, UNFINISHED_TASK_STATES } from './task-states.ts'

@@ -18,7 +18,7 @@ const TWO_POW_32 = 2 ** 32
 const scratch = new Uint8Array(SCRATCH_BYTES)
 
 /** The fast path for encoding CBOR. @returns `undefined` if the value is unsupported and the caller must use cborg. */
-export function encodePlain(value: unknown): Uint8Array | undefined {
+export function tryFastEncodeCbor(value: unknown): Uint8Array | undefined {
   const end = writeItem(value, 0, 0)
   if (end === -1) return undefined
   return pooled(scratch.subarray(0, end))
@@ -84,7 +84,7 @@ function writeHead(major: number, value: number, at: number): number {
 }
 
 /** The fast path for decoding CBOR. @returns `undefined` if the bytes are unsupported or malformed and the caller must use cborg. */
-export function decodePlain(bytes: Uint8Array): unknown {
+export function tryFastDecodeCbor(bytes: Uint8Array): unknown {
   const reader = new Reader(bytes)
   const value = reader.item(0)
   return reader.isAtEnd ? value : undefined

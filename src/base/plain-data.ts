@@ -43,7 +43,7 @@ export function findFirstDifference(left: unknown, right: unknown): string | und
  * @param field names `value` in the error, which does not repeat the value because it may be a secret.
  * @throws CodedError `input.invalid`
  */
-export function refuseUnstorable(value: unknown, field: string): void {
+export function requireEncodableData(value: unknown, field: string): void {
   const refuse = (path: string, got: string, accepts = 'valid Unicode text'): never => {
     throw new CodedError('input.invalid', { field: path, got, accepts })
   }

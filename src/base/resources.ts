@@ -9,7 +9,7 @@ import { LIMITS } from './limits.ts'
 const version = z.string().regex(/^\d{1,5}(\.\d{1,5}){0,3}$/, 'must be a version such as 550.54')
 
 /** Matches a container image name with optional registry, tag or digest. A leading dash is rejected: the engine would read it as an option. */
-export const IMAGE_NAME = /^[A-Za-z0-9[][\w.:/@[\]-]*$/
+export const IMAGE_NAME_PATTERN = /^[A-Za-z0-9[][\w.:/@[\]-]*$/
 
 export const GPU_KINDS = ['nvidia', 'amd'] as const
 export type GpuKind = (typeof GPU_KINDS)[number]
@@ -34,7 +34,7 @@ const declaredResourcesSchema = z.object({
   /** Named paths that the worker must define in `[paths]`. Only these are expanded in the command. Nodes of version 0.1 report none, so never match. */
   paths: z.array(z.string().min(1).max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().optional(),
   /** The command runs in a container of this image. Older workers report no container engine, so they get no task with an image. */
-  image: z.string().regex(IMAGE_NAME).max(LIMITS.imageNameCharsMax).optional(),
+  image: z.string().regex(IMAGE_NAME_PATTERN).max(LIMITS.imageNameCharsMax).optional(),
   min_driver: version.optional(),
   min_cuda: version.optional(),
   /** All GPUs of the task must be connected by NVLink. */

@@ -2,4 +2,4 @@
 const SECRET = /^(VOX_MESH|VOX_ORCHESTRATOR|POPULI)_(.*_)?(TOKEN|SECRET|KEY|PASSWORD|PASSPHRASE|INVITE)$/
 
 /** Whether this environment variable holds a secret of the node. Such variables are never passed to commands. */
-export const isSecretVariable = (name: string): boolean => SECRET.test(name)
+export const isNodeSecretVariable = (name: string): boolean => SECRET.test(name)

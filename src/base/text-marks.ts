@@ -23,7 +23,7 @@ export const createBomEncoders = (readings: DecodeCount): NonNullable<EncodeOpti
 })
 
 /** A cborg tokenizer that strips only the extra U+FEFFs added by the encoder. Version 0.1 added none, so a single U+FEFF is kept. */
-export class TextTokenizer extends Tokenizer {
+export class BomPreservingTokenizer extends Tokenizer {
   private readonly readings: DecodeCount
 
   constructor(bytes: Uint8Array, options: DecodeOptions, readings: DecodeCount) {

@@ -8,7 +8,7 @@ import type { Cli } from './command.ts'
 import { checkNodeSupportsOptions, isOlderNode } from './older-node.ts'
 import { listGivenOptions } from './options.ts'
 import { printable } from './render/index.ts'
-import { reasonText } from './render/task.ts'
+import { formatReasonWithCode } from './render/task.ts'
 
 export interface ArrayOptions {
   readonly array?: ArrayIndices
@@ -42,9 +42,9 @@ export async function applyArrayOptions(
   const warning = placeholderWarning(kind, request.argv)
   if (warning !== undefined) await cli.say(`populi: warning: ${warning}\n`)
   if (each !== undefined) {
-    const { prepareEachCommand, readEachList } = await import('./each-lines.ts')
-    const argv = prepareEachCommand(request.argv)
-    const lines = await readEachList(cli.io, each)
+    const { preparePerLineCommand, readEachOptionLines } = await import('./each-lines.ts')
+    const argv = preparePerLineCommand(request.argv)
+    const lines = await readEachOptionLines(cli.io, each)
     return { ...request, argv, array: { indices: [[1, lines.length]], atOnce, lines } }
   }
   if (array !== undefined) {
@@ -107,7 +107,7 @@ async function lendingMachines(
             : reasons.find((one) => !BUSY.test(one)),
     }))
   const leftOut = judged.flatMap(({ node, reason }) =>
-    reason === undefined ? [] : `${node} is left out: ${reasonText(reason)}`,
+    reason === undefined ? [] : `${node} is left out: ${formatReasonWithCode(reason)}`,
   )
   for (const line of leftOut) await cli.say(`populi: ${printable(line)}\n`)
   const machines = judged.flatMap(({ node, reason }) => (reason === undefined ? node : []))

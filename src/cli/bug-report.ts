@@ -6,7 +6,12 @@ import type { Cli } from './command.ts'
 import { absolutePath } from './io.ts'
 
 /** Writes `content` and the populi version to a new JSON file. @returns the absolute path. @throws CodedError `input.invalid` */
-export async function writeNewJson(cli: Cli, flag: string, file: string, content: object): Promise<string> {
+export async function writeBugReportFile(
+  cli: Cli,
+  flag: string,
+  file: string,
+  content: object,
+): Promise<string> {
   if (file === '-')
     throw new CodedError('input.invalid', { field: flag, got: file, accepts: 'the path of a new file' })
   const path = absolutePath(cli.io, file)

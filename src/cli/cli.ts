@@ -2,42 +2,42 @@
 
 import { Command, CommanderError } from 'commander'
 import { checkArgumentsAreUtf8 } from './argument-bytes.ts'
-import { addMeshOptions, Cli, type CliFeature } from './command.ts'
-import { addAdmin } from './commands/admin.ts'
-import { addAttach } from './commands/attach.ts'
-import { addAudit } from './commands/audit.ts'
-import { addCancel } from './commands/cancel.ts'
-import { addCompletion } from './commands/completion.ts'
-import { addDown } from './commands/down.ts'
-import { addDrain } from './commands/drain.ts'
-import { addEvents } from './commands/events.ts'
-import { addExec } from './commands/exec.ts'
-import { addExpel } from './commands/expel.ts'
-import { addExplain } from './commands/explain.ts'
-import { addGpus } from './commands/gpus.ts'
-import { addInit } from './commands/init.ts'
-import { addInvite } from './commands/invite.ts'
-import { addJoin } from './commands/join.ts'
-import { addLeases } from './commands/leases.ts'
-import { addLend } from './commands/lend.ts'
-import { addLogs } from './commands/logs.ts'
-import { addNodes } from './commands/nodes.ts'
-import { addProfiles } from './commands/profiles.ts'
-import { addRevoke } from './commands/revoke.ts'
-import { addRun } from './commands/run.ts'
-import { addService } from './commands/service.ts'
-import { addShell } from './commands/shell.ts'
-import { addStatus } from './commands/status.ts'
-import { addStore } from './commands/store.ts'
-import { addRequest, addRetry, addSubmit } from './commands/submit.ts'
-import { addSwitch } from './commands/switch.ts'
-import { addTask } from './commands/task.ts'
-import { addUp } from './commands/up.ts'
-import { addVersion } from './commands/version.ts'
-import { addWait } from './commands/wait.ts'
+import { addDataDirOptions, Cli, type CliFeature } from './command.ts'
+import { addAdminCommand } from './commands/admin.ts'
+import { addAttachCommand } from './commands/attach.ts'
+import { addAuditCommand } from './commands/audit.ts'
+import { addCancelCommand } from './commands/cancel.ts'
+import { addCompletionCommand } from './commands/completion.ts'
+import { addDownCommand } from './commands/down.ts'
+import { addDrainCommand } from './commands/drain.ts'
+import { addEventsCommand } from './commands/events.ts'
+import { addExecCommand } from './commands/exec.ts'
+import { addExpelCommand } from './commands/expel.ts'
+import { addExplainCommand } from './commands/explain.ts'
+import { addGpusCommand } from './commands/gpus.ts'
+import { addInitCommand } from './commands/init.ts'
+import { addInviteCommand } from './commands/invite.ts'
+import { addJoinCommand } from './commands/join.ts'
+import { addLeasesCommand } from './commands/leases.ts'
+import { addLendCommand } from './commands/lend.ts'
+import { addLogsCommand } from './commands/logs.ts'
+import { addNodesCommand } from './commands/nodes.ts'
+import { addProfilesCommand } from './commands/profiles.ts'
+import { addRevokeCommand } from './commands/revoke.ts'
+import { addRunCommand } from './commands/run.ts'
+import { addServiceCommand } from './commands/service.ts'
+import { addShellCommand } from './commands/shell.ts'
+import { addStatusCommand } from './commands/status.ts'
+import { addStoreCommand } from './commands/store.ts'
+import { addRequestCommand, addRetryCommand, addSubmitCommand } from './commands/submit.ts'
+import { addSwitchCommand } from './commands/switch.ts'
+import { addTaskCommand } from './commands/task.ts'
+import { addUpCommand } from './commands/up.ts'
+import { addVersionCommand } from './commands/version.ts'
+import { addWaitCommand } from './commands/wait.ts'
 import type { CliDeps } from './deps.ts'
 import { findCalledCommandName, reportError, reportUsageError } from './errors.ts'
-import { commandTexts, resolveSubcommand } from './help/command-text.ts'
+import { metadataByCommand, resolveSubcommand } from './help/command-text.ts'
 import { formatHelp } from './help/layout.ts'
 import type { CliIo } from './io.ts'
 
@@ -104,7 +104,7 @@ function withHelpOption(program: Command, argv: readonly string[]): readonly str
     unknown !== undefined &&
     unknown !== 'help' &&
     command.commands.length > 0 &&
-    !commandTexts.has(command)
+    !metadataByCommand.has(command)
   )
     return called.filter((word) => word !== '--help' && word !== '-h')
   return isHelp ? [...called, '--help'] : called
@@ -116,7 +116,7 @@ export function buildProgram(
   helpShowsAll = false,
   adders = [...COMMANDS, ...cli.features.flatMap(({ commands = [] }) => commands)],
 ): Command {
-  const program = addMeshOptions(new Command('populi'))
+  const program = addDataDirOptions(new Command('populi'))
     .description("A person's own machines as one GPU mesh with no hub.")
     .version(cli.deps.version)
     .option('--json', 'print JSON instead of text')
@@ -142,45 +142,45 @@ export function buildProgram(
  * The only commands registered for `populi run`. Scripts call it in loops, and registering all commands would take a tenth of each call.
  * `submit` is included because usage errors of `run` suggest its options.
  */
-const FOR_RUN = [addRun, addSubmit]
+const FOR_RUN = [addRunCommand, addSubmitCommand]
 
 const callsRun = ([first, , third]: readonly string[]): boolean =>
   (first === '--data-dir' || first === '--profile' ? third : first) === 'run'
 
 /** Within each group, `--help` lists the commands in this order, and then those of the features. */
 const COMMANDS = [
-  addInit,
-  addUp,
-  addDown,
-  addInvite,
-  addJoin,
-  addLend,
-  addRun,
-  addShell,
-  addAttach,
-  addExec,
-  addSubmit,
-  addStatus,
-  addNodes,
-  addGpus,
-  addLeases,
-  addRevoke,
-  addTask,
-  addExplain,
-  addLogs,
-  addWait,
-  addCancel,
-  addRetry,
-  addDrain,
-  addAdmin,
-  addSwitch,
-  addExpel,
-  addEvents,
-  addAudit,
-  addProfiles,
-  addService,
-  addStore,
-  addCompletion,
-  addRequest,
-  addVersion,
+  addInitCommand,
+  addUpCommand,
+  addDownCommand,
+  addInviteCommand,
+  addJoinCommand,
+  addLendCommand,
+  addRunCommand,
+  addShellCommand,
+  addAttachCommand,
+  addExecCommand,
+  addSubmitCommand,
+  addStatusCommand,
+  addNodesCommand,
+  addGpusCommand,
+  addLeasesCommand,
+  addRevokeCommand,
+  addTaskCommand,
+  addExplainCommand,
+  addLogsCommand,
+  addWaitCommand,
+  addCancelCommand,
+  addRetryCommand,
+  addDrainCommand,
+  addAdminCommand,
+  addSwitchCommand,
+  addExpelCommand,
+  addEventsCommand,
+  addAuditCommand,
+  addProfilesCommand,
+  addServiceCommand,
+  addStoreCommand,
+  addCompletionCommand,
+  addRequestCommand,
+  addVersionCommand,
 ]

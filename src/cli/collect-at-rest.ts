@@ -21,7 +21,7 @@ interface Memory {
 }
 
 /** @returns a function to call every `POLL_MS`. Its first call in an idle node always collects, to free the garbage from startup. */
-export function createIdleCollector(memory: Memory): () => void {
+export function createIdleGcPoller(memory: Memory): () => void {
   let afterLast = Number.NEGATIVE_INFINITY
   let polls = POLLS_BETWEEN
   return () => {
@@ -37,7 +37,7 @@ export function createIdleCollector(memory: Memory): () => void {
 /** Starts a timer that runs a full garbage collection when the node is idle and its memory has grown. */
 export function collectGarbageWhenIdle(): void {
   let before = performance.eventLoopUtilization()
-  const poll = createIdleCollector({
+  const poll = createIdleGcPoller({
     busyPart: () => {
       const now = performance.eventLoopUtilization()
       const { utilization } = performance.eventLoopUtilization(now, before)

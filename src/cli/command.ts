@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import { type TaskId, taskId } from '../base/index.ts'
-import type { SettingsOwner } from '../base/values/index.ts'
+import type { SettingsContributor } from '../base/values/index.ts'
 import {
   type Calls,
   type Client,
@@ -12,13 +12,13 @@ import {
   type TaskView,
   toJson,
 } from '../node/control/index.ts'
-import { allTaskOptions, type TaskOption, type TaskOptionsOwner } from '../node/task-options/index.ts'
+import { allTaskOptions, type TaskOption, type TaskOptionsProvider } from '../node/task-options/index.ts'
 import type { CliDeps } from './deps.ts'
-import { type CommandText, commandTexts, HELP_GROUPS } from './help/command-text.ts'
+import { type CommandMetadata, HELP_GROUPS, metadataByCommand } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
 import { resolveDataDirectory } from './options.ts'
-import { formatProfileNotice, type MeshOptions, resolveMeshOptions } from './profiles.ts'
-import { createPainter, type Paint } from './render/paint.ts'
+import { type DataDirOptions, formatProfileNotice, resolveDataDirOptions } from './profiles.ts'
+import { createColourizer, type TextColourizer } from './render/paint.ts'
 
 const LINE_FEED = 0x0a
 
@@ -73,8 +73,8 @@ export class Cli {
   }
 
   /** Colours and width for tables on standard output. */
-  get display(): { readonly paint: Paint; readonly width: number | undefined } {
-    return { paint: createPainter(this.io, this.io.stdout), width: this.io.stdout.columns }
+  get display(): { readonly paint: TextColourizer; readonly width: number | undefined } {
+    return { paint: createColourizer(this.io, this.io.stdout), width: this.io.stdout.columns }
   }
 
   /** Prints a command's result: as JSON with `--json`, otherwise formatted by `render`. */
@@ -96,7 +96,7 @@ export class Cli {
   }
 }
 
-export const addMeshOptions = (command: Command): Command =>
+export const addDataDirOptions = (command: Command): Command =>
   command
     .option('--data-dir <folder>', 'folder in which the node keeps its data')
     .option('--profile <name>', 'use this one of your meshes, from `populi profiles`')
@@ -112,7 +112,7 @@ export function addCommand<Options>(
   {
     run,
     ...text
-  }: CommandText & { readonly run: (options: Options, args: readonly string[]) => Promise<void> },
+  }: CommandMetadata & { readonly run: (options: Options, args: readonly string[]) => Promise<void> },
 ): Command {
   const description = text.description === undefined ? text.summary : `${text.summary}\n\n${text.description}`
   const examples = text.examples.map((line) => `  $ ${line}\n`).join('')
@@ -123,11 +123,11 @@ export function addCommand<Options>(
     .option('--json', 'print JSON instead of text')
     .addHelpText('after', `\nExample:\n${examples}`)
     .action(async () => {
-      const options = command.optsWithGlobals<MeshOptions & { json?: boolean; quiet?: boolean }>()
+      const options = command.optsWithGlobals<DataDirOptions & { json?: boolean; quiet?: boolean }>()
       cli.json = options.json === true
       if (text.hasOwnMesh !== true) {
-        const typed = { ...options, ...command.opts<MeshOptions>() }
-        const mesh = resolveMeshOptions(typed, cli.io)
+        const typed = { ...options, ...command.opts<DataDirOptions>() }
+        const mesh = resolveDataDirOptions(typed, cli.io)
         cli.dataDir = mesh.dataDir
         cli.profile = mesh.profile
         cli.isDataDirGiven = (typed.dataDir ?? mesh.profile) !== undefined
@@ -137,12 +137,12 @@ export function addCommand<Options>(
       }
       await run(options as Options, command.args)
     })
-  commandTexts.set(command, text)
+  metadataByCommand.set(command, text)
   if (text.group !== undefined) command.helpGroup(HELP_GROUPS[text.group])
   const { loadOptions } = text
   if (loadOptions !== undefined)
     program.hook('preSubcommand', (_, called) => (called === command ? loadOptions() : undefined))
-  return text.hasOwnMesh === true ? command : addMeshOptions(command)
+  return text.hasOwnMesh === true ? command : addDataDirOptions(command)
 }
 
 /** Adds a command that only has subcommands, such as `populi admin`. */
@@ -154,7 +154,7 @@ export const addParentCommand = (
 ): Command => program.command(name).summary(summary).description(summary).helpGroup(HELP_GROUPS[group])
 
 /** How a feature extends the CLI: its own commands, and hooks into the core commands. */
-export interface CliFeature extends SettingsOwner, TaskOptionsOwner {
+export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   readonly commands?: readonly ((cli: Cli, program: Command) => void)[]
   /** Finds a task by name or id prefix. @returns `undefined` if the argument should be treated as a full task id. */
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>

@@ -3,12 +3,12 @@ import type { ConfigFlags } from '../node/config/index.ts'
 import type {
   Calls,
   Client,
-  LendView,
+  LendingStatusView,
   StatusView,
   SwitchesView,
   SwitchRequest,
 } from '../node/control/index.ts'
-import type { checkOwnInvite } from '../node/identity/index.ts'
+import type { checkInviteMatchesMesh } from '../node/identity/index.ts'
 import type {
   ArchivedFolder,
   checkStore,
@@ -16,7 +16,7 @@ import type {
   exchangeWordsForInvite,
   isStoreInUse,
   readStoppedNodeInfo,
-  rejoinStore,
+  resetStoreForRejoin,
 } from '../node/index.ts'
 import type { RoleWithExpiry } from './render/role.ts'
 import type { ServiceManager } from './service/service-manager.ts'
@@ -26,13 +26,13 @@ export interface CliDeps {
   readonly version: string
   readonly inviteForWords: typeof exchangeWordsForInvite
   readonly checkStore: typeof checkStore
-  readonly rejoinStore: typeof rejoinStore
+  readonly rejoinStore: typeof resetStoreForRejoin
   readonly machineAtRest: typeof readStoppedNodeInfo
   readonly isInUse: typeof isStoreInUse
   readonly endSurvivingTasks: typeof endSurvivingTasks
-  readonly checkOwnInvite: typeof checkOwnInvite
+  readonly checkOwnInvite: typeof checkInviteMatchesMesh
   /** @throws CodedError `store.absent`, `node.left`, `node.ended`, `store.…` */
-  readMembership(dataDir: string): Promise<MeshMachine>
+  readMembership(dataDir: string): Promise<LocalMembership>
   /** Saves settings to `populi.toml` while no node runs. @returns their keys. @throws CodedError `config.…` */
   keepSettings(dataDir: string, settings: ConfigFlags): Promise<readonly string[]>
   /** @throws CodedError `store.exists`, `input.invalid` */
@@ -42,9 +42,9 @@ export interface CliDeps {
     options: NewNode & { readonly invite: string; readonly onWait?: (reason: CodedError) => void },
   ): Promise<EnrolledNode>
   /** @throws CodedError `store.absent`, `store.in_use`, `net.port_in_use`, `config.…` */
-  start(options: { dataDir: string; flags: ConfigFlags }): Promise<CliNode>
+  start(options: { dataDir: string; flags: ConfigFlags }): Promise<StartedNodeHandle>
   /** Reads or changes the `populi lend` setting of a stopped node. @throws CodedError `store.absent`, `config.…` */
-  lendAtRest(options: { dataDir: string; on: boolean | undefined }): Promise<LendView>
+  lendAtRest(options: { dataDir: string; on: boolean | undefined }): Promise<LendingStatusView>
   /** Reads or changes the kill switches of a stopped node. @throws CodedError `store.absent`, `config.…`, `switch.…` */
   switchAtRest(dataDir: string, request: SwitchRequest): Promise<SwitchesView>
   /** Archives the data directory of a stopped node; `undefined` when it has no data. @throws CodedError `store.write_failed`, `store.other_account` */
@@ -82,11 +82,11 @@ export interface EnrolledNode extends RoleWithExpiry {
   readonly dataDir: string
 }
 
-export interface MeshMachine extends EnrolledNode {
+export interface LocalMembership extends EnrolledNode {
   readonly isFounder: boolean
 }
 
-export interface CliNode {
+export interface StartedNodeHandle {
   readonly ready: StatusView
   /** Resolves when the node has stopped, and rejects if it stopped because of an error. */
   readonly stopped: Promise<void>

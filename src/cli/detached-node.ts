@@ -2,7 +2,7 @@
 import { closeSync, copyFileSync, existsSync, fstatSync, ftruncateSync, openSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { CodedError, type ErrorShape, LIMITS, present } from '../base/index.ts'
+import { CodedError, LIMITS, present, type SerializedError } from '../base/index.ts'
 
 const STANDARD_ERROR = 2
 const LOG_POLL_MS = 10_000
@@ -11,7 +11,7 @@ const PRIVATE = 0o600
 export const nodeLogPath = (dataDir: string): string => join(dataDir, 'node.log')
 
 /** Implements `CliDeps.startDetached`. Waits for the child's first JSON line, which reports either readiness or the startup error. */
-export async function startDetached(
+export async function startDetachedNode(
   argv: readonly string[],
   logPath: string,
   signal: AbortSignal,
@@ -35,12 +35,12 @@ export async function startDetached(
   })
   output.destroy()
   child.unref()
-  const { error } = JSON.parse(line) as { readonly error?: ErrorShape }
+  const { error } = JSON.parse(line) as { readonly error?: SerializedError }
   if (error !== undefined) throw CodedError.fromShape(error)
 }
 
 /**
- * Rotates the log by copy and truncate, if standard error is the file that `startDetached` opened. The file is open in append mode, so
+ * Rotates the log by copy and truncate, if standard error is the file that `startDetachedNode` opened. The file is open in append mode, so
  * writes continue at its new end.
  */
 export function startLogRotation(dataDir: string): void {

@@ -13,7 +13,7 @@ import { absolutePath } from './io.ts'
  * @param typed a file, or `-` for standard input.
  * @throws CodedError `input.invalid`, `input.not_text`, `limit.exceeded`
  */
-export async function readEachList(io: CliIo, typed: string): Promise<readonly string[]> {
+export async function readEachOptionLines(io: CliIo, typed: string): Promise<readonly string[]> {
   const name = typed === '-' ? 'standard input' : typed
   const invalid = (accepts: string): CodedError =>
     new CodedError('input.invalid', { field: '--each', got: typed, accepts })
@@ -86,7 +86,7 @@ const INTERPRETERS: readonly (readonly [program: RegExp, option: RegExp])[] = [
  * gets the line as `$1` instead, and also as `$0`, as with `xargs`.
  * @throws CodedError `task.line_in_script`
  */
-export function prepareEachCommand(argv: readonly string[]): readonly string[] {
+export function preparePerLineCommand(argv: readonly string[]): readonly string[] {
   for (const [program, option] of INTERPRETERS) {
     const at = argv.findIndex((word) => program.test(basename(word)))
     // Options after a script file or module name belong to that script, not to the interpreter.

@@ -4,11 +4,16 @@ import { type CodedError, quoteForShell, toCodedError } from '../base/index.ts'
 import { findClosestWord } from '../base/values/index.ts'
 import { toJson } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
-import { commandTexts, commandWordsOf, flattenCommandTree, resolveSubcommand } from './help/command-text.ts'
+import {
+  commandWordsOf,
+  flattenCommandTree,
+  metadataByCommand,
+  resolveSubcommand,
+} from './help/command-text.ts'
 import type { CliIo } from './io.ts'
-import { withLocalAdvice } from './local-advice.ts'
-import type { MeshOptions } from './profiles.ts'
-import { createPainter } from './render/paint.ts'
+import { adaptErrorToDataDir } from './local-advice.ts'
+import type { DataDirOptions } from './profiles.ts'
+import { createColourizer } from './render/paint.ts'
 import { printable } from './render/text.ts'
 
 /** The exit code for wrong use of the command line, as in `ERRORS`. */
@@ -19,7 +24,7 @@ const EXIT_USAGE = 2
  * @param called the command that failed, such as `populi run`.
  */
 export async function reportError(thrown: unknown, cli: Cli, called: string): Promise<number> {
-  const error = await withLocalAdvice(cli, toCodedError(thrown))
+  const error = await adaptErrorToDataDir(cli, toCodedError(thrown))
   // A closed pipe, as in `populi tasks | head -1`, is normal, so print no error message.
   if (error.code === 'output.closed') return error.exitCode
   try {
@@ -37,10 +42,10 @@ export async function reportError(thrown: unknown, cli: Cli, called: string): Pr
 }
 
 const lines = (io: CliIo, sentence: string, hint: string): string =>
-  `${createPainter(io, io.stderr)('red', 'populi:')} ${printable(sentence)}\n${detailLine(io, 'hint', hint)}`
+  `${createColourizer(io, io.stderr)('red', 'populi:')} ${printable(sentence)}\n${detailLine(io, 'hint', hint)}`
 
 const detailLine = (io: CliIo, label: string, text: string): string =>
-  `  ${createPainter(io, io.stderr)('dim', `${label}:`)} ${printable(text)}\n`
+  `  ${createColourizer(io, io.stderr)('dim', `${label}:`)} ${printable(text)}\n`
 
 /** An extra error line that lists the options from `populi.project.toml`, because one of them may have caused the error. */
 function projectLine({ io, project }: Cli, { code, exitCode }: CodedError): string {
@@ -124,10 +129,10 @@ function meantBy(sentence: string, command: Command): string | undefined {
 /** Suggests command lines for the unknown command that `program` has just refused, such as `kill 42`. */
 function guessedLines(program: Command): readonly string[] {
   const [parent, [typed = '', ...args]] = resolveSubcommand(program, program.args)
-  const { dataDir, profile } = program.opts<MeshOptions>()
+  const { dataDir, profile } = program.opts<DataDirOptions>()
   const mesh = [...(dataDir ? ['--data-dir', dataDir] : []), ...(profile ? ['--profile', profile] : [])]
   const found = flattenCommandTree(parent).flatMap((command) => {
-    const guesses = Object.entries(commandTexts.get(command)?.guessedAs ?? {})
+    const guesses = Object.entries(metadataByCommand.get(command)?.guessedAs ?? {})
     const fits = command.registeredArguments.length > 0 || (args[0]?.startsWith('-') ?? true)
     // Also match a subcommand entered without its parent, such as `quarantine attic` without `admin`.
     const meant =

@@ -3,48 +3,48 @@
  * control socket. Only commands that start a node or work on a stopped one load the node's code. Features add their own commands.
  */
 
-export { captureLocalGpus, writeNewJson } from './bug-report.ts'
+export { captureLocalGpus, writeBugReportFile } from './bug-report.ts'
 export { buildProgram, main } from './cli.ts'
-export { addCommand, addMeshOptions, addParentCommand, Cli, type CliFeature } from './command.ts'
+export { addCommand, addDataDirOptions, addParentCommand, Cli, type CliFeature } from './command.ts'
 export { COMPLETION_SCRIPTS } from './commands/completion.ts'
 export { stopNode } from './commands/down.ts'
-export { printLog } from './commands/logs.ts'
+export { printTaskLogEvent } from './commands/logs.ts'
 export { currentUserName } from './commands/service.ts'
 export { addSwitchScopeOptions, type SwitchScopeOptions, setKillSwitch } from './commands/switch.ts'
 export { canPromptUser, confirmWithUser } from './confirm.ts'
-export type { CliDeps, CliNode } from './deps.ts'
+export type { CliDeps, StartedNodeHandle } from './deps.ts'
 export { nodeLogPath } from './detached-node.ts'
 export { EXIT_FAILED, exitCodeOfSignal, exitCodeOfTask } from './exit-code.ts'
 export { TransferProgressLine } from './files-line.ts'
 export {
   COMMON_OPTIONS,
-  type CommandText,
+  type CommandMetadata,
   type CompletionSource,
-  commandTexts,
   commandWordsOf,
   flattenCommandTree,
+  metadataByCommand,
 } from './help/command-text.ts'
-export { groupedCommands } from './help/layout.ts'
+export { groupCommandsByHeading } from './help/layout.ts'
 export { absolutePath, type CliIo, createStreamSink, type OutputSink } from './io.ts'
-export { withLocalAdvice } from './local-advice.ts'
+export { adaptErrorToDataDir } from './local-advice.ts'
 export { checkNodeSupportsOptions, checkNodeSupportsRequest } from './older-node.ts'
 export {
-  attemptOption,
-  choiceOption,
+  choiceOptionParser,
   createOptionParser,
-  durationOption,
-  envOption,
-  numberOption,
-  repeatableOption,
-  sinceOption,
-  tailOption,
+  durationOptionParser,
+  integerOptionParser,
+  parseAttemptOption,
+  parseScheduleEnvOption,
+  parseTailOption,
+  repeatableOptionParser,
+  sinceOptionParser,
 } from './options.ts'
 export { warnAboutUnreplacedPaths } from './path-warnings.ts'
-export { DEV_PROFILE, devDataDirectory, type MeshOptions, resolveMeshOptions } from './profiles.ts'
+export { type DataDirOptions, DEV_PROFILE, devDataDirectory, resolveDataDirOptions } from './profiles.ts'
 export { resolveHomeFolder } from './project/find-project.ts'
 export { TomlOptionParser } from './project/option-values.ts'
 export { applyProjectOptions } from './project/project-options.ts'
 export type { ServiceView } from './service/service-manager.ts'
 export { needsShell, wrapInShell } from './shell-command.ts'
-export { addTaskFlags, buildRunRequest, startsInNamedPath, type TaskFlags } from './task-request.ts'
+export { addTaskFlags, buildRunRequest, isCwdInNamedPath, type TaskFlags } from './task-request.ts'
 export { promptWithoutEcho } from './unseen-input.ts'

@@ -6,10 +6,10 @@ import { setTimeout } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { CodedError, describeFileError } from '../base/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
-import { hasBattery, ownArgumentBytes } from '../os/index.ts'
+import { hasBattery, readRawCommandLine } from '../os/index.ts'
 import { exitCodeOfSignal } from './exit-code.ts'
 import { createLocalTerminal, type LocalTerminal } from './home-terminal.ts'
-import type { PassedInput } from './passed-input.ts'
+import type { ForwardedStdin } from './passed-input.ts'
 import { hasUnreadInput, openForwardedStdin } from './process-input.ts'
 
 export interface CliIo {
@@ -23,7 +23,7 @@ export interface CliIo {
   readonly stdin: AsyncIterable<Uint8Array>
   readonly terminal: LocalTerminal
   /** Opens standard input for forwarding to a remote command. A terminal is forwarded only if `isTyped` (`--interactive`) is set. */
-  passedInput(isTyped: boolean): Promise<PassedInput | undefined>
+  passedInput(isTyped: boolean): Promise<ForwardedStdin | undefined>
   /** Whether piped or redirected data is waiting on standard input. The data is not consumed. */
   hasUnreadInput(): Promise<boolean>
   /** Whether a person can type answers on standard input. */
@@ -39,12 +39,12 @@ export interface CliIo {
   /** Resolves when `ms` have passed. */
   pause(ms: number): Promise<void>
   /** Calls `handler` for SIGINT, SIGTERM and SIGHUP instead of ending the process. The returned function removes the handler. */
-  onInterrupt(handler: (signal: EndingSignal) => void): () => void
+  onInterrupt(handler: (signal: TerminationSignal) => void): () => void
 }
 
 const ENDING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 /** Signals for Ctrl-C, for a normal request to end, and for a closed terminal. */
-export type EndingSignal = (typeof ENDING_SIGNALS)[number]
+export type TerminationSignal = (typeof ENDING_SIGNALS)[number]
 
 /** The same signal is ignored if it repeats within this time. One Ctrl-C can arrive twice: from the terminal, and forwarded by `npm run`. */
 const REPETITION_MS = 300
@@ -66,14 +66,14 @@ interface ProcessIo extends CliIo {
 }
 
 export function createProcessIo(): ProcessIo {
-  let caught: { readonly signal: EndingSignal; readonly at: number } | undefined
+  let caught: { readonly signal: TerminationSignal; readonly at: number } | undefined
   return {
     env: process.env,
     get cwd() {
       return currentFolder()
     },
     account: process.geteuid?.(),
-    commandLine: () => ownArgumentBytes(),
+    commandLine: () => readRawCommandLine(),
     // Lazy, because the first access to `process.stdin` changes the modes of a descriptor that other programs may share.
     get stdin() {
       return process.stdin
@@ -90,7 +90,7 @@ export function createProcessIo(): ProcessIo {
     now: () => Date.now(),
     pause: (ms) => setTimeout(ms),
     onInterrupt: (handler) => {
-      const take = (signal: EndingSignal): void => {
+      const take = (signal: TerminationSignal): void => {
         if (signal === 'SIGHUP' && isNohup()) return
         const at = performance.now()
         if (caught?.signal === signal && at - caught.at < REPETITION_MS) return

@@ -1,7 +1,7 @@
 /** Adapts the hint of an error to the current data directory, so that the suggested command works as printed. */
 import { CodedError, quoteForShell } from '../base/index.ts'
 import type { Cli } from './command.ts'
-import { isOutOfMesh } from './setup/membership.ts'
+import { isMembershipEndedError } from './setup/membership.ts'
 
 /** Matches the error codes whose hints suggest commands for the local node. Other hints may be meant for another machine. */
 const ABOUT_THIS_NODE =
@@ -10,14 +10,14 @@ const ABOUT_THIS_NODE =
 const COMMAND = /`populi\s((?:up|down|leave|init|join|status|store|service)\b[^`]*)`/g
 
 /** Tailors an error's message and hint to the local node. The error code and exit code stay, because scripts rely on them. */
-export async function withLocalAdvice(cli: Cli, error: CodedError): Promise<CodedError> {
+export async function adaptErrorToDataDir(cli: Cli, error: CodedError): Promise<CodedError> {
   const { code, details } = error
   if (!ABOUT_THIS_NODE.test(code)) return error
   const found =
     code === 'node.not_running'
       ? await cli.deps.readMembership(cli.dataDir).catch((thrown: unknown) => thrown)
       : undefined
-  if (isOutOfMesh(found)) return CodedError.fromShape({ ...found.toShape(), code }, details)
+  if (isMembershipEndedError(found)) return CodedError.fromShape({ ...found.toShape(), code }, details)
   // With a profile, leave the hint unchanged: `reportError` adds a separate line about `--profile`.
   if (cli.profile !== undefined || cli.meshWords.length === 0) return error
   const hint = error.hint.replace(COMMAND, (whole, words: string) =>

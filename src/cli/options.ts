@@ -3,13 +3,13 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { CodedError, EVENT_KINDS, type EventKind, LIMITS } from '../base/index.ts'
 import {
+  byteSizeKind,
   choiceKind,
   durationKind,
   eitherKind,
   integerKind,
-  mapKind,
+  mapValueKind,
   parseValueOrThrow,
-  sizeKind,
   textKind,
   timeKind,
   type ValueKind,
@@ -21,27 +21,27 @@ export function createOptionParser<Value>(flag: string, kind: ValueKind<Value>):
   return (text) => parseValueOrThrow(kind, flag, text)
 }
 
-export const durationOption = (flag: string, maxMs: number) =>
+export const durationOptionParser = (flag: string, maxMs: number) =>
   createOptionParser(flag, durationKind({ maxMs }))
 
 /** Creates a parser for an option that takes a future time. It returns milliseconds since 1970. */
-export const timeOption = (flag: string, io: CliIo) => (text: string) =>
+export const futureTimeOptionParser = (flag: string, io: CliIo) => (text: string) =>
   parseValueOrThrow(timeKind({ now: io.now(), in: 'future' }), flag, text)
 
 /** A duration from now on, or a time in the future. The result is in milliseconds since 1970. */
-export function deadlineOption(flag: string, maxMs: number, io: CliIo): (text: string) => number {
+export function deadlineOptionParser(flag: string, maxMs: number, io: CliIo): (text: string) => number {
   return (text) => {
     const now = io.now()
-    const span = mapKind(durationKind({ maxMs, takesClock: false }), (inMs) => now + inMs)
+    const span = mapValueKind(durationKind({ maxMs, takesClock: false }), (inMs) => now + inMs)
     return parseValueOrThrow(eitherKind(span, timeKind({ now, in: 'future' })), flag, text)
   }
 }
 
 /** Creates a parser for an option that takes a duration or a past time. It returns how many milliseconds ago that was. */
-export function sinceOption(flag: string, maxMs: number, io: CliIo): (text: string) => number {
+export function sinceOptionParser(flag: string, maxMs: number, io: CliIo): (text: string) => number {
   return (text) => {
     const now = io.now()
-    const time = mapKind(timeKind({ now, in: 'past' }), (unixMs) => now - unixMs)
+    const time = mapValueKind(timeKind({ now, in: 'past' }), (unixMs) => now - unixMs)
     // The tables show times as `3 min ago`, so this form is accepted too.
     return parseValueOrThrow(
       eitherKind(durationKind({ maxMs, takesClock: false }), time),
@@ -52,45 +52,45 @@ export function sinceOption(flag: string, maxMs: number, io: CliIo): (text: stri
 }
 
 const TAIL = eitherKind(
-  mapKind(
+  mapValueKind(
     integerKind(0, LIMITS.tailLinesMax, `a number of lines, at most ${LIMITS.tailLinesMax}`),
     (lines) => ({
       lines,
     }),
   ),
-  mapKind(sizeKind({ min: 0, unitBytes: 1 }), (bytes) => ({ bytes })),
+  mapValueKind(byteSizeKind({ min: 0, unitBytes: 1 }), (bytes) => ({ bytes })),
 )
 
 /** Parses `--tail`: a plain number such as `100` counts lines, and a size such as `64KiB` counts bytes. */
-export const tailOption: (text: string) => { lines: number } | { bytes: number } = createOptionParser(
+export const parseTailOption: (text: string) => { lines: number } | { bytes: number } = createOptionParser(
   '--tail',
   TAIL,
 )
 
 /** Creates a parser that accepts one of `choices`, and exposes them as `.choices` for tab completion. */
-export const choiceOption = <Choice extends string>(flag: string, choices: readonly Choice[]) =>
+export const choiceOptionParser = <Choice extends string>(flag: string, choices: readonly Choice[]) =>
   Object.assign(createOptionParser(flag, choiceKind(choices)), { choices })
 
 /** Wraps the parser `read` so that a repeated option collects its values in an array. Keeps `read.choices` for tab completion. */
-export const repeatableOption = <Value>(read: (text: string) => Value) =>
+export const repeatableOptionParser = <Value>(read: (text: string) => Value) =>
   Object.assign((text: string, before: readonly Value[] = []): readonly Value[] => [...before, read(text)], {
     ...read,
   })
 
-export const numberOption = (flag: string, max: number, min = 0) =>
+export const integerOptionParser = (flag: string, max: number, min = 0) =>
   createOptionParser(flag, integerKind(min, max))
 
-export const reasonOption = createOptionParser(
+export const parseReasonOption = createOptionParser(
   '--reason',
   textKind(`1 to ${LIMITS.orderReasonCharsMax} characters`, LIMITS.orderReasonCharsMax),
 )
 
-export const eventKindOption = repeatableOption(
-  choiceOption('--kind', Object.keys(EVENT_KINDS) as EventKind[]),
+export const parseEventKindOption = repeatableOptionParser(
+  choiceOptionParser('--kind', Object.keys(EVENT_KINDS) as EventKind[]),
 )
 
 /** Collects the variables of several `--env` options of a schedule. The last value of a name counts. */
-export function envOption(
+export function parseScheduleEnvOption(
   text: string,
   before: Readonly<Record<string, string>> = {},
 ): Record<string, string> {
@@ -113,7 +113,7 @@ export function resolveDataDirectory(given: string | undefined, io: CliIo): stri
 export const defaultDataDirectory = ({ env }: CliIo): string =>
   join(env['XDG_DATA_HOME'] || join(env['HOME'] || homedir(), '.local', 'share'), 'populi')
 
-export const attemptOption = numberOption('--attempt', Number.MAX_SAFE_INTEGER, 1)
+export const parseAttemptOption = integerOptionParser('--attempt', Number.MAX_SAFE_INTEGER, 1)
 
 export const listGivenOptions = (options: Readonly<Record<string, unknown>>): readonly string[] =>
   Object.keys(options).filter((name) => options[name] !== undefined)

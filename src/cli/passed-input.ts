@@ -9,7 +9,7 @@ import type { PeekableInput } from '../os/index.ts'
 /** The longest interval between polls of an empty pipe. A blocking read in a thread would keep this process from exiting. */
 const POLL_MS_MAX = 50
 
-export interface PassedInput {
+export interface ForwardedStdin {
   /** The chunks of input. Can be iterated only once. */
   readonly pieces: AsyncIterable<Uint8Array>
   /** Called with the total number of bytes that the remote command has read. Consumes local input up to that point. */
@@ -17,7 +17,7 @@ export interface PassedInput {
 }
 
 /** The whole input as a stream, for a terminal and for input that cannot be peeked at. */
-export const streamedInput = (pieces: AsyncIterable<Uint8Array>): PassedInput => ({
+export const forwardStdinAsStream = (pieces: AsyncIterable<Uint8Array>): ForwardedStdin => ({
   pieces,
   read: () => undefined,
 })
@@ -29,7 +29,7 @@ interface Parts {
   readonly pause: (ms: number) => Promise<void>
 }
 
-export class PeekedInput implements PassedInput {
+export class PeekingStdinForwarder implements ForwardedStdin {
   readonly pieces: AsyncIterable<Uint8Array>
   private readonly parts: Parts
   private shownBytes = 0

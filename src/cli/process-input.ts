@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { tryOrUndefined } from '../base/index.ts'
 import { openPeekableInput } from '../os/index.ts'
-import { type PassedInput, PeekedInput, streamedInput } from './passed-input.ts'
+import { type ForwardedStdin, forwardStdinAsStream, PeekingStdinForwarder } from './passed-input.ts'
 
 const STDIN = 0
 
@@ -17,13 +17,13 @@ const isNullDevice = (stat: Stats): boolean =>
  * @param isTyped whether the user asked for interactive input. Otherwise stdin is not forwarded when it is a terminal.
  * @returns `undefined` when there is no input to forward.
  */
-export async function openForwardedStdin(isTyped: boolean): Promise<PassedInput | undefined> {
+export async function openForwardedStdin(isTyped: boolean): Promise<ForwardedStdin | undefined> {
   const stat = statOf(STDIN)
   if (stat === undefined || stat.isDirectory() || isNullDevice(stat)) return undefined
-  if (isatty(STDIN)) return isTyped ? streamedInput(process.stdin) : undefined
+  if (isatty(STDIN)) return isTyped ? forwardStdinAsStream(process.stdin) : undefined
   const waiting = await openPeekableInput(STDIN)
-  if (waiting === undefined) return streamedInput(process.stdin)
-  return new PeekedInput({ waiting, rest: () => process.stdin, pause })
+  if (waiting === undefined) return forwardStdinAsStream(process.stdin)
+  return new PeekingStdinForwarder({ waiting, rest: () => process.stdin, pause })
 }
 
 export async function hasUnreadInput(): Promise<boolean> {

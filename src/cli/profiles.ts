@@ -15,7 +15,7 @@ const NAME = wordKind('up to 40 letters, digits, hyphens and underscores, such a
   /^[\p{L}\p{N}][\p{L}\p{M}\p{N}_-]{0,39}$/u.test(text) ? text.toLowerCase() : new Refused(),
 )
 
-export interface MeshOptions {
+export interface DataDirOptions {
   readonly dataDir?: string | undefined
   readonly profile?: string | undefined
 }
@@ -32,10 +32,10 @@ const profilesFolder = (io: CliIo): string => `${defaultDataDirectory(io)}-profi
 export const devDataDirectory = (project: string): string => join(project, '.populi', DEV_PROFILE)
 
 /** Resolves the data directory and profile. Command-line options override the environment. @throws CodedError `input.invalid`, `profile.no_dev` */
-export function resolveMeshOptions(
-  typed: MeshOptions,
+export function resolveDataDirOptions(
+  typed: DataDirOptions,
   io: CliIo,
-): MeshOptions & { readonly dataDir: string } {
+): DataDirOptions & { readonly dataDir: string } {
   const isTyped = Boolean(typed.dataDir) || typed.profile !== undefined
   const set = { dataDir: io.env['POPULI_DATA_DIR'], profile: io.env['POPULI_PROFILE'] || undefined }
   const { dataDir, profile: name } = isTyped ? typed : set
@@ -88,7 +88,7 @@ const READ_ONLY_COMMANDS: ReadonlySet<string> = new Set([
  */
 export function formatProfileNotice(
   verb: string,
-  { profile, dataDir }: MeshOptions,
+  { profile, dataDir }: DataDirOptions,
   io: CliIo,
 ): string | undefined {
   if (READ_ONLY_COMMANDS.has(verb)) return undefined

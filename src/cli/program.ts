@@ -3,11 +3,11 @@
 import { readFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { FEATURES } from '../features/index.ts'
-import { connect } from '../node/control/index.ts'
+import { createControlClient } from '../node/control/index.ts'
 import { main } from './cli.ts'
 import { collectGarbageWhenIdle } from './collect-at-rest.ts'
 import type { CliDeps } from './deps.ts'
-import { startDetached, startLogRotation } from './detached-node.ts'
+import { startDetachedNode, startLogRotation } from './detached-node.ts'
 import { createProcessIo } from './io.ts'
 import { addPopuliToPath } from './own-command.ts'
 import { startSupervisedNode } from './service/supervised.ts'
@@ -43,8 +43,8 @@ const deps: CliDeps = {
     setTimeout(settle, SETTLED_MS).unref()
     return node
   },
-  lendAtRest: async (options) => (await loadNode()).lendWhileStopped(options, FEATURES),
-  switchAtRest: async (...asked) => (await loadNode()).switchWhileStopped(...asked, FEATURES),
+  lendAtRest: async (options) => (await loadNode()).runLendCommandOffline(options, FEATURES),
+  switchAtRest: async (...asked) => (await loadNode()).runSwitchCommandOffline(...asked, FEATURES),
   checkStore: async (dataDir) => (await loadNode()).checkStore(dataDir),
   machineAtRest: async (dataDir) => (await loadNode()).readStoppedNodeInfo(dataDir),
   archiveDataDir: async (dataDir) => (await loadNode()).archiveDataDir(dataDir),
@@ -53,13 +53,13 @@ const deps: CliDeps = {
   readMembership: async (dataDir) => (await loadIdentity()).readMembership(dataDir),
   checkOwnInvite: async (dataDir, invite) => {
     const { proxy } = (await import('../node/config/index.ts')).loadOfflineConfig(dataDir, FEATURES)
-    return (await loadIdentity()).checkOwnInvite(dataDir, invite, proxy)
+    return (await loadIdentity()).checkInviteMatchesMesh(dataDir, invite, proxy)
   },
   keepSettings: async (dataDir, settings) =>
     (await loadNode()).saveSettingsFromFlags(dataDir, settings, FEATURES),
-  startDetached,
-  rejoinStore: async (dataDir, options) => (await loadNode()).rejoinStore(dataDir, options),
-  connect,
+  startDetached: startDetachedNode,
+  rejoinStore: async (dataDir, options) => (await loadNode()).resetStoreForRejoin(dataDir, options),
+  connect: createControlClient,
   service: createServiceManager(FEATURES),
 }
 

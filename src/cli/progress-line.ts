@@ -1,5 +1,5 @@
 import type { OutputSink } from './io.ts'
-import { cutText } from './render/text.ts'
+import { truncateToWidth } from './render/text.ts'
 
 const CLEAR = '\r\x1b[K'
 
@@ -15,7 +15,7 @@ export class ProgressLine {
   async draw(text: string): Promise<void> {
     if (!this.sink.isTerminal) return
     this.isShown = true
-    await this.sink.write(`${CLEAR}${cutText(text, (this.sink.columns ?? 80) - 1)}`)
+    await this.sink.write(`${CLEAR}${truncateToWidth(text, (this.sink.columns ?? 80) - 1)}`)
   }
 
   /** Call this before printing other text. */

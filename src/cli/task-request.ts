@@ -7,7 +7,7 @@ import type { RunRequest } from '../node/control/index.ts'
 import {
   entryAcceptsOption,
   optionName,
-  type TaskEntry,
+  type TaskEntryPoint,
   type TaskOption,
   writeOptionField,
 } from '../node/task-options/index.ts'
@@ -15,11 +15,16 @@ import type { ArrayOptions } from './array-options.ts'
 import type { Cli } from './command.ts'
 import { buildFolderRequest, type FolderOptions } from './folder-options.ts'
 import { absolutePath, type CliIo } from './io.ts'
-import { choiceOption, createOptionParser, deadlineOption, repeatableOption } from './options.ts'
-import { plainVariables, type VariableOptions } from './variable-options.ts'
+import {
+  choiceOptionParser,
+  createOptionParser,
+  deadlineOptionParser,
+  repeatableOptionParser,
+} from './options.ts'
+import { type EnvAndSecretOptions, pickNonSecretVariables } from './variable-options.ts'
 
 /** The parsed task flags. Only the flags that CLI code reads directly are declared here. */
-export interface TaskFlags extends ArrayOptions, FolderOptions, VariableOptions {
+export interface TaskFlags extends ArrayOptions, FolderOptions, EnvAndSecretOptions {
   readonly on?: string | undefined
   readonly machines?: number
   readonly image?: string
@@ -28,15 +33,15 @@ export interface TaskFlags extends ArrayOptions, FolderOptions, VariableOptions 
   readonly deadline?: string
 }
 
-export function buildFlag(option: TaskOption): Option {
+export function buildCommanderOption(option: TaskOption): Option {
   const { kind, choices, isList } = option
   const flag = Object.assign(new Option(option.flag, option.help), { isList })
   const name = `--${optionName(option)}`
   if (option.parse) return flag.argParser(option.parse)
   const parse: ((text: string) => unknown) | undefined = choices
-    ? choiceOption(name, choices)
+    ? choiceOptionParser(name, choices)
     : kind && createOptionParser(name, kind)
-  if (isList) return flag.argParser(repeatableOption(parse ?? String))
+  if (isList) return flag.argParser(repeatableOptionParser(parse ?? String))
   return parse ? flag.argParser(parse) : flag
 }
 
@@ -49,15 +54,15 @@ export const parsedFlagKey = (option: TaskOption): string =>
 export function addTaskFlags(
   { taskOptions }: Pick<Cli, 'taskOptions'>,
   command: Command,
-  entry: TaskEntry,
+  entry: TaskEntryPoint,
 ): Command {
   for (const option of taskOptions)
-    if (entryAcceptsOption(entry, option)) command.addOption(buildFlag(option))
+    if (entryAcceptsOption(entry, option)) command.addOption(buildCommanderOption(option))
   return command
 }
 
 /** The arguments and flags that `run` and `submit` have in common. */
-export const addTaskArguments = (cli: Cli, command: Command, entry: TaskEntry): Command =>
+export const addTaskArguments = (cli: Cli, command: Command, entry: TaskEntryPoint): Command =>
   addTaskFlags(cli, command, entry)
     .argument('<command...>', 'program and its arguments; put -- before them')
     .option('--no-project', 'ignore the `populi.project.toml` of this folder or of one above it')
@@ -79,8 +84,8 @@ export function buildRunRequest(
   const { machines = Math.max(1, on.split(',').filter((name) => name.trim() !== '').length) } = options
   const request: RunRequest = {
     argv,
-    cwd: cwd === undefined || startsInNamedPath(options) ? cwd : absolutePath(io, cwd),
-    env: plainVariables(options),
+    cwd: cwd === undefined || isCwdInNamedPath(options) ? cwd : absolutePath(io, cwd),
+    env: pickNonSecretVariables(options),
     on: undefined,
     fallback: undefined,
     timeoutMs: undefined,
@@ -89,7 +94,7 @@ export function buildRunRequest(
     deadlineUnixMs:
       deadline === undefined
         ? undefined
-        : unixMs(deadlineOption('--deadline', LIMITS.commandTimeoutMsMax, io)(deadline)),
+        : unixMs(deadlineOptionParser('--deadline', LIMITS.commandTimeoutMsMax, io)(deadline)),
     traceparent: traceparentOf(io),
     ...buildFolderRequest(io, options),
   }
@@ -108,7 +113,7 @@ export function buildRunRequest(
   return request
 }
 
-export const startsInNamedPath = ({ cwd = '', path = [] }: TaskFlags): boolean =>
+export const isCwdInNamedPath = ({ cwd = '', path = [] }: TaskFlags): boolean =>
   cwd.startsWith('@') && path.includes(parsePathReference(cwd) ?? '')
 
 /** The trace context of the caller. The node ignores a malformed one (W3C Trace Context §3.2). */

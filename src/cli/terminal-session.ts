@@ -5,7 +5,7 @@ import type { Cli } from './command.ts'
 import { RunSession } from './commands/run-session.ts'
 import { exitCodeOfTask } from './exit-code.ts'
 import type { RawModeTerminal } from './home-terminal.ts'
-import { type PassedInput, streamedInput } from './passed-input.ts'
+import { type ForwardedStdin, forwardStdinAsStream } from './passed-input.ts'
 import { formatTaskEndClause } from './render/task.ts'
 import { type EscapeAction, interceptEscapeKeys, KeystrokeBuffer } from './typed-keys.ts'
 
@@ -24,7 +24,7 @@ const IS_AWAY: ReadonlySet<string> = new Set([
 const RETRY_MS = 1000
 
 /** @returns the exit code. @throws CodedError `input.invalid` without a terminal */
-export async function runOnTerminal(cli: Cli, asked: Asked, quiet = false): Promise<number> {
+export async function runWithRemoteTerminal(cli: Cli, asked: Asked, quiet = false): Promise<number> {
   const { terminal, env: variables } = cli.io
   const { TERM = 'xterm-256color', COLORTERM } = variables
   const env = { TERM, ...(COLORTERM === undefined ? {} : { COLORTERM }), ...asked.env }
@@ -111,12 +111,12 @@ async function tellOpen(cli: Cli, task: TaskId): Promise<number> {
 class Window {
   readonly keys: KeystrokeBuffer | undefined
   /** Piped or redirected standard input; `undefined` if stdin is the terminal. */
-  readonly input: PassedInput | undefined
+  readonly input: ForwardedStdin | undefined
   readonly escaped: Promise<EscapeAction>
   isLeftOpen = false
   private terminal: RawModeTerminal | undefined
 
-  private constructor(given: PassedInput | undefined, isTyped: boolean, terminal: RawModeTerminal) {
+  private constructor(given: ForwardedStdin | undefined, isTyped: boolean, terminal: RawModeTerminal) {
     const { promise, resolve } = Promise.withResolvers<EscapeAction>()
     this.escaped = promise
     this.terminal = terminal
@@ -126,7 +126,7 @@ class Window {
     }
     const typed = isTyped ? given?.pieces : terminal.keys
     this.keys = typed && new KeystrokeBuffer(interceptEscapeKeys(typed, leave))
-    this.input = isTyped ? undefined : (given ?? streamedInput(nothing()))
+    this.input = isTyped ? undefined : (given ?? forwardStdinAsStream(nothing()))
   }
 
   /** @throws CodedError `input.invalid` without a terminal */

@@ -8,7 +8,7 @@ import { parseSecretName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { parseEnvFile } from './env-file.ts'
 import { absolutePath, type CliIo } from './io.ts'
-import { repeatableOption } from './options.ts'
+import { repeatableOptionParser } from './options.ts'
 import { printable } from './render/text.ts'
 
 interface Layer {
@@ -18,7 +18,7 @@ interface Layer {
   readonly secret?: readonly string[] | undefined
 }
 
-export interface VariableOptions extends Layer {
+export interface EnvAndSecretOptions extends Layer {
   /** The project file's variables, which the command line overrides. */
   readonly projectVariables?: Layer
 }
@@ -41,16 +41,16 @@ export function addRetryVariableOptions(command: Command): Command {
     .option(
       '--env-file <file>',
       'take the secrets of the task from this file; can be repeated',
-      repeatableOption((path) => path),
+      repeatableOptionParser((path) => path),
     )
 }
 
 /** The variables given as `--env NAME=VALUE`. */
-export const plainVariables = ({ env = {} }: Layer): Record<string, string> =>
+export const pickNonSecretVariables = ({ env = {} }: Layer): Record<string, string> =>
   Object.fromEntries(Object.entries(env).flatMap(([name, value]) => (value === null ? [] : [[name, value]])))
 
 /** @throws CodedError `secret.not_in_shell`, `secret.env_file_*`, `input.not_text`, `limit.exceeded` */
-export async function resolveTaskVariables(io: CliIo, options: VariableOptions): Promise<Variables> {
+export async function resolveTaskVariables(io: CliIo, options: EnvAndSecretOptions): Promise<Variables> {
   const all = [...(await collect(io, [options.projectVariables ?? {}, options]))]
   const secret = all.filter(([, { source }]) => source !== undefined)
   const field = (of: typeof all, key: keyof Variable): Record<string, string> =>
@@ -65,7 +65,7 @@ export async function resolveTaskVariables(io: CliIo, options: VariableOptions):
 /** Adds variables and secrets to the request. Env files are not uploaded, unless `--with` names them, because the copies would outlive the task. */
 export async function addTaskVariables<Request extends Pick<RunRequest, 'folder'>>(
   io: CliIo,
-  options: VariableOptions,
+  options: EnvAndSecretOptions,
   request: Request,
 ): Promise<Request & Variables> {
   const variables = await resolveTaskVariables(io, options)
@@ -86,7 +86,7 @@ export async function addTaskVariables<Request extends Pick<RunRequest, 'folder'
 export async function collectRetrySecrets(
   cli: Cli,
   taskId: TaskId,
-  options: VariableOptions,
+  options: EnvAndSecretOptions,
 ): Promise<Pick<RunRequest, 'secretValues'>> {
   const values = new Map(await typedSecrets(cli, taskId, options))
   // Use only the local task record. A record from another machine must not decide which variables and files are read here.
@@ -102,7 +102,11 @@ export async function collectRetrySecrets(
   return values.size === 0 ? {} : { secretValues: Object.fromEntries(values) }
 }
 
-async function typedSecrets(cli: Cli, taskId: TaskId, options: VariableOptions): Promise<[string, string][]> {
+async function typedSecrets(
+  cli: Cli,
+  taskId: TaskId,
+  options: EnvAndSecretOptions,
+): Promise<[string, string][]> {
   if ((options.env ?? options.envFile) === undefined) return []
   const { secrets = {} } = await cli.client.task(taskId)
   const stray = Object.keys(options.env ?? {}).find((name) => !Object.hasOwn(secrets, name))

@@ -10,9 +10,9 @@ import {
   type NodeId,
   nodeId,
   type PeerId,
-  peerId,
+  parsePeerId,
+  parseScopeId,
   type ScopeId,
-  scopeId,
   tryOrUndefined,
 } from '../base/index.ts'
 import { base64urlBytesSchema } from './bytes-text.ts'
@@ -32,9 +32,9 @@ export const enrolRequestSchema = z.object({
   inviteId: z
     .custom<InviteId>((value) => typeof value === 'string' && INVITE_ID.test(value), 'expected an invite id')
     .meta({ type: 'string', pattern: INVITE_ID.source }),
-  scopeId: id<ScopeId>(scopeId, 'expected a scope id'),
+  scopeId: id<ScopeId>(parseScopeId, 'expected a scope id'),
   /** The peer id of the joining machine, from its new key. */
-  peerId: id<PeerId>(peerId, 'expected an Ed25519 peer id'),
+  peerId: id<PeerId>(parsePeerId, 'expected an Ed25519 peer id'),
   /** The node id that the joining machine requests. */
   nodeId: id<NodeId>(nodeId, 'expected a node id'),
   /** Makes both the request and the encryption key of its response unique. */

@@ -7,15 +7,20 @@ export { type EnrolAnswer, type EnrolRequest, enrolRequestSchema } from './enrol
 export { type ErrorBody, errorBodySchema } from './error-body.ts'
 export { findInvitesInText, INVITE_CHECKSUM_BYTES, INVITE_LENGTH_BYTES } from './invite-text.ts'
 export { FLOAT_MAX } from './json-schema.ts'
-export { LEGACY_FEATURES_HEADER, LEGACY_ROUTES, type LegacyRoute, type RouteGroup } from './legacy-routes.ts'
-export type { deliverRequest } from './legacy-shapes.ts'
+export {
+  LEGACY_FEATURES_HEADER,
+  LEGACY_ROUTES,
+  type LegacyRoute,
+  type RouteAccessLevel,
+} from './legacy-routes.ts'
+export type { deliverRequestShape } from './legacy-shapes.ts'
 export { buildOpenApiDocument } from './openapi.ts'
 export { rawJson } from './raw-json.ts'
-export { REFUSALS, type Refusal, ROUTE_REFUSALS } from './refusals.ts'
+export { COMMON_ERROR_RESPONSES, type LegacyErrorResponse, ROUTE_ERROR_RESPONSES } from './refusals.ts'
 export {
-  CANCEL_TYPE,
-  ENVELOPE_TYPE,
-  RESULT_TYPE,
+  REMOTE_TASK_CANCEL_TYPE,
+  REMOTE_TASK_ENVELOPE_TYPE,
+  REMOTE_TASK_RESULT_TYPE,
   type RemoteTaskEnvelope,
   type RemoteTaskResult,
   remoteTaskCancel,
@@ -31,6 +36,6 @@ export {
   type Shape,
   text,
   unsigned,
-  type ValueOf,
+  type ValueOfShape,
 } from './shape.ts'
-export type { WordsAnswer, WordsConfirmation, WordsInvite, WordsOpening } from './words.ts'
+export type { WordsExchangeProof, WordsExchangeReply, WordsExchangeStart, WordsInvite } from './words.ts'

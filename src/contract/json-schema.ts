@@ -2,7 +2,7 @@
 import { rawJson } from './raw-json.ts'
 import type { Field, ObjectShape, Shape } from './shape.ts'
 
-export type Schema = Readonly<Record<string, unknown>>
+export type JsonSchemaObject = Readonly<Record<string, unknown>>
 
 /** The shortest decimal form of the largest 32-bit float. It is slightly above the exact value. */
 export const FLOAT_MAX = 3.4028235e38
@@ -15,7 +15,7 @@ const UNSIGNED = {
 } as const
 
 /** The schemas of `shape` and its nested shapes, keyed by their `$ref` names. */
-export function collectComponentSchemas(shape: ObjectShape): ReadonlyMap<string, Schema> {
+export function collectComponentSchemas(shape: ObjectShape): ReadonlyMap<string, JsonSchemaObject> {
   const inner = [...shape.fields.values()].flatMap(({ shape: of }) => {
     const item = of.kind === 'list' ? of.of : of
     return item.kind === 'object' ? [...collectComponentSchemas(item)] : []
@@ -23,9 +23,11 @@ export function collectComponentSchemas(shape: ObjectShape): ReadonlyMap<string,
   return new Map([[shape.name, objectSchema(shape)], ...inner])
 }
 
-export const buildSchemaRef = ({ name }: ObjectShape): Schema => ({ $ref: `#/components/schemas/${name}` })
+export const buildSchemaRef = ({ name }: ObjectShape): JsonSchemaObject => ({
+  $ref: `#/components/schemas/${name}`,
+})
 
-function objectSchema({ fields }: ObjectShape): Schema {
+function objectSchema({ fields }: ObjectShape): JsonSchemaObject {
   const required = [...fields].filter(([, field]) => field.presence === 'required').map(([name]) => name)
   return {
     type: 'object',
@@ -34,7 +36,7 @@ function objectSchema({ fields }: ObjectShape): Schema {
   }
 }
 
-function fieldSchema({ shape, presence, doc, default: value }: Field): Schema {
+function fieldSchema({ shape, presence, doc, default: value }: Field): JsonSchemaObject {
   const schema = schemaOf(shape)
   return {
     ...(presence === 'optional' || presence === 'nullable' ? orNull(schema) : schema),
@@ -43,13 +45,13 @@ function fieldSchema({ shape, presence, doc, default: value }: Field): Schema {
   }
 }
 
-function orNull(schema: Schema): Schema {
+function orNull(schema: JsonSchemaObject): JsonSchemaObject {
   if ('$ref' in schema) return { anyOf: [schema, { type: 'null' }] }
   const { type, enum: words } = schema
   return { ...schema, type: [type, 'null'], ...(Array.isArray(words) && { enum: [...words, null] }) }
 }
 
-function schemaOf(shape: Shape): Schema {
+function schemaOf(shape: Shape): JsonSchemaObject {
   switch (shape.kind) {
     case 'text': {
       const { kind: _, ...bounds } = shape

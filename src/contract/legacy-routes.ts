@@ -3,47 +3,47 @@
  * the old server are not offered, for the reasons in [ADR 0023](../../docs/decisions/0023-facade-deviations.md).
  */
 import {
-  ackRequest,
-  bootstrapAnswer,
-  bootstrapRequest,
-  claimRenewRequest,
-  deliverAnswer,
-  deliverRequest,
-  grantAnswer,
-  grantRequest,
-  inboxAnswer,
-  inboxRequest,
-  leasesAnswer,
-  leaveRequest,
-  maintenanceRequest,
-  quarantineRequest,
-  queueStatsAnswer,
-  releaseRequest,
-  renewRequest,
-  revokeRequest,
+  ackRequestShape,
+  bootstrapAnswerShape,
+  bootstrapRequestShape,
+  claimRenewRequestShape,
+  deliverAnswerShape,
+  deliverRequestShape,
+  grantAnswerShape,
+  grantRequestShape,
+  inboxAnswerShape,
+  inboxRequestShape,
+  leasesAnswerShape,
+  leaveRequestShape,
+  maintenanceRequestShape,
+  quarantineRequestShape,
+  queueStatsAnswerShape,
+  releaseRequestShape,
+  renewRequestShape,
+  revokeRequestShape,
 } from './legacy-shapes.ts'
-import { nodeRecord, registryFile } from './node-shapes.ts'
-import { type Refusal, ROUTE_REFUSALS, refusal } from './refusals.ts'
+import { nodeListAnswerShape, nodeRecordShape } from './node-shapes.ts'
+import { type LegacyErrorResponse, legacyErrorResponse, ROUTE_ERROR_RESPONSES } from './refusals.ts'
 import type { ObjectShape } from './shape.ts'
 
 /**
  * A route's access level. `admin` accepts the mesh and admin tokens, `worker` also the worker token, and `deliver` also the submitter
  * token (but not the worker's). `open` needs no token.
  */
-export type RouteGroup = 'open' | 'worker' | 'deliver' | 'admin'
+export type RouteAccessLevel = 'open' | 'worker' | 'deliver' | 'admin'
 
 export interface LegacyRoute {
   readonly method: 'GET' | 'POST'
   readonly path: string
   readonly summary: string
-  readonly group: RouteGroup
+  readonly group: RouteAccessLevel
   /** The 403 response for a token that is not allowed on this route. */
-  readonly forbidden: Refusal
+  readonly forbidden: LegacyErrorResponse
   /** `undefined` when the route ignores the request body. */
   readonly request: ObjectShape | undefined
   /** `undefined` when the route answers with status 204 and no body. */
   readonly answer: ObjectShape | undefined
-  readonly refusals: Readonly<Record<string, Refusal>>
+  readonly refusals: Readonly<Record<string, LegacyErrorResponse>>
 }
 
 type Facts = Omit<LegacyRoute, 'forbidden' | 'request' | 'answer' | 'method'>
@@ -53,7 +53,7 @@ const WHO = {
   worker: 'populi: worker/mesh/admin token required for',
   deliver: 'populi: submitter/mesh/admin token required for',
   admin: 'populi: mesh/admin bearer required for',
-} as const satisfies Readonly<Record<RouteGroup, string>>
+} as const satisfies Readonly<Record<RouteAccessLevel, string>>
 
 function get<const Of extends Facts, const Answer extends ObjectShape>(
   what: string,
@@ -77,17 +77,18 @@ function post<
   } as const
 }
 
-const forbidden = ({ group }: Facts, what: string): Refusal => refusal(403, `${WHO[group]} ${what}`)
+const forbidden = ({ group }: Facts, what: string): LegacyErrorResponse =>
+  legacyErrorResponse(403, `${WHO[group]} ${what}`)
 
 const path = <const Rest extends string>(rest: Rest) => `/v1/populi/${rest}` as const
 
-const { registration, order } = ROUTE_REFUSALS
+const { registration, order } = ROUTE_ERROR_RESPONSES
 
 export const LEGACY_ROUTES = {
   nodes: get(
     'node list',
     { path: path('nodes'), group: 'worker', refusals: {}, summary: 'List all nodes of the mesh' },
-    registryFile,
+    nodeListAnswerShape,
   ),
   join: post(
     'join',
@@ -97,8 +98,8 @@ export const LEGACY_ROUTES = {
       refusals: registration,
       summary: 'Register a node, replacing its earlier record',
     },
-    nodeRecord,
-    nodeRecord,
+    nodeRecordShape,
+    nodeRecordShape,
   ),
   heartbeat: post(
     'heartbeat',
@@ -108,102 +109,102 @@ export const LEGACY_ROUTES = {
       refusals: registration,
       summary: 'Report that a node is alive; an unknown node joins',
     },
-    nodeRecord,
-    nodeRecord,
+    nodeRecordShape,
+    nodeRecordShape,
   ),
   leave: post(
     'leave',
     {
       path: path('leave'),
       group: 'worker',
-      refusals: ROUTE_REFUSALS.leave,
+      refusals: ROUTE_ERROR_RESPONSES.leave,
       summary: 'Remove a node that joined over HTTP; its leases expire',
     },
-    leaveRequest,
+    leaveRequestShape,
   ),
   bootstrap: post(
     '',
     {
       path: path('bootstrap/exchange'),
       group: 'open',
-      refusals: ROUTE_REFUSALS.bootstrap,
+      refusals: ROUTE_ERROR_RESPONSES.bootstrap,
       summary: 'Exchange a one-time token for the mesh token',
     },
-    bootstrapRequest,
-    bootstrapAnswer,
+    bootstrapRequestShape,
+    bootstrapAnswerShape,
   ),
   deliver: post(
     'a2a/deliver',
     {
       path: path('a2a/deliver'),
       group: 'deliver',
-      refusals: ROUTE_REFUSALS.deliver,
+      refusals: ROUTE_ERROR_RESPONSES.deliver,
       summary: 'Deliver a message to the mailbox of an agent',
     },
-    deliverRequest,
-    deliverAnswer,
+    deliverRequestShape,
+    deliverAnswerShape,
   ),
   inbox: post(
     'a2a/inbox',
     {
       path: path('a2a/inbox'),
       group: 'worker',
-      refusals: ROUTE_REFUSALS.inbox,
+      refusals: ROUTE_ERROR_RESPONSES.inbox,
       summary: 'List the messages of an agent, newest first, or claim one for a node',
     },
-    inboxRequest,
-    inboxAnswer,
+    inboxRequestShape,
+    inboxAnswerShape,
   ),
   ack: post(
     'a2a/ack',
     {
       path: path('a2a/ack'),
       group: 'worker',
-      refusals: ROUTE_REFUSALS.ack,
+      refusals: ROUTE_ERROR_RESPONSES.ack,
       summary: 'Acknowledge a message',
     },
-    ackRequest,
+    ackRequestShape,
   ),
   claimRenew: post(
     'lease renew',
     {
       path: path('a2a/lease-renew'),
       group: 'worker',
-      refusals: ROUTE_REFUSALS.claimRenew,
+      refusals: ROUTE_ERROR_RESPONSES.claimRenew,
       summary: 'Renew the claim of a node on a message',
     },
-    claimRenewRequest,
+    claimRenewRequestShape,
   ),
   grant: post(
     'exec lease grant',
     {
       path: path('exec/lease/grant'),
       group: 'worker',
-      refusals: ROUTE_REFUSALS.grant,
+      refusals: ROUTE_ERROR_RESPONSES.grant,
       summary: 'Grant the lease for a scope key; its holder gets the same lease again',
     },
-    grantRequest,
-    grantAnswer,
+    grantRequestShape,
+    grantAnswerShape,
   ),
   renew: post(
     'exec lease renew',
     {
       path: path('exec/lease/renew'),
       group: 'worker',
-      refusals: ROUTE_REFUSALS.renew,
+      refusals: ROUTE_ERROR_RESPONSES.renew,
       summary: 'Renew a lease',
     },
-    renewRequest,
+    renewRequestShape,
   ),
   release: post(
     'exec lease release',
     {
       path: path('exec/lease/release'),
       group: 'worker',
-      refusals: ROUTE_REFUSALS.release,
+      refusals: ROUTE_ERROR_RESPONSES.release,
       summary: 'Release a lease',
     },
-    releaseRequest,
+    releaseRequestShape,
   ),
   leases: get(
     'exec lease list',
@@ -213,7 +214,7 @@ export const LEGACY_ROUTES = {
       refusals: {},
       summary: 'List the live leases in the order in which they were granted',
     },
-    leasesAnswer,
+    leasesAnswerShape,
   ),
   quarantine: post(
     'quarantine',
@@ -223,7 +224,7 @@ export const LEGACY_ROUTES = {
       refusals: order,
       summary: 'Put a node in quarantine, or end the quarantine',
     },
-    quarantineRequest,
+    quarantineRequestShape,
   ),
   maintenance: post(
     'maintenance',
@@ -233,17 +234,17 @@ export const LEGACY_ROUTES = {
       refusals: order,
       summary: 'Put a node in maintenance, or end the maintenance',
     },
-    maintenanceRequest,
+    maintenanceRequestShape,
   ),
   revoke: post(
     'exec lease revoke',
     {
       path: path('admin/exec-lease/revoke'),
       group: 'admin',
-      refusals: ROUTE_REFUSALS.revoke,
+      refusals: ROUTE_ERROR_RESPONSES.revoke,
       summary: 'Revoke a lease',
     },
-    revokeRequest,
+    revokeRequestShape,
   ),
   queueStats: get(
     'queue stats',
@@ -253,7 +254,7 @@ export const LEGACY_ROUTES = {
       refusals: {},
       summary: 'Count the messages that wait to be claimed',
     },
-    queueStatsAnswer,
+    queueStatsAnswerShape,
   ),
 } as const satisfies Readonly<Record<string, LegacyRoute>>
 

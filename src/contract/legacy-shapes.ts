@@ -1,27 +1,27 @@
 /** Requests and answers of the legacy HTTP interface, except `NodeRecord`. The fields have the order in which the old server writes them. */
 import { LIMITS } from '../base/index.ts'
 import {
-  counts,
+  booleanShape,
+  countsByNameShape,
   defaulted,
-  flag,
   list,
   nullable,
   object,
   optional,
-  patternText,
+  patternTextShape,
   required,
   text,
   unsigned,
 } from './shape.ts'
 
 const size = unsigned(64)
-const digits = patternText('^\\s*[0-9]+\\s*$')
+const digits = patternTextShape('^\\s*[0-9]+\\s*$')
 /** Text that is not empty after trimming. */
-const filledText = patternText('\\S')
+const filledText = patternTextShape('\\S')
 
-export const leaveRequest = object('LeaveRequest', { id: required(text) })
+export const leaveRequestShape = object('LeaveRequest', { id: required(text) })
 
-export const deliverRequest = object('A2ADeliverRequest', {
+export const deliverRequestShape = object('A2ADeliverRequest', {
   sender_agent_id: required(digits),
   receiver_agent_id: required(digits),
   message_type: required(text),
@@ -40,19 +40,19 @@ export const deliverRequest = object('A2ADeliverRequest', {
   traceparent: optional(text),
 })
 
-export const deliverAnswer = object('A2ADeliverResponse', {
-  accepted: required(flag),
+export const deliverAnswerShape = object('A2ADeliverResponse', {
+  accepted: required(booleanShape),
   message_id: required(size),
 })
 
 const storedMessage = object('A2AStoredMessage', {
   id: required(size, 'Rises with each message to any receiver and is never used again.'),
-  sender_agent_id: required(patternText('^[0-9]+$')),
-  receiver_agent_id: required(patternText('^[0-9]+$')),
+  sender_agent_id: required(patternTextShape('^[0-9]+$')),
+  receiver_agent_id: required(patternTextShape('^[0-9]+$')),
   message_type: required(text),
   payload: required(text),
   created_unix_ms: required(size),
-  acknowledged: required(flag),
+  acknowledged: required(booleanShape),
   lease_holder_node_id: optional(text),
   lease_expires_unix_ms: optional(size),
   privacy_class: optional(text),
@@ -67,7 +67,7 @@ const storedMessage = object('A2AStoredMessage', {
   traceparent: optional(text),
 })
 
-export const inboxRequest = object('A2AInboxRequest', {
+export const inboxRequestShape = object('A2AInboxRequest', {
   receiver_agent_id: required(text),
   claimer_node_id: optional(text, 'Claims one message for this node. Without it, messages are only listed.'),
   max_messages: optional(size, 'From 1 to 256. Other values are moved into this range. The default is 64.'),
@@ -77,64 +77,64 @@ export const inboxRequest = object('A2AInboxRequest', {
   ),
 })
 
-export const inboxAnswer = object('A2AInboxResponse', { messages: required(list(storedMessage)) })
+export const inboxAnswerShape = object('A2AInboxResponse', { messages: required(list(storedMessage)) })
 
-export const ackRequest = object('A2AAckRequest', {
+export const ackRequestShape = object('A2AAckRequest', {
   receiver_agent_id: required(text),
   message_id: required(size),
 })
 
-export const claimRenewRequest = object('A2ALeaseRenewRequest', {
+export const claimRenewRequestShape = object('A2ALeaseRenewRequest', {
   receiver_agent_id: required(text),
   message_id: required(size),
   claimer_node_id: required(filledText),
 })
 
-export const grantRequest = object('RemoteExecLeaseGrantRequest', {
+export const grantRequestShape = object('RemoteExecLeaseGrantRequest', {
   claimer_node_id: required(filledText),
-  scope_key: required(patternText('\\S', LIMITS.scopeKeyBytesMax), 'At most 2048 bytes.'),
+  scope_key: required(patternTextShape('\\S', LIMITS.scopeKeyBytesMax), 'At most 2048 bytes.'),
 })
 
 const lease = {
-  lease_id: required(patternText('^[1-9][0-9]*$'), 'The fencing token, which rises with each grant.'),
+  lease_id: required(patternTextShape('^[1-9][0-9]*$'), 'The fencing token, which rises with each grant.'),
   scope_key: required(text),
   holder_node_id: required(text),
   expires_unix_ms: required(size),
 }
 
-export const grantAnswer = object('RemoteExecLeaseGrantResponse', lease)
+export const grantAnswerShape = object('RemoteExecLeaseGrantResponse', lease)
 
-export const leasesAnswer = object('RemoteExecLeaseListResponse', {
+export const leasesAnswerShape = object('RemoteExecLeaseListResponse', {
   leases: required(list(object('RemoteExecLeaseListItem', lease))),
 })
 
 const holding = { lease_id: required(filledText), claimer_node_id: required(filledText) }
-export const renewRequest = object('RemoteExecLeaseRenewRequest', holding)
-export const releaseRequest = object('RemoteExecLeaseReleaseRequest', holding)
+export const renewRequestShape = object('RemoteExecLeaseRenewRequest', holding)
+export const releaseRequestShape = object('RemoteExecLeaseReleaseRequest', holding)
 
-export const quarantineRequest = object('AdminQuarantineRequest', {
+export const quarantineRequestShape = object('AdminQuarantineRequest', {
   node_id: required(filledText),
-  quarantined: required(flag),
+  quarantined: required(booleanShape),
 })
 
-export const maintenanceRequest = object('AdminMaintenanceRequest', {
+export const maintenanceRequestShape = object('AdminMaintenanceRequest', {
   node_id: required(filledText),
-  maintenance: required(flag),
+  maintenance: required(booleanShape),
   maintenance_until_unix_ms: optional(size, 'Ignored unless it is in the future.'),
   maintenance_for_ms: optional(size, 'At most 7 days. Ignored if an end is given.'),
 })
 
-export const revokeRequest = object('AdminExecLeaseRevokeRequest', { lease_id: required(filledText) })
+export const revokeRequestShape = object('AdminExecLeaseRevokeRequest', { lease_id: required(filledText) })
 
-export const bootstrapRequest = object('BootstrapExchangeRequest', { bootstrap_token: required(text) })
+export const bootstrapRequestShape = object('BootstrapExchangeRequest', { bootstrap_token: required(text) })
 
-export const bootstrapAnswer = object('BootstrapExchangeResponse', {
+export const bootstrapAnswerShape = object('BootstrapExchangeResponse', {
   mesh_token: required(text),
   scope_id: nullable(text),
 })
 
-export const queueStatsAnswer = object('QueueStats', {
+export const queueStatsAnswerShape = object('QueueStats', {
   pending_count: required(size),
-  pending_by_kind: required(counts),
-  pending_by_priority: required(counts),
+  pending_by_kind: required(countsByNameShape),
+  pending_by_priority: required(countsByNameShape),
 })

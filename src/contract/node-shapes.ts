@@ -1,8 +1,8 @@
 /** `NodeRecord` of the legacy HTTP interface and its parts. The fields have the order in which the old server writes them. */
 import {
+  booleanShape,
   defaulted,
   enumShape,
-  flag,
   float,
   list,
   nullable,
@@ -16,7 +16,7 @@ import {
 
 const count = unsigned(32)
 const size = unsigned(64)
-const off = defaulted(flag, false)
+const off = defaulted(booleanShape, false)
 
 const capabilities = object('TaskCapabilityHints', {
   gpu_cuda: off,
@@ -53,7 +53,7 @@ const advertisedModel = object('ModelAdvertisement', {
   model_id: required(text),
   task_kinds: required(list(taskKind)),
   vram_required_mb: required(count),
-  is_loaded: required(flag),
+  is_loaded: required(booleanShape),
   quantization: nullable(text),
 })
 
@@ -75,9 +75,9 @@ const donationPolicy = object('WorkerDonationPolicy', {
       }),
     ),
   ),
-  nsfw_allowed: required(flag),
+  nsfw_allowed: required(booleanShape),
   max_job_duration_secs: required(size),
-  public_mesh_opt_in: required(flag),
+  public_mesh_opt_in: required(booleanShape),
   min_priority: required(unsigned(8)),
   allowed_scopes: nullable(list(text)),
   allowed_users: nullable(list(text)),
@@ -93,7 +93,7 @@ const donationPolicy = object('WorkerDonationPolicy', {
   accepts_sensitive_training_data: off,
 })
 
-export const nodeRecord = object('NodeRecord', {
+export const nodeRecordShape = object('NodeRecord', {
   id: required(text),
   capabilities: required(capabilities),
   listen_addr: optional(text),
@@ -109,7 +109,7 @@ export const nodeRecord = object('NodeRecord', {
   workload_classes: optional(list(text)),
   privacy_class: optional(text),
   loaded_llm_models: optional(list(text)),
-  maintenance: optional(flag, 'Set by an admin order.'),
+  maintenance: optional(booleanShape, 'Set by an admin order.'),
   maintenance_until_unix_ms: optional(size),
   provider: optional(text),
   gpu_total_count: optional(count),
@@ -119,10 +119,10 @@ export const nodeRecord = object('NodeRecord', {
   gpu_truth_layer: optional(text),
   nvidia_driver_version: optional(text),
   cuda_driver_version: optional(text),
-  gpu_readiness_ok: optional(flag),
+  gpu_readiness_ok: optional(booleanShape),
   gpu_readiness_reason: optional(text),
   gpu_readiness_checked_unix_ms: optional(size),
-  quarantined: optional(flag, 'Set by an admin order. The value that the node sends is ignored.'),
+  quarantined: optional(booleanShape, 'Set by an admin order. The value that the node sends is ignored.'),
   host_triple: optional(text),
   cpu_usage_pct: optional(float),
   memory_free_bytes: nullable(size),
@@ -133,9 +133,9 @@ export const nodeRecord = object('NodeRecord', {
   probe_failures: optional(list(text)),
 })
 
-export const registryFile = object('PopuliRegistryFile', {
+export const nodeListAnswerShape = object('PopuliRegistryFile', {
   schema_version: required(count),
-  nodes: required(list(nodeRecord)),
+  nodes: required(list(nodeRecordShape)),
   queue_depth: required(
     size,
     'Number of messages to all receivers that are neither acknowledged nor claimed.',

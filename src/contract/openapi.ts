@@ -4,16 +4,16 @@
  */
 import { z } from 'zod'
 import { errorBodySchema } from './error-body.ts'
-import { buildSchemaRef, collectComponentSchemas, type Schema } from './json-schema.ts'
+import { buildSchemaRef, collectComponentSchemas, type JsonSchemaObject } from './json-schema.ts'
 import { LEGACY_ROUTES, type LegacyRoute } from './legacy-routes.ts'
-import { REFUSALS, type Refusal } from './refusals.ts'
+import { COMMON_ERROR_RESPONSES, type LegacyErrorResponse } from './refusals.ts'
 import { ROUTES } from './routes.ts'
 
 const ABOUT = `The HTTP interface of Populi Mesh, which is the same at every node. All routes except \`${ROUTES.openapi.path}\`, \`${ROUTES.enrol.path}\` and those below \`${ROUTES.words.path}\` and \`${ROUTES.metrics.path}\` are the legacy interface.
 
 Every route also has these answers. After the token was checked, an unknown path is answered with 404, and a wrong method with 405 and \`Allow\`, both without a body. Malformed HTTP is answered with 400, a request that is too slow with 408, and headers that are too long with 431; the connection is then closed.`
 
-export function buildOpenApiDocument(): Schema {
+export function buildOpenApiDocument(): JsonSchemaObject {
   const routes: readonly LegacyRoute[] = Object.values(LEGACY_ROUTES)
   const shapes = routes.flatMap(({ request, answer }) => [request, answer].flatMap((shape) => shape ?? []))
   const schemas = new Map(shapes.flatMap((shape) => [...collectComponentSchemas(shape)]))
@@ -58,19 +58,23 @@ export function buildOpenApiDocument(): Schema {
   }
 }
 
-const ref = (header: string): Schema => ({ $ref: `#/components/headers/${header}` })
+const ref = (header: string): JsonSchemaObject => ({ $ref: `#/components/headers/${header}` })
 const HEADERS = { 'x-populi-feature': ref('Features'), 'x-request-id': ref('RequestId') }
 
-const response = (description: string, content?: Schema, headers: Schema = {}): Schema => ({
+const response = (
+  description: string,
+  content?: JsonSchemaObject,
+  headers: JsonSchemaObject = {},
+): JsonSchemaObject => ({
   description,
   headers: { ...HEADERS, ...headers },
   ...(content !== undefined && { content }),
 })
 
-const json = (schema: Schema): Schema => ({ 'application/json': { schema } })
-const plain: Schema = { 'text/plain': { schema: { type: 'string' } } }
+const json = (schema: JsonSchemaObject): JsonSchemaObject => ({ 'application/json': { schema } })
+const plain: JsonSchemaObject = { 'text/plain': { schema: { type: 'string' } } }
 
-function operation(route: LegacyRoute): Schema {
+function operation(route: LegacyRoute): JsonSchemaObject {
   const { summary, request, answer, group } = route
   return {
     summary,
@@ -85,8 +89,9 @@ function operation(route: LegacyRoute): Schema {
   }
 }
 
-const { unauthorized, untrustedNode, otherHost, contentType, bodyTooLarge, notJson, wrongShape } = REFUSALS
-const { tooLargeForMesh, tooMany, notNow, notHere, defect } = REFUSALS
+const { unauthorized, untrustedNode, otherHost, contentType, bodyTooLarge, notJson, wrongShape } =
+  COMMON_ERROR_RESPONSES
+const { tooLargeForMesh, tooMany, notNow, notHere, defect } = COMMON_ERROR_RESPONSES
 
 /** Error responses shared by all routes that take a token or a body. Routes include them by `$ref`. */
 const COMMON = {
@@ -98,12 +103,12 @@ const COMMON = {
   TooOften: [tooMany],
   Defect: [defect],
   NotNow: [notNow, notHere],
-} as const satisfies Readonly<Record<string, readonly Refusal[]>>
+} as const satisfies Readonly<Record<string, readonly LegacyErrorResponse[]>>
 
-const commonResponses = (): Schema =>
+const commonResponses = (): JsonSchemaObject =>
   Object.fromEntries(Object.entries(COMMON).map(([name, refusals]) => [name, refusalResponse(refusals)]))
 
-function refusalsOf({ group, request, forbidden, refusals }: LegacyRoute): Schema {
+function refusalsOf({ group, request, forbidden, refusals }: LegacyRoute): JsonSchemaObject {
   const { Unauthorized, NotJson, TooLarge, NotCalledJson, WrongShape, ...always } = COMMON
   const common = Object.entries({
     ...(group !== 'open' && { Unauthorized }),
@@ -124,7 +129,7 @@ function refusalsOf({ group, request, forbidden, refusals }: LegacyRoute): Schem
 }
 
 /** Merges error responses into one OpenAPI response. @param refusals must all have the same status. */
-function refusalResponse(refusals: readonly Refusal[]): Schema {
+function refusalResponse(refusals: readonly LegacyErrorResponse[]): JsonSchemaObject {
   const sentences = new Set(refusals.map(({ sentence }) => sentence.trim()).filter((text) => text !== ''))
   const description =
     sentences.size === 0 ? 'Unknown' : [...sentences].map((text) => `\`${text}\``).join(' or ')
@@ -176,7 +181,7 @@ const metricsTargets = {
   },
 }
 
-const schema = (type: z.ZodType): Schema => {
+const schema = (type: z.ZodType): JsonSchemaObject => {
   const { $schema: _, ...rest } = z.toJSONSchema(type, { io: 'input', unrepresentable: 'any' })
   return rest
 }
@@ -231,7 +236,7 @@ function joining(
   { request, answer }: { readonly request: z.ZodType; readonly answer: z.ZodType },
   done: string,
   refusals: Readonly<Record<number, string>>,
-): Schema {
+): JsonSchemaObject {
   return {
     summary,
     requestBody: { required: true, content: json(schema(request)) },

@@ -8,9 +8,9 @@ import { LIMITS } from '../base/index.ts'
 const key = z.string().min(1).max(LIMITS.mailKeyBytesMax)
 const taskNumber = z.int().nonnegative()
 
-export const ENVELOPE_TYPE = 'remote_task_envelope'
-export const CANCEL_TYPE = 'remote_task_cancel'
-export const RESULT_TYPE = 'remote_task_result'
+export const REMOTE_TASK_ENVELOPE_TYPE = 'remote_task_envelope'
+export const REMOTE_TASK_CANCEL_TYPE = 'remote_task_cancel'
+export const REMOTE_TASK_RESULT_TYPE = 'remote_task_result'
 
 export const remoteTaskEnvelope = z.looseObject({
   idempotency_key: key,

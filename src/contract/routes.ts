@@ -1,7 +1,12 @@
 import { LIMITS } from '../base/index.ts'
 import { enrolAnswerSchema, enrolRequestSchema } from './enrol.ts'
 import type { LEGACY_ROUTES } from './legacy-routes.ts'
-import { wordsAnswerSchema, wordsConfirmationSchema, wordsInviteSchema, wordsOpeningSchema } from './words.ts'
+import {
+  wordsExchangeProofSchema,
+  wordsExchangeReplySchema,
+  wordsExchangeStartSchema,
+  wordsInviteSchema,
+} from './words.ts'
 
 /** Routes that need no token, except that the metrics routes require one from remote callers. */
 export const ROUTES = {
@@ -26,15 +31,15 @@ export const ROUTES = {
     method: 'POST',
     path: '/v1/populi/words',
     bodyBytesMax: LIMITS.wordsRequestBytesMax,
-    request: wordsOpeningSchema,
-    answer: wordsAnswerSchema,
+    request: wordsExchangeStartSchema,
+    answer: wordsExchangeReplySchema,
   },
   /** Completes the three-word exchange: verifies the proof and returns the invite. Errors are `ErrorBody`. Not part of the legacy interface. */
   wordsProof: {
     method: 'POST',
     path: '/v1/populi/words/proof',
     bodyBytesMax: LIMITS.wordsRequestBytesMax,
-    request: wordsConfirmationSchema,
+    request: wordsExchangeProofSchema,
     answer: wordsInviteSchema,
   },
 } as const

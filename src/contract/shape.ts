@@ -46,7 +46,7 @@ export interface Field<Value = unknown, Is extends Presence = Presence> {
 }
 
 /** The TypeScript type of a shape. */
-export type ValueOf<Of> = Of extends Carries<infer Value> ? Value : never
+export type ValueOfShape<Of> = Of extends Carries<infer Value> ? Value : never
 
 type MayLack<Of> =
   Of extends Field<unknown, infer Is> ? (Is extends 'required' | 'defaulted' ? false : true) : never
@@ -60,18 +60,18 @@ type ObjectValue<Of> = {
 }
 
 export const text: Shape<string> = { kind: 'text' }
-export const patternText = (pattern: string, maxLength?: number): Shape<string> => ({
+export const patternTextShape = (pattern: string, maxLength?: number): Shape<string> => ({
   kind: 'text',
   pattern,
   ...(maxLength !== undefined && { maxLength }),
 })
-export const flag: Shape<boolean> = { kind: 'flag' }
+export const booleanShape: Shape<boolean> = { kind: 'flag' }
 export const float: Shape<number> = { kind: 'float' }
 export const unsigned = (bits: 8 | 32 | 64): Shape<number> => ({ kind: 'unsigned', bits })
 export const enumShape = (...words: readonly string[]): Shape<string> => ({ kind: 'word', words })
 export const list = <Value>(of: Shape<Value>): Shape<readonly Value[]> => ({ kind: 'list', of })
 /** A JSON object that maps names to counts. Used only in responses, so it is never parsed. */
-export const counts: Shape<Readonly<Record<string, number>>> = { kind: 'counts' }
+export const countsByNameShape: Shape<Readonly<Record<string, number>>> = { kind: 'counts' }
 
 /** Describes a JSON object with the given fields. @param name the type's name in the OpenAPI document. */
 export function object<const Of extends Readonly<Record<string, Field>>>(

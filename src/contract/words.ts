@@ -5,23 +5,23 @@ import { base64urlBytesSchema } from './bytes-text.ts'
 
 const version = z.literal(1)
 
-export const wordsOpeningSchema = z.object({
+export const wordsExchangeStartSchema = z.object({
   version,
   /** A random id for this key exchange. */
   session: base64urlBytesSchema(16),
   /** The joining machine's public key share. */
   share: base64urlBytesSchema(32),
 })
-export type WordsOpening = z.output<typeof wordsOpeningSchema>
+export type WordsExchangeStart = z.output<typeof wordsExchangeStartSchema>
 
-export const wordsAnswerSchema = z.object({ version, share: base64urlBytesSchema(32) })
-export type WordsAnswer = z.output<typeof wordsAnswerSchema>
+export const wordsExchangeReplySchema = z.object({ version, share: base64urlBytesSchema(32) })
+export type WordsExchangeReply = z.output<typeof wordsExchangeReplySchema>
 
-export const wordsConfirmationSchema = wordsOpeningSchema.extend({
+export const wordsExchangeProofSchema = wordsExchangeStartSchema.extend({
   /** Proves knowledge of the three words: an HMAC-SHA512 with the shared key, which cannot be derived without them. */
   proof: base64urlBytesSchema(64),
 })
-export type WordsConfirmation = z.output<typeof wordsConfirmationSchema>
+export type WordsExchangeProof = z.output<typeof wordsExchangeProofSchema>
 
 export const wordsInviteSchema = z.object({
   version,

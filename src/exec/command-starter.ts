@@ -12,7 +12,7 @@ import { Readable, type Writable } from 'node:stream'
 import { KiB, present } from '../base/index.ts'
 import { CLibrary, type Pipe, type ProcessExit, SystemCallError } from '../os/native/index.ts'
 import type { CommandUsage, OutputStream } from './execution.ts'
-import { PseudoTerminal, type TerminalStart } from './pseudo-terminal.ts'
+import { PseudoTerminal, type PseudoTerminalOptions } from './pseudo-terminal.ts'
 
 interface ProgramStart {
   readonly path: string
@@ -21,7 +21,7 @@ interface ProgramStart {
   readonly cwd: string | undefined
   /** Whether the command's stdin is a pipe. Otherwise it is `/dev/null`. */
   readonly fed: boolean
-  readonly terminal?: TerminalStart | undefined
+  readonly terminal?: PseudoTerminalOptions | undefined
   readonly nice?: number | undefined
 }
 

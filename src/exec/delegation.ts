@@ -27,7 +27,7 @@ export interface CgroupDelegation {
   readonly unit?: ServiceUnit | undefined
 }
 
-export const NO_DELEGATION: CgroupDelegation = { folder: undefined, blockers: ['limits_need_service'] }
+export const NO_CGROUP_DELEGATION: CgroupDelegation = { folder: undefined, blockers: ['limits_need_service'] }
 
 const CONTROLLERS = ['memory', 'cpu'] as const
 
@@ -44,7 +44,7 @@ function claimGroupOf(unit: ServiceUnit | undefined, logger: Logger, host: Cgrou
   if (!existsSync(join(host.groupsFolder, 'cgroup.controllers')))
     return { folder: undefined, blockers: ['limits_need_cgroup_v2'] }
   // Write access does not prove delegation: root can write to every cgroup, and a user to those of all their units.
-  if (unit?.properties.get('Delegate') !== 'yes') return NO_DELEGATION
+  if (unit?.properties.get('Delegate') !== 'yes') return NO_CGROUP_DELEGATION
   try {
     return prepareDelegatedCgroup(join(host.groupsFolder, unit.group))
   } catch (thrown) {
@@ -52,7 +52,7 @@ function claimGroupOf(unit: ServiceUnit | undefined, logger: Logger, host: Cgrou
       { reason: thrown instanceof Error ? thrown.message : String(thrown) },
       'the control group of the node cannot be used, so commands with limits cannot run here',
     )
-    return NO_DELEGATION
+    return NO_CGROUP_DELEGATION
   }
 }
 

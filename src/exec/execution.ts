@@ -1,7 +1,7 @@
-import { type BootMs, bootMs, type ErrorShape, type ExecutionId } from '../base/index.ts'
+import { type BootMs, bootMs, type ExecutionId, type SerializedError } from '../base/index.ts'
 import type { ProcessIdentity } from '../os/index.ts'
-import type { TerminalStart, WindowSize } from './pseudo-terminal.ts'
-import type { SurvivalTerms } from './survival.ts'
+import type { PseudoTerminalOptions, WindowSize } from './pseudo-terminal.ts'
+import type { RestartSurvivalOptions } from './survival.ts'
 
 /**
  * The command to run. It inherits the node's environment without the node's secrets. The machine's own variables
@@ -21,7 +21,7 @@ export interface ExecutionSpec {
   readonly graceMs?: number | undefined
   /** The standard input. Without one, the command reads from `/dev/null`. */
   readonly input?: InputSource | undefined
-  readonly terminal?: TerminalStart | undefined
+  readonly terminal?: PseudoTerminalOptions | undefined
   /** CPU and memory limits. They require a cgroup; if none can be created, the command does not start. */
   readonly limits?: CommandLimits | undefined
   /** Fallback environment variables. The task, the settings and the node's environment all override them. */
@@ -29,7 +29,7 @@ export interface ExecutionSpec {
   /** Defaults to the node's nice value. */
   readonly nice?: number | undefined
   /** Host paths that a container or sandbox must mount at the same location. */
-  readonly folders?: readonly TaskFolder[] | undefined
+  readonly folders?: readonly TaskMountPath[] | undefined
   readonly container?: ContainerSpec | undefined
   /** Set if the command is the docker or podman client for container `name`. It starts the container if `isOwn`, and otherwise execs into it. */
   readonly client?: { readonly name: string; readonly isOwn: boolean } | undefined
@@ -38,13 +38,13 @@ export interface ExecutionSpec {
   /** The command gets only `env` and the marker variables, and inherits nothing from the node or the machine. */
   readonly isIsolated?: boolean | undefined
   /** Lets the command keep running while the node restarts. If unset, the command ends with the node. */
-  readonly survival?: SurvivalTerms | undefined
+  readonly survival?: RestartSurvivalOptions | undefined
   /** Reattaches to the command with this id that survived a node restart, instead of starting a new one. */
   readonly isResumed?: boolean | undefined
 }
 
 /** A folder or file to mount, which must exist. */
-export interface TaskFolder {
+export interface TaskMountPath {
   readonly path: string
   /** True for one of the owner's `[paths]`; false if the node created the path for the task. */
   readonly isNamedPath: boolean
@@ -148,7 +148,7 @@ export interface ExecutionEnd {
    * With `spawn-failed`: `exec.not_found`, `exec.spawn_failed`, `function.not_loaded`; with `guardian-lost`: `exec.guardian_lost`;
    * with `exited`, when a function failed: `function.failed`, `function.host_lost`, `limit.exceeded`.
    */
-  readonly error?: ErrorShape
+  readonly error?: SerializedError
   /** Set if the kernel's OOM killer ended a process. Detected only for commands with limits. */
   readonly shortage?: OomKillCause
   readonly usage?: CommandUsage

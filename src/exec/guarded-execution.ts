@@ -29,13 +29,18 @@ import {
 import type { CommandContainers } from './containers/guardian-side.ts'
 import type { ExecutionDeadline, LeftoverProcess } from './execution.ts'
 import { InputPump } from './input-pump.ts'
-import { interruptGroup } from './interrupt.ts'
-import { executionMarker } from './markers.ts'
+import { interruptProcessGroup } from './interrupt.ts'
+import { buildExecutionEnvMarker } from './markers.ts'
 import { OutputPump } from './output-pump.ts'
 import type { EndedEvent, GuardianEvent, RunCommand } from './protocol.ts'
 import type { WindowSize } from './pseudo-terminal.ts'
 import type { SpawnedCommand } from './spawn-command.ts'
-import { endProcesses, type OrphanOwner, type ProcessScan, ProcessSearch } from './termination.ts'
+import {
+  killMatchingProcesses,
+  type OrphanOwnership,
+  type ProcessScan,
+  ProcessSearch,
+} from './termination.ts'
 
 /** The interval of `GuardedExecution.poll`, and thus the longest delay in noticing a deadline, even after a suspend. */
 export const POLL_MS = 50
@@ -50,7 +55,7 @@ interface ExecutionParts {
   readonly clock: Clock
   readonly send: (event: GuardianEvent) => void
   /** Decides whether an orphaned process belongs to this execution (see `ProcessCriteria.ownerOfOrphan`). */
-  readonly ownerOfOrphan: (orphan: ProcessInfo) => OrphanOwner
+  readonly ownerOfOrphan: (orphan: ProcessInfo) => OrphanOwnership
   readonly containers: CommandContainers
 }
 
@@ -103,7 +108,7 @@ export class GuardedExecution {
       this.inputPump = new InputPump(input, (bytes) => send({ kind: 'input-read', executionId, bytes }))
     this.clock = clock
     this.deadline = command.deadline
-    const marker = executionMarker(executionId)
+    const marker = buildExecutionEnvMarker(executionId)
     this.search = new ProcessSearch({
       leader: identity,
       marker,
@@ -194,7 +199,7 @@ export class GuardedExecution {
   }
 
   /** Decides whether an orphan process without a marker variable belongs to this execution. */
-  claims(orphan: ProcessInfo): OrphanOwner {
+  claims(orphan: ProcessInfo): OrphanOwnership {
     const { pid, startTicks } = this.leader
     if ([orphan.pid, orphan.group, orphan.session].includes(pid) || this.search.knows(orphan)) return 'ours'
     if (this.controlGroup?.holds(orphan.pid) === true) return 'ours'
@@ -217,7 +222,7 @@ export class GuardedExecution {
     const first = this.command.client === undefined ? seen : undefined
     // An error of this search (for example, no file descriptor left) is deliberately not caught: guessing could report
     // a false proof of termination. The guardian ends instead, and the node takes over.
-    void endProcesses(this.search, first).then(async (isTerminated) =>
+    void killMatchingProcesses(this.search, first).then(async (isTerminated) =>
       this.resolveTerminated((await this.containers.endStarted()) && isTerminated && isClosed),
     )
   }
@@ -280,7 +285,7 @@ export class GuardedExecution {
   private async sendInterrupt(interruption: Interruption): Promise<void> {
     const { found } = await this.search.scan()
     const [group = this.leader.pid] = this.containers.groupsIn(found)
-    if (this.cause === undefined) interruption.handlers = interruptGroup(group, found)
+    if (this.cause === undefined) interruption.handlers = interruptProcessGroup(group, found)
   }
 
   private endInterrupted(): void {

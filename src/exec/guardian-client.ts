@@ -15,9 +15,14 @@ import type { CommandDefaults } from './command-defaults.ts'
 import type { Execution, ExecutionSpec, ExecutionWithInput, OutputReader } from './execution.ts'
 import { GuardianProcess } from './guardian-process.ts'
 import { ExecutionJournal } from './journal.ts'
-import { endLeftovers, type GuardedWork, type LeftoverExecution, type LeftoversInit } from './leftovers.ts'
+import {
+  killLeftoverExecutions,
+  type LeftoverCleanupOptions,
+  type LeftoverExecution,
+  type LiveGuardianWork,
+} from './leftovers.ts'
 import { computeOwnerId, executionOfProcess } from './markers.ts'
-import { NodeGuard } from './node-guard.ts'
+import { NodeKillDeadline } from './node-guard.ts'
 import { findProcessOwner, type ProcessOwner } from './process-owner.ts'
 import {
   executionIdSchema,
@@ -26,7 +31,7 @@ import {
   type OutputProgress,
 } from './protocol.ts'
 import type { ServiceUnit } from './service-unit.ts'
-import type { Survivor, Survivors } from './survival.ts'
+import type { SurvivingCommandControl, SurvivingCommandState } from './survival.ts'
 import { TrackedExecution, type TrackedExecutionInit } from './tracked-execution.ts'
 
 const NICE_MAX = 19
@@ -59,10 +64,10 @@ interface GuardianClientInit {
  * Runs commands under the node's guardian process. The node decides what runs and until when. The guardian enforces
  * that, even when the node has hung or died.
  */
-export class GuardianClient implements Survivors {
+export class GuardianClient implements SurvivingCommandControl {
   private readonly init: GuardianClientInit
   readonly directory: string
-  readonly nodeGuard = new NodeGuard((command) => this.tellNodeGuard(command))
+  readonly nodeGuard = new NodeKillDeadline((command) => this.tellNodeGuard(command))
   private readonly executions = new Map<ExecutionId, TrackedExecution>()
   /** The executions that may keep running after this node process exits. An entry stays until `release` is called. */
   private readonly surviving = new Set<ExecutionId>()
@@ -73,7 +78,7 @@ export class GuardianClient implements Survivors {
   private guardian: GuardianProcess | undefined
   /** The replacement of a dead guardian, while it is in progress. Ensures that only one replacement runs at a time. */
   private recovery: Promise<void> | undefined
-  private leftoversInit: LeftoversInit | undefined
+  private leftoversInit: LeftoverCleanupOptions | undefined
 
   constructor(init: GuardianClientInit) {
     this.init = init
@@ -106,7 +111,7 @@ export class GuardianClient implements Survivors {
       isBusy: () => this.inherited.size > 0,
     })
     for (const guardian of attached) this.inherit(guardian)
-    const leftovers = await endLeftovers(this.leftoversInit, undefined, {
+    const leftovers = await killLeftoverExecutions(this.leftoversInit, undefined, {
       isGuardian: ({ pid }) => attached.some((one) => one.pid === pid),
       executions: () => [...this.inherited.keys()],
     })
@@ -160,7 +165,7 @@ export class GuardianClient implements Survivors {
     return [...this.inherited.keys()]
   }
 
-  takeSurvivors(): readonly Survivor[] {
+  takeSurvivors(): readonly SurvivingCommandState[] {
     const guardians = new Set(Array.from(this.inherited.values(), ({ guardian }) => guardian))
     return [...guardians].flatMap(({ survivors }) => survivors.splice(0))
   }
@@ -206,10 +211,10 @@ export class GuardianClient implements Survivors {
       ...present(this.leftoversInit, 'the owner of the directory'),
       delegated: guardian.delegated,
     }
-    return endLeftovers(init, traces, this.workApartFrom(traces)).catch(() => [])
+    return killLeftoverExecutions(init, traces, this.workApartFrom(traces)).catch(() => [])
   }
 
-  private workApartFrom(lost: readonly Pick<LeftoverExecution, 'executionId'>[]): GuardedWork {
+  private workApartFrom(lost: readonly Pick<LeftoverExecution, 'executionId'>[]): LiveGuardianWork {
     const ids = new Set(lost.map(({ executionId }) => executionId))
     return {
       // A guardian that is still starting is not registered yet, so recognize it as a child process without an execution marker.
@@ -369,7 +374,7 @@ export class GuardianClient implements Survivors {
       const lost = this.ownExecutions.filter((execution) => !execution.isWaiting && !execution.isOver)
       try {
         const init = present(this.leftoversInit, 'the owner of the directory')
-        const leftovers = await endLeftovers(
+        const leftovers = await killLeftoverExecutions(
           init,
           lost.map((execution) => execution.trace),
           this.workApartFrom(lost),

@@ -11,13 +11,13 @@ import { flushCompileCache } from 'node:module'
 import { createServer, type Server, Socket } from 'node:net'
 import { present, SystemClock, tryOrUndefined } from '../base/index.ts'
 import { readProcess } from '../os/index.ts'
-import { CLibrary, OwnProcess } from '../os/native/index.ts'
+import { CLibrary, CurrentProcessSyscalls } from '../os/native/index.ts'
 import { createCommandStarter } from './command-starter.ts'
 import { FrameWriter, readFrames } from './frames.ts'
 import { Guardian } from './guardian.ts'
-import { guardianSocketPath, withShortPath } from './guardian-socket.ts'
+import { guardianSocketPath, withShortSocketPath } from './guardian-socket.ts'
 import { ExecutionJournal } from './journal.ts'
-import { commandSchema, GUARDIAN_PROTOCOL, type GuardianEvent } from './protocol.ts'
+import { commandSchema, GUARDIAN_PROTOCOL_VERSION, type GuardianEvent } from './protocol.ts'
 
 const SOCKET_POLL_MS = 1000
 const SERVICE_POLL_MS = 2000
@@ -41,7 +41,7 @@ const openLibrary = (): CLibrary => {
   const library = new CLibrary()
   library.adoptOrphans()
   // This process has inherited the node's open database files, which must not leak to commands.
-  new OwnProcess().passOnlyStandardStreams()
+  new CurrentProcessSyscalls().passOnlyStandardStreams()
   return library
 }
 const guardian = new Guardian({
@@ -86,7 +86,7 @@ async function serve(commands: Socket, to: Socket): Promise<void> {
     },
   )
   guardian.reportSurvivors()
-  send({ kind: 'ready', protocol: GUARDIAN_PROTOCOL, ...(delegated && { delegated }) })
+  send({ kind: 'ready', protocol: GUARDIAN_PROTOCOL_VERSION, ...(delegated && { delegated }) })
   await new Promise((resolve) => commands.on('error', () => undefined).on('close', resolve))
   events = undefined
   if (isShuttingDown) return
@@ -116,7 +116,7 @@ function listen(): void {
     serving = serving.then(() => serve(socket, socket))
   }).on('error', warn)
   try {
-    withShortPath(socketPath, (path) => server?.listen(path))
+    withShortSocketPath(socketPath, (path) => server?.listen(path))
   } catch (thrown) {
     warn(thrown)
   }

@@ -9,7 +9,7 @@ import { CodedError, type ExecutionId, LIMITS, type Logger } from '../base/index
 import { isAlive, type ProcessIdentity, sendSignal } from '../os/index.ts'
 import { prepareDelegatedCgroup } from './delegation.ts'
 import { FrameWriter, readFrames } from './frames.ts'
-import { guardianSocketPath, listGuardians, withShortPath } from './guardian-socket.ts'
+import { guardianSocketPath, listGuardians, withShortSocketPath } from './guardian-socket.ts'
 import { guardianEnvironment } from './markers.ts'
 import { eventSchema, type GuardianCommand, type GuardianEvent, type SurvivorEvent } from './protocol.ts'
 import { findRestriction, planScope, type ServiceUnit } from './service-unit.ts'
@@ -234,7 +234,7 @@ function linkToChild(child: GuardianChild, logger: Logger): GuardianLink {
 }
 
 function linkToSocket(path: string, identity: ProcessIdentity): GuardianLink {
-  const socket = withShortPath(path, (short) => connect(short))
+  const socket = withShortSocketPath(path, (short) => connect(short))
   return {
     pid: identity.pid,
     commands: socket,
@@ -252,7 +252,10 @@ function linkToSocket(path: string, identity: ProcessIdentity): GuardianLink {
  * Ends the commands that have outlived their node, each with its grace period. Call it only while no node uses the directory.
  * @returns the executions that were still running.
  */
-export async function endSurvivors(directory: string, logger: Logger): Promise<readonly ExecutionId[]> {
+export async function endSurvivingCommands(
+  directory: string,
+  logger: Logger,
+): Promise<readonly ExecutionId[]> {
   const guardians = await GuardianProcess.attachAll({
     directory,
     logger,

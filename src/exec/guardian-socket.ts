@@ -19,7 +19,7 @@ export function listGuardians(directory: string): readonly ProcessIdentity[] {
 }
 
 /** Calls `open` with a path short enough for a Unix socket, using the folder's file descriptor if needed. @param open must bind or connect at once. */
-export function withShortPath<Opened>(path: string, open: (path: string) => Opened): Opened {
+export function withShortSocketPath<Opened>(path: string, open: (path: string) => Opened): Opened {
   if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return open(path)
   const folder = openSync(dirname(path), 'r')
   try {

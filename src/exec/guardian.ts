@@ -9,9 +9,9 @@ import {
 } from '../base/index.ts'
 import { isAlive, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
 import type { CommandStarter } from './command-starter.ts'
-import type { EngineCall } from './containers/engine.ts'
-import { CommandContainers, createGuardianEngineCall, isConmonProcess } from './containers/guardian-side.ts'
-import { StartedContainers, wrappersFolder } from './containers/wrappers.ts'
+import type { EngineCliRunner } from './containers/engine.ts'
+import { CommandContainers, createGuardianEngineRunner, isConmonProcess } from './containers/guardian-side.ts'
+import { engineWrappersFolder, TaskStartedContainers } from './containers/wrappers.ts'
 import { GuardedExecution, POLL_MS } from './guarded-execution.ts'
 import type { ExecutionJournal } from './journal.ts'
 import { buildMarkerVariables, readGuardianOwnerId } from './markers.ts'
@@ -19,7 +19,7 @@ import type { GuardianCommand, GuardianEvent, RunCommand } from './protocol.ts'
 import { SHOW_STOP_STATE, showsStoppedService } from './service-unit.ts'
 import { type SpawnedCommand, spawnCommand } from './spawn-command.ts'
 import { SurvivingCommand } from './surviving-command.ts'
-import type { OrphanOwner } from './termination.ts'
+import type { OrphanOwnership } from './termination.ts'
 
 /**
  * Delay before a command is recorded in the journal. Most short commands have ended by then and cost no file; creating
@@ -53,8 +53,8 @@ export class Guardian {
   private readonly lingering = new Set<GuardedExecution>()
   /** The commands that may outlive the node. An entry stays even after its command ends, until the node releases it. */
   private readonly survivors = new Map<ExecutionId, SurvivingCommand>()
-  private readonly call: EngineCall
-  private readonly started: StartedContainers
+  private readonly call: EngineCliRunner
+  private readonly started: TaskStartedContainers
   private pollTimer: NodeJS.Timeout | undefined
   private leaving = false
   /** The deadline for killing the node process. Function tasks run inside that process and must not outlive their leases (ADR 0014). */
@@ -63,8 +63,8 @@ export class Guardian {
   constructor(init: GuardianInit) {
     this.init = init
     const env = { ...process.env, ...buildMarkerVariables(readGuardianOwnerId(), 'engine' as ExecutionId) }
-    this.call = createGuardianEngineCall(init.start, env)
-    this.started = new StartedContainers(init.directory, readGuardianOwnerId(), this.call)
+    this.call = createGuardianEngineRunner(init.start, env)
+    this.started = new TaskStartedContainers(init.directory, readGuardianOwnerId(), this.call)
   }
 
   /** Handles a message from the node. Messages about an execution that has already ended are ignored. */
@@ -155,7 +155,9 @@ export class Guardian {
     }
     try {
       const { start, delegated, directory } = this.init
-      const wrapped = command.hasWrappers ? { ...command, wrappers: wrappersFolder(directory) } : command
+      const wrapped = command.hasWrappers
+        ? { ...command, wrappers: engineWrappersFolder(directory) }
+        : command
       void this.guard(command, spawnCommand(wrapped, start, delegated))
     } catch (thrown) {
       const error = toCodedError(thrown).toShape()
@@ -189,7 +191,7 @@ export class Guardian {
     const send: GuardianInit['send'] = survivor
       ? (event) => survivor.onEvent(event, clock.now())
       : this.init.send
-    const ownerOfOrphan = (orphan: ProcessInfo): OrphanOwner => this.ownerOfOrphan(orphan, executionId)
+    const ownerOfOrphan = (orphan: ProcessInfo): OrphanOwnership => this.ownerOfOrphan(orphan, executionId)
     const containers = new CommandContainers(command, directory, this.started)
     const execution = new GuardedExecution(command, spawned, { clock, send, ownerOfOrphan, containers })
     let isRecorded = false
@@ -224,7 +226,7 @@ export class Guardian {
   }
 
   /** Attributes an orphan to the given execution only if it can belong to no other. */
-  private ownerOfOrphan(orphan: ProcessInfo, executionId: ExecutionId): OrphanOwner {
+  private ownerOfOrphan(orphan: ProcessInfo, executionId: ExecutionId): OrphanOwnership {
     if (isConmonProcess(orphan) && [...this.executions.values()].some(({ containers }) => containers.exist))
       return 'strange'
     const others = [...this.executions].flatMap(([id, other]) => (id === executionId ? [] : other))

@@ -12,8 +12,8 @@
  * `functions/` runs the functions that a program registered at its node.
  */
 export { readCommandDefaults } from './command-defaults.ts'
-export { Containers } from './containers/containers.ts'
-export { type CgroupDelegation, claimDelegatedCgroup, NO_DELEGATION } from './delegation.ts'
+export { ContainerRunner } from './containers/containers.ts'
+export { type CgroupDelegation, claimDelegatedCgroup, NO_CGROUP_DELEGATION } from './delegation.ts'
 export {
   type CommandInputSink,
   type CommandUsage,
@@ -37,19 +37,19 @@ export {
   stringifyJsonOrThrow,
 } from './functions/index.ts'
 export { GuardianClient } from './guardian-client.ts'
-export { endSurvivors } from './guardian-process.ts'
+export { endSurvivingCommands } from './guardian-process.ts'
 export { listGuardians } from './guardian-socket.ts'
 export type { LeftoverExecution } from './leftovers.ts'
-export { LoginPath } from './login-path.ts'
+export { LoginShellPathCache } from './login-path.ts'
 export { executionOfProcess } from './markers.ts'
 export type { ProcessOwner } from './process-owner.ts'
 export type { OutputProgress, OutputSpan } from './protocol.ts'
-export type { TerminalStart, WindowSize } from './pseudo-terminal.ts'
+export type { PseudoTerminalOptions, WindowSize } from './pseudo-terminal.ts'
 export { isServiceRestarting } from './service-unit.ts'
 export {
   FIRST_OUTPUT_SPAN,
-  findSpanAt,
-  type SurvivalTerms,
-  type Survivor,
-  type Survivors,
+  findOutputSpanAt,
+  type RestartSurvivalOptions,
+  type SurvivingCommandControl,
+  type SurvivingCommandState,
 } from './survival.ts'

@@ -11,7 +11,10 @@ const FORWARDERS: ReadonlySet<string | undefined> = new Set(['uv', 'timeout'])
  * @param found the living processes of the command.
  * @returns the processes that have a handler for INT, and so may be saving their work.
  */
-export function interruptGroup(group: number, found: readonly ProcessInfo[]): readonly ProcessIdentity[] {
+export function interruptProcessGroup(
+  group: number,
+  found: readonly ProcessInfo[],
+): readonly ProcessIdentity[] {
   const members = found
     .filter((info) => info.group === group)
     .map((info) => ({ ...info, ...readProcessStatus(info.pid) }))

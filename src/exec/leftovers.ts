@@ -10,9 +10,9 @@ import {
 } from './containers/places.ts'
 import { listDelegatedCgroups } from './delegation.ts'
 import type { ExecutionJournal, StartedExecution } from './journal.ts'
-import { executionMarker, ownerMarker } from './markers.ts'
+import { buildExecutionEnvMarker, buildOwnerEnvMarker } from './markers.ts'
 import type { ProcessTable } from './process-table.ts'
-import { endProcesses, ProcessSearch } from './termination.ts'
+import { killMatchingProcesses, ProcessSearch } from './termination.ts'
 
 /** An execution that was still running when its guardian was lost. */
 export interface LeftoverExecution {
@@ -23,7 +23,7 @@ export interface LeftoverExecution {
   readonly processes: readonly ProcessIdentity[]
 }
 
-export interface LeftoversInit {
+export interface LeftoverCleanupOptions {
   readonly journal: ExecutionJournal
   readonly directory: string
   readonly owner: string
@@ -33,12 +33,12 @@ export interface LeftoversInit {
 }
 
 /** The live guardians and their executions, which the cleanup of leftovers must not kill. */
-export interface GuardedWork {
+export interface LiveGuardianWork {
   readonly isGuardian: (info: ProcessInfo) => boolean
   readonly executions: () => readonly ExecutionId[]
 }
 
-export type ExecutionTrace = Omit<StartedExecution, 'leader'> & {
+export type LostExecutionRecord = Omit<StartedExecution, 'leader'> & {
   readonly leader: StartedExecution['leader'] | undefined
 }
 
@@ -48,13 +48,13 @@ export type ExecutionTrace = Omit<StartedExecution, 'leader'> & {
  *
  * @param traces executions that the node remembers in addition to the journal; `undefined` at startup.
  */
-export async function endLeftovers(
-  { journal, directory, owner, logger, delegated }: LeftoversInit,
-  traces: readonly ExecutionTrace[] | undefined,
-  guarded: GuardedWork,
+export async function killLeftoverExecutions(
+  { journal, directory, owner, logger, delegated }: LeftoverCleanupOptions,
+  traces: readonly LostExecutionRecord[] | undefined,
+  guarded: LiveGuardianWork,
 ): Promise<LeftoverExecution[]> {
   const recorded = journal.load((path) => logger.warn({ path }, 'a damaged record of a command was removed'))
-  const byId = new Map<ExecutionId, ExecutionTrace>(traces?.map((trace) => [trace.executionId, trace]))
+  const byId = new Map<ExecutionId, LostExecutionRecord>(traces?.map((trace) => [trace.executionId, trace]))
   const spared = guarded.executions()
   for (const record of recorded)
     if (!spared.includes(record.executionId)) byId.set(record.executionId, record)
@@ -66,10 +66,10 @@ export async function endLeftovers(
   )
   const areClosed = containers.map((name) => removeContainerGate(directory, name)).every(Boolean)
   // Search by owner marker first. While the parents are alive, this also finds children that have cleared their environment.
-  const everything = endProcesses(
+  const everything = killMatchingProcesses(
     new ProcessSearch({
       leader: undefined,
-      marker: ownerMarker(owner),
+      marker: buildOwnerEnvMarker(owner),
       mounts: containers.map(gateMountSuffix),
       spares: (info, table) => isGuarded(info, table, guarded),
       groupOutlivesLeader: false,
@@ -83,12 +83,12 @@ export async function endLeftovers(
       new ProcessSearch({
         leader,
         known,
-        marker: executionMarker(executionId),
+        marker: buildExecutionEnvMarker(executionId),
         controlGroup: groupOf(executionId),
         groupOutlivesLeader: false,
       }),
   )
-  const each = searches.map((search) => endProcesses(search))
+  const each = searches.map((search) => killMatchingProcesses(search))
   // A process found only by the owner marker could belong to any execution, so no execution is proven terminated while it survives.
   const nothingElse = (await everything) && areClosed
   const quiet = (await Promise.all(each)).map((proven) => proven && nothingElse)
@@ -102,10 +102,15 @@ export async function endLeftovers(
 }
 
 /** Whether a process belongs to a live guardian, by ancestry or by marker. Processes in Docker containers descend from the daemon, so need the marker. */
-function isGuarded(info: ProcessInfo, table: ProcessTable, { isGuardian, executions }: GuardedWork): boolean {
+function isGuarded(
+  info: ProcessInfo,
+  table: ProcessTable,
+  { isGuardian, executions }: LiveGuardianWork,
+): boolean {
   const ancestors = new Set([info])
   for (const { parent } of ancestors) ancestors.add(table.get(parent) ?? info)
   return (
-    [...ancestors].some(isGuardian) || executions().some((id) => table.carries(info.pid, executionMarker(id)))
+    [...ancestors].some(isGuardian) ||
+    executions().some((id) => table.carries(info.pid, buildExecutionEnvMarker(id)))
   )
 }

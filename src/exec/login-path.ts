@@ -41,7 +41,7 @@ interface Probe {
   isDue: boolean
 }
 
-export class LoginPath {
+export class LoginShellPathCache {
   private readonly init: LoginPathInit
   private readonly home: string
   private readonly stopping = new AbortController()

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { realpathSync } from 'node:fs'
-import { type ExecutionId, isSecretVariable } from '../base/index.ts'
-import { folderIdentity, readProcessVariables } from '../os/index.ts'
+import { type ExecutionId, isNodeSecretVariable } from '../base/index.ts'
+import { readFolderInodeId, readProcessVariables } from '../os/index.ts'
 
 /**
  * Marks in the environment. A process inherits them, whatever session or group it moves to and whichever process adopts
@@ -9,11 +9,11 @@ import { folderIdentity, readProcessVariables } from '../os/index.ts'
  * environment, and so in that of a child between fork and exec. It finds everything that a node has ever started, even
  * when the node and its guardian both died before a command was recorded.
  */
-export const MARK_PREFIX = 'POPULI_EXECUTION_'
-const EXECUTION_ID = `${MARK_PREFIX}ID`
+export const MARKER_VARIABLE_PREFIX = 'POPULI_EXECUTION_'
+const EXECUTION_ID = `${MARKER_VARIABLE_PREFIX}ID`
 /** The prefix of the `NAME=value` environment entry that marks a process as part of an execution. */
-export const EXECUTION_MARK = `${EXECUTION_ID}=`
-const EXECUTION_OWNER = `${MARK_PREFIX}OWNER`
+export const EXECUTION_MARKER_PREFIX = `${EXECUTION_ID}=`
+const EXECUTION_OWNER = `${MARKER_VARIABLE_PREFIX}OWNER`
 
 /** Service manager variables that commands must not inherit. With them, a command could impersonate the service or take its sockets. */
 const SERVICE_VARIABLES = [
@@ -34,16 +34,16 @@ const ALLOCATOR_SETTINGS = [
 
 /** Computes the id that marks all processes started by this node. It is a hash of `directory`'s path and identity; the folder must exist. */
 export function computeOwnerId(directory: string): string {
-  const folder = `${realpathSync(directory)}\0${folderIdentity(directory)}`
+  const folder = `${realpathSync(directory)}\0${readFolderInodeId(directory)}`
   return createHash('sha256').update(folder).digest('hex').slice(0, 32)
 }
 
-export function ownerMarker(owner: string): string {
+export function buildOwnerEnvMarker(owner: string): string {
   return `${EXECUTION_OWNER}=${owner}`
 }
 
-export function executionMarker(executionId: ExecutionId): string {
-  return `${EXECUTION_MARK}${executionId}`
+export function buildExecutionEnvMarker(executionId: ExecutionId): string {
+  return `${EXECUTION_MARKER_PREFIX}${executionId}`
 }
 
 /**
@@ -56,7 +56,7 @@ const KEEP_ENVIRONMENT = { SPT_NOENV: '1' }
 export function guardianEnvironment(node: NodeJS.ProcessEnv, owner: string): NodeJS.ProcessEnv {
   const kept = Object.entries(node).filter(
     ([name, value]) =>
-      !isSecretVariable(name) &&
+      !isNodeSecretVariable(name) &&
       !SERVICE_VARIABLES.includes(name) &&
       !ALLOCATOR_SETTINGS.includes(`${name}=${value}`),
   )
@@ -75,7 +75,7 @@ export function buildMarkerVariables(
 export const readGuardianOwnerId = (): string => process.env[EXECUTION_OWNER] ?? ''
 
 export function executionOfProcess(pid: number): string | undefined {
-  return readProcessVariables(pid, EXECUTION_MARK)?.[0]?.slice(EXECUTION_MARK.length)
+  return readProcessVariables(pid, EXECUTION_MARKER_PREFIX)?.[0]?.slice(EXECUTION_MARKER_PREFIX.length)
 }
 
 /** Builds a command's environment from the guardian's. The marker variables come last, so that `extra` cannot override them. */

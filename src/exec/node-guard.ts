@@ -16,7 +16,7 @@ interface Held {
   readonly label: string
 }
 
-export class NodeGuard {
+export class NodeKillDeadline {
   private readonly send: (command: GuardianCommand) => Promise<void> | undefined
   private readonly calls = new Map<object, Held>()
   /** The deadline last sent to the guardian: `undefined` if none, `unknown` while a message is in flight. */

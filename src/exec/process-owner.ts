@@ -1,11 +1,11 @@
-import { isInFirstPidNamespace, readProcess, readProcessVariables } from '../os/index.ts'
-import { MARK_PREFIX, ownerMarker } from './markers.ts'
+import { isInHostPidNamespace, readProcess, readProcessVariables } from '../os/index.ts'
+import { buildOwnerEnvMarker, MARKER_VARIABLE_PREFIX } from './markers.ts'
 
 /** The node itself, a task that it runs, any other process, or a process that has ended. */
 export type ProcessOwner = 'node' | 'task' | 'foreign' | 'gone'
 
 /** The system queries that `findProcessOwner` uses. Tests replace them. */
-export interface ProcessFacts {
+export interface ProcessInspector {
   /**
    * `undefined` where the kernel shows no such process: it has ended, is hidden by `hidepid`, or runs outside this
    * container.
@@ -18,7 +18,7 @@ export interface ProcessFacts {
   readonly sharesPids: boolean
 }
 
-const SYSTEM_FACTS: ProcessFacts = {
+const SYSTEM_FACTS: ProcessInspector = {
   read: readProcess,
   exists: (pid) => {
     try {
@@ -27,9 +27,9 @@ const SYSTEM_FACTS: ProcessFacts = {
       return (thrown as NodeJS.ErrnoException).code !== 'ESRCH'
     }
   },
-  isMarked: (pid, marker) => readProcessVariables(pid, MARK_PREFIX)?.includes(marker) === true,
+  isMarked: (pid, marker) => readProcessVariables(pid, MARKER_VARIABLE_PREFIX)?.includes(marker) === true,
   get sharesPids() {
-    return isInFirstPidNamespace()
+    return isInHostPidNamespace()
   },
 }
 
@@ -40,13 +40,13 @@ const SYSTEM_FACTS: ProcessFacts = {
 export function findProcessOwner(
   pid: number,
   owner: string,
-  facts: ProcessFacts = SYSTEM_FACTS,
+  facts: ProcessInspector = SYSTEM_FACTS,
 ): ProcessOwner {
   if (pid === process.pid) return 'node'
   const info = facts.read(pid)
   if (info === undefined) return facts.exists(pid) || !facts.sharesPids ? 'foreign' : 'gone'
   if (!info.alive) return 'gone'
-  const marker = ownerMarker(owner)
+  const marker = buildOwnerEnvMarker(owner)
   const seen = new Set<number>()
   for (let at = pid; at > 1 && !seen.has(at); at = facts.read(at)?.parent ?? 0) {
     if (facts.isMarked(at, marker)) return 'task'

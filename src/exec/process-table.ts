@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { listProcesses, type ProcessInfo, readProcess, readProcessVariables } from '../os/index.ts'
-import { EXECUTION_MARK, MARK_PREFIX } from './markers.ts'
+import { EXECUTION_MARKER_PREFIX, MARKER_VARIABLE_PREFIX } from './markers.ts'
 
 /** A snapshot of the machine's processes. Each one's markers are read lazily, at most once. */
 export class ProcessTable {
@@ -37,7 +37,7 @@ export class ProcessTable {
 
   /** Whether the process carries the mark of any execution. */
   isMarked(pid: number): boolean {
-    return this.marksOf(pid)?.some((mark) => mark.startsWith(EXECUTION_MARK)) === true
+    return this.marksOf(pid)?.some((mark) => mark.startsWith(EXECUTION_MARKER_PREFIX)) === true
   }
 
   /** False if a process exited before its markers were read, so that its owner and children are unknown. */
@@ -50,7 +50,7 @@ export class ProcessTable {
   }
 
   private readMarks(pid: number): readonly string[] | undefined {
-    const marks = readProcessVariables(pid, MARK_PREFIX)
+    const marks = readProcessVariables(pid, MARKER_VARIABLE_PREFIX)
     if ((marks ?? []).length === 0 && readProcess(pid)?.alive !== true) this.complete = false
     this.marks.set(pid, marks)
     return marks
@@ -67,7 +67,7 @@ let next: Promise<ProcessTable> | undefined
  *
  * @param since the pid of a recently started process; older processes may be omitted. `undefined` lists all processes.
  */
-export function takeProcessTable(since: number | undefined): Promise<ProcessTable> {
+export function snapshotProcessTable(since: number | undefined): Promise<ProcessTable> {
   if (since === undefined) wanted = 'all'
   else if (wanted !== 'all') wanted.push(since)
   next ??= nextTurn().then(() => {

@@ -1,6 +1,6 @@
 /**
  * The messages between node and guardian. They pass through the guardian's stdin and stdout, or through its socket for a later node.
- * That node may be newer, so this is a released format: a node must keep speaking every `GUARDIAN_PROTOCOL` that was released. Only
+ * That node may be newer, so this is a released format: a node must keep speaking every `GUARDIAN_PROTOCOL_VERSION` that was released. Only
  * `run`, `feed` and `guard-node` may change freely, because a node sends them only to a guardian that it has started.
  */
 
@@ -41,7 +41,7 @@ const windowSchema = z.strictObject({
   rows: z.number().int().min(0).max(LIMITS.terminalSideMax),
 })
 
-export const GUARDIAN_PROTOCOL = 1
+export const GUARDIAN_PROTOCOL_VERSION = 1
 
 const count = z.int().min(0)
 const streamBytesSchema = z.strictObject({ stdout: count, stderr: count })
@@ -72,7 +72,7 @@ const runSchema = executionMessage('run', {
   nice: z.int().optional(),
   client: z.strictObject({ name: z.string().regex(/^[\w-]+$/), isOwn: z.boolean() }).optional(),
   hasWrappers: z.literal(true).optional(),
-  /** Set if the command may outlive the node (see `SurvivalTerms`). */
+  /** Set if the command may outlive the node (see `RestartSurvivalOptions`). */
   survival: z
     .strictObject({ state: bytesSchema, endAt: bootMsSchema.optional(), overlapBytes: count, graceMs: count })
     .optional(),
@@ -122,7 +122,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
 export type GuardianCommand = z.output<typeof commandSchema>
 export type RunCommand = z.output<typeof runSchema>
 
-export const errorShapeSchema = z.strictObject({
+export const serializedErrorSchema = z.strictObject({
   code: z.custom<ErrorCode>((value) => typeof value === 'string' && isErrorCode(value), 'unknown code'),
   message: z.string(),
   hint: z.string(),
@@ -145,7 +145,7 @@ const endedSchema = executionMessage('ended', {
     .array(z.strictObject({ pid: pidSchema, command: z.string(), isProtected: z.boolean() }))
     .max(LIMITS.leftProcessesMax)
     .optional(),
-  error: errorShapeSchema.optional(),
+  error: serializedErrorSchema.optional(),
   shortage: z.enum(['limit', 'machine']).optional(),
   sawContainer: z.literal(true).optional(),
   termUnixMs: count.optional(),
@@ -169,7 +169,7 @@ export const eventSchema = z.discriminatedUnion('kind', [
   survivorSchema,
   z.strictObject({
     kind: z.literal('ready'),
-    protocol: z.literal(GUARDIAN_PROTOCOL),
+    protocol: z.literal(GUARDIAN_PROTOCOL_VERSION),
     delegated: z.string().optional(),
   }),
   executionMessage('started', { pid: pidSchema, startTicks: startTicksSchema }),

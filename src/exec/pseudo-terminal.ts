@@ -21,7 +21,7 @@ export interface WindowSize {
 }
 
 /** Connects the listed streams of the command to a new pseudo-terminal. Its other streams are unaffected. */
-export interface TerminalStart extends WindowSize {
+export interface PseudoTerminalOptions extends WindowSize {
   readonly streams: readonly ('stdin' | 'stdout' | 'stderr')[]
 }
 

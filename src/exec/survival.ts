@@ -2,7 +2,7 @@
 import type { BootMs, ExecutionId } from '../base/index.ts'
 import type { OutputProgress, OutputSpan, SurvivorEvent } from './protocol.ts'
 
-export interface SurvivalTerms {
+export interface RestartSurvivalOptions {
   /** The state that a restarted node needs to take the command over. It contains secrets, so the guardian never writes it to disk. */
   readonly state: Uint8Array
   /** The task's timeout or deadline, which the guardian enforces while no node runs. */
@@ -12,11 +12,11 @@ export interface SurvivalTerms {
 }
 
 /** A command that was started before the node restarted. It may have ended in the meantime. */
-export type Survivor = Omit<SurvivorEvent, 'kind' | 'pid' | 'startTicks'>
+export type SurvivingCommandState = Omit<SurvivorEvent, 'kind' | 'pid' | 'startTicks'>
 
-export interface Survivors {
+export interface SurvivingCommandControl {
   /** Returns the commands that survived the node's restart; later calls return none. The caller must resume (`isResumed`) or release each. */
-  takeSurvivors(): readonly Survivor[]
+  takeSurvivors(): readonly SurvivingCommandState[]
   /** Tells the guardian the layout of a task's output and how much of it is stored. Call before storing the output that the new spans describe. */
   reportOutput(executionId: ExecutionId, progress: OutputProgress): void
   /** Lets the guardian forget a command, once its outcome is stored durably. If the command is still running, it is ended. */
@@ -28,7 +28,7 @@ export interface Survivors {
 export const FIRST_OUTPUT_SPAN: OutputSpan = { offset: 0, stdout: 0, stderr: 0, source: 'stdout' }
 
 /** Returns the span that contains `offset`, cut to begin there. */
-export function findSpanAt(spans: readonly OutputSpan[], offset: number): OutputSpan {
+export function findOutputSpanAt(spans: readonly OutputSpan[], offset: number): OutputSpan {
   const span = spans.findLast((one) => one.offset <= offset) ?? FIRST_OUTPUT_SPAN
   const { source } = span
   return { ...span, offset, ...(source !== 'node' && { [source]: span[source] + offset - span.offset }) }

@@ -8,7 +8,7 @@ import {
   type RunCommand,
   type SurvivorEvent,
 } from './protocol.ts'
-import { FIRST_OUTPUT_SPAN, findSpanAt } from './survival.ts'
+import { FIRST_OUTPUT_SPAN, findOutputSpanAt } from './survival.ts'
 
 type OutputEvent = Extract<GuardianEvent, { kind: 'output' }>
 
@@ -64,7 +64,7 @@ export class SurvivingCommand {
     )
     const all = [...earlier, ...added].slice(-LIMITS.execOutputSpansMax)
     const storedBytes = Math.max(reported, all[0]?.offset ?? 0)
-    const stored = findSpanAt(all, storedBytes)
+    const stored = findOutputSpanAt(all, storedBytes)
     this.progress = {
       storedBytes,
       masked,

@@ -32,14 +32,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { assert, LIMITS } from '../base/index.ts'
 import {
-  hasMount,
   isSignalForbidden,
   type ProcessIdentity,
   type ProcessInfo,
+  processHasMount,
   sendSignal,
 } from '../os/index.ts'
 import type { CommandCgroup } from './command-group.ts'
-import { type ProcessTable, takeProcessTable } from './process-table.ts'
+import { type ProcessTable, snapshotProcessTable } from './process-table.ts'
 
 /** The criteria that identify the processes of an execution. */
 export interface ProcessCriteria {
@@ -62,11 +62,11 @@ export interface ProcessCriteria {
   /** Returns true for a process that must not be killed, even though it has the marker. */
   readonly spares?: (info: ProcessInfo, table: ProcessTable) => boolean
   /** Decides whether an orphan without a marker variable belongs to this execution. Set only if this process adopts orphans (subreaper). */
-  readonly ownerOfOrphan?: (orphan: ProcessInfo) => OrphanOwner
+  readonly ownerOfOrphan?: (orphan: ProcessInfo) => OrphanOwnership
 }
 
 /** Whether an orphan belongs to an execution: yes (`ours`), no (`strange`), or possibly, but also possibly to another running one (`unclear`). */
-export type OrphanOwner = 'ours' | 'strange' | 'unclear'
+export type OrphanOwnership = 'ours' | 'strange' | 'unclear'
 
 /** For this long after a command starts, scans use pid order to skip older processes (`listProcesses`). At least 32,768 pids cannot wrap that fast. */
 const NEW_MS = 1000
@@ -95,7 +95,7 @@ export class ProcessSearch {
 
   async scan(): Promise<ProcessScan> {
     const isNew = performance.now() < this.newUntil
-    const table = await takeProcessTable(isNew ? this.criteria.leader?.pid : undefined)
+    const table = await snapshotProcessTable(isNew ? this.criteria.leader?.pid : undefined)
     this.groupIsOurs = this.isGroupOurs(table)
     const ours = new Set(table.processes.filter((info) => this.isOurs(info, table)))
     const orphans = this.orphansIn(table).map((info) => [info, this.criteria.ownerOfOrphan?.(info)] as const)
@@ -141,7 +141,8 @@ export class ProcessSearch {
     if (this.knows(info) || controlGroup?.holds(info.pid) === true) return true
     if (this.groupIsOurs && (info.group === leader?.pid || info.session === leader?.pid)) return true
     const isMarked =
-      info.alive && (table.carries(info.pid, marker) || mounts.some((mark) => hasMount(info.pid, mark)))
+      info.alive &&
+      (table.carries(info.pid, marker) || mounts.some((mark) => processHasMount(info.pid, mark)))
     return isMarked && this.criteria.spares?.(info, table) !== true
   }
 
@@ -206,7 +207,7 @@ export function planKillSignals(
 const TERM_ROUNDS = 7
 
 /** Kills matching processes until none is left. The first round reuses the scan `first`, if given. @returns whether termination is proven. */
-export async function endProcesses(search: ProcessSearch, first?: ProcessScan): Promise<boolean> {
+export async function killMatchingProcesses(search: ProcessSearch, first?: ProcessScan): Promise<boolean> {
   for (let round = 0; round < LIMITS.execKillRoundsMax; round++) {
     const { found, isTerminated } = (round === 0 ? first : undefined) ?? (await search.scan())
     if (isTerminated) return true

@@ -1,10 +1,10 @@
 import {
   assert,
   CodedError,
-  type ErrorShape,
   type ExecutionId,
   LIMITS,
   type Logger,
+  type SerializedError,
   toCodedError,
 } from '../base/index.ts'
 import type {
@@ -16,7 +16,7 @@ import type {
   OutputStream,
 } from './execution.ts'
 import type { StartedExecution } from './journal.ts'
-import type { ExecutionTrace, LeftoverExecution } from './leftovers.ts'
+import type { LeftoverExecution, LostExecutionRecord } from './leftovers.ts'
 import { computeOutputCredit, type EndedEvent, type GuardianCommand } from './protocol.ts'
 
 export interface TrackedExecutionInit {
@@ -99,7 +99,7 @@ export class TrackedExecution implements ExecutionWithInput {
   }
 
   /** The execution id and main process, for finding the execution's processes if the guardian dies. */
-  get trace(): ExecutionTrace {
+  get trace(): LostExecutionRecord {
     return { executionId: this.executionId, leader: this.leader }
   }
 
@@ -199,7 +199,7 @@ export class TrackedExecution implements ExecutionWithInput {
   }
 
   /** Ends the execution with `spawn-failed`, because the command could not be started. */
-  fail(error: ErrorShape): void {
+  fail(error: SerializedError): void {
     this.finish({ exitCode: undefined, signal: undefined, cause: 'spawn-failed', quiet: true, error })
   }
 

@@ -7,8 +7,8 @@ import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync 
 import { join } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../base/index.ts'
 
-export const DRM = 'sys/class/drm'
-export const KFD_NODES = 'sys/class/kfd/kfd/topology/nodes'
+export const DRM_SYSFS_PATH = 'sys/class/drm'
+export const KFD_NODES_PATH = 'sys/class/kfd/kfd/topology/nodes'
 /** libdrm's lists of GPU names. AMD's own packages ship a newer list than the system, so it comes first. */
 export const AMDGPU_IDS_PATHS = ['opt/amdgpu/share/libdrm/amdgpu.ids', 'usr/share/libdrm/amdgpu.ids']
 
@@ -38,8 +38,8 @@ export const parseKernelFields = (text: string): ReadonlyMap<string, string> =>
 
 /** The folders of the PCI devices that `amdgpu` drives. */
 export const listAmdDeviceFolders = (root: string): readonly string[] =>
-  listMatchingEntries(join(root, DRM), /^card\d+$/)
-    .map((card) => join(root, DRM, card, 'device'))
+  listMatchingEntries(join(root, DRM_SYSFS_PATH), /^card\d+$/)
+    .map((card) => join(root, DRM_SYSFS_PATH, card, 'device'))
     .filter((folder) => parseKernelFields(readKernelText(folder, 'uevent')).get('DRIVER') === 'amdgpu')
 
 interface KfdNode {
@@ -115,8 +115,8 @@ const hexId = (id: bigint): string | undefined => (id === 0n ? undefined : id.to
 const hex = (number: number, digits: number): string => number.toString(16).padStart(digits, '0')
 
 function kfdNodes(root: string): readonly KfdNode[] {
-  return listMatchingEntries(join(root, KFD_NODES), /^\d+$/).flatMap((name) => {
-    const folder = join(root, KFD_NODES, name)
+  return listMatchingEntries(join(root, KFD_NODES_PATH), /^\d+$/).flatMap((name) => {
+    const folder = join(root, KFD_NODES_PATH, name)
     const fields = parseKernelFields(readKernelText(folder, 'properties'))
     const digits = (field: string): string => /^\d+$/.exec(fields.get(field) ?? '')?.[0] ?? '0'
     const number = (field: string): number => Number(digits(field))
@@ -185,14 +185,14 @@ export function hasReadWriteAccess(path: string): boolean {
   }
 }
 
-export interface Sensors {
+export interface AmdSensorReadings {
   readonly busyPercent: number | undefined
   readonly memoryBusyPercent: number | undefined
   readonly milliCelsius: number | undefined
   readonly microwatts: number | undefined
 }
 
-export function readAmdSensors(folder: string): Sensors {
+export function readAmdSensors(folder: string): AmdSensorReadings {
   const [monitor = ''] = listMatchingEntries(join(folder, 'hwmon'), /^hwmon\d+$/)
   const sensor = (name: string): number | undefined => readKernelNumber(folder, 'hwmon', monitor, name)
   return {

@@ -4,21 +4,21 @@ import { join } from 'node:path'
 import { LIMITS } from '../base/index.ts'
 import {
   type AmdCard,
+  type AmdSensorReadings,
   parseKernelFields,
   readAmdCards,
   readAmdSensors,
   readKernelNumber,
   readKernelText,
-  type Sensors,
 } from './amd-cards.ts'
 import {
   type DrmClient,
-  KFD_PROCESSES,
+  KFD_PROCESSES_PATH,
   parseKernelSize,
   readDrmClients,
   readKfdProcessMemory,
 } from './amd-processes.ts'
-import { buildDeviceWithoutFacts, type Device, type DriverSample } from './driver-sample.ts'
+import { buildDeviceWithoutFacts, type DriverSample, type SampledGpu } from './driver-sample.ts'
 import type { Fact, MissingFact } from './fact.ts'
 
 const NOT_REPORTED: MissingFact = { missing: 'unsupported', reason: 'amdgpu does not report it' }
@@ -34,8 +34,8 @@ export class AmdDriver {
   private readonly now: () => number
   private clients: readonly DrmClient[] = []
   /** `sensors` and `seen` are keyed by PCI address. */
-  private readonly sensors = new Map<string, Sensors & { readonly readAt: number }>()
-  private readonly seen = new Map<string, { readonly device: Device; readonly at: number }>()
+  private readonly sensors = new Map<string, AmdSensorReadings & { readonly readAt: number }>()
+  private readonly seen = new Map<string, { readonly device: SampledGpu; readonly at: number }>()
 
   /** @param root the folder that has `sys`, `proc` and `dev`. */
   constructor(root: string, now: () => number = () => performance.now()) {
@@ -70,7 +70,7 @@ export class AmdDriver {
     }
   }
 
-  private deviceOf(card: AmdCard, isForProof: boolean): Device {
+  private deviceOf(card: AmdCard, isForProof: boolean): SampledGpu {
     const { address, uuid, pciId, name, folder, kfd, selector, isIntegrated, files } = card
     const computing =
       kfd === undefined ? new Map<number, number>() : readKfdProcessMemory(this.root, kfd.gpuId)
@@ -79,7 +79,7 @@ export class AmdDriver {
     else if (folder !== undefined && !isForProof) this.readSensors(address, folder, computing.size > 0)
     const { busyPercent, memoryBusyPercent = 0, milliCelsius, microwatts } = this.sensors.get(address) ?? {}
     const computedBytes = [...computing.values()].reduce((sum, bytes) => sum + bytes, 0)
-    const device: Device = {
+    const device: SampledGpu = {
       ...buildDeviceWithoutFacts(0, NOT_REPORTED),
       uuid: { value: uuid },
       name: { value: name.slice(0, LIMITS.gpuTextCharsMax) },
@@ -110,9 +110,9 @@ export class AmdDriver {
   private usersOf(
     { address, kfd, isIntegrated }: AmdCard,
     computing: ReadonlyMap<number, number>,
-  ): Pick<Device, 'processes' | 'graphics'> {
+  ): Pick<SampledGpu, 'processes' | 'graphics'> {
     const clients = this.clients.filter((client) => client.address === address)
-    const listOf = (pids: readonly number[]): Device['processes'] => {
+    const listOf = (pids: readonly number[]): SampledGpu['processes'] => {
       if (pids.length > LIMITS.gpuProcessesMax) return { missing: 'failed', reason: 'too many programs' }
       const value = pids.map((pid) => {
         const opened = clients
@@ -125,7 +125,7 @@ export class AmdDriver {
     }
     // ROCm opens the render node too, so a compute process counts as a graphics client only if it has drawn.
     const drawing = clients.filter(({ pid, hasDrawn }) => hasDrawn || !computing.has(pid))
-    const isListed = kfd !== undefined && existsSync(join(this.root, KFD_PROCESSES))
+    const isListed = kfd !== undefined && existsSync(join(this.root, KFD_PROCESSES_PATH))
     return {
       processes: isListed ? listOf([...computing.keys()]) : NOT_REPORTED,
       graphics: listOf([...new Set(drawing.map(({ pid }) => pid))]),
@@ -133,12 +133,12 @@ export class AmdDriver {
   }
 }
 
-function isListedAgain({ uuid, pci }: Device, cards: readonly AmdCard[]): boolean {
+function isListedAgain({ uuid, pci }: SampledGpu, cards: readonly AmdCard[]): boolean {
   if (!('value' in uuid && 'value' in pci)) return false
   return cards.some((card) => card.uuid === uuid.value && card.address !== pci.value.address)
 }
 
-function lost({ uuid, name, pci, memory, amd }: Device, reason: string): Device {
+function lost({ uuid, name, pci, memory, amd }: SampledGpu, reason: string): SampledGpu {
   return {
     ...buildDeviceWithoutFacts(0, { missing: 'lost', reason }),
     uuid,
@@ -157,7 +157,7 @@ function memoryOf(
   root: string,
   { folder, kfd, isIntegrated }: AmdCard,
   computedBytes: number,
-): Device['memory'] {
+): SampledGpu['memory'] {
   const bytes = (name: string): number | undefined =>
     folder === undefined ? undefined : readKernelNumber(folder, `mem_info_${name}`)
   const vram = bytes('vram_total') ?? 0

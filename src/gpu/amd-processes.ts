@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { tryOrUndefined } from '../base/index.ts'
 import { listMatchingEntries, parseKernelFields, readKernelNumber, readKernelText } from './amd-cards.ts'
 
-export const KFD_PROCESSES = 'sys/class/kfd/kfd/proc'
+export const KFD_PROCESSES_PATH = 'sys/class/kfd/kfd/proc'
 const NUMBER = /^\d+$/
 
 /**
@@ -17,8 +17,8 @@ const NUMBER = /^\d+$/
  */
 export function readKfdProcessMemory(root: string, gpuId: string): ReadonlyMap<number, number> {
   const processes = new Map<number, number>()
-  for (const pid of listMatchingEntries(join(root, KFD_PROCESSES), NUMBER)) {
-    const folder = join(root, KFD_PROCESSES, pid)
+  for (const pid of listMatchingEntries(join(root, KFD_PROCESSES_PATH), NUMBER)) {
+    const folder = join(root, KFD_PROCESSES_PATH, pid)
     const bytes = readKernelNumber(folder, `vram_${gpuId}`) ?? 0
     const isHere = (queue: string): boolean => readKernelText(folder, 'queues', queue, 'gpuid') === gpuId
     if (bytes > 0 || listMatchingEntries(join(folder, 'queues'), NUMBER).some(isHere))

@@ -7,17 +7,17 @@ import { join } from 'node:path'
 import { LIMITS, silentLogger } from '../base/index.ts'
 import {
   AMDGPU_IDS_PATHS,
-  DRM,
+  DRM_SYSFS_PATH,
   findAmdNameRows,
   hasReadWriteAccess,
-  KFD_NODES,
+  KFD_NODES_PATH,
   listMatchingEntries,
   parseKernelFields,
   readKernelText,
 } from './amd-cards.ts'
-import { KFD_PROCESSES, listOpenDrmDevices } from './amd-processes.ts'
+import { KFD_PROCESSES_PATH, listOpenDrmDevices } from './amd-processes.ts'
 import { AmdClient, NvidiaClient } from './driver-client.ts'
-import type { Device, DriverSample } from './driver-sample.ts'
+import type { DriverSample, SampledGpu } from './driver-sample.ts'
 
 export interface GpuCapture {
   readonly format: 1
@@ -35,16 +35,16 @@ export interface GpuCapture {
 /** A pattern for the files to capture: a base folder, followed by one regular expression per path segment. */
 type Wanted = readonly string[]
 
-const CARD = [DRM, 'card\\d+']
+const CARD = [DRM_SYSFS_PATH, 'card\\d+']
 const CARD_FILES: readonly Wanted[] = [
   [...CARD, 'lmem_total_bytes'],
   [...CARD, 'device', 'uevent|vendor|device|revision|product_name|unique_id|board_info|mem_info_\\w+'],
   [...CARD, 'device', 'power', 'control|runtime_status'],
   [...CARD, 'device', 'drm', 'renderD\\d+', 'dev'],
-  [KFD_NODES, '\\d+', 'properties|gpu_id'],
-  [KFD_NODES, '\\d+', 'mem_banks', '\\d+', 'properties'],
-  [KFD_PROCESSES, '\\d+', 'vram_\\d+'],
-  [KFD_PROCESSES, '\\d+', 'queues', '\\d+', 'gpuid'],
+  [KFD_NODES_PATH, '\\d+', 'properties|gpu_id'],
+  [KFD_NODES_PATH, '\\d+', 'mem_banks', '\\d+', 'properties'],
+  [KFD_PROCESSES_PATH, '\\d+', 'vram_\\d+'],
+  [KFD_PROCESSES_PATH, '\\d+', 'queues', '\\d+', 'gpuid'],
 ]
 const SENSORS: readonly Wanted[] = [
   [...CARD, 'device', '(gpu|mem)_busy_percent'],
@@ -102,7 +102,7 @@ function readTree(root: string, aliases: Aliases): { readonly files: Entries; re
   const pciIds = cards.flatMap(([, text]) => parseKernelFields(text).get('PCI_ID') ?? [])
   const opened = listOpenDrmDevices(root)
   const pids = new Set([
-    ...listMatchingEntries(join(root, KFD_PROCESSES), /^\d+$/),
+    ...listMatchingEntries(join(root, KFD_PROCESSES_PATH), /^\d+$/),
     ...opened.map(({ pid }) => pid),
   ])
   const files: Entries = [
@@ -156,7 +156,7 @@ class Aliases {
 
   inSample(sample: DriverSample, root: string): DriverSample {
     const replace = (key: string, value: unknown): unknown => {
-      if (key === 'uuid') return this.ofUuid(value as Device['uuid'])
+      if (key === 'uuid') return this.ofUuid(value as SampledGpu['uuid'])
       if (typeof value !== 'string') return value
       // A device's `name` is a `Fact` object, so a `name` that is a string belongs to a process.
       if (key === 'name') return this.ofProgram(value)
@@ -168,7 +168,7 @@ class Aliases {
   }
 
   /** Anonymizes a device UUID. A PCI address, which stands in for a missing UUID, is left unchanged. */
-  private ofUuid(uuid: Device['uuid']): Device['uuid'] {
+  private ofUuid(uuid: SampledGpu['uuid']): SampledGpu['uuid'] {
     if (!('value' in uuid) || uuid.value.includes(':')) return uuid
     const [, prefix = '', id = ''] = /^((?:GPU-|MIG-)*)(.*)/.exec(uuid.value) ?? []
     return { value: prefix + this.ofId(id) }

@@ -4,7 +4,7 @@
  */
 import { freemem, totalmem } from 'node:os'
 import { z } from 'zod'
-import { count, type Fact, fact, text } from './fact.ts'
+import { buildFactSchema, type Fact, gpuCountSchema, gpuTextSchema } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlFunction, NvmlLibrary } from './nvml-library.ts'
 import {
@@ -20,7 +20,7 @@ import {
 type Question<Value> = (library: NvmlLibrary, device: DeviceHandle) => Fact<Value>
 
 interface FactOf<Schema extends z.ZodType> {
-  readonly schema: ReturnType<typeof fact<Schema>>
+  readonly schema: ReturnType<typeof buildFactSchema<Schema>>
   readonly ask: Question<z.output<Schema>>
 }
 
@@ -28,7 +28,7 @@ const factOf = <Schema extends z.ZodType>(
   schema: Schema,
   ask: Question<z.output<Schema>>,
 ): FactOf<Schema> => ({
-  schema: fact(schema),
+  schema: buildFactSchema(schema),
   ask,
 })
 
@@ -61,31 +61,36 @@ const SLOWDOWN_BITS: readonly (readonly [bigint, (typeof SLOWDOWNS)[number]])[] 
   [0x80n, 'power_brake'],
 ]
 
-const errors = z.strictObject({ corrected: count, uncorrected: count })
+const errors = z.strictObject({ corrected: gpuCountSchema, uncorrected: gpuCountSchema })
 type ErrorCounts = z.output<typeof errors>
 
 /** The device properties that never change while NVML is open, even if the device is lost. */
 export const STATIC_DEVICE_FACTS = {
-  uuid: factOf(text, (library, device) => queryNvmlText(library, 'nvmlDeviceGetUUID', device)),
-  name: factOf(text, (library, device) => queryNvmlText(library, 'nvmlDeviceGetName', device)),
+  uuid: factOf(gpuTextSchema, (library, device) => queryNvmlText(library, 'nvmlDeviceGetUUID', device)),
+  name: factOf(gpuTextSchema, (library, device) => queryNvmlText(library, 'nvmlDeviceGetName', device)),
   /** The PCI address, such as `00000000:01:00.0`, and the vendor:device id, such as `10de:2684`. */
-  pci: factOf(z.strictObject({ address: text, id: text }), pciOf),
+  pci: factOf(z.strictObject({ address: gpuTextSchema, id: gpuTextSchema }), pciOf),
   /** Compute capability of CUDA, such as `8.9`. */
-  computeCapability: factOf(text, capabilityOf),
+  computeCapability: factOf(gpuTextSchema, capabilityOf),
   /** The temperature at which the GPU starts to throttle. */
-  slowdownC: factOf(count, (library, device) => temperatureLimit(library, device, 'slowdown')),
+  slowdownC: factOf(gpuCountSchema, (library, device) => temperatureLimit(library, device, 'slowdown')),
   /** At this temperature the device turns itself off. */
-  shutdownC: factOf(count, (library, device) => temperatureLimit(library, device, 'shutdown')),
+  shutdownC: factOf(gpuCountSchema, (library, device) => temperatureLimit(library, device, 'shutdown')),
 }
 
 /** The device readings that change over time, and are refreshed periodically. */
 export const DYNAMIC_DEVICE_FACTS = {
-  utilization: factOf(z.strictObject({ gpuPercent: count, memoryPercent: count }), utilizationOf),
+  utilization: factOf(
+    z.strictObject({ gpuPercent: gpuCountSchema, memoryPercent: gpuCountSchema }),
+    utilizationOf,
+  ),
   temperatureC: factOf(z.int(), (library, device) =>
     queryNvmlNumber(library, 'nvmlDeviceGetTemperature', device, GPU_SENSOR),
   ),
-  powerMw: factOf(count, (library, device) => queryNvmlNumber(library, 'nvmlDeviceGetPowerUsage', device)),
-  powerLimitMw: factOf(count, (library, device) =>
+  powerMw: factOf(gpuCountSchema, (library, device) =>
+    queryNvmlNumber(library, 'nvmlDeviceGetPowerUsage', device),
+  ),
+  powerLimitMw: factOf(gpuCountSchema, (library, device) =>
     queryNvmlNumber(library, 'nvmlDeviceGetEnforcedPowerLimit', device),
   ),
   slowdowns: factOf(z.array(z.enum(SLOWDOWNS)).readonly(), slowdownsOf),
@@ -95,37 +100,37 @@ export const DYNAMIC_DEVICE_FACTS = {
   retiredPages: factOf(errors.extend({ isPending: z.boolean() }), retiredPagesOf),
   remappedRows: factOf(errors.extend({ isPending: z.boolean(), hasFailed: z.boolean() }), remappedRowsOf),
   /** The clock frequency of the streaming multiprocessors (SM). */
-  clockMhz: factOf(count, (library, device) => clockOf(library, device, 'multiprocessors')),
-  memoryClockMhz: factOf(count, (library, device) => clockOf(library, device, 'memory')),
+  clockMhz: factOf(gpuCountSchema, (library, device) => clockOf(library, device, 'multiprocessors')),
+  memoryClockMhz: factOf(gpuCountSchema, (library, device) => clockOf(library, device, 'memory')),
   /** Energy consumed since the driver was loaded, in millijoules. */
-  energyMj: factOf(count, energyOf),
+  energyMj: factOf(gpuCountSchema, energyOf),
   memoryTemperatureC: factOf(z.int(), (library, device) =>
     signedField(library, device, MEMORY_TEMPERATURE_FIELD),
   ),
-  encoderPercent: factOf(count, (library, device) =>
+  encoderPercent: factOf(gpuCountSchema, (library, device) =>
     coderOf(library, device, 'nvmlDeviceGetEncoderUtilization'),
   ),
-  decoderPercent: factOf(count, (library, device) =>
+  decoderPercent: factOf(gpuCountSchema, (library, device) =>
     coderOf(library, device, 'nvmlDeviceGetDecoderUtilization'),
   ),
   /** Packets that were sent again over PCIe. */
-  pcieReplays: factOf(count, (library, device) =>
+  pcieReplays: factOf(gpuCountSchema, (library, device) =>
     queryNvmlNumber(library, 'nvmlDeviceGetPcieReplayCounter', device),
   ),
 }
 
 const memory = z.strictObject({
-  totalBytes: count,
+  totalBytes: gpuCountSchema,
   /** Everything that is not free, including the memory that the driver reserves for itself. */
-  usedBytes: count,
+  usedBytes: gpuCountSchema,
   /** Missing when the driver is too old to report it. */
-  reservedBytes: count.optional(),
+  reservedBytes: gpuCountSchema.optional(),
   /** The device has no dedicated memory, so these values describe system memory. */
   isSystems: z.literal(true).optional(),
 })
 type Memory = z.output<typeof memory>
 /** Memory of a whole device, or of one MIG instance. */
-export const memorySchema = fact(memory)
+export const gpuMemoryFactSchema = buildFactSchema(memory)
 
 type FactTable = Readonly<Record<string, FactOf<z.ZodType>>>
 export type FactResults<Table extends FactTable> = {

@@ -11,10 +11,10 @@ import { tryOrUndefined } from '../base/index.ts'
 import { readKernelText } from './amd-cards.ts'
 
 /** The combined power state of a driver's GPUs. `always-on`: at least one GPU never sleeps, so polling costs no extra power. */
-export type DevicePower = 'always-on' | 'awake' | 'asleep'
+export type GpuPowerState = 'always-on' | 'awake' | 'asleep'
 
 /** @param root prefix for `/proc` and `/sys`, which tests replace. */
-export function readNvidiaPowerState(root = '/'): DevicePower {
+export function readNvidiaPowerState(root = '/'): GpuPowerState {
   const states = addresses(root).map((address) => {
     const file = (name: string): string => readKernelText(root, 'sys/bus/pci/devices', address, 'power', name)
     if (file('control') !== 'auto') return 'always-on'

@@ -12,7 +12,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS, type Logger } from '../base/index.ts'
 import { listAmdDeviceFolders } from './amd-cards.ts'
-import { type DevicePower, readNvidiaPowerState } from './device-power.ts'
+import { type GpuPowerState, readNvidiaPowerState } from './device-power.ts'
 import type { DriverSample } from './driver-sample.ts'
 import { ProbeProcess, type ProbeSource } from './probe-process.ts'
 
@@ -33,7 +33,7 @@ interface Driver {
   readonly source: ProbeSource
   /** Whether the driver is loaded. Must be cheap to call. @param hasProbe whether a probe process for this driver is running. */
   readonly isLoaded: (hasProbe: boolean) => boolean
-  readonly power: () => DevicePower
+  readonly power: () => GpuPowerState
 }
 
 class ProbeClient {
@@ -78,7 +78,7 @@ class ProbeClient {
     return this.next
   }
 
-  get power(): DevicePower {
+  get power(): GpuPowerState {
     return this.driver.power()
   }
 

@@ -2,8 +2,8 @@
 import { z } from 'zod'
 import { LIMITS } from '../base/index.ts'
 
-export const text = z.string().max(LIMITS.gpuTextCharsMax)
-export const count = z.int().nonnegative()
+export const gpuTextSchema = z.string().max(LIMITS.gpuTextCharsMax)
+export const gpuCountSchema = z.int().nonnegative()
 
 /**
  * Why a fact is missing:
@@ -11,9 +11,12 @@ export const count = z.int().nonnegative()
  * - `lost`: the device is gone, fell off its bus, or must be reset before it answers.
  * - `failed`: the driver should have reported it, but did not.
  */
-const absenceSchema = z.strictObject({ missing: z.enum(['unsupported', 'lost', 'failed']), reason: text })
+const absenceSchema = z.strictObject({
+  missing: z.enum(['unsupported', 'lost', 'failed']),
+  reason: gpuTextSchema,
+})
 
-export const fact = <Value extends z.ZodType>(value: Value) =>
+export const buildFactSchema = <Value extends z.ZodType>(value: Value) =>
   z.union([z.strictObject({ value }).readonly(), absenceSchema.readonly()])
 
 export type MissingFact = Readonly<z.output<typeof absenceSchema>>

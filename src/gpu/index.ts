@@ -8,7 +8,7 @@
  */
 export { captureGpus, type GpuCapture } from './capture.ts'
 export { CudaCheck } from './cuda-check.ts'
-export type { DevicePower } from './device-power.ts'
+export type { GpuPowerState } from './device-power.ts'
 export { AmdClient, NvidiaClient } from './driver-client.ts'
-export type { Device, DeviceProcess, DriverSample } from './driver-sample.ts'
+export type { DeviceProcess, DriverSample, SampledGpu } from './driver-sample.ts'
 export { findSystemGpus, type SystemGpu } from './system-gpus.ts'

@@ -18,11 +18,16 @@ import {
   queryDeviceMemory,
   STATIC_DEVICE_FACTS,
 } from './device-facts.ts'
-import { buildDeviceWithoutFacts, type Device, type DriverSample, type MigInstance } from './driver-sample.ts'
+import {
+  buildDeviceWithoutFacts,
+  type DriverSample,
+  type MigInstance,
+  type SampledGpu,
+} from './driver-sample.ts'
 import type { Fact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
-import { NvmlEvents } from './nvml-events.ts'
-import { NvmlGpm } from './nvml-gpm.ts'
+import { XidEventCollector } from './nvml-events.ts'
+import { TensorActivitySampler } from './nvml-gpm.ts'
 import { type NvmlFunction, type NvmlLibrary, openNvml } from './nvml-library.ts'
 import { queryDeviceProcesses } from './nvml-processes.ts'
 import {
@@ -35,7 +40,7 @@ import {
 } from './nvml-query.ts'
 import { queryNvlinkTargets, queryPciPaths } from './nvml-topology.ts'
 
-export interface NvmlSource {
+export interface NvmlPaths {
   /** The path of the NVML library, or a file name for the dynamic loader to search for. */
   readonly library: string
   /** The folder of NVIDIA's kernel module in /proc. */
@@ -49,10 +54,10 @@ const REOPEN_MS = 5000
 const REOPEN_MS_MAX = 60_000
 
 interface Known {
-  readonly staticFacts: FactResults<typeof STATIC_DEVICE_FACTS> & Pick<Device, 'nvlinks' | 'paths'>
+  readonly staticFacts: FactResults<typeof STATIC_DEVICE_FACTS> & Pick<SampledGpu, 'nvlinks' | 'paths'>
   /** The result of subscribing to critical errors (Xid): an empty list, or the reason why the device cannot report them. */
-  readonly xids: Device['xids']
-  dynamicFacts: FactResults<typeof DYNAMIC_DEVICE_FACTS> & Pick<Device, 'tensorActive'>
+  readonly xids: SampledGpu['xids']
+  dynamicFacts: FactResults<typeof DYNAMIC_DEVICE_FACTS> & Pick<SampledGpu, 'tensorActive'>
   readAt: number
 }
 
@@ -60,15 +65,15 @@ interface Opened {
   readonly library: NvmlLibrary
   /** The kernel's device list when the library was opened. */
   readonly listing: string
-  readonly events: NvmlEvents
-  readonly gpm: NvmlGpm
+  readonly events: XidEventCollector
+  readonly gpm: TensorActivitySampler
   readonly known: Map<DeviceHandle, Known>
 }
 
 type Handle = Fact<{ readonly index: number; readonly handle: DeviceHandle }>
 
 export class NvmlDriver {
-  private readonly source: NvmlSource
+  private readonly source: NvmlPaths
   private readonly now: () => number
   /** Loaded only once, because koffi never frees the functions of a library. */
   private library: NvmlLibrary | undefined
@@ -76,7 +81,7 @@ export class NvmlDriver {
   private reopenFrom = 0
   private reopenMs = 0
 
-  constructor(source: NvmlSource, now: () => number = () => performance.now()) {
+  constructor(source: NvmlPaths, now: () => number = () => performance.now()) {
     this.source = source
     this.now = now
   }
@@ -102,7 +107,13 @@ export class NvmlDriver {
     const listing = this.listing()
     const code = library.call('nvmlInit')
     if (code !== NVML_SUCCESS) return unusable(library, 'nvmlInit', code)
-    return { library, listing, events: new NvmlEvents(library), gpm: new NvmlGpm(library), known: new Map() }
+    return {
+      library,
+      listing,
+      events: new XidEventCollector(library),
+      gpm: new TensorActivitySampler(library),
+      known: new Map(),
+    }
   }
 
   private openAgain(): void {
@@ -158,7 +169,8 @@ function scanThrough(opened: Opened, now: number): DriverSample {
 function markProcessesUnsupported(library: NvmlLibrary, sample: DriverSample): DriverSample {
   if (sample.state !== 'ready') return sample
   const reason = formatNvmlError(library, 'nvmlDeviceGetComputeRunningProcesses', NVML_ERROR.unknown)
-  const isUnknown = ({ processes }: Device): boolean => 'missing' in processes && processes.reason === reason
+  const isUnknown = ({ processes }: SampledGpu): boolean =>
+    'missing' in processes && processes.reason === reason
   if (!sample.devices.every(isUnknown)) return sample
   const processes = { missing: 'unsupported', reason } as const
   return { ...sample, devices: sample.devices.map((device) => ({ ...device, processes })) }
@@ -183,7 +195,7 @@ function inspect(
   { index, handle }: { readonly index: number; readonly handle: DeviceHandle },
   all: readonly Handle[],
   now: number,
-): Device {
+): SampledGpu {
   const { library, events } = opened
   let known = opened.known.get(handle)
   if (known === undefined) {
@@ -224,7 +236,7 @@ const readDynamicFacts = ({ library, gpm }: Opened, handle: DeviceHandle): Known
   tensorActive: gpm.tensorActive(handle),
 })
 
-function migOf(library: NvmlLibrary, device: DeviceHandle): Device['mig'] {
+function migOf(library: NvmlLibrary, device: DeviceHandle): SampledGpu['mig'] {
   const [mode, pendingMode] = [new Uint32Array(1), new Uint32Array(1)]
   const code = library.call('nvmlDeviceGetMigMode', device, mode, pendingMode)
   if (code !== NVML_SUCCESS) return toMissingFact(library, 'nvmlDeviceGetMigMode', code)
@@ -259,5 +271,5 @@ const isSame = (one: Fact<string>, other: Fact<string>): boolean =>
   'value' in one && 'value' in other && one.value === other.value
 
 /** Whether reading the device's UUID or process list failed for a reason other than `unsupported`. */
-const isFaulty = ({ uuid, processes }: Device): boolean =>
+const isFaulty = ({ uuid, processes }: SampledGpu): boolean =>
   [uuid, processes].some((fact) => 'missing' in fact && fact.missing !== 'unsupported')

@@ -4,7 +4,7 @@
  * happen while the library is closed are lost.
  */
 import { LIMITS } from '../base/index.ts'
-import type { Device } from './driver-sample.ts'
+import type { SampledGpu } from './driver-sample.ts'
 import type { Fact } from './fact.ts'
 import { NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
@@ -22,7 +22,7 @@ interface XidEvent {
   readonly xid: number
 }
 
-export class NvmlEvents {
+export class XidEventCollector {
   private readonly library: NvmlLibrary
   private readonly set = new BigUint64Array(1)
   private readonly isOpen: boolean
@@ -33,7 +33,7 @@ export class NvmlEvents {
   }
 
   /** Starts to collect events of the device. @returns an empty list, or the reason why the device reports none. */
-  listenTo(device: DeviceHandle): Device['xids'] {
+  listenTo(device: DeviceHandle): SampledGpu['xids'] {
     if (!this.isOpen) return { missing: 'unsupported', reason: 'the driver tells of no events' }
     return queryNvml(this.library, 'nvmlDeviceRegisterEvents', [device, XID, this.handle], () => [])
   }

@@ -20,7 +20,7 @@ const AT = { count: 4, samples: 8, metric: 24, code: 28, value: 32 } as const
 
 type Sample = bigint
 
-export class NvmlGpm {
+export class TensorActivitySampler {
   private readonly library: NvmlLibrary
   private readonly samples = new Map<DeviceHandle, Sample>()
   private readonly refusals = new Map<DeviceHandle, Fact<number>>()

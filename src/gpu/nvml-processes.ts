@@ -1,6 +1,6 @@
 /** Lists the processes on an NVIDIA GPU. Drivers use three different entry layouts, and `nvml.h` does not document all of them. */
 import { assert, LIMITS } from '../base/index.ts'
-import type { Device, DeviceProcess } from './driver-sample.ts'
+import type { DeviceProcess, SampledGpu } from './driver-sample.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
 import { type DeviceHandle, queryNvml, queryNvmlText, truncateGpuText } from './nvml-query.ts'
 
@@ -20,7 +20,7 @@ export function queryDeviceProcesses(
   library: NvmlLibrary,
   name: 'nvmlDeviceGetComputeRunningProcesses' | 'nvmlDeviceGetGraphicsRunningProcesses',
   device: DeviceHandle,
-): Device['processes'] {
+): SampledGpu['processes'] {
   // Large enough for every version, and filled with a pattern that shows which bytes were written.
   const buffer = new Uint8Array(LIMITS.gpuProcessesMax * LONGER_ENTRY_BYTES).fill(UNTOUCHED)
   const count = new Uint32Array([LIMITS.gpuProcessesMax])

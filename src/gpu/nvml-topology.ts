@@ -1,7 +1,7 @@
 /** How the devices of a machine are connected: by NVLink and over PCI. */
 
 import { decodePciAddress, PCI_INFO_BYTES } from './device-facts.ts'
-import type { Device, PCI_PATHS } from './driver-sample.ts'
+import type { PCI_TOPOLOGY_LEVELS, SampledGpu } from './driver-sample.ts'
 import type { Fact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
@@ -19,7 +19,7 @@ const LINKS_MAX = 36
 const IS_SWITCH = 2
 
 /** `nvmlGpuTopologyLevel_t` */
-const PATHS: ReadonlyMap<number, (typeof PCI_PATHS)[number]> = new Map([
+const PATHS: ReadonlyMap<number, (typeof PCI_TOPOLOGY_LEVELS)[number]> = new Map([
   [0, 'board'],
   [10, 'switch'],
   [20, 'switches'],
@@ -29,7 +29,7 @@ const PATHS: ReadonlyMap<number, (typeof PCI_PATHS)[number]> = new Map([
 ])
 
 /** Returns the targets of all active NVLinks. */
-export function queryNvlinkTargets(library: NvmlLibrary, device: DeviceHandle): Device['nvlinks'] {
+export function queryNvlinkTargets(library: NvmlLibrary, device: DeviceHandle): SampledGpu['nvlinks'] {
   const ends = new Set<string>()
   for (let link = 0; link < LINKS_MAX; link++) {
     const isUp = new Uint32Array(1)
@@ -58,8 +58,8 @@ export function queryPciPaths(
   library: NvmlLibrary,
   device: DeviceHandle,
   others: readonly { readonly index: number; readonly handle: DeviceHandle }[],
-): Device['paths'] {
-  const paths: { to: number; path: (typeof PCI_PATHS)[number] }[] = []
+): SampledGpu['paths'] {
+  const paths: { to: number; path: (typeof PCI_TOPOLOGY_LEVELS)[number] }[] = []
   for (const { index, handle } of others) {
     const level = queryNvmlNumber(library, 'nvmlDeviceGetTopologyCommonAncestor', device, handle)
     if ('missing' in level) return level

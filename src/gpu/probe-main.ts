@@ -21,8 +21,8 @@ const source = validateDecoded(sourceSchema, argument, 'the source')
 /** Loads the GPU driver. If the FFI package koffi does not support this system, every sample reports the driver as `absent`. */
 async function openDriver(): Promise<{ sample(isForProof: boolean): DriverSample }> {
   try {
-    const { endWithParent } = await import('./parent-death.ts')
-    endWithParent()
+    const { killSelfOnParentExit } = await import('./parent-death.ts')
+    killSelfOnParentExit()
     if ('cudaLibrary' in source) {
       const { initialiseCuda } = await import('./cuda-driver.ts')
       return { sample: () => initialiseCuda(source.cudaLibrary) }

@@ -2,14 +2,14 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { LIMITS, type Logger, toCodedError, validateDecoded } from '../base/index.ts'
 import { type DriverSample, driverSampleSchema } from './driver-sample.ts'
-import type { NvmlSource } from './nvml-driver.ts'
+import type { NvmlPaths } from './nvml-driver.ts'
 
 /** The path of the probe's entry point. Its extension is `.ts` in the repository and `.js` in the published package. */
 const PROGRAM = fileURLToPath(new URL(`./probe-main${import.meta.url.slice(-3)}`, import.meta.url))
 /** A small heap is enough, because the probe accumulates no data. */
 const SMALL_HEAP = ['--max-semi-space-size=1', '--max-old-space-size=64']
 
-export type ProbeSource = NvmlSource | { readonly amdRoot: string } | { readonly cudaLibrary: string }
+export type ProbeSource = NvmlPaths | { readonly amdRoot: string } | { readonly cudaLibrary: string }
 
 /** One probe process, which serves one request at a time. */
 export class ProbeProcess {

@@ -1,14 +1,14 @@
 /** Verifies a result that its worker has signed. The checks run in the legacy server's order, because the first failure is reported. */
-import { type deliverRequest, ROUTE_REFUSALS, type ValueOf } from '../contract/index.ts'
+import { type deliverRequestShape, ROUTE_ERROR_RESPONSES, type ValueOfShape } from '../contract/index.ts'
 import { blake3Hex } from './blake3.ts'
 import { verifyEd25519 } from './node-signature.ts'
 import { Refused } from './reply.ts'
 
-const refusals = ROUTE_REFUSALS.deliver
+const refusals = ROUTE_ERROR_RESPONSES.deliver
 
 /** @param verifyKey the 32 bytes of the worker's public key. @throws Refused 400, 503 */
-export async function checkAttestation(
-  message: ValueOf<typeof deliverRequest>,
+export async function verifyResultSignature(
+  message: ValueOfShape<typeof deliverRequestShape>,
   verifyKey: Uint8Array | undefined,
 ): Promise<void> {
   const digest = message.payload_blake3_hex?.trim() ?? ''

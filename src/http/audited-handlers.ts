@@ -33,12 +33,12 @@ async function recorded<Answer>(
   }
 }
 
-export const auditedEnrol =
+export const withEnrolAudit =
   (enrol: EnrolHandler, audit: HttpAudit): EnrolHandler =>
   (request, from) =>
     recorded(audit, from, ['node.join', request.nodeId], () => enrol(request, from))
 
-export function auditedHandlers(handlers: LegacyHandlers, audit: HttpAudit): LegacyHandlers {
+export function withLegacyAudit(handlers: LegacyHandlers, audit: HttpAudit): LegacyHandlers {
   const change =
     <Request, Answer>(
       handler: (request: Request, call: EndpointRequest) => Promise<Answer>,

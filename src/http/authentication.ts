@@ -5,9 +5,9 @@
 import { timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Socket } from 'node:net'
-import { type Clock, isForwarded, isLocalHost } from '../base/index.ts'
-import { REFUSALS } from '../contract/index.ts'
-import { CALLERS, type Caller, type Role } from './caller.ts'
+import { type Clock, hasReverseProxyHeaders, isLocalHost } from '../base/index.ts'
+import { COMMON_ERROR_RESPONSES } from '../contract/index.ts'
+import { CALLERS_BY_ROLE, type Caller, type Role } from './caller.ts'
 import { authenticateJwt } from './jwt.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { authenticateSignature } from './node-signature.ts'
@@ -22,13 +22,13 @@ export interface FacadeSecrets {
   readonly bootstrapToken?: string | undefined
 }
 
-export interface Credentials {
+export interface FacadeCredentials {
   readonly secrets: FacadeSecrets
   /** Public keys, in lower-case hex, whose signatures are accepted. */
   readonly signatureKeys: ReadonlySet<string>
 }
 
-interface AuthenticationParts extends Credentials {
+interface AuthenticationParts extends FacadeCredentials {
   readonly mesh: Pick<LegacyMesh, 'useOnce'>
   readonly clock: Clock
   readonly isOwnAccount?: ((socket: Socket) => Promise<boolean>) | undefined
@@ -38,7 +38,7 @@ interface AuthenticationParts extends Credentials {
 /** If two roles share a token, the role listed first wins. */
 const ORDER = ['mesh', 'worker', 'submitter', 'admin'] as const satisfies readonly Role[]
 
-export class Authentication {
+export class RequestAuthenticator {
   private readonly parts: AuthenticationParts
   private readonly isProtected: boolean
   private readonly tokens: readonly (readonly [token: Buffer, role: Role])[]
@@ -57,18 +57,19 @@ export class Authentication {
     if (!this.isProtected) {
       const caller = openCaller(headers.host)
       const { isOwnAccount, mayBeGuest } = this.parts
-      if (socket !== undefined && (await mayBeGuest?.(socket))) throw new Refused(REFUSALS.guest)
+      if (socket !== undefined && (await mayBeGuest?.(socket)))
+        throw new Refused(COMMON_ERROR_RESPONSES.guest)
       if (isOwnAccount === undefined) return caller
       // Never trust a proxied request by its socket's owner: a proxy such as `tailscale serve` runs as root, but forwards for other machines.
       if (socket !== undefined && !isProxiedRequest(headers) && (await isOwnAccount(socket))) return caller
-      throw new Refused(REFUSALS.otherAccount)
+      throw new Refused(COMMON_ERROR_RESPONSES.otherAccount)
     }
     const bearer = bearerOf(headers.authorization)
     const caller =
       bearer === undefined
         ? await authenticateSignature(path, headers, this.parts)
         : await this.bearerCaller(bearer)
-    if (caller === undefined) throw new Refused(REFUSALS.unauthorized)
+    if (caller === undefined) throw new Refused(COMMON_ERROR_RESPONSES.unauthorized)
     return caller
   }
 
@@ -79,7 +80,7 @@ export class Authentication {
       ([token]) => token.length === given.length && timingSafeEqual(token, given),
     )
     const role = roles[0]?.[1]
-    if (role !== undefined) return CALLERS[role]
+    if (role !== undefined) return CALLERS_BY_ROLE[role]
     const { secrets, mesh, clock } = this.parts
     return secrets.jwtSecret === undefined
       ? undefined
@@ -90,7 +91,7 @@ export class Authentication {
 /**
  * Whether any credential is configured. Without one every caller may do everything, which is allowed on loopback only.
  */
-export const hasConfiguredCredentials = ({ secrets, signatureKeys }: Credentials): boolean =>
+export const hasConfiguredCredentials = ({ secrets, signatureKeys }: FacadeCredentials): boolean =>
   signatureKeys.size > 0 ||
   secrets.jwtSecret !== undefined ||
   Object.values(secrets.tokens).some((token) => token !== undefined)
@@ -103,7 +104,7 @@ export const isLocalhostOrIpHost = (host: string | undefined): boolean =>
 
 /** Whether a request on loopback comes from another machine, through a reverse proxy or Tailscale in userspace. */
 export const isProxiedRequest = (headers: IncomingHttpHeaders): boolean =>
-  isForwarded(headers) || !isLocalHost(headers.host || 'localhost')
+  hasReverseProxyHeaders(headers) || !isLocalHost(headers.host || 'localhost')
 
 /**
  * Grants access without credentials, unless the Host header is a domain name. That blocks DNS rebinding, in which a web page reaches
@@ -112,8 +113,8 @@ export const isProxiedRequest = (headers: IncomingHttpHeaders): boolean =>
  * @throws Refused 403
  */
 function openCaller(host: string | undefined): Caller {
-  if (!isLocalhostOrIpHost(host)) throw new Refused(REFUSALS.otherHost)
-  return CALLERS.mesh
+  if (!isLocalhostOrIpHost(host)) throw new Refused(COMMON_ERROR_RESPONSES.otherHost)
+  return CALLERS_BY_ROLE.mesh
 }
 
 /** Extracts the token from an Authorization header. Returns `undefined` unless the header is `Bearer ` followed by printable ASCII. */

@@ -5,18 +5,18 @@
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { type Clock, LIMITS, type UnixMs, unixMs } from '../base/index.ts'
-import { LEGACY_ROUTES, REFUSALS, ROUTE_REFUSALS } from '../contract/index.ts'
+import { COMMON_ERROR_RESPONSES, LEGACY_ROUTES, ROUTE_ERROR_RESPONSES } from '../contract/index.ts'
 import type { FacadeSecrets } from './authentication.ts'
 import { toLegacyJson } from './json-writer.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
 import { trimUnicodeWhitespace } from './trimmed.ts'
-import { WrongProofLimit } from './wrong-proof-limit.ts'
+import { FailedAuthLimiter } from './wrong-proof-limit.ts'
 
-const refusals = ROUTE_REFUSALS.bootstrap
+const refusals = ROUTE_ERROR_RESPONSES.bootstrap
 
-export function bootstrapHandler(
+export function createBootstrapHandler(
   mesh: Pick<LegacyMesh, 'useOnce' | 'isUsed'>,
   { bootstrapToken, tokens }: FacadeSecrets,
   {
@@ -25,10 +25,10 @@ export function bootstrapHandler(
   }: { readonly scopeId: string | undefined; readonly expiresUnixMs: UnixMs | undefined },
   clock: Clock,
 ): LegacyHandlers['bootstrap'] {
-  const wrongTokens = new WrongProofLimit(clock)
+  const wrongTokens = new FailedAuthLimiter(clock)
   return async ({ bootstrap_token: given }, { client }) => {
     if (bootstrapToken === undefined) throw new Refused(refusals.notEnabled)
-    if (wrongTokens.exceeded('bootstrap', client)) throw new Refused(REFUSALS.tooMany)
+    if (wrongTokens.exceeded('bootstrap', client)) throw new Refused(COMMON_ERROR_RESPONSES.tooMany)
     const key = `bootstrap:${sha256(bootstrapToken).toString('hex')}`
     if (await mesh.isUsed(key)) throw new Refused(refusals.used)
     if (expiresUnixMs !== undefined && clock.wall() > expiresUnixMs) throw new Refused(refusals.expired)

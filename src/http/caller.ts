@@ -1,16 +1,16 @@
-import type { RouteGroup } from '../contract/index.ts'
+import type { RouteAccessLevel } from '../contract/index.ts'
 
 /** The caller of a request: the routes that it may use, and its node id if it signed the request. */
 export interface Caller {
-  readonly groups: ReadonlySet<RouteGroup>
+  readonly groups: ReadonlySet<RouteAccessLevel>
   readonly signedAs?: string
 }
 
-const caller = (...groups: readonly RouteGroup[]): Caller => ({
-  groups: new Set<RouteGroup>(['open', ...groups]),
+const caller = (...groups: readonly RouteAccessLevel[]): Caller => ({
+  groups: new Set<RouteAccessLevel>(['open', ...groups]),
 })
 
-export const CALLERS = {
+export const CALLERS_BY_ROLE = {
   nobody: caller(),
   mesh: caller('worker', 'deliver', 'admin'),
   admin: caller('worker', 'deliver', 'admin'),
@@ -18,4 +18,4 @@ export const CALLERS = {
   submitter: caller('deliver'),
 } as const
 
-export type Role = Exclude<keyof typeof CALLERS, 'nobody'>
+export type Role = Exclude<keyof typeof CALLERS_BY_ROLE, 'nobody'>

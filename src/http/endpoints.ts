@@ -2,19 +2,19 @@
 
 import type { Clock, Logger, UnixMs } from '../base/index.ts'
 import { buildOpenApiDocument, LEGACY_ROUTES, ROUTES } from '../contract/index.ts'
-import { auditedHandlers, type HttpAudit } from './audited-handlers.ts'
-import type { Credentials } from './authentication.ts'
-import { bootstrapHandler } from './bootstrap-handler.ts'
+import { type HttpAudit, withLegacyAudit } from './audited-handlers.ts'
+import type { FacadeCredentials } from './authentication.ts'
+import { createBootstrapHandler } from './bootstrap-handler.ts'
 import type { Endpoint } from './endpoint.ts'
-import { type EnrolHandler, enrolEndpoint } from './enrol-endpoint.ts'
-import { leaseHandlers } from './lease-handlers.ts'
+import { createEnrolEndpoint, type EnrolHandler } from './enrol-endpoint.ts'
+import { createLeaseHandlers } from './lease-handlers.ts'
 import { type LegacyHandlers, legacyEndpoint } from './legacy-endpoint.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
-import { mailHandlers } from './mail-handlers.ts'
+import { createAgentMessageHandlers } from './mail-handlers.ts'
 import { type MetricsParts, metricsEndpoints } from './metrics-endpoints.ts'
-import { type RegistryOptions, registryHandlers } from './registry-handlers.ts'
+import { createNodeRegistryHandlers, type RegistryOptions } from './registry-handlers.ts'
 import type { TlsFiles } from './tls.ts'
-import { type WordsHandler, wordsEndpoints } from './words-endpoints.ts'
+import { createJoinCodeEndpoints, type JoinCodeHandler } from './words-endpoints.ts'
 
 /** Settings of the legacy API. */
 export interface LegacyOptions extends RegistryOptions {
@@ -26,17 +26,17 @@ export interface LegacyOptions extends RegistryOptions {
   readonly bootstrapExpiresUnixMs: UnixMs | undefined
 }
 
-interface LegacyParts extends Credentials {
+interface LegacyParts extends FacadeCredentials {
   readonly mesh: LegacyMesh
   readonly options: LegacyOptions
   /** When absent, changes are not recorded. */
   readonly audit?: HttpAudit
 }
 
-export interface EndpointParts {
+export interface EndpointDependencies {
   readonly enrol: EnrolHandler
   /** When absent, machines cannot join with a three-word code. */
-  readonly words?: WordsHandler | undefined
+  readonly words?: JoinCodeHandler | undefined
   /** When absent, the legacy routes are disabled, and their paths are treated as unknown. */
   readonly legacy?: LegacyParts | undefined
   /** When absent, there are no routes for Prometheus. */
@@ -47,13 +47,13 @@ export interface EndpointParts {
   readonly logger: Logger
 }
 
-export function buildFacadeEndpoints(parts: EndpointParts): readonly Endpoint[] {
+export function buildFacadeEndpoints(parts: EndpointDependencies): readonly Endpoint[] {
   const { words, legacy, metrics, tls, clock, logger } = parts
   const scheme = tls === undefined ? 'http' : 'https'
   const ofMetrics = metrics === undefined ? [] : metricsEndpoints({ ...metrics, scheme, clock, logger })
   const ofLegacy = legacy === undefined ? [] : [openApi, ...legacyEndpoints(legacy, clock, logger)]
-  const ofWords = words === undefined ? [] : wordsEndpoints({ words, clock, logger })
-  return [health, enrolEndpoint(parts), ...ofWords, ...ofMetrics, ...ofLegacy]
+  const ofWords = words === undefined ? [] : createJoinCodeEndpoints({ words, clock, logger })
+  return [health, createEnrolEndpoint(parts), ...ofWords, ...ofMetrics, ...ofLegacy]
 }
 
 function legacyEndpoints(
@@ -63,12 +63,12 @@ function legacyEndpoints(
 ): Endpoint[] {
   const { scopeId, bootstrapExpiresUnixMs: expiresUnixMs, bodyBytesMax } = options
   const plain: LegacyHandlers = {
-    ...registryHandlers(mesh, options, clock),
-    ...mailHandlers(mesh, options.resultVerifyKey),
-    ...leaseHandlers(mesh, clock),
-    bootstrap: bootstrapHandler(mesh, secrets, { scopeId, expiresUnixMs }, clock),
+    ...createNodeRegistryHandlers(mesh, options, clock),
+    ...createAgentMessageHandlers(mesh, options.resultVerifyKey),
+    ...createLeaseHandlers(mesh, clock),
+    bootstrap: createBootstrapHandler(mesh, secrets, { scopeId, expiresUnixMs }, clock),
   }
-  const handlers = audit === undefined ? plain : auditedHandlers(plain, audit)
+  const handlers = audit === undefined ? plain : withLegacyAudit(plain, audit)
   const parts = { bodyBytesMax, logger }
   return Object.entries(LEGACY_ROUTES).map(([name, route]) =>
     legacyEndpoint(route, handlers[name as keyof LegacyHandlers], parts),

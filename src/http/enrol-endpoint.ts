@@ -6,7 +6,7 @@ import { buildJoinErrorReply, buildRateLimitedReply, readJoinRequestBody } from 
 import { withHandlerTimeout } from './legacy-endpoint.ts'
 import { RateLimit } from './rate-limit.ts'
 import { jsonReply } from './reply.ts'
-import { WrongProofLimit } from './wrong-proof-limit.ts'
+import { FailedAuthLimiter } from './wrong-proof-limit.ts'
 
 /**
  * Decides whether a machine may join the mesh. The HTTP server only forwards the request to this handler.
@@ -18,13 +18,13 @@ export type EnrolHandler = (request: EnrolRequest, remoteAddress: string) => Pro
 const route = ROUTES.enrol
 
 /** Builds the enrolment route, which rate-limits both requests and wrong secrets. Errors are sent as an `ErrorBody`; `enrol` logs its own refusals. */
-export function enrolEndpoint(parts: {
+export function createEnrolEndpoint(parts: {
   readonly enrol: EnrolHandler
   readonly clock: Clock
   readonly logger: Logger
 }): Endpoint {
   const { enrol, clock, logger } = parts
-  const wrongProofs = new WrongProofLimit(clock)
+  const wrongProofs = new FailedAuthLimiter(clock)
   const burst = LIMITS.enrolPerMinuteMax
   const attempts = new RateLimit(clock, { perSecond: burst / 60, burst }, LIMITS.enrolAddressesMax)
   return {

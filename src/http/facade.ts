@@ -4,14 +4,14 @@ import type { Socket } from 'node:net'
 import { assert, CodedError, LIMITS } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import type { RouteName } from '../contract/index.ts'
-import { refusePortShadowing } from '../os/index.ts'
-import { Authentication, hasConfiguredCredentials } from './authentication.ts'
+import { assertPortFreeOnMacos } from '../os/index.ts'
+import { hasConfiguredCredentials, RequestAuthenticator } from './authentication.ts'
 import { ByteBudget } from './byte-budget.ts'
 import { ConnectionLimiter } from './connections.ts'
-import { buildFacadeEndpoints, type EndpointParts } from './endpoints.ts'
-import { listenError } from './listen-error.ts'
+import { buildFacadeEndpoints, type EndpointDependencies } from './endpoints.ts'
+import { toListenError } from './listen-error.ts'
 import { listServerUrls } from './listen-urls.ts'
-import { Listener, type ListenerParts } from './listener.ts'
+import { HttpDispatcher, type HttpDispatcherDependencies } from './listener.ts'
 import { type Rate, RateLimit } from './rate-limit.ts'
 import { createServer } from './server.ts'
 
@@ -37,7 +37,7 @@ interface Where {
   readonly isLegacyOptional?: boolean
 }
 
-export interface FacadeParts extends EndpointParts {
+export interface FacadeDependencies extends EndpointDependencies {
   /** The rate limit per client. When absent, there is none. */
   readonly rate?: Rate | undefined
   /** Whether the client runs as the same OS user as the node. If set and no credential is configured, only such clients may use the legacy routes. */
@@ -53,27 +53,30 @@ export interface FacadeParts extends EndpointParts {
 }
 
 /** Creates the HTTP server of a node. It starts nothing before `listen`. */
-export function createFacade(parts: FacadeParts): Facade {
+export function createFacade(parts: FacadeDependencies): Facade {
   return new HttpFacade(parts)
 }
 
 interface Running {
   readonly server: Server
-  readonly listener: Listener
+  readonly listener: HttpDispatcher
   readonly port: number
 }
 
 class HttpFacade implements Facade {
-  private readonly parts: FacadeParts
+  private readonly parts: FacadeDependencies
   /** Keyed by listen address. */
   private readonly running = new Map<string, Running>()
-  private readonly shared: Pick<ListenerParts, 'authentication' | 'rateLimit' | 'budget' | 'connections'>
+  private readonly shared: Pick<
+    HttpDispatcherDependencies,
+    'authentication' | 'rateLimit' | 'budget' | 'connections'
+  >
 
-  constructor(parts: FacadeParts) {
+  constructor(parts: FacadeDependencies) {
     this.parts = parts
     const { legacy, rate, clock, isOwnAccount, mayBeGuest } = parts
     this.shared = {
-      authentication: legacy && new Authentication({ ...legacy, clock, isOwnAccount, mayBeGuest }),
+      authentication: legacy && new RequestAuthenticator({ ...legacy, clock, isOwnAccount, mayBeGuest }),
       rateLimit: rate && new RateLimit(clock, rate, LIMITS.facadeClientsMax),
       budget: new ByteBudget(LIMITS.facadeBodiesBytesMax),
       connections: new ConnectionLimiter(),
@@ -86,7 +89,7 @@ class HttpFacade implements Facade {
     const isOpen = legacy !== undefined && !hasConfiguredCredentials(legacy) && !isLoopback(host)
     if (isOpen && !isLegacyOptional) throw new CodedError('http.no_secret', { address: `${host}:${port}` })
     const { connections } = this.shared
-    const listener = new Listener({
+    const listener = new HttpDispatcher({
       ...this.shared,
       ...(isOpen && { authentication: undefined }),
       refusal: this.parts.refusal ?? (() => undefined),
@@ -95,14 +98,14 @@ class HttpFacade implements Facade {
       endpoints: buildFacadeEndpoints(isOpen ? { ...this.parts, legacy: undefined } : this.parts),
       logger,
     })
-    const certificate = tls && new (await import('./tls.ts')).Certificate(tls, { clock, logger })
+    const certificate = tls && new (await import('./tls.ts')).ReloadingTlsCertificate(tls, { clock, logger })
     const server = createServer({ listener, connections, certificate, logger })
     try {
-      await refusePortShadowing(host, port)
+      await assertPortFreeOnMacos(host, port)
       server.listen({ host, port })
       await once(server, 'listening')
     } catch (cause) {
-      throw listenError(cause, `${host}:${port}`, {
+      throw toListenError(cause, `${host}:${port}`, {
         port: '--facade-port',
         any: '--facade-host or --facade-port',
       })

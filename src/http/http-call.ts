@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { REFUSALS } from '../contract/index.ts'
+import { COMMON_ERROR_RESPONSES } from '../contract/index.ts'
 import type { ByteBudget } from './byte-budget.ts'
-import { CALLERS, type Caller } from './caller.ts'
+import { CALLERS_BY_ROLE, type Caller } from './caller.ts'
 import type { ConnectionLimiter } from './connections.ts'
 import type { EndpointRequest } from './endpoint.ts'
 import { rateLimitKeyOf } from './rate-limit.ts'
@@ -10,19 +10,19 @@ import { Refused } from './reply.ts'
 import { readBody } from './request-body.ts'
 
 /** Thrown when the client disconnects during a request. No response is sent. */
-export class ClientGone extends Error {}
+export class ClientDisconnectedError extends Error {}
 
-export interface HttpCallParts {
+export interface HttpRequestDependencies {
   readonly budget: ByteBudget
   readonly connections: ConnectionLimiter
   readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
 }
 
-export class HttpCall implements EndpointRequest {
-  caller: Caller = CALLERS.nobody
+export class HttpRequestContext implements EndpointRequest {
+  caller: Caller = CALLERS_BY_ROLE.nobody
   private readonly request: IncomingMessage
   private readonly response: ServerResponse
-  private readonly parts: HttpCallParts
+  private readonly parts: HttpRequestDependencies
   /** The client waits for `100 Continue` before it sends its body. */
   private isBodyHeldBack: boolean
   private heldBytes = 0
@@ -30,7 +30,7 @@ export class HttpCall implements EndpointRequest {
   constructor(
     request: IncomingMessage,
     response: ServerResponse,
-    parts: HttpCallParts,
+    parts: HttpRequestDependencies,
     isBodyHeldBack: boolean,
   ) {
     this.request = request
@@ -71,8 +71,8 @@ export class HttpCall implements EndpointRequest {
     if (this.isBodyHeldBack) this.response.writeContinue()
     this.isBodyHeldBack = false
     const body = await readBody(this.request, bytesMax, this.parts.budget)
-    if (body === 'gone') throw new ClientGone()
-    if (body === 'over-budget') throw new Refused(REFUSALS.notNow)
+    if (body === 'gone') throw new ClientDisconnectedError()
+    if (body === 'over-budget') throw new Refused(COMMON_ERROR_RESPONSES.notNow)
     if (body === 'too-long') return body
     this.heldBytes += body.length
     this.parts.connections.busy(this.request.socket)

@@ -4,7 +4,7 @@ import { CodedError, type Logger, toCodedError } from '../base/index.ts'
 import type { ErrorBody } from '../contract/index.ts'
 import type { EndpointRequest } from './endpoint.ts'
 import { jsonReply, type Reply } from './reply.ts'
-import { decodeStrictUtf8, isJsonType } from './request-body.ts'
+import { decodeStrictUtf8, isJsonContentType } from './request-body.ts'
 
 interface Accepted<Schema extends z.ZodType> {
   readonly bodyBytesMax: number
@@ -25,7 +25,7 @@ export async function readJoinRequestBody<Schema extends z.ZodType>(
 }
 
 async function jsonOf(call: EndpointRequest, max: number): Promise<unknown> {
-  if (!isJsonType(call.contentType)) throw new CodedError('http.content_type')
+  if (!isJsonContentType(call.contentType)) throw new CodedError('http.content_type')
   const body = await call.body(max)
   if (body === 'too-long')
     throw new CodedError('limit.exceeded', { what: 'the request body', got: 'too long', max: `${max} bytes` })

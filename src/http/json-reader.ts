@@ -10,7 +10,7 @@
  * compares accepted texts with `JSON.parse`.
  */
 import { LIMITS } from '../base/index.ts'
-import { type Field, FLOAT_MAX, type ObjectShape, type Shape, type ValueOf } from '../contract/index.ts'
+import { type Field, FLOAT_MAX, type ObjectShape, type Shape, type ValueOfShape } from '../contract/index.ts'
 
 /** A parse error. `detail` gives the position and the problem in ASCII, and never quotes the body. */
 interface JsonFault {
@@ -28,14 +28,14 @@ class SyntaxFault extends Error {
   }
 }
 
-export function readJson<const Of extends ObjectShape>(
+export function parseLegacyJson<const Of extends ObjectShape>(
   shape: Of,
   text: string,
-): { readonly value: ValueOf<Of> } | { readonly fault: JsonFault } {
+): { readonly value: ValueOfShape<Of> } | { readonly fault: JsonFault } {
   const reader = new JsonReader(text)
   try {
     const value = reader.readAll(shape)
-    if (reader.misfit === undefined) return { value: value as ValueOf<Of> }
+    if (reader.misfit === undefined) return { value: value as ValueOfShape<Of> }
     return { fault: { kind: 'wrongShape', detail: reader.misfit } }
   } catch (thrown) {
     if (!(thrown instanceof SyntaxFault)) throw thrown

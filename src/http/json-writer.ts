@@ -3,10 +3,10 @@
  * Node records need this, because nodes may send more or fewer fields than the contract has. A value that does not match its field is
  * omitted, so that a peer's record cannot break a client with a strict parser.
  */
-import { type Field, type ObjectShape, rawJson, type Shape, type ValueOf } from '../contract/index.ts'
+import { type Field, type ObjectShape, rawJson, type Shape, type ValueOfShape } from '../contract/index.ts'
 
-export function toLegacyJson<const Of extends ObjectShape>(shape: Of, value: object): ValueOf<Of> {
-  return writtenObject(shape, value) as ValueOf<Of>
+export function toLegacyJson<const Of extends ObjectShape>(shape: Of, value: object): ValueOfShape<Of> {
+  return writtenObject(shape, value) as ValueOfShape<Of>
 }
 
 function writtenObject({ fields }: ObjectShape, value: object): Record<string, unknown> {

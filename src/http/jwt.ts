@@ -8,8 +8,8 @@
 import { createHash } from 'node:crypto'
 import { type Clock, LIMITS, type UnixMs, unixMs } from '../base/index.ts'
 import { object, required, text, unsigned } from '../contract/index.ts'
-import { CALLERS, type Caller } from './caller.ts'
-import { readJson } from './json-reader.ts'
+import { CALLERS_BY_ROLE, type Caller } from './caller.ts'
+import { parseLegacyJson } from './json-reader.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { decodeStrictUtf8 } from './request-body.ts'
 
@@ -31,7 +31,7 @@ export async function authenticateJwt(
   { mesh, clock }: { readonly mesh: Pick<LegacyMesh, 'useOnce'>; readonly clock: Clock },
 ): Promise<Caller | undefined> {
   const payload = await signedPayload(token, secret)
-  const claims = payload === undefined ? undefined : readJson(claimsShape, payload)
+  const claims = payload === undefined ? undefined : parseLegacyJson(claimsShape, payload)
   if (payload === undefined || claims === undefined || !('value' in claims)) return undefined
   const { exp, jti, role: givenRole } = claims.value
   // Reject a blank `jti`, and any non-null `aud`: a token with an audience is meant for another service.
@@ -42,7 +42,9 @@ export async function authenticateJwt(
   const { key, forgetUnixMs } = buildUsedTokenEntry(jti, exp)
   if (!(await mesh.useOnce(key, forgetUnixMs))) return undefined
   const role = givenRole.trim().toLowerCase()
-  return role !== 'nobody' && Object.hasOwn(CALLERS, role) ? CALLERS[role as keyof typeof CALLERS] : undefined
+  return role !== 'nobody' && Object.hasOwn(CALLERS_BY_ROLE, role)
+    ? CALLERS_BY_ROLE[role as keyof typeof CALLERS_BY_ROLE]
+    : undefined
 }
 
 /** Returns the JWT's payload if its signature is valid. `jose` is imported lazily, because most nodes never receive a JWT. */

@@ -1,6 +1,6 @@
 /** Legacy HTTP handlers for execution leases, quarantine and maintenance. */
 import { type Clock, LIMITS, type UnixMs, unixMs } from '../base/index.ts'
-import { ROUTE_REFUSALS } from '../contract/index.ts'
+import { ROUTE_ERROR_RESPONSES } from '../contract/index.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { ExecLease, LegacyMesh } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
@@ -11,30 +11,31 @@ type Names = 'grant' | 'renew' | 'release' | 'leases' | 'revoke' | 'quarantine' 
 /** The cap on `maintenance_for_ms`: one week. */
 const MAINTENANCE_FOR_MS_MAX = 604_800_000
 
-export function leaseHandlers(mesh: LegacyMesh, clock: Clock): Pick<LegacyHandlers, Names> {
+export function createLeaseHandlers(mesh: LegacyMesh, clock: Clock): Pick<LegacyHandlers, Names> {
   return {
     grant: async (request) => {
-      const { scopeKeyBlank, scopeKeyLong, claimerBlank } = ROUTE_REFUSALS.grant
+      const { scopeKeyBlank, scopeKeyLong, claimerBlank } = ROUTE_ERROR_RESPONSES.grant
       const scopeKey = requireText(request.scope_key, scopeKeyBlank)
       if (Buffer.byteLength(scopeKey) > LIMITS.scopeKeyBytesMax) throw new Refused(scopeKeyLong)
       return rowOf(await mesh.grant(scopeKey, requireText(request.claimer_node_id, claimerBlank)))
     },
     renew: async (request) => {
-      const { leaseBlank, claimerBlank } = ROUTE_REFUSALS.renew
+      const { leaseBlank, claimerBlank } = ROUTE_ERROR_RESPONSES.renew
       const leaseId = requireText(request.lease_id, leaseBlank)
       await mesh.renew(leaseId, requireText(request.claimer_node_id, claimerBlank))
     },
     release: async (request) => {
-      const { leaseBlank, claimerBlank } = ROUTE_REFUSALS.release
+      const { leaseBlank, claimerBlank } = ROUTE_ERROR_RESPONSES.release
       const leaseId = requireText(request.lease_id, leaseBlank)
       await mesh.release(leaseId, requireText(request.claimer_node_id, claimerBlank))
     },
     leases: async () => ({ leases: (await mesh.leases()).map(rowOf) }),
-    revoke: async ({ lease_id }) => mesh.revoke(requireText(lease_id, ROUTE_REFUSALS.revoke.leaseBlank)),
+    revoke: async ({ lease_id }) =>
+      mesh.revoke(requireText(lease_id, ROUTE_ERROR_RESPONSES.revoke.leaseBlank)),
     quarantine: async ({ node_id, quarantined }) =>
-      mesh.quarantine(requireText(node_id, ROUTE_REFUSALS.order.nodeBlank), quarantined),
+      mesh.quarantine(requireText(node_id, ROUTE_ERROR_RESPONSES.order.nodeBlank), quarantined),
     maintenance: async ({ node_id, maintenance: on, maintenance_until_unix_ms, maintenance_for_ms }) => {
-      const nodeId = requireText(node_id, ROUTE_REFUSALS.order.nodeBlank)
+      const nodeId = requireText(node_id, ROUTE_ERROR_RESPONSES.order.nodeBlank)
       const until = on ? endOf(clock.wall(), maintenance_until_unix_ms, maintenance_for_ms) : undefined
       await mesh.maintenance(nodeId, on, until)
     },

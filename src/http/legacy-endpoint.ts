@@ -1,20 +1,20 @@
 /** One legacy route: reads the body, checks the role, calls the handler, and reports errors with the legacy server's messages. */
 import { CodedError, LIMITS, type Logger, toCodedError } from '../base/index.ts'
 import {
+  COMMON_ERROR_RESPONSES,
   type LEGACY_ROUTES,
+  type LegacyErrorResponse,
   type LegacyRoute,
   type ObjectShape,
-  REFUSALS,
-  type Refusal,
-  type ValueOf,
+  type ValueOfShape,
 } from '../contract/index.ts'
 import type { Endpoint, EndpointRequest } from './endpoint.ts'
-import { readJson } from './json-reader.ts'
+import { parseLegacyJson } from './json-reader.ts'
 import { jsonReply, NO_CONTENT, Refused, type Reply, refusalReply } from './reply.ts'
-import { decodeStrictUtf8, isJsonType } from './request-body.ts'
+import { decodeStrictUtf8, isJsonContentType } from './request-body.ts'
 
 type Routes = typeof LEGACY_ROUTES
-type Body<Of, Without> = Of extends ObjectShape ? ValueOf<Of> : Without
+type Body<Of, Without> = Of extends ObjectShape ? ValueOfShape<Of> : Without
 
 /** One handler per legacy route, keyed by route name. A handler fails by throwing `Refused` or a `CodedError`. */
 export type LegacyHandlers = {
@@ -54,14 +54,14 @@ export function legacyEndpoint(
 }
 
 async function jsonBody(call: EndpointRequest, shape: ObjectShape, bytesMax: number): Promise<unknown> {
-  if (!isJsonType(call.contentType)) throw new Refused(REFUSALS.contentType)
+  if (!isJsonContentType(call.contentType)) throw new Refused(COMMON_ERROR_RESPONSES.contentType)
   const body = await call.body(bytesMax)
-  if (body === 'too-long') throw new Refused(REFUSALS.bodyTooLarge)
+  if (body === 'too-long') throw new Refused(COMMON_ERROR_RESPONSES.bodyTooLarge)
   const text = decodeStrictUtf8(body)
-  if (text === undefined) throw new Refused(REFUSALS.notJson, 'invalid UTF-8')
-  const read = readJson(shape, text)
+  if (text === undefined) throw new Refused(COMMON_ERROR_RESPONSES.notJson, 'invalid UTF-8')
+  const read = parseLegacyJson(shape, text)
   if ('value' in read) return read.value
-  throw new Refused(REFUSALS[read.fault.kind], read.fault.detail)
+  throw new Refused(COMMON_ERROR_RESPONSES[read.fault.kind], read.fault.detail)
 }
 
 /** Limits a handler to `LIMITS.facadeHandlerMsMax`. The request may still take effect after the timeout. @throws CodedError `operation.timeout` */
@@ -82,15 +82,15 @@ const NOT_NOW: ReadonlySet<number> = new Set([429, 499, 502, 503, 504])
 /** Maps a mesh error to a legacy response. Errors not listed in `refusals` get a generic status that clients cannot mistake for a lost lease or message. */
 export function buildLegacyErrorReply(
   thrown: unknown,
-  refusals: Readonly<Record<string, Refusal>>,
+  refusals: Readonly<Record<string, LegacyErrorResponse>>,
   logger: Logger,
 ): Reply {
   const error = toCodedError(thrown)
   const expected = refusals[error.code]
   if (expected !== undefined) return refusalReply(expected)
-  if (error.code === 'role.not_allowed') return refusalReply(REFUSALS.notHere)
-  if (error.httpStatus === 413) return refusalReply(REFUSALS.tooLargeForMesh)
-  if (NOT_NOW.has(error.httpStatus)) return refusalReply(REFUSALS.notNow)
+  if (error.code === 'role.not_allowed') return refusalReply(COMMON_ERROR_RESPONSES.notHere)
+  if (error.httpStatus === 413) return refusalReply(COMMON_ERROR_RESPONSES.tooLargeForMesh)
+  if (NOT_NOW.has(error.httpStatus)) return refusalReply(COMMON_ERROR_RESPONSES.notNow)
   logger.error({ err: thrown }, 'http handler failed')
-  return refusalReply(REFUSALS.defect)
+  return refusalReply(COMMON_ERROR_RESPONSES.defect)
 }

@@ -1,7 +1,7 @@
 import { CodedError } from '../base/index.ts'
 
 /** The error for a listener that could not be opened. @param flags the CLI flags to suggest: `port` if the port is in use, `any` otherwise. */
-export function listenError(
+export function toListenError(
   cause: unknown,
   address: string,
   flags: { readonly port: string; readonly any: string },

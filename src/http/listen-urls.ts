@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net'
-import { isLoopback, isWildcard } from '../base/values/index.ts'
+import { isLoopback, isWildcardAddress } from '../base/values/index.ts'
 
 /**
  * Lists the URLs of a server listening on `host`, best first. A wildcard host (`0.0.0.0`, `::`) expands to `own`, this machine's
@@ -11,7 +11,7 @@ export function listServerUrls(
   port: number,
   own: readonly string[],
 ): readonly string[] {
-  const hosts = isWildcard(host)
+  const hosts = isWildcardAddress(host)
     ? own.filter((address) => host === '::' || !isIPv6(address))
     : [host].filter((address) => isLoopback(address) || own.includes(address))
   return hosts.map((address) => `${scheme}://${isIPv6(address) ? `[${address}]` : address}:${port}`)

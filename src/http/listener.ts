@@ -10,18 +10,18 @@
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { CodedError, Logger } from '../base/index.ts'
-import { LEGACY_FEATURES_HEADER, REFUSALS, type RouteName } from '../contract/index.ts'
-import type { Authentication } from './authentication.ts'
+import { COMMON_ERROR_RESPONSES, LEGACY_FEATURES_HEADER, type RouteName } from '../contract/index.ts'
+import type { RequestAuthenticator } from './authentication.ts'
 import type { Endpoint } from './endpoint.ts'
-import { ClientGone, HttpCall, type HttpCallParts } from './http-call.ts'
+import { ClientDisconnectedError, HttpRequestContext, type HttpRequestDependencies } from './http-call.ts'
 import { buildLegacyErrorReply } from './legacy-endpoint.ts'
 import type { RateLimit } from './rate-limit.ts'
 import { Refused, type Reply, refusalReply } from './reply.ts'
 
-export interface ListenerParts extends HttpCallParts {
+export interface HttpDispatcherDependencies extends HttpRequestDependencies {
   readonly endpoints: readonly Endpoint[]
   /** `undefined` when no route needs credentials. */
-  readonly authentication: Authentication | undefined
+  readonly authentication: RequestAuthenticator | undefined
   /** `undefined` when there is no rate limit. */
   readonly rateLimit: RateLimit | undefined
   /** Returns an error if this machine does not serve the route. */
@@ -36,12 +36,12 @@ const HEADER_TEXT = /^[\t\x20-\x7e\x80-\xff]*$/
 /** Responses of at least this size count against the memory budget for bodies until the client has read them. */
 const LARGE_ANSWER_CHARS = 64 * 1024
 
-export class Listener {
-  private readonly parts: ListenerParts
+export class HttpDispatcher {
+  private readonly parts: HttpDispatcherDependencies
   private readonly endpoints: ReadonlyMap<string, Endpoint>
   private isClosing = false
 
-  constructor(parts: ListenerParts) {
+  constructor(parts: HttpDispatcherDependencies) {
     this.parts = parts
     this.endpoints = new Map(parts.endpoints.map((endpoint) => [endpoint.path, endpoint]))
   }
@@ -53,7 +53,7 @@ export class Listener {
 
   /** @param isBodyHeldBack the client waits for permission before it sends its body (`Expect: 100-continue`). */
   async handle(request: IncomingMessage, response: ServerResponse, isBodyHeldBack = false): Promise<void> {
-    const call = new HttpCall(request, response, this.parts, isBodyHeldBack)
+    const call = new HttpRequestContext(request, response, this.parts, isBodyHeldBack)
     const path = pathOf(request.url ?? '')
     const endpoint = this.endpoints.get(path)
     const reply = await this.replyTo(request, path, endpoint, call)
@@ -71,18 +71,18 @@ export class Listener {
     { method, headers, socket }: IncomingMessage,
     path: string,
     endpoint: Endpoint | undefined,
-    call: HttpCall,
+    call: HttpRequestContext,
   ): Promise<Reply | undefined> {
     const { rateLimit, authentication, logger } = this.parts
     try {
       const waitSeconds = rateLimit?.take(call.client) ?? 0
-      if (waitSeconds > 0) return refusalReply(REFUSALS.tooMany, '', waitSeconds)
+      if (waitSeconds > 0) return refusalReply(COMMON_ERROR_RESPONSES.tooMany, '', waitSeconds)
       if (endpoint?.open !== true && authentication !== undefined)
         call.caller = await authentication.callerOf(path, headers, socket)
-      if (endpoint === undefined) return refusalReply(REFUSALS.unknownPath)
+      if (endpoint === undefined) return refusalReply(COMMON_ERROR_RESPONSES.unknownPath)
       if (method !== endpoint.method && !(method === 'HEAD' && endpoint.method === 'GET')) {
         const allow = endpoint.method === 'GET' ? 'GET,HEAD' : endpoint.method
-        return { ...refusalReply(REFUSALS.wrongMethod), headers: ['allow', allow] }
+        return { ...refusalReply(COMMON_ERROR_RESPONSES.wrongMethod), headers: ['allow', allow] }
       }
       const route = `${endpoint.method} ${endpoint.path}` as RouteName
       const refusal = this.parts.refusal(route)
@@ -90,7 +90,7 @@ export class Listener {
       if (!endpoint.open) this.parts.onRequest?.(route, call.remoteAddress)
       return await endpoint.answer(call)
     } catch (thrown) {
-      if (thrown instanceof ClientGone) return undefined
+      if (thrown instanceof ClientDisconnectedError) return undefined
       if (thrown instanceof Refused) return thrown.reply
       return endpoint?.failure(thrown) ?? buildLegacyErrorReply(thrown, {}, logger)
     }
@@ -101,7 +101,7 @@ export class Listener {
     const chars = reply.body?.length ?? 0
     // Skip small responses and closed ones. A closed response never emits `close` again, so its reservation would leak.
     if (chars < LARGE_ANSWER_CHARS || response.closed) return reply
-    if (!this.parts.budget.take(chars)) return refusalReply(REFUSALS.notNow)
+    if (!this.parts.budget.take(chars)) return refusalReply(COMMON_ERROR_RESPONSES.notNow)
     response.once('close', () => this.parts.budget.giveBack(chars))
     return reply
   }

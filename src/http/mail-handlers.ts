@@ -1,7 +1,7 @@
 /** Handlers for messages between agents. */
 
-import { type Refusal, ROUTE_REFUSALS } from '../contract/index.ts'
-import { checkAttestation } from './attestation.ts'
+import { type LegacyErrorResponse, ROUTE_ERROR_RESPONSES } from '../contract/index.ts'
+import { verifyResultSignature } from './attestation.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { LegacyMesh, StoredMessage } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
@@ -14,18 +14,18 @@ const PAGE_MAX = 256
 export const buildDedupeKey = (sender: string, receiver: string, key: string): string =>
   [sender, receiver, key].join('\u001f')
 
-export function mailHandlers(
+export function createAgentMessageHandlers(
   mesh: LegacyMesh,
   /** The 32 bytes of the public key that verifies signed results. */
   verifyKey: Uint8Array | undefined,
 ): Pick<LegacyHandlers, 'deliver' | 'inbox' | 'ack' | 'claimRenew'> {
   return {
     deliver: async (request, { caller }) => {
-      const { senderBlank, senderNoDigits, receiverBlank, receiverNoDigits } = ROUTE_REFUSALS.deliver
+      const { senderBlank, senderNoDigits, receiverBlank, receiverNoDigits } = ROUTE_ERROR_RESPONSES.deliver
       const sender = agentId(request.sender_agent_id, senderBlank, senderNoDigits)
       const receiver = agentId(request.receiver_agent_id, receiverBlank, receiverNoDigits)
       try {
-        await checkAttestation(request, verifyKey)
+        await verifyResultSignature(request, verifyKey)
       } catch (refused) {
         // Mark the sender as degraded. Ignore a failure to do so, because the client must get the original signature error.
         if (caller.signedAs !== undefined) await mesh.degrade(caller.signedAs).catch(() => undefined)
@@ -66,13 +66,13 @@ export function mailHandlers(
     },
     ack: async ({ receiver_agent_id: receiver, message_id: id }) => mesh.acknowledge(receiver, id),
     claimRenew: async ({ receiver_agent_id: receiver, message_id: id, claimer_node_id }) => {
-      const claimer = requireText(claimer_node_id, ROUTE_REFUSALS.claimRenew.claimerBlank)
+      const claimer = requireText(claimer_node_id, ROUTE_ERROR_RESPONSES.claimRenew.claimerBlank)
       await mesh.renewClaim(receiver, id, claimer)
     },
   }
 }
 
-function agentId(given: string, blank: Refusal, noDigits: Refusal): string {
+function agentId(given: string, blank: LegacyErrorResponse, noDigits: LegacyErrorResponse): string {
   const id = requireText(given, blank)
   if (!/^[0-9]+$/.test(id)) throw new Refused(noDigits)
   return id

@@ -1,13 +1,13 @@
 /** The two routes for Prometheus. Local callers need no token. Remote callers do, because the metrics name tasks and machines. */
 import { type Clock, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
-import { REFUSALS, ROUTES } from '../contract/index.ts'
+import { COMMON_ERROR_RESPONSES, ROUTES } from '../contract/index.ts'
 import {
-  Authentication,
-  type Credentials,
+  type FacadeCredentials,
   hasConfiguredCredentials,
   isLocalhostOrIpHost,
   isProxiedRequest,
+  RequestAuthenticator,
 } from './authentication.ts'
 import type { Endpoint, EndpointRequest } from './endpoint.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
@@ -20,7 +20,7 @@ export interface MetricsHandler {
   targets(): readonly string[]
 }
 
-export interface MetricsParts extends Credentials {
+export interface MetricsParts extends FacadeCredentials {
   readonly handler: MetricsHandler
   readonly mesh: Pick<LegacyMesh, 'useOnce'>
 }
@@ -29,7 +29,7 @@ export function metricsEndpoints(
   parts: MetricsParts & { readonly scheme: 'http' | 'https'; readonly clock: Clock; readonly logger: Logger },
 ): readonly Endpoint[] {
   const { handler, scheme, logger } = parts
-  const authentication = new Authentication(parts)
+  const authentication = new RequestAuthenticator(parts)
   const endpoint = (
     { method, path }: Pick<Endpoint, 'method' | 'path'>,
     answer: (call: EndpointRequest) => Promise<Reply> | Reply,
@@ -67,25 +67,25 @@ const targetOf = (node: string, address: string, scheme: string) => ({
 async function admit(
   call: EndpointRequest,
   path: string,
-  credentials: Credentials,
-  authentication: Authentication,
+  credentials: FacadeCredentials,
+  authentication: RequestAuthenticator,
 ): Promise<void> {
   const { remoteAddress, headers } = call
   const isOnLoopback = isLoopback(remoteAddress)
   const mayBeGuest = isOnLoopback && (await call.mayBeGuest())
-  if (mayBeGuest && !hasConfiguredCredentials(credentials)) throw new Refused(REFUSALS.guest)
+  if (mayBeGuest && !hasConfiguredCredentials(credentials)) throw new Refused(COMMON_ERROR_RESPONSES.guest)
   const isHere =
     isOnLoopback && !mayBeGuest && !(hasConfiguredCredentials(credentials) && isProxiedRequest(headers))
   // The Host check stops DNS rebinding: a web page can reach loopback, but only under a foreign host name.
   if (isHere && isLocalhostOrIpHost(headers.host)) return
   if (!isHere && !hasConfiguredCredentials(credentials))
     throw new Refused(
-      REFUSALS.unauthorized,
+      COMMON_ERROR_RESPONSES.unauthorized,
       ': set VOX_MESH_TOKEN on this node, and send the same text as a bearer token',
     )
   const { groups } = await authentication.callerOf(path, headers)
   if (!groups.has('worker'))
-    throw new Refused(REFUSALS.unauthorized, ': this needs the mesh, admin or worker token')
+    throw new Refused(COMMON_ERROR_RESPONSES.unauthorized, ': this needs the mesh, admin or worker token')
 }
 
 /** Builds an error reply. The body is plain text for humans, because Prometheus reads only the status. */
@@ -95,5 +95,5 @@ function failure(thrown: unknown, logger: Logger): Reply {
   const headers = httpStatus === 503 ? { headers: ['retry-after', '1'] } : {}
   if (code !== 'internal') return { status: httpStatus, type, body: `${message}: ${hint}\n`, ...headers }
   logger.error({ err: thrown }, 'http handler failed')
-  return { status: 500, type, body: REFUSALS.defect.sentence }
+  return { status: 500, type, body: COMMON_ERROR_RESPONSES.defect.sentence }
 }

@@ -6,9 +6,9 @@
 import { createHash, createPublicKey, verify } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import { type Clock, unixMs } from '../base/index.ts'
-import { REFUSALS } from '../contract/index.ts'
+import { COMMON_ERROR_RESPONSES } from '../contract/index.ts'
 import { blake3Hex } from './blake3.ts'
-import { CALLERS, type Caller } from './caller.ts'
+import { CALLERS_BY_ROLE, type Caller } from './caller.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { Refused } from './reply.ts'
 
@@ -41,11 +41,14 @@ export async function authenticateSignature(
   if (Math.abs(Math.floor(clock.wall() / 1000) - signedAt) >= SKEW_SECONDS) return undefined
   const signed = Buffer.from(`${path}.${timestamp}.${nonce}`)
   if (!verifyEd25519(Buffer.from(key, 'hex'), signed, Buffer.from(signature, 'hex'))) return undefined
-  if (!signatureKeys.has(key.toLowerCase())) throw new Refused(REFUSALS.untrustedNode)
+  if (!signatureKeys.has(key.toLowerCase())) throw new Refused(COMMON_ERROR_RESPONSES.untrustedNode)
   const once = createHash('sha256').update(`${key.toLowerCase()}.`).update(signed).digest('hex')
   if (!(await mesh.useOnce(`signature:${once}`, unixMs((signedAt + 2 * SKEW_SECONDS) * 1000))))
     return undefined
-  return { ...CALLERS.mesh, signedAs: (await blake3Hex(Buffer.from(key, 'hex'))).slice(0, NODE_ID_HEX) }
+  return {
+    ...CALLERS_BY_ROLE.mesh,
+    signedAs: (await blake3Hex(Buffer.from(key, 'hex'))).slice(0, NODE_ID_HEX),
+  }
 }
 
 const isHex = (value: unknown, bytes: number): value is string =>

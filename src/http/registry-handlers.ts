@@ -1,6 +1,6 @@
 /** Legacy HTTP handlers for listing nodes, and for join, heartbeat and leave. */
 import type { Clock } from '../base/index.ts'
-import { LEGACY_ROUTES, ROUTE_REFUSALS, type ValueOf } from '../contract/index.ts'
+import { LEGACY_ROUTES, ROUTE_ERROR_RESPONSES, type ValueOfShape } from '../contract/index.ts'
 import { toLegacyJson } from './json-writer.ts'
 import type { LegacyHandlers } from './legacy-endpoint.ts'
 import type { LegacyMesh, LegacyNodeRecord } from './legacy-mesh.ts'
@@ -15,15 +15,15 @@ export interface RegistryOptions {
   readonly staleAfterMs: number
 }
 
-export function registryHandlers(
+export function createNodeRegistryHandlers(
   mesh: LegacyMesh,
   { scopeId, staleAfterMs }: RegistryOptions,
   clock: Clock,
 ): Pick<LegacyHandlers, 'nodes' | 'join' | 'heartbeat' | 'leave' | 'queueStats'> {
   /** Checks the scope of a record that a node has sent, and strips its `quarantined` flag, which only admins may set. */
-  const registration = (said: ValueOf<typeof record>): LegacyNodeRecord => {
+  const registration = (said: ValueOfShape<typeof record>): LegacyNodeRecord => {
     if (scopeId !== undefined && said.scope_id !== scopeId)
-      throw new Refused(ROUTE_REFUSALS.registration.otherScope)
+      throw new Refused(ROUTE_ERROR_RESPONSES.registration.otherScope)
     const { quarantined: _, ...rest } = said
     return rest
   }
@@ -41,7 +41,7 @@ export function registryHandlers(
     join: async (said) => toLegacyJson(record, await mesh.join(registration(said))),
     heartbeat: async (said) => toLegacyJson(record, await mesh.heartbeat(registration(said))),
     leave: async ({ id }) => {
-      if (!(await mesh.leave(id))) throw new Refused(ROUTE_REFUSALS.leave.unknown)
+      if (!(await mesh.leave(id))) throw new Refused(ROUTE_ERROR_RESPONSES.leave.unknown)
     },
     queueStats: async () => {
       const { count, byKind, byPriority } = await mesh.queueStats()

@@ -1,4 +1,4 @@
-import type { Refusal } from '../contract/index.ts'
+import type { LegacyErrorResponse } from '../contract/index.ts'
 
 /** An HTTP response. The request id and feature headers are added when it is sent. */
 export interface Reply {
@@ -22,7 +22,7 @@ export const jsonReply = (value: unknown, status = 200): Reply => ({
   body: JSON.stringify(value),
 })
 
-export function refusalReply(refusal: Refusal, detail = '', retryAfterSeconds = 1): Reply {
+export function refusalReply(refusal: LegacyErrorResponse, detail = '', retryAfterSeconds = 1): Reply {
   const { status, sentence, comeBack } = refusal
   const headers = [
     ...(comeBack ? ['retry-after', String(retryAfterSeconds)] : []),
@@ -41,7 +41,7 @@ export class Refused extends Error {
   override readonly name = 'Refused'
   readonly reply: Reply
 
-  constructor(refusal: Refusal, detail?: string) {
+  constructor(refusal: LegacyErrorResponse, detail?: string) {
     super(refusal.sentence)
     this.reply = refusalReply(refusal, detail)
   }

@@ -46,7 +46,7 @@ export function readBody(
 const JSON_TYPE =
   /^application\/(?:json|[\w!#$&^.+-]+\+json)(?:\s*;\s*[\w!#$&^.+-]+=(?:[\w!#$&^.+-]+|"[^"]*"))*\s*;?\s*$/i
 
-export const isJsonType = (contentType: string | undefined): boolean =>
+export const isJsonContentType = (contentType: string | undefined): boolean =>
   contentType === 'application/json' || (contentType !== undefined && JSON_TYPE.test(contentType))
 
 /**

@@ -6,8 +6,8 @@ import type { RequestListener, Server, ServerOptions } from 'node:http'
 import type { Socket } from 'node:net'
 import { LIMITS, type Logger } from '../base/index.ts'
 import type { ConnectionLimiter } from './connections.ts'
-import type { Listener } from './listener.ts'
-import type { Certificate } from './tls.ts'
+import type { HttpDispatcher } from './listener.ts'
+import type { ReloadingTlsCertificate } from './tls.ts'
 
 export const HTTP_SERVER_TIMEOUTS: ServerOptions = {
   headersTimeout: LIMITS.facadeHeadersMsMax,
@@ -24,10 +24,10 @@ const OPTIONS: ServerOptions = {
 
 /** Creates the server. It does not listen yet. */
 export function createServer(parts: {
-  readonly listener: Listener
+  readonly listener: HttpDispatcher
   readonly connections: ConnectionLimiter
   /** `undefined` for plain HTTP. */
-  readonly certificate: Certificate | undefined
+  readonly certificate: ReloadingTlsCertificate | undefined
   readonly logger: Logger
 }): Server {
   const { listener, connections, certificate, logger } = parts

@@ -23,7 +23,7 @@ interface TlsOptions {
   readonly minVersion: SecureVersion
 }
 
-export class Certificate {
+export class ReloadingTlsCertificate {
   readonly options: TlsOptions
   private readonly files: TlsFiles
   private readonly clock: Clock

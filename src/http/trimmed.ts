@@ -1,4 +1,4 @@
-import type { Refusal } from '../contract/index.ts'
+import type { LegacyErrorResponse } from '../contract/index.ts'
 import { Refused } from './reply.ts'
 
 /** Unicode whitespace, as the legacy server trims it. JavaScript's `trim` differs: it keeps U+0085 and removes U+FEFF. */
@@ -14,7 +14,7 @@ export function trimUnicodeWhitespace(text: string): string {
 }
 
 /** Returns the trimmed text. @throws Refused with `blank` if the text is only white space. */
-export function requireText(given: string, blank: Refusal): string {
+export function requireText(given: string, blank: LegacyErrorResponse): string {
   const text = trimUnicodeWhitespace(given)
   if (text === '') throw new Refused(blank)
   return text

@@ -2,10 +2,10 @@ import { z } from 'zod'
 import { type Clock, LIMITS, type Logger } from '../base/index.ts'
 import {
   ROUTES,
-  type WordsAnswer,
-  type WordsConfirmation,
+  type WordsExchangeProof,
+  type WordsExchangeReply,
+  type WordsExchangeStart,
   type WordsInvite,
-  type WordsOpening,
 } from '../contract/index.ts'
 import type { Endpoint, EndpointRequest } from './endpoint.ts'
 import { buildJoinErrorReply, buildRateLimitedReply, readJoinRequestBody } from './joining-route.ts'
@@ -13,14 +13,14 @@ import { RateLimit } from './rate-limit.ts'
 import { jsonReply } from './reply.ts'
 
 /** Handles the exchange for joining with a three-word code. @throws CodedError `enrol.words_void`, `enrol.words_wrong`, `wire.malformed` */
-export interface WordsHandler {
-  begin(opening: WordsOpening, remoteAddress: string): WordsAnswer
-  confirm(confirmation: WordsConfirmation, remoteAddress: string): WordsInvite
+export interface JoinCodeHandler {
+  begin(opening: WordsExchangeStart, remoteAddress: string): WordsExchangeReply
+  confirm(confirmation: WordsExchangeProof, remoteAddress: string): WordsInvite
 }
 
 /** The two routes of the exchange, which share one rate limit per address. */
-export function wordsEndpoints(parts: {
-  readonly words: WordsHandler
+export function createJoinCodeEndpoints(parts: {
+  readonly words: JoinCodeHandler
   readonly clock: Clock
   readonly logger: Logger
 }): readonly Endpoint[] {

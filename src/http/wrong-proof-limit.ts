@@ -12,7 +12,7 @@ interface Count {
  *
  * At `LIMITS.enrolWrongProofKeysMax` the oldest count is dropped. The rate limit per address still applies then.
  */
-export class WrongProofLimit {
+export class FailedAuthLimiter {
   private readonly clock: Clock
   private readonly counts = new Map<string, Count>()
 

@@ -17,8 +17,8 @@ import {
   unixMs,
 } from '../base/index.ts'
 import {
+  absoluteTimeKind,
   choiceKind,
-  datedTimeKind,
   durationKind,
   findClosestWord,
   findMatchingName,
@@ -50,7 +50,7 @@ import {
   startNode,
 } from '../node/index.ts'
 import { allTaskOptions, optionName, TASK_NAME_KIND } from '../node/task-options/index.ts'
-import type { Fallback, Work } from '../task/index.ts'
+import type { FallbackPolicy, Work } from '../task/index.ts'
 import { type CommandResult, type MeshTask, SubmittedMeshTask } from './mesh-task.ts'
 import { convertSettingsToFlags, type NodeSettings } from './settings.ts'
 
@@ -81,7 +81,7 @@ interface TaskOptions {
    * registered here, and as with `local` otherwise. Unless `local` or `none` is given, it may be bound to its node, and
    * then needs no lease authority.
    */
-  readonly fallback?: Fallback
+  readonly fallback?: FallbackPolicy
   /** `true` (default): the task ends when this program exits. `false`: it keeps running under its lease, and can be looked up later by its id. */
   readonly attached?: boolean
   /** The task is ended after running for this long. */
@@ -307,7 +307,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
       deadlineUnixMs:
         call.deadline === undefined
           ? undefined
-          : unixMs(parseValueOrThrow(datedTimeKind, 'deadline', call.deadline)),
+          : unixMs(parseValueOrThrow(absoluteTimeKind, 'deadline', call.deadline)),
     }
   }
 }

@@ -1,6 +1,6 @@
 import { CodedError, LIMITS, present, type TaskId } from '../base/index.ts'
 import type { Submission } from '../node/index.ts'
-import type { OutputPiece, TaskChange, TaskRecord } from '../task/index.ts'
+import type { OutputPiece, TaskHistoryEntry, TaskRecord } from '../task/index.ts'
 import { TaskError } from './task-error.ts'
 
 /** The handle through which a program follows or cancels a task that it has submitted. */
@@ -14,7 +14,7 @@ export interface MeshTask<Value> {
   /** Cancels the task. Resolves once the task has reached any final state and has fully stopped running. @throws CodedError `node.stopping` */
   cancel(): Promise<void>
   /** Yields the task's past state changes, then new ones as they happen, until the task ends. @throws CodedError `node.stopping` */
-  states(): AsyncIterable<TaskChange>
+  states(): AsyncIterable<TaskHistoryEntry>
   /**
    * The output of the task, from the first byte that this node still keeps (`LIMITS.outputLogBytesMax`), as it arrives.
    * Ends with the task. It can be read at any time and more than once, and never slows the task. To let a reader slow
@@ -58,8 +58,8 @@ export class SubmittedMeshTask implements MeshTask<never> {
     await this.unlessGone(this.submission.ended)
   }
 
-  async *states(): AsyncIterable<TaskChange> {
-    let told: TaskChange | undefined
+  async *states(): AsyncIterable<TaskHistoryEntry> {
+    let told: TaskHistoryEntry | undefined
     for (;;) {
       // Subscribes before reading the state, so that no change in between is missed.
       const nextChange = this.submission.nextChange()
@@ -96,7 +96,7 @@ export class SubmittedMeshTask implements MeshTask<never> {
 }
 
 /** The index in `history` after `told`, the last change yielded. Returns 1 if `told` was dropped: a long history keeps only its first and newest entries. */
-function placeAfter(told: TaskChange, history: readonly TaskChange[]): number {
+function placeAfter(told: TaskHistoryEntry, history: readonly TaskHistoryEntry[]): number {
   return Math.max(1, history.lastIndexOf(told) + 1)
 }
 

@@ -1,5 +1,5 @@
 import type { Logger } from '../base/index.ts'
-import { openSockets, serviceDomainOf } from './sockets.ts'
+import { openMdnsSockets, serviceDomainOf } from './sockets.ts'
 
 /** Where a service can be reached: an IPv4 address of this machine, and a port. */
 export interface MdnsEndpoint {
@@ -23,7 +23,7 @@ export async function answerMdnsQueries(
   const list = serviceDomainOf(type)
   const [instance, host] = [`${name}.${list}`, `${name}.local`]
   const ports = new Map(places.map(({ address, port }) => [address, port]))
-  return openSockets(
+  return openMdnsSockets(
     [...ports.keys()],
     (socket, address) =>
       socket.on('query', ({ questions }) => {

@@ -1,7 +1,7 @@
 import type { MulticastDns } from 'multicast-dns'
 import type { Logger } from '../base/index.ts'
 import type { MdnsEndpoint } from './answer-searches.ts'
-import { openSockets, serviceDomainOf } from './sockets.ts'
+import { openMdnsSockets, serviceDomainOf } from './sockets.ts'
 
 /** Queries are repeated, because lost multicast packets are not retransmitted. */
 const ASK_AGAIN_MS = 500
@@ -15,7 +15,7 @@ export async function browseMdnsService(
 ): Promise<() => void> {
   const list = serviceDomainOf(type)
   const open = new Set<MulticastDns>()
-  const close = await openSockets(
+  const close = await openMdnsSockets(
     addresses,
     (socket) => {
       open.add(socket)

@@ -10,7 +10,7 @@ const BOUND = isMacos() ? '0.0.0.0' : '224.0.0.251'
  * leave through the wrong interface. A socket that fails does not affect the others.
  * @returns a function that closes all the sockets.
  */
-export async function openSockets(
+export async function openMdnsSockets(
   addresses: readonly string[],
   onOpen: (socket: MulticastDns, address: string) => void,
   logger: Logger,

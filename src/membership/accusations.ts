@@ -4,7 +4,7 @@
  */
 import { type BootMs, bootMs, type Incarnation, LIMITS } from '../base/index.ts'
 import { Timer } from './agenda.ts'
-import type { Context } from './context.ts'
+import type { MembershipContext } from './context.ts'
 import type { FailureEvidence } from './gossip.ts'
 import type { Member } from './member.ts'
 
@@ -14,14 +14,14 @@ interface Accusation {
 }
 
 export class AccusationBatcher {
-  private readonly context: Context
+  private readonly context: MembershipContext
   /** The reports waiting to be published, at most one per member. A `dead` report replaces a suspicion. */
   private waiting = new Map<Member, Accusation>()
   /** The callback is empty: the timer only has to trigger a tick, and every tick ends by calling `flush`. */
   private readonly timer = new Timer(() => undefined)
   private nextAt: BootMs = bootMs(0)
 
-  constructor(context: Context) {
+  constructor(context: MembershipContext) {
     this.context = context
   }
 

@@ -32,11 +32,11 @@ export const isFrozen = ({ hasFreezeOrder }: AdminState, fleetRole: string | nul
 export function findRunningWorkBlocker(adminState: AdminState, now: UnixMs): AdminBlockReason | undefined {
   const { isQuarantined, isRetired } = adminState
   if (isQuarantined || isRetired) return findNewWorkBlocker(adminState)
-  return isDrainOver(adminState, now) ? 'maintenance' : undefined
+  return isPastDrainDeadline(adminState, now) ? 'maintenance' : undefined
 }
 
 /** Whether the deadline of the drain has passed, so that running work has to be ended. */
-export function isDrainOver({ maintenance }: AdminState, now: UnixMs): boolean {
+export function isPastDrainDeadline({ maintenance }: AdminState, now: UnixMs): boolean {
   const deadline = maintenance?.drainDeadlineUnixMs
   return deadline !== undefined && now >= deadline
 }

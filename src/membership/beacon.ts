@@ -13,9 +13,9 @@
  * one do not count as newer.
  */
 
-import { type BootMs, bootMs, encode, type Incarnation, incarnation, LIMITS } from '../base/index.ts'
+import { asIncarnation, type BootMs, bootMs, encode, type Incarnation, LIMITS } from '../base/index.ts'
 import { Timer } from './agenda.ts'
-import type { Context } from './context.ts'
+import type { MembershipContext } from './context.ts'
 import type { Heartbeat } from './gossip.ts'
 import { firstIncarnation, generationOf, isPlausibleIncarnation } from './incarnation.ts'
 import type { MemberStatusFact } from './member.ts'
@@ -35,7 +35,7 @@ const GREETINGS = 2
 export type SignRecord = (statement: Uint8Array) => Uint8Array
 
 export class HeartbeatPublisher {
-  private readonly context: Context
+  private readonly context: MembershipContext
   private readonly table: MembershipTable
   private readonly sign: SignRecord
   private readonly timer = new Timer(() => this.beat())
@@ -55,7 +55,7 @@ export class HeartbeatPublisher {
   /** The rate limiter's state for early heartbeats. Each one advances this time, and `plan` delays the next if it is too far in the future. */
   private usedUntil: BootMs = bootMs(0)
 
-  constructor(context: Context, table: MembershipTable, generation: number, sign: SignRecord) {
+  constructor(context: MembershipContext, table: MembershipTable, generation: number, sign: SignRecord) {
     this.context = context
     this.table = table
     this.sign = sign
@@ -111,7 +111,7 @@ export class HeartbeatPublisher {
 
   private refute(above: Incarnation): void {
     const own = this.table.self.incarnation
-    const next = above > own ? firstIncarnation(generationOf(above) + 1) : incarnation(above + 1)
+    const next = above > own ? firstIncarnation(generationOf(above) + 1) : asIncarnation(above + 1)
     const isNewGeneration = generationOf(next) > generationOf(own)
     // This effect comes first, so that the driver writes the new generation to disk before anything is sent.
     if (isNewGeneration) this.context.emit({ type: 'life', life: generationOf(next) })

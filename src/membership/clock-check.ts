@@ -38,7 +38,7 @@ interface Witness {
 /** Tolerance for rounding, and for the boot clock catching up in steps after a suspend. */
 const SLACK_MS = 250
 
-export class ClockCheck {
+export class ClockFaultDetector {
   /** The allowed relative difference between two clocks: twice the drift ratio, because both may drift. */
   private readonly tolerance: number
   /** The latest clock sample and comparison result for each peer. At most one entry per machine in the roster. */

@@ -11,7 +11,7 @@ import type { Member } from './member.ts'
 import type { MembershipOptions } from './options.ts'
 import type { StreamMessage } from './stream-messages.ts'
 
-export interface ContextInit {
+export interface MembershipContextInit {
   readonly self: PeerId
   readonly options: MembershipOptions
   /** The options for members whose round-trip time is longer than on a LAN. Defaults to `options`. */
@@ -22,7 +22,7 @@ export interface ContextInit {
 
 const NOTHING: readonly MembershipEffect[] = []
 
-export class Context {
+export class MembershipContext {
   readonly self: PeerId
   readonly options: MembershipOptions
   private readonly farOptions: MembershipOptions
@@ -35,7 +35,7 @@ export class Context {
   resumedAt: BootMs
   private effects: MembershipEffect[] = []
 
-  constructor({ self, options, farOptions = options, random, now }: ContextInit) {
+  constructor({ self, options, farOptions = options, random, now }: MembershipContextInit) {
     this.self = self
     this.options = options
     this.farOptions = farOptions

@@ -28,7 +28,7 @@ export type MembershipInput =
   /** This node leaves gracefully: it announces that, and then sends nothing more. */
   | { readonly type: 'leave' }
 
-export type ChangeCause =
+export type MemberChangeCause =
   /** Reported by the member itself. */
   | 'heartbeat'
   | 'refuted'
@@ -53,7 +53,7 @@ export interface MemberChanged {
   readonly from: MemberStatus | undefined
   /** The new status, or `undefined` if the member was removed from the roster. */
   readonly to: MemberStatus | undefined
-  readonly cause: ChangeCause
+  readonly cause: MemberChangeCause
   /** The other node that reported the change, if one did. */
   readonly by: PeerId | undefined
   /** The incarnation after the change; 0 when the member was never heard from. */
@@ -124,7 +124,7 @@ export interface MemberView {
 }
 
 /** The number of messages since the start that changed nothing, by reason. */
-export interface IgnoredMessages {
+export interface IgnoredMessageCounts {
   /** Messages from or about a peer that is not in the roster. */
   readonly stranger: number
   /** Messages that are duplicates, are superseded, or carry an impossible incarnation number. */

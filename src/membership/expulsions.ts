@@ -26,7 +26,7 @@ export interface ExpulsionVerdict {
 }
 
 /** Decides which machines are expelled. @param self the evaluating node, which ignores others' expulsions of itself. Omit it for a neutral view. */
-export function judgeExpulsions(expulsions: readonly Expulsion[], self?: PeerId): ExpulsionVerdict {
+export function resolveExpelledPeers(expulsions: readonly Expulsion[], self?: PeerId): ExpulsionVerdict {
   const issuersOf = new Map<PeerId, PeerId[]>()
   const out = new Set<PeerId>()
   for (const { issuer, subject } of expulsions) {

@@ -6,7 +6,7 @@
 
 import { z } from 'zod'
 import { decode, encode, LIMITS } from '../base/index.ts'
-import { type OrdersGossip, ordersGossipSchema } from './order-gossip.ts'
+import { type AdminOrdersMessage, adminOrdersMessageSchema } from './order-gossip.ts'
 import { signedRecordSchema } from './signed-record.ts'
 import {
   checkEncodedSize,
@@ -79,18 +79,18 @@ const SCHEMAS = {
   suspect: suspectSchema,
   dead: deadSchema,
   leave: leaveSchema,
-  orders: ordersGossipSchema,
+  orders: adminOrdersMessageSchema,
 }
 
 export type Heartbeat = Readonly<z.output<typeof heartbeatSchema>>
-export type Leave = Readonly<z.output<typeof leaveSchema>>
-export type RecordChange = Readonly<z.output<typeof recordChangeSchema>>
+export type LeaveMessage = Readonly<z.output<typeof leaveSchema>>
+export type NodeRecordDelta = Readonly<z.output<typeof recordChangeSchema>>
 type Suspect = Readonly<z.output<typeof suspectSchema>>
 type Dead = Readonly<z.output<typeof deadSchema>>
 /** The messages that change the member table. */
-export type GossipMessage = Heartbeat | Suspect | Dead | Leave
+export type GossipMessage = Heartbeat | Suspect | Dead | LeaveMessage
 /** Any message on the gossip topic, including admin orders, which a separate state machine handles. */
-type AnyGossip = GossipMessage | OrdersGossip
+type AnyGossip = GossipMessage | AdminOrdersMessage
 
 /** @throws CodedError `limit.exceeded` above `LIMITS.gossipMessageBytesMax`. */
 export function encodeGossip(message: AnyGossip): Uint8Array {

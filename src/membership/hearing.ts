@@ -3,8 +3,8 @@
  * rest update the member table, node records or suspicions.
  */
 import type { Incarnation, PeerId } from '../base/index.ts'
-import type { Context } from './context.ts'
-import type { FailureEvidence, Heartbeat, Leave } from './gossip.ts'
+import type { MembershipContext } from './context.ts'
+import type { FailureEvidence, Heartbeat, LeaveMessage } from './gossip.ts'
 import { generationOf, isPlausibleIncarnation } from './incarnation.ts'
 import { recordDirectMessage } from './link-faults.ts'
 import type { Member } from './member.ts'
@@ -13,12 +13,17 @@ import type { Suspicions } from './suspicions.ts'
 import type { MembershipTable } from './table.ts'
 
 export class MemberUpdateHandler {
-  private readonly context: Context
+  private readonly context: MembershipContext
   private readonly table: MembershipTable
   private readonly records: NodeRecordExchange
   private readonly suspicions: Suspicions
 
-  constructor(context: Context, table: MembershipTable, records: NodeRecordExchange, suspicions: Suspicions) {
+  constructor(
+    context: MembershipContext,
+    table: MembershipTable,
+    records: NodeRecordExchange,
+    suspicions: Suspicions,
+  ) {
     this.context = context
     this.table = table
     this.records = records
@@ -50,7 +55,7 @@ export class MemberUpdateHandler {
     this.notifyOfAccusation(member)
   }
 
-  leave(member: Member, { incarnation }: Leave): void {
+  leave(member: Member, { incarnation }: LeaveMessage): void {
     if (
       isPlausibleIncarnation(incarnation) &&
       this.table.learn(member, { incarnation, status: 'left' }, 'leave')

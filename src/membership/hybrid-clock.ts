@@ -18,7 +18,7 @@ export interface HybridTime {
 }
 
 /** Negative when `left` is earlier, 0 when the two are equal. */
-export function compareTimes(left: HybridTime, right: HybridTime): number {
+export function compareHybridTimes(left: HybridTime, right: HybridTime): number {
   return left.wallMs - right.wallMs || left.counter - right.counter
 }
 
@@ -27,7 +27,7 @@ export class HybridClock {
 
   /** Ensures that `next` returns only times later than `time`. */
   observe(time: HybridTime): void {
-    if (compareTimes(time, this.last) > 0) this.last = { wallMs: time.wallMs, counter: time.counter }
+    if (compareHybridTimes(time, this.last) > 0) this.last = { wallMs: time.wallMs, counter: time.counter }
   }
 
   /** A time later than all that were returned or observed, and not earlier than the wall clock. */

@@ -9,10 +9,10 @@ export {
   type AdminState,
   findNewWorkBlocker,
   findRunningWorkBlocker,
-  isDrainOver,
   isFrozen,
+  isPastDrainDeadline,
 } from './admin-state.ts'
-export { ClockCheck, type ClockSample } from './clock-check.ts'
+export { ClockFaultDetector, type ClockSample } from './clock-check.ts'
 export type {
   LinkFault,
   MemberChanged,
@@ -22,24 +22,29 @@ export type {
   MembershipInput,
   MemberView,
 } from './events.ts'
-export { type Expulsion, judgeExpulsions } from './expulsions.ts'
+export { type Expulsion, resolveExpelledPeers } from './expulsions.ts'
 export { decodeGossip, encodeGossip, type GossipMessage } from './gossip.ts'
 export { generationOf } from './incarnation.ts'
 export { Membership } from './membership.ts'
-export { hasUnreliableClock, knowsFeature, type NodeRecord, nodeRecordSchema } from './node-record.ts'
-export { MEMBERSHIP_PRESETS, type MembershipOptions, membershipTimings } from './options.ts'
 export {
+  hasUnreliableClock,
+  type NodeRecord,
+  nodeRecordSchema,
+  supportsProtocolFeature,
+} from './node-record.ts'
+export { MEMBERSHIP_PRESETS, type MembershipOptions, resolveMembershipPreset } from './options.ts'
+export {
+  type DecodedAdminOrder,
   decodeAdminOrder,
   encodeOrderStatement,
   isOrderField,
   ORDER_ID_BYTES,
-  type Order,
   type OrderField,
   type OrderStatement,
   orderId,
   type SignedOrder,
   signedOrderSchema,
 } from './order.ts'
-export type { OrdersGossip } from './order-gossip.ts'
-export { type OrderRow, OrderTable } from './order-table.ts'
+export type { AdminOrdersMessage } from './order-gossip.ts'
+export { type AdminOrderSummary, AdminOrderTable } from './order-table.ts'
 export { decodeStreamMessage, encodeStreamMessage, type StreamMessage } from './stream-messages.ts'

@@ -10,18 +10,18 @@
  *
  * The member counts as alive during all this: a member that any node can reach is not accused (SWIM §3.1).
  */
-import type { Context } from './context.ts'
+import type { MembershipContext } from './context.ts'
 import type { LinkFault } from './events.ts'
 import type { Member } from './member.ts'
 import type { Probe } from './probe.ts'
 
 /** Clears the member's link fault. Called when the member answers a probe directly. */
-export function clearLinkFault(context: Context, member: Member): void {
+export function clearLinkFault(context: MembershipContext, member: Member): void {
   setLinkFault(context, member, undefined)
 }
 
 /** Counts a probe that the member answered only indirectly, through other nodes. */
-export function recordLinkFailure(context: Context, member: Member, probe: Probe): void {
+export function recordLinkFailure(context: MembershipContext, member: Member, probe: Probe): void {
   probe.faults += 1
   const { linkFaultProbes } = context.options
   if (probe.faults < linkFaultProbes) return
@@ -32,7 +32,7 @@ export function recordLinkFailure(context: Context, member: Member, probe: Probe
 }
 
 /** Downgrades a two-way link fault to `to_peer`, because a direct message from the member proves that the inbound direction works. */
-export function recordDirectMessage(context: Context, member: Member): void {
+export function recordDirectMessage(context: MembershipContext, member: Member): void {
   if (member.linkFault === 'both') setLinkFault(context, member, 'to_peer')
 }
 
@@ -41,7 +41,7 @@ function faultOf({ heardAt }: Member, { relayed, sentAt }: Probe): LinkFault {
   return heardAt !== undefined && heardAt >= sentAt ? 'to_peer' : 'both'
 }
 
-function setLinkFault(context: Context, member: Member, fault: LinkFault | undefined): void {
+function setLinkFault(context: MembershipContext, member: Member, fault: LinkFault | undefined): void {
   if (member.linkFault === fault) return
   member.linkFault = fault
   context.emit({ type: 'link_fault', peer: member.peer, fault })

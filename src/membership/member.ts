@@ -10,9 +10,9 @@
  * *When* a fact is believed is decided elsewhere (`suspicions.ts`, `sync.ts`). A believed fact is never taken back.
  */
 import {
+  asIncarnation,
   type BootMs,
   type Incarnation,
-  incarnation,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -32,7 +32,7 @@ export interface MemberStatusFact {
 
 const RANK: Readonly<Record<MemberStatus, number>> = { unseen: 0, alive: 1, suspect: 2, dead: 3, left: 4 }
 
-export function overrules(
+export function supersedesMemberStatus(
   fact: MemberStatusFact,
   known: { readonly incarnation: Incarnation; readonly status: MemberStatus },
 ): boolean {
@@ -49,7 +49,7 @@ export class Member {
   readonly hash: number
   status: MemberStatus = 'unseen'
   /** 0 before the first message. */
-  incarnation: Incarnation = incarnation(0)
+  incarnation: Incarnation = asIncarnation(0)
   record: SignedRecord | undefined
   /** The size of the encoded record, used to split replies into messages of the permitted size. */
   recordBytes = 0

@@ -14,9 +14,9 @@
 import { assert, type BootMs, type PeerId, unreachable } from '../base/index.ts'
 import { AccusationBatcher } from './accusations.ts'
 import { HeartbeatPublisher, type SignRecord } from './beacon.ts'
-import { Context, type ContextInit } from './context.ts'
+import { MembershipContext, type MembershipContextInit } from './context.ts'
 import type {
-  IgnoredMessages,
+  IgnoredMessageCounts,
   MemberRoster,
   MembershipEffect,
   MembershipInput,
@@ -26,13 +26,13 @@ import type { GossipMessage } from './gossip.ts'
 import { MemberUpdateHandler } from './hearing.ts'
 import type { Member } from './member.ts'
 import { NodeRecordExchange, type VerifyRecord } from './records.ts'
-import { ProbeRelays } from './relays.ts'
+import { ProbeResponder } from './relays.ts'
 import type { StreamMessage } from './stream-messages.ts'
 import { Suspicions } from './suspicions.ts'
 import { AntiEntropy } from './sync.ts'
 import { MembershipTable } from './table.ts'
 
-interface MembershipInit extends ContextInit {
+interface MembershipInit extends MembershipContextInit {
   /** This node's generation: at least 1, and higher than any that it used before. The driver persists it. */
   readonly life: number
   /** Must include this node. */
@@ -47,11 +47,11 @@ interface MembershipInit extends ContextInit {
 const INTRODUCED_CONNECTIONS = 3
 
 export class Membership {
-  private readonly context: Context
+  private readonly context: MembershipContext
   private readonly table: MembershipTable
   private readonly accusations: AccusationBatcher
   private readonly suspicions: Suspicions
-  private readonly relays: ProbeRelays
+  private readonly relays: ProbeResponder
   private readonly records: NodeRecordExchange
   private readonly beacon: HeartbeatPublisher
   private readonly updates: MemberUpdateHandler
@@ -64,13 +64,13 @@ export class Membership {
   constructor(init: MembershipInit) {
     assert(init.life >= 1, 'the first life is 1')
     this.lateAt = init.now
-    this.context = new Context(init)
+    this.context = new MembershipContext(init)
     const { context } = this
     this.table = new MembershipTable(context, init.roster)
     const { table } = this
     this.accusations = new AccusationBatcher(context)
     this.suspicions = new Suspicions(context, table, this.accusations)
-    this.relays = new ProbeRelays(context, table, this.suspicions.prober)
+    this.relays = new ProbeResponder(context, table, this.suspicions.prober)
     this.records = new NodeRecordExchange(context, table, init.verifyRecord)
     this.beacon = new HeartbeatPublisher(context, table, init.life, init.signRecord)
     const { beacon, records, suspicions } = this
@@ -106,7 +106,7 @@ export class Membership {
     return member && this.view(member)
   }
 
-  get ignored(): IgnoredMessages {
+  get ignored(): IgnoredMessageCounts {
     return { ...this.context.ignored }
   }
 

@@ -24,7 +24,7 @@ interface Place {
   readonly hash: number
 }
 
-export class Rings {
+export class NeighbourRings {
   /** For each ring, the index of the peer at each position. */
   private readonly order: readonly Uint16Array[]
   /** For each ring, the position of each peer. */

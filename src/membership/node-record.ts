@@ -259,7 +259,7 @@ export const nodeRecordSchema = z
 export type NodeRecord = Readonly<z.output<typeof nodeRecordSchema>>
 
 /** Whether the record's node supports `feature`. False if there is no record. */
-export const knowsFeature = (record: NodeRecord | undefined, feature: ProtocolFeature): boolean =>
+export const supportsProtocolFeature = (record: NodeRecord | undefined, feature: ProtocolFeature): boolean =>
   record?.features?.includes(feature) === true
 
 export const hasUnreliableClock = (record: NodeRecord | undefined): boolean =>

@@ -172,7 +172,7 @@ export const MEMBERSHIP_PRESETS = {
 } as const satisfies Record<string, MembershipOptions>
 
 /** Resolves a preset to the options for nearby and for distant members. They are the same, except that `lan` uses `wan` for distant members. */
-export const membershipTimings = (
+export const resolveMembershipPreset = (
   preset: keyof typeof MEMBERSHIP_PRESETS,
 ): { readonly options: MembershipOptions; readonly farOptions: MembershipOptions } => ({
   options: MEMBERSHIP_PRESETS[preset],

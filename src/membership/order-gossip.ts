@@ -3,8 +3,8 @@ import { z } from 'zod'
 import { LIMITS } from '../base/index.ts'
 import { signedOrderSchema } from './order.ts'
 
-export const ordersGossipSchema = z.object({
+export const adminOrdersMessageSchema = z.object({
   type: z.literal('orders'),
   orders: z.array(signedOrderSchema).min(1).max(LIMITS.ordersPerGossipMax).readonly(),
 })
-export type OrdersGossip = Readonly<z.output<typeof ordersGossipSchema>>
+export type AdminOrdersMessage = Readonly<z.output<typeof adminOrdersMessageSchema>>

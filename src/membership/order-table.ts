@@ -12,13 +12,13 @@
  */
 import { findFirstDifference, LIMITS, type PeerId, type UnixMs } from '../base/index.ts'
 import type { AdminState } from './admin-state.ts'
-import { type Expulsion, type ExpulsionVerdict, judgeExpulsions } from './expulsions.ts'
-import { compareTimes, HybridClock, type HybridTime } from './hybrid-clock.ts'
+import { type Expulsion, type ExpulsionVerdict, resolveExpelledPeers } from './expulsions.ts'
+import { compareHybridTimes, HybridClock, type HybridTime } from './hybrid-clock.ts'
 import {
   compareOrders,
+  type DecodedAdminOrder,
   ORDER_FIELDS,
   ORDER_ID_BYTES,
-  type Order,
   type OrderField,
   type OrderStatement,
   orderId,
@@ -34,7 +34,7 @@ import {
 type Merged = 'new' | 'known' | 'outranked' | 'older' | 'full'
 
 /** A summary of one active admin order. Nodes exchange these rows to find out which orders the other side lacks. */
-export interface OrderRow extends HybridTime {
+export interface AdminOrderSummary extends HybridTime {
   readonly subject: PeerId
   readonly field: OrderField
   /** See `orderId`. */
@@ -44,13 +44,13 @@ export interface OrderRow extends HybridTime {
 /** Converts `time` of the issuer's clock to this node's clock. */
 type TimeHere = (issuer: PeerId, time: UnixMs) => UnixMs
 
-export class OrderTable {
+export class AdminOrderTable {
   private readonly clock = new HybridClock()
-  private readonly held = new Map<string, Order>()
+  private readonly held = new Map<string, DecodedAdminOrder>()
   private readonly here: TimeHere
   private readonly self: PeerId | undefined
   private readonly isKnown: (peer: PeerId) => boolean
-  private verdict: ExpulsionVerdict = judgeExpulsions([])
+  private verdict: ExpulsionVerdict = resolveExpelledPeers([])
 
   /**
    * @param here converts an issuer's time to this node's clock; by default unchanged.
@@ -73,13 +73,13 @@ export class OrderTable {
   }
 
   /** Whether the table already contains exactly this order. A cheap check for skipping duplicates. */
-  holds({ says, signed }: Order): boolean {
+  holds({ says, signed }: DecodedAdminOrder): boolean {
     const held = this.held.get(keyOf(says))
     return held !== undefined && isSame(orderId(held.signed), orderId(signed))
   }
 
   /** Merges an admin order into the table. The caller must have validated the order. */
-  merge(order: Order): Merged {
+  merge(order: DecodedAdminOrder): Merged {
     this.clock.observe(order.says)
     const isExpulsion = order.says.field === 'expel'
     if (!isExpulsion && !this.mayOrder(order.says.issuer)) return 'outranked'
@@ -93,10 +93,10 @@ export class OrderTable {
       return 'new'
     }
     if (rank === 0) return 'known'
-    return held !== undefined && compareTimes(order.says, held.says) === 0 ? 'outranked' : 'older'
+    return held !== undefined && compareHybridTimes(order.says, held.says) === 0 ? 'outranked' : 'older'
   }
 
-  list(): readonly Order[] {
+  list(): readonly DecodedAdminOrder[] {
     return [...this.held.values()]
   }
 
@@ -146,25 +146,25 @@ export class OrderTable {
     return digest
   }
 
-  rows(): readonly OrderRow[] {
+  rows(): readonly AdminOrderSummary[] {
     return this.list().map(rowOf)
   }
 
   /** The local orders that a peer with these `rows` is missing. Orders with equal timestamps are included, because only the peer's merge can break the tie. */
-  lackedBy(rows: readonly OrderRow[]): readonly Order[] {
+  lackedBy(rows: readonly AdminOrderSummary[]): readonly DecodedAdminOrder[] {
     const isMissing = missingFrom(rows)
     return this.list().filter((order) => isMissing(rowOf(order)))
   }
 
   /** Whether a table with these rows may have an order that the local table lacks. */
-  lacksSomeOf(rows: readonly OrderRow[]): boolean {
+  lacksSomeOf(rows: readonly AdminOrderSummary[]): boolean {
     return rows.some(missingFrom(this.rows()))
   }
 
   /** Recomputes which machines are expelled. Call it when the roster has changed. @returns whether the result changed. */
   judge(): boolean {
     const before = this.verdict.out
-    this.verdict = judgeExpulsions(this.expulsions(), this.self)
+    this.verdict = resolveExpelledPeers(this.expulsions(), this.self)
     for (const [key, { says }] of this.held)
       if (says.field !== 'expel' && !this.mayOrder(says.issuer)) this.held.delete(key)
     const { out } = this.verdict
@@ -188,28 +188,28 @@ export class OrderTable {
   }
 }
 
-function rowOf({ says: { subject, field, wallMs, counter }, signed }: Order): OrderRow {
+function rowOf({ says: { subject, field, wallMs, counter }, signed }: DecodedAdminOrder): AdminOrderSummary {
   return { subject, field, wallMs, counter, id: orderId(signed) }
 }
 
 /** Returns a predicate that is true for an order if `rows` contains neither that order nor a later replacement. */
-function missingFrom(rows: readonly OrderRow[]): (row: OrderRow) => boolean {
+function missingFrom(rows: readonly AdminOrderSummary[]): (row: AdminOrderSummary) => boolean {
   const byKey = new Map(rows.map((row) => [rowKeyOf(row), row]))
   return (row) => {
     const held = byKey.get(rowKeyOf(row))
-    return held === undefined || (!isSame(held.id, row.id) && compareTimes(row, held) >= 0)
+    return held === undefined || (!isSame(held.id, row.id) && compareHybridTimes(row, held) >= 0)
   }
 }
 
 const FREE: AdminState = { isQuarantined: false, isRetired: false, maintenance: undefined }
 
-type About = Pick<OrderRow, 'subject' | 'field'> & { readonly issuer?: PeerId }
+type About = Pick<AdminOrderSummary, 'subject' | 'field'> & { readonly issuer?: PeerId }
 
 const keyOf = ({ subject, field, issuer }: About): string =>
   field === 'expel' ? `${subject}/${field}/${issuer}` : `${subject}/${field}`
 
 /** The key for matching rows. Expulsions are stored per issuer, which a row lacks, so the order id stands in: an issuer expels a machine only once. */
-const rowKeyOf = ({ subject, field, id }: OrderRow): string =>
+const rowKeyOf = ({ subject, field, id }: AdminOrderSummary): string =>
   field === 'expel' ? `${subject}/${field}/${id.join('.')}` : `${subject}/${field}`
 
 const isSame = (left: Uint8Array, right: Uint8Array): boolean =>

@@ -12,8 +12,8 @@
  */
 
 import { z } from 'zod'
-import { bytesSchema, decode, encode, LIMITS, type PeerId, peerId, type UnixMs } from '../base/index.ts'
-import { compareTimes } from './hybrid-clock.ts'
+import { bytesSchema, decode, encode, LIMITS, type PeerId, parsePeerId, type UnixMs } from '../base/index.ts'
+import { compareHybridTimes } from './hybrid-clock.ts'
 import { checkEncodedSize, signatureSchema } from './wire-fields.ts'
 
 export const ORDER_FIELDS = ['quarantine', 'maintenance', 'retire', 'expel', 'freeze'] as const
@@ -23,7 +23,7 @@ export const isOrderField = (text: string): text is OrderField => ORDER_FIELDS.s
 /** The length of an order's id, which is the first 128 bits of its signature and therefore unique. */
 export const ORDER_ID_BYTES = 16
 
-const peer = z.string().transform((text): PeerId => peerId(text))
+const peer = z.string().transform((text): PeerId => parsePeerId(text))
 const unixMs = z
   .number()
   .int()
@@ -69,7 +69,7 @@ export const signedOrderSchema = z.object({
 export type SignedOrder = Readonly<z.output<typeof signedOrderSchema>>
 
 /** A decoded admin order with its signed bytes. Decoding does not validate it: the caller checks the signature and the issuer's role. */
-export interface Order {
+export interface DecodedAdminOrder {
   readonly says: OrderStatement
   readonly signed: SignedOrder
 }
@@ -80,7 +80,7 @@ export function encodeOrderStatement(statement: OrderStatement): Uint8Array {
 }
 
 /** @throws CodedError `wire.malformed`, `input.invalid` */
-export function decodeAdminOrder(signed: SignedOrder): Order {
+export function decodeAdminOrder(signed: SignedOrder): DecodedAdminOrder {
   return { says: decode(statementSchema, signed.statement, 'admin order'), signed }
 }
 
@@ -93,9 +93,9 @@ export const orderId = ({ signature }: SignedOrder): Uint8Array => signature.sub
  * lift only of an inconvenience. After that the larger bytes win, so that every node decides alike. This is a total order, so
  * keeping the greatest order is a merge that is commutative, associative and idempotent.
  */
-export function compareOrders(left: Order, right: Order): number {
+export function compareOrders(left: DecodedAdminOrder, right: DecodedAdminOrder): number {
   return (
-    compareTimes(left.says, right.says) ||
+    compareHybridTimes(left.says, right.says) ||
     compareLexically(strictness(left.says), strictness(right.says)) ||
     compareLexically(left.signed.statement, right.signed.statement) ||
     compareLexically(left.signed.signature, right.signed.signature)

@@ -13,12 +13,12 @@
  */
 import { bootMs } from '../base/index.ts'
 import { Timer } from './agenda.ts'
-import type { Context } from './context.ts'
+import type { MembershipContext } from './context.ts'
 import { firstIncarnation, generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { Probe } from './probe.ts'
 import { RoundTripEstimator } from './rtt.ts'
-import type { Ack, Ping, PingReq, Relayed } from './stream-messages.ts'
+import type { Ack, IndirectAck, Ping, PingReq } from './stream-messages.ts'
 import type { MembershipTable } from './table.ts'
 
 /** The share of a probe's remaining time that a helper waits before sending a nack. The rest leaves time for the nack to arrive. */
@@ -26,7 +26,7 @@ const NACK_PART = 0.8
 /** The direct ping's timeout is at most this fraction of a probe, which leaves time for indirect probes. */
 const DIRECT_PART = 0.5
 
-export interface ProbeOutcomes {
+export interface ProbeResultListener {
   /** The member answered this node directly, and the probe has ended. */
   answered(member: Member, probe: Probe): void
   /** Called when a probe ends in which the member answered only indirectly, through other nodes. */
@@ -35,16 +35,16 @@ export interface ProbeOutcomes {
 }
 
 export class Prober {
-  private readonly context: Context
+  private readonly context: MembershipContext
   private readonly table: MembershipTable
-  private readonly outcomes: ProbeOutcomes
+  private readonly outcomes: ProbeResultListener
   private readonly underWay = new Map<number, Member>()
   private readonly turn = new Timer(() => this.takeTurn())
   private rotation: Member[] = []
   private next = 0
   private lastNumber = 0
 
-  constructor(context: Context, table: MembershipTable, outcomes: ProbeOutcomes) {
+  constructor(context: MembershipContext, table: MembershipTable, outcomes: ProbeResultListener) {
     this.context = context
     this.table = table
     this.outcomes = outcomes
@@ -143,7 +143,7 @@ export class Prober {
   }
 
   /** Records a successful indirect probe. @returns the probed member, or `undefined` if the probe has already ended. */
-  relayed({ number, heardDirectly }: Relayed): Member | undefined {
+  relayed({ number, heardDirectly }: IndirectAck): Member | undefined {
     const member = this.underWay.get(number)
     // Keep waiting for the direct ack, which may only be slow. Ending the probe now would count as a link fault.
     if (member?.probe !== undefined) member.probe.relayed = heardDirectly || member.probe.relayed === true
@@ -280,7 +280,7 @@ function isAccused({ status, suspicion }: Member): boolean {
   return status === 'dead' || suspicion !== undefined
 }
 
-function shuffle(members: Member[], { random }: Context): void {
+function shuffle(members: Member[], { random }: MembershipContext): void {
   for (let last = members.length - 1; last > 0; last -= 1) {
     const other = random.integer(0, last)
     const [one, two] = [members[last], members[other]]

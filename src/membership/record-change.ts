@@ -10,10 +10,10 @@
  * Two values are equal when their canonical encodings are, because the encoding is signed and sent.
  */
 import { CodedError, encode, findFirstDifference, LIMITS, validateDecoded } from '../base/index.ts'
-import type { RecordChange } from './gossip.ts'
+import type { NodeRecordDelta } from './gossip.ts'
 import { type NodeRecord, nodeRecordSchema } from './node-record.ts'
 
-type FieldChanges = Pick<RecordChange, 'set' | 'unset'>
+type FieldChanges = Pick<NodeRecordDelta, 'set' | 'unset'>
 
 /** Computes the delta from `old` to `next`. @returns `undefined` if the delta is not smaller than `next`, or exceeds its limits. */
 export function diffNodeRecords(old: NodeRecord, next: NodeRecord): FieldChanges | undefined {

@@ -5,8 +5,8 @@
  * version is kept.
  */
 import { CodedError, LIMITS, type PeerId } from '../base/index.ts'
-import type { Context } from './context.ts'
-import type { RecordChange } from './gossip.ts'
+import type { MembershipContext } from './context.ts'
+import type { NodeRecordDelta } from './gossip.ts'
 import { generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { applyRecordChange } from './record-change.ts'
@@ -16,11 +16,11 @@ import type { MembershipTable } from './table.ts'
 export type VerifyRecord = (peer: PeerId, statement: Uint8Array, signature: Uint8Array) => boolean
 
 export class NodeRecordExchange {
-  private readonly context: Context
+  private readonly context: MembershipContext
   private readonly table: MembershipTable
   private readonly verify: VerifyRecord
 
-  constructor(context: Context, table: MembershipTable, verify: VerifyRecord) {
+  constructor(context: MembershipContext, table: MembershipTable, verify: VerifyRecord) {
     this.context = context
     this.table = table
     this.verify = verify
@@ -51,7 +51,7 @@ export class NodeRecordExchange {
   }
 
   /** Applies a delta to the local copy of the member's record. */
-  change(member: Member, { from, set, unset, signature }: RecordChange): void {
+  change(member: Member, { from, set, unset, signature }: NodeRecordDelta): void {
     const { record: known } = member
     // Skip the delta if its base version is missing. `MemberUpdateHandler.heartbeat` then requests the full record.
     if (known === undefined || known.version !== from) return

@@ -7,7 +7,7 @@
  */
 import { LIMITS } from '../base/index.ts'
 import { Timer } from './agenda.ts'
-import type { Context } from './context.ts'
+import type { MembershipContext } from './context.ts'
 import type { Member } from './member.ts'
 import type { Prober } from './prober.ts'
 import type { Ack, Ping, PingReq } from './stream-messages.ts'
@@ -21,14 +21,14 @@ interface Relay {
   readonly timer: Timer
 }
 
-export class ProbeRelays {
-  private readonly context: Context
+export class ProbeResponder {
+  private readonly context: MembershipContext
   private readonly table: MembershipTable
   private readonly prober: Prober
   /** Keyed by the sequence number of this node's ping. */
   private readonly underWay = new Map<number, Relay>()
 
-  constructor(context: Context, table: MembershipTable, prober: Prober) {
+  constructor(context: MembershipContext, table: MembershipTable, prober: Prober) {
     this.context = context
     this.table = table
     this.prober = prober

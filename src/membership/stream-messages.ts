@@ -16,7 +16,7 @@ import { signedRecordSchema } from './signed-record.ts'
 import { decodeMessageType, incarnationSchema, peerSchema } from './wire-fields.ts'
 
 /** The number of buckets into which the member table is split for hash comparison (`table-hash.ts`). It must be the same on all nodes. */
-export const BUCKETS = 64
+export const SYNC_BUCKET_COUNT = 64
 
 /** Matches a reply to its request. Chosen by the requester, and meaningless to other nodes. */
 const numberSchema = z.number().int().nonnegative()
@@ -72,7 +72,7 @@ const syncSchema = z.object({
   /** The hash of the sender's membership table. Equal tables have equal hashes, whatever the order of updates. */
   hash: z.string().max(LIMITS.idBytesMax),
   /** The hash of each bucket of the table. Sent in reply to a `sync` whose hash differs. */
-  buckets: z.array(z.number().int().nonnegative()).length(BUCKETS).readonly().optional(),
+  buckets: z.array(z.number().int().nonnegative()).length(SYNC_BUCKET_COUNT).readonly().optional(),
 })
 
 const rowSchema = z.object({
@@ -93,9 +93,9 @@ const rowsSchema = z.object({
         .number()
         .int()
         .min(0)
-        .max(BUCKETS - 1),
+        .max(SYNC_BUCKET_COUNT - 1),
     )
-    .max(BUCKETS)
+    .max(SYNC_BUCKET_COUNT)
     .readonly(),
   /** Whether the receiver should reply with its own differing rows from these buckets. */
   isAsking: z.boolean(),
@@ -126,10 +126,10 @@ const SCHEMAS = {
 export type Ping = Readonly<z.output<typeof pingSchema>>
 export type Ack = Readonly<z.output<typeof ackSchema>>
 export type PingReq = Readonly<z.output<typeof pingReqSchema>>
-export type Relayed = Readonly<z.output<typeof relayedSchema>>
-export type Sync = Readonly<z.output<typeof syncSchema>>
-export type Rows = Readonly<z.output<typeof rowsSchema>>
-export type Row = Readonly<z.output<typeof rowSchema>>
+export type IndirectAck = Readonly<z.output<typeof relayedSchema>>
+export type TableHashMessage = Readonly<z.output<typeof syncSchema>>
+export type MemberRowsMessage = Readonly<z.output<typeof rowsSchema>>
+export type MemberSyncRow = Readonly<z.output<typeof rowSchema>>
 export type StreamMessage = Readonly<z.output<(typeof SCHEMAS)[keyof typeof SCHEMAS]>>
 
 export const encodeStreamMessage = (message: StreamMessage): Uint8Array => encode(message)

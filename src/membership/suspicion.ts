@@ -12,7 +12,7 @@
  */
 import type { BootMs, PeerId } from '../base/index.ts'
 import type { Timer } from './agenda.ts'
-import type { ChangeCause } from './events.ts'
+import type { MemberChangeCause } from './events.ts'
 import type { FailureEvidence } from './gossip.ts'
 import type { MembershipOptions } from './options.ts'
 
@@ -35,7 +35,7 @@ export class Suspicion {
   /** Jitter between 0 and 1, which keeps nodes from acting at the same time. */
   readonly jitter: number
   /** Set while this node runs a probe to verify another node's claim that the member is dead. */
-  verdict: { readonly by: PeerId; readonly cause: ChangeCause } | undefined
+  verdict: { readonly by: PeerId; readonly cause: MemberChangeCause } | undefined
 
   constructor(since: BootMs, jitter: number, timer: Timer, reportTimer: Timer) {
     this.since = since

@@ -19,13 +19,13 @@
 import { type BootMs, bootMs, type Incarnation } from '../base/index.ts'
 import type { AccusationBatcher } from './accusations.ts'
 import { Timer } from './agenda.ts'
-import type { Context } from './context.ts'
-import type { ChangeCause } from './events.ts'
+import type { MembershipContext } from './context.ts'
+import type { MemberChangeCause } from './events.ts'
 import type { FailureEvidence } from './gossip.ts'
 import { clearLinkFault, recordLinkFailure } from './link-faults.ts'
 import type { Member } from './member.ts'
 import type { Probe } from './probe.ts'
-import { type ProbeOutcomes, Prober } from './prober.ts'
+import { type ProbeResultListener, Prober } from './prober.ts'
 import { minSuspicionTimeoutMs, Suspicion } from './suspicion.ts'
 import type { MembershipTable } from './table.ts'
 
@@ -36,13 +36,13 @@ const VERDICT_SPREAD = 0.1
 /** The jitter before reporting a suspicion, as a fraction of the minimum suspicion timeout. Used when more nodes could confirm it than are needed. */
 const REPORT_SPREAD = 0.25
 
-export class Suspicions implements ProbeOutcomes {
+export class Suspicions implements ProbeResultListener {
   readonly prober: Prober
-  private readonly context: Context
+  private readonly context: MembershipContext
   private readonly table: MembershipTable
   private readonly accusations: AccusationBatcher
 
-  constructor(context: Context, table: MembershipTable, accusations: AccusationBatcher) {
+  constructor(context: MembershipContext, table: MembershipTable, accusations: AccusationBatcher) {
     this.context = context
     this.table = table
     this.accusations = accusations
@@ -190,7 +190,7 @@ export class Suspicions implements ProbeOutcomes {
   }
 
   /** Verifies by a probe another node's claim that the member is dead. */
-  private verifyDeath(member: Member, incarnation: Incarnation, cause: ChangeCause, by: Member): void {
+  private verifyDeath(member: Member, incarnation: Incarnation, cause: MemberChangeCause, by: Member): void {
     if (!member.isNeighbour || incarnation > member.incarnation)
       this.table.learn(member, { incarnation, status: 'suspect' }, cause, by.peer)
     const suspicion = this.openSuspicion(member)
@@ -259,7 +259,12 @@ export class Suspicions implements ProbeOutcomes {
     return minSuspicionTimeoutMs(this.context.timeoutsFor(member), this.table.liveCount)
   }
 
-  private markDead(member: Member, incarnation: Incarnation, cause: ChangeCause, by?: Member['peer']): void {
+  private markDead(
+    member: Member,
+    incarnation: Incarnation,
+    cause: MemberChangeCause,
+    by?: Member['peer'],
+  ): void {
     if (!this.table.learn(member, { incarnation, status: 'dead' }, cause, by)) return
     this.prober.forget(member)
     if (member.isConnected) this.context.emit({ type: 'hang_up', peer: member.peer, why: 'dead' })

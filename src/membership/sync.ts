@@ -15,18 +15,18 @@
 import { LIMITS, type PeerId } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { HeartbeatPublisher } from './beacon.ts'
-import type { Context } from './context.ts'
+import type { MembershipContext } from './context.ts'
 import { generationOf, isPlausibleIncarnation } from './incarnation.ts'
-import { type Member, overrules } from './member.ts'
+import { type Member, supersedesMemberStatus } from './member.ts'
 import { syncIntervalMs } from './options.ts'
 import type { NodeRecordExchange } from './records.ts'
-import type { Row, Rows, Sync } from './stream-messages.ts'
+import type { MemberRowsMessage, MemberSyncRow, TableHashMessage } from './stream-messages.ts'
 import type { Suspicions } from './suspicions.ts'
 import type { MembershipTable } from './table.ts'
 import { bucketOf } from './table-hash.ts'
 
 export class AntiEntropy {
-  private readonly context: Context
+  private readonly context: MembershipContext
   private readonly table: MembershipTable
   private readonly beacon: HeartbeatPublisher
   private readonly records: NodeRecordExchange
@@ -34,7 +34,7 @@ export class AntiEntropy {
   private readonly timer = new Timer(() => this.takeTurn())
 
   constructor(
-    context: Context,
+    context: MembershipContext,
     table: MembershipTable,
     beacon: HeartbeatPublisher,
     records: NodeRecordExchange,
@@ -57,7 +57,7 @@ export class AntiEntropy {
     for (const member of this.table.neighbours) if (member.isConnected) this.compareWith(member)
   }
 
-  hearSync(from: Member, { hash, buckets }: Sync): void {
+  hearSync(from: Member, { hash, buckets }: TableHashMessage): void {
     const own = this.table.hash
     if (hash === own.text) return
     if (buckets === undefined) {
@@ -70,9 +70,9 @@ export class AntiEntropy {
       this.context.send(from.peer, { type: 'rows', ...part, isAsking: true })
   }
 
-  hearRows(from: Member, { rows, buckets, isAsking }: Rows): void {
+  hearRows(from: Member, { rows, buckets, isAsking }: MemberRowsMessage): void {
     const newer: PeerId[] = []
-    const theirs = new Map<PeerId, Row>()
+    const theirs = new Map<PeerId, MemberSyncRow>()
     for (const row of rows) {
       theirs.set(row.peer, row)
       if (this.merge(from, row)) newer.push(row.peer)
@@ -99,7 +99,7 @@ export class AntiEntropy {
   }
 
   /** @returns whether `from` has a newer record of the member. */
-  private merge(from: Member, row: Row): boolean {
+  private merge(from: Member, row: MemberSyncRow): boolean {
     const member = this.table.other(row.peer)
     if (member === undefined) return false
     if (!isPlausibleIncarnation(row.incarnation)) {
@@ -118,7 +118,7 @@ export class AntiEntropy {
     )
   }
 
-  private believe(from: Member, member: Member, { incarnation, status }: Row): void {
+  private believe(from: Member, member: Member, { incarnation, status }: MemberSyncRow): void {
     if (status === 'dead') {
       this.suspicions.listedDead(member, incarnation, from)
       return
@@ -140,11 +140,11 @@ export class AntiEntropy {
   private parts(
     buckets: readonly number[],
     isWanted = (_: Member): boolean => true,
-  ): Pick<Rows, 'rows' | 'buckets'>[] {
-    const rows = new Map<number, Row[]>(buckets.map((bucket) => [bucket, []]))
+  ): Pick<MemberRowsMessage, 'rows' | 'buckets'>[] {
+    const rows = new Map<number, MemberSyncRow[]>(buckets.map((bucket) => [bucket, []]))
     for (const member of this.table.members)
       if (member.incarnation > 0 && isWanted(member)) rows.get(bucketOf(member))?.push(rowOf(member))
-    const parts: { rows: Row[]; buckets: number[] }[] = []
+    const parts: { rows: MemberSyncRow[]; buckets: number[] }[] = []
     for (const [bucket, its] of rows) {
       const last = parts.at(-1)
       if (last === undefined || last.rows.length + its.length > LIMITS.syncRowsMax)
@@ -158,7 +158,7 @@ export class AntiEntropy {
   }
 }
 
-function rowOf(member: Member): Row {
+function rowOf(member: Member): MemberSyncRow {
   const { peer, incarnation, status, isLive, recordVersion } = member
   // The `unseen` case below only satisfies the type: such a member has incarnation 0, and no row is sent for it.
   return {
@@ -169,8 +169,8 @@ function rowOf(member: Member): Row {
   }
 }
 
-function isNewerThan(member: Member, row: Row | undefined): boolean {
+function isNewerThan(member: Member, row: MemberSyncRow | undefined): boolean {
   if (row === undefined) return true
-  if (overrules(rowOf(member), row)) return true
+  if (supersedesMemberStatus(rowOf(member), row)) return true
   return member.isLive && member.incarnation === row.incarnation && member.recordVersion > row.recordVersion
 }

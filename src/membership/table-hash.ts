@@ -11,13 +11,13 @@
  */
 import type { Member } from './member.ts'
 import { mixHashBits } from './peer-hash.ts'
-import { BUCKETS } from './stream-messages.ts'
+import { SYNC_BUCKET_COUNT } from './stream-messages.ts'
 
 const SALTS = [0x243f6a88, 0x85a308d3] as const
 
 export class TableHash {
-  private readonly high = new Uint32Array(BUCKETS)
-  private readonly low = new Uint32Array(BUCKETS)
+  private readonly high = new Uint32Array(SYNC_BUCKET_COUNT)
+  private readonly low = new Uint32Array(SYNC_BUCKET_COUNT)
 
   /** Recomputes the member's contribution to the table hash. Call it after every change to `member`. */
   update(member: Member): void {
@@ -38,7 +38,7 @@ export class TableHash {
   get text(): string {
     let high = 0
     let low = 0
-    for (let bucket = 0; bucket < BUCKETS; bucket += 1) {
+    for (let bucket = 0; bucket < SYNC_BUCKET_COUNT; bucket += 1) {
       high = (high + (this.high[bucket] ?? 0)) >>> 0
       low = (low + (this.low[bucket] ?? 0)) >>> 0
     }
@@ -57,7 +57,7 @@ export class TableHash {
 }
 
 export function bucketOf(member: Member): number {
-  return member.hash % BUCKETS
+  return member.hash % SYNC_BUCKET_COUNT
 }
 
 /** Hashes one member's row. A member that was never seen hashes to 0, so that table hashes still match when one node has a newer roster. */

@@ -5,11 +5,11 @@
  */
 import { bootMs, type NodeId, type PeerId, present } from '../base/index.ts'
 import { Timer } from './agenda.ts'
-import type { Context } from './context.ts'
-import type { ChangeCause, MemberRoster, MemberStatus } from './events.ts'
+import type { MembershipContext } from './context.ts'
+import type { MemberChangeCause, MemberRoster, MemberStatus } from './events.ts'
 import { generationOf } from './incarnation.ts'
-import { Member, type MemberStatusFact, overrules } from './member.ts'
-import { Rings } from './neighbours.ts'
+import { Member, type MemberStatusFact, supersedesMemberStatus } from './member.ts'
+import { NeighbourRings } from './neighbours.ts'
 import type { SignedRecord } from './signed-record.ts'
 import { TableHash } from './table-hash.ts'
 
@@ -24,12 +24,12 @@ export class MembershipTable {
   neighbours: readonly Member[] = []
   /** Members with an open suspicion, whether or not this node has marked them `suspect`. */
   readonly underSuspicion = new Set<Member>()
-  private readonly context: Context
+  private readonly context: MembershipContext
   private readonly rows = new Map<PeerId, Member>()
-  private rings: Rings | undefined
+  private rings: NeighbourRings | undefined
   private areNeighboursStale = false
 
-  constructor(context: Context, roster: MemberRoster) {
+  constructor(context: MembershipContext, roster: MemberRoster) {
     this.context = context
     this.self = this.add(context.self, present(roster.get(context.self), 'this node in its own roster'))
     this.setRoster(roster)
@@ -47,8 +47,8 @@ export class MembershipTable {
   }
 
   /** Applies `fact` if it overrules the member's current state. @returns whether it was applied. */
-  learn(member: Member, fact: MemberStatusFact, cause: ChangeCause, by?: PeerId): boolean {
-    if (!overrules(fact, member)) return false
+  learn(member: Member, fact: MemberStatusFact, cause: MemberChangeCause, by?: PeerId): boolean {
+    if (!supersedesMemberStatus(fact, member)) return false
     const from = member.isForgotten ? 'unseen' : member.status
     const wasLive = member.isLive
     if (generationOf(fact.incarnation) > generationOf(member.incarnation)) startGeneration(member)
@@ -87,7 +87,7 @@ export class MembershipTable {
     for (const [index, member] of members.entries()) member.index = index
     this.members = members
     const { fullMeshMax, rings } = this.context.options
-    this.rings = members.length > fullMeshMax ? new Rings(members, rings) : undefined
+    this.rings = members.length > fullMeshMax ? new NeighbourRings(members, rings) : undefined
     this.areNeighboursStale = true
     return gone
   }
@@ -181,7 +181,7 @@ export class MembershipTable {
     member: Member,
     from: MemberStatus | undefined,
     to: MemberStatus | undefined,
-    cause: ChangeCause,
+    cause: MemberChangeCause,
     by?: PeerId,
   ): void {
     const { peer, nodeId, incarnation } = member

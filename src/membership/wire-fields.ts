@@ -1,14 +1,14 @@
 /** Fields and checks that several messages share. An invalid peer id is reported as a malformed message, not as invalid user input. */
 
 import { z } from 'zod'
-import { bytesSchema, CodedError, decode, incarnation, LIMITS, peerId } from '../base/index.ts'
+import { asIncarnation, bytesSchema, CodedError, decode, LIMITS, parsePeerId } from '../base/index.ts'
 
 export const peerSchema = z
   .string()
   .max(LIMITS.idBytesMax)
   .transform((text, context) => {
     try {
-      return peerId(text)
+      return parsePeerId(text)
     } catch (error) {
       if (!(error instanceof CodedError)) throw error
       context.addIssue({ code: 'custom', message: 'no peer id' })
@@ -20,7 +20,7 @@ export const incarnationSchema = z
   .number()
   .int()
   .min(1)
-  .transform((value) => incarnation(value))
+  .transform((value) => asIncarnation(value))
 
 const SIGNATURE_BYTES = 64
 export const signatureSchema = bytesSchema.refine((bytes) => bytes.length === SIGNATURE_BYTES, '64 bytes')

@@ -12,7 +12,7 @@ interface Account {
   barredUntilMs: number
 }
 
-export class AbuseLedger {
+export class PeerBanTracker {
   private readonly settings: NetSettings
   private readonly accounts = new Map<PeerId, Account>()
 

@@ -7,7 +7,7 @@ import { LIMITS } from '../base/index.ts'
 /** A stream that is idle for this long no longer counts as active. */
 const ACTIVE_MS = 1000
 
-export class ActiveStreams {
+export class StreamWindowBudget {
   private readonly lastData = new Map<object, number>()
 
   carried(stream: object): void {

@@ -1,9 +1,9 @@
 /** Polls for changes to this node's addresses, such as when an interface comes up or a laptop changes networks. libp2p emits no event for them. */
-import type { Counters } from './counters.ts'
+import type { NetworkCounters } from './counters.ts'
 
 interface AddressWatchInit {
   readonly everyMs: number
-  readonly counters: Counters
+  readonly counters: NetworkCounters
   readonly addresses: () => readonly string[]
   readonly onChanged: () => void
   /** Called at every poll, after `onChanged`. */

@@ -71,7 +71,7 @@ export function parseTcpEndpoint(text: string): { readonly host: string; readonl
 }
 
 /** Builds a TCP multiaddr. @param host an IP address or a DNS name. */
-export const tcpAddress = (host: string, port: number): string =>
+export const formatTcpMultiaddr = (host: string, port: number): string =>
   `/${{ 4: 'ip4', 6: 'ip6' }[isIP(host)] ?? 'dns'}/${host}/tcp/${port}`
 
 /** Whether a peer with these addresses is known to run on another machine. */

@@ -11,11 +11,11 @@
 import { Duplex } from 'node:stream'
 import type { Stream } from '@libp2p/interface'
 import { CodedError, countStreamedBytes, KiB, LIMITS } from '../base/index.ts'
-import type { ActiveStreams } from './active-streams.ts'
-import type { Traffic } from './counters.ts'
+import type { StreamWindowBudget } from './active-streams.ts'
+import type { TrafficCounts } from './counters.ts'
 import { joinWriteBuffers } from './parts.ts'
-import type { WindowPool } from './window-pool.ts'
-import type { Writer, WriteScheduler } from './write-turns.ts'
+import type { ReceiveWindowPool } from './window-pool.ts'
+import type { ScheduledBulkWriter, WriteScheduler } from './write-turns.ts'
 
 const KINDS = { data: 1, credit: 2, end: 3 } as const
 const HEADER_BYTES = 5
@@ -30,13 +30,13 @@ interface Write {
 
 /** State shared by the streams of one connection. `pool` is shared by the whole node. */
 export interface SharedStreamState {
-  readonly pool: WindowPool
+  readonly pool: ReceiveWindowPool
   readonly turns: WriteScheduler
-  readonly active: ActiveStreams
-  readonly traffic: Traffic
+  readonly active: StreamWindowBudget
+  readonly traffic: TrafficCounts
 }
 
-export class ByteStream extends Duplex implements Writer {
+export class ByteStream extends Duplex implements ScheduledBulkWriter {
   private readonly stream: Stream
   private readonly shares: SharedStreamState
   /** The receive window: the maximum bytes that the other side may have sent and this side not yet read. Reserved in `pool`. */

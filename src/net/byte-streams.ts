@@ -5,35 +5,35 @@
 import type { Duplex } from 'node:stream'
 import type { Connection, Stream } from '@libp2p/interface'
 import { CodedError, LIMITS, type PeerId, type ScopeId } from '../base/index.ts'
-import { ActiveStreams } from './active-streams.ts'
+import { StreamWindowBudget } from './active-streams.ts'
 import { ByteStream, type SharedStreamState } from './byte-stream.ts'
-import type { Traffic } from './counters.ts'
-import type { Host } from './host.ts'
+import type { TrafficCounts } from './counters.ts'
+import type { Libp2pHost } from './host.ts'
 import { fromLibp2pPeerId } from './identity.ts'
 import type { Link } from './link.ts'
 import type { LinkTable } from './link-table.ts'
 import { byteStreamProtocol } from './protocols.ts'
-import { WindowPool } from './window-pool.ts'
+import { ReceiveWindowPool } from './window-pool.ts'
 
 type StreamHandler = (from: PeerId, stream: Duplex) => void
 
 const MAX_STREAMS = { maxInboundStreams: LIMITS.byteStreamsMax, maxOutboundStreams: LIMITS.byteStreamsMax }
 
-export class ByteStreams {
+export class ByteStreamService {
   private readonly links: LinkTable
   private readonly protocol: string
-  private readonly traffic: Traffic
-  private readonly pool = new WindowPool()
+  private readonly traffic: TrafficCounts
+  private readonly pool = new ReceiveWindowPool()
   private readonly shares = new WeakMap<Connection, SharedStreamState>()
   private handler: StreamHandler | undefined
 
-  constructor(links: LinkTable, scopeId: ScopeId, traffic: Traffic) {
+  constructor(links: LinkTable, scopeId: ScopeId, traffic: TrafficCounts) {
     this.links = links
     this.traffic = traffic
     this.protocol = byteStreamProtocol(scopeId)
   }
 
-  async serve(host: Host): Promise<void> {
+  async serve(host: Libp2pHost): Promise<void> {
     await host.handle(this.protocol, (stream, connection) => this.accept(stream, connection), MAX_STREAMS)
   }
 
@@ -74,7 +74,7 @@ export class ByteStreams {
 
   private wrap(stream: Stream, { connection, turns }: Link): Duplex {
     const { pool, traffic } = this
-    const shares = this.shares.get(connection) ?? { pool, traffic, turns, active: new ActiveStreams() }
+    const shares = this.shares.get(connection) ?? { pool, traffic, turns, active: new StreamWindowBudget() }
     this.shares.set(connection, shares)
     return new ByteStream(stream, shares)
   }

@@ -16,9 +16,9 @@ import { type BootMs, type Clock, LIMITS, type Logger, type PeerId, type Random 
 import { parsePeerAddress } from './addresses.ts'
 import { isConnectionChooser } from './arbitration.ts'
 import { backoffMs } from './backoff.ts'
-import type { Counters } from './counters.ts'
+import type { NetworkCounters } from './counters.ts'
 import { describeLibp2pError } from './failure.ts'
-import type { LastLink } from './link-table.ts'
+import type { ClosedLinkInfo } from './link-table.ts'
 import type { NetSettings } from './settings.ts'
 
 /** Caps a peer's failure count when `want` requests a connection to it, so that the backoff (100 ms, doubling) drops to about a second. */
@@ -30,7 +30,7 @@ interface ConnectorInit {
   readonly settings: NetSettings
   readonly clock: Clock
   readonly random: Random
-  readonly counters: Counters
+  readonly counters: NetworkCounters
   readonly logger: Logger
   /** Whether there is any connection to the peer, confirmed or not. */
   readonly hasConnection: (peer: PeerId) => boolean
@@ -53,7 +53,7 @@ interface Target {
   lookingUp: AbortController | undefined
 }
 
-export class Connector {
+export class PeerReconnector {
   private readonly init: ConnectorInit
   private readonly targets = new Map<PeerId, Target>()
   /** The peers to stay connected to permanently. `undefined` means all known peers. */
@@ -164,7 +164,7 @@ export class Connector {
   }
 
   /** Schedules a redial after the last connection to `peer` has closed. */
-  onGone(peer: PeerId, { livedMs, byPeer }: LastLink): void {
+  onGone(peer: PeerId, { livedMs, byPeer }: ClosedLinkInfo): void {
     const target = this.targets.get(peer)
     if (target === undefined) return
     target.failures = livedMs >= this.init.settings.stableMs ? 0 : target.failures + 1

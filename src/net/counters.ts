@@ -57,21 +57,26 @@ const NAMES = [
 export type CounterName = (typeof NAMES)[number]
 
 /** The traffic of one protocol since the node started. Bytes are counted before encryption. */
-export interface Traffic {
+export interface TrafficCounts {
   messagesSent: number
   messagesReceived: number
   bytesSent: number
   bytesReceived: number
 }
 
-const nothing = (): Traffic => ({ messagesSent: 0, messagesReceived: 0, bytesSent: 0, bytesReceived: 0 })
+const nothing = (): TrafficCounts => ({
+  messagesSent: 0,
+  messagesReceived: 0,
+  bytesSent: 0,
+  bytesReceived: 0,
+})
 
-export class Counters {
+export class NetworkCounters {
   readonly values: Record<CounterName, number>
   /** Traffic per protocol. Streams update it directly, to save a method call per message. */
   readonly traffic = Object.fromEntries(PROTOCOLS.map((protocol) => [protocol, nothing()])) as Record<
     Protocol,
-    Traffic
+    TrafficCounts
   >
   /** The traffic of byte streams, which carry forwarded connections and files. */
   readonly byteStreams = nothing()

@@ -9,7 +9,7 @@ import { isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { kindOfInterface } from '../os/index.ts'
 import type { InterfaceTable } from './interfaces/index.ts'
-import { sharesNetwork } from './link-path.ts'
+import { isInLocalSubnet } from './link-path.ts'
 
 export interface VpnDetour {
   /** The VPN interface that the traffic actually uses. */
@@ -27,7 +27,7 @@ export async function detectVpnDetour(
   localTowards: (host: string) => Promise<string | undefined> = localAddressTowards,
 ): Promise<VpnDetour | undefined> {
   const direct = Object.entries(interfaces).filter(
-    ([name, infos]) => kindOfInterface(name) !== 'overlay' && sharesNetwork(host, { [name]: infos }),
+    ([name, infos]) => kindOfInterface(name) !== 'overlay' && isInLocalSubnet(host, { [name]: infos }),
   )
   const [[insteadOf, infos = []] = []] = direct
   if (insteadOf === undefined) return undefined

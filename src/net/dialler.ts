@@ -9,8 +9,8 @@ import { type TCPOptions, tcp } from '@libp2p/tcp'
 import { getNetConfig } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { type CodedError, raceStaggered, toCodedError } from '../base/index.ts'
-import { nearestFirst } from './nearness.ts'
-import { connectThroughProxy, listProxyRoutes, type Route } from './proxy/index.ts'
+import { compareAddressRanks } from './nearness.ts'
+import { connectThroughProxy, listProxyRoutes, type ProxyUrlOrDirect } from './proxy/index.ts'
 import type { NetSettings } from './settings.ts'
 
 type TransportFactory = ReturnType<typeof tcp>
@@ -18,18 +18,18 @@ type Timeouts = Pick<NetSettings, 'addressDialTimeoutMs' | 'handshakeTimeoutMs'>
 
 /** The private method with which the TCP transport opens its socket. It is patched because no option customises it. */
 interface Connecting {
-  _connect(address: Multiaddr, options: { signal: AbortSignal; route?: Route }): Promise<Socket>
+  _connect(address: Multiaddr, options: { signal: AbortSignal; route?: ProxyUrlOrDirect }): Promise<Socket>
 }
 
 export class Dialler {
   /** Why the proxy could not be used at the last dial. */
   proxyFault: CodedError | undefined
   private readonly timeouts: Timeouts
-  private readonly proxy: Route
+  private readonly proxy: ProxyUrlOrDirect
   /** All addresses of each peer being dialled, keyed by the one address that was passed to libp2p. */
   private readonly addresses = new Map<string, readonly Multiaddr[]>()
 
-  constructor(timeouts: Timeouts, proxy?: Route) {
+  constructor(timeouts: Timeouts, proxy?: ProxyUrlOrDirect) {
     this.timeouts = timeouts
     this.proxy = proxy
   }
@@ -41,7 +41,7 @@ export class Dialler {
     signal: AbortSignal,
     isFurther = false,
   ): Promise<void> {
-    const addresses = texts.map((text) => ({ multiaddr: multiaddr(text) })).sort(nearestFirst)
+    const addresses = texts.map((text) => ({ multiaddr: multiaddr(text) })).sort(compareAddressRanks)
     const all = addresses.map((address) => address.multiaddr)
     const [first] = all
     if (first === undefined) return

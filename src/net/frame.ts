@@ -132,7 +132,7 @@ export function encodeCredit(bytes: number): Uint8Array {
 export type CreditViolation = 'zero_credit' | 'too_much_credit'
 
 /** Tracks the sender's flow-control credit: adds the receiver's grants, and deducts the cost of each frame sent. */
-export class CreditAccount {
+export class SendCreditTracker {
   private readonly creditBytesMax: number
   private readonly word = new Uint8Array(CREDIT_WORD_BYTES)
   private wordFilled = 0

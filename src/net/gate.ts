@@ -13,7 +13,7 @@ interface GateInit {
   readonly onRefused: (peer: string, direction: 'inbound' | 'outbound') => void
 }
 
-export function connectionGate({ self, mayConnect, onRefused }: GateInit): ConnectionGater {
+export function createConnectionGate({ self, mayConnect, onRefused }: GateInit): ConnectionGater {
   const isStranger = (remote: Libp2pPeerId): boolean => {
     const peer = fromLibp2pPeerId(remote)
     return peer === undefined || !mayConnect(peer)

@@ -11,7 +11,7 @@
 import { type GossipSub, type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { Connection, Stream } from '@libp2p/interface'
 import { type Clock, CodedError, type PeerId, type ScopeId } from '../base/index.ts'
-import type { Counters } from './counters.ts'
+import type { NetworkCounters } from './counters.ts'
 import { fromLibp2pPeerId } from './identity.ts'
 import type { Link } from './link.ts'
 import { gossipTopic } from './protocols.ts'
@@ -24,7 +24,7 @@ interface GossipInit {
   readonly scopeId: ScopeId
   readonly settings: NetSettings
   readonly clock: Clock
-  readonly counters: Counters
+  readonly counters: NetworkCounters
   readonly isAdmitted: (peer: PeerId) => boolean
   readonly links: () => readonly Link[]
   /** Passes a received gossip message to the node's handlers. Never throws. */
@@ -40,7 +40,7 @@ interface Silence {
   renewals: number
 }
 
-export class Gossip {
+export class GossipService {
   private readonly init: GossipInit
   private readonly topic: string
   private readonly silences = new WeakMap<Link, Silence>()

@@ -1,6 +1,6 @@
 /** The node's handlers for messages, gossip and peer events. A handler's error is logged and does not reach the network code. */
 import { assert, InvariantError, type Logger, type PeerId, present } from '../base/index.ts'
-import type { Counters } from './counters.ts'
+import type { NetworkCounters } from './counters.ts'
 import { describeLibp2pError } from './failure.ts'
 import type { LogThrottle } from './log-throttle.ts'
 import type { PeerEvent } from './peer-facts.ts'
@@ -11,12 +11,12 @@ export type PeerHandler = (event: PeerEvent) => void
 export type GossipHandler = (from: PeerId, message: Uint8Array) => void
 
 interface HandlersInit {
-  readonly counters: Counters
+  readonly counters: NetworkCounters
   readonly logger: Logger
   readonly throttle: LogThrottle
 }
 
-export class Handlers {
+export class NetworkEventDispatcher {
   private readonly init: HandlersInit
   private readonly ofMessages = new Map<Protocol, MessageHandler>()
   private readonly ofPeers: PeerHandler[] = []

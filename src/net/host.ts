@@ -12,11 +12,11 @@ import { LIMITS, type ScopeId } from '../base/index.ts'
 import { selectAnnouncedAddresses } from './addresses.ts'
 import type { Dialler } from './dialler.ts'
 import { createNoiseEncrypter } from './encrypter.ts'
-import { Listeners } from './listeners.ts'
-import { kadOnDemand } from './locate.ts'
+import { DynamicListeners } from './listeners.ts'
+import { createOnDemandKadDht } from './locate.ts'
 import { createYamuxMuxer } from './muxer.ts'
-import { nearestFirst } from './nearness.ts'
-import { gossipTopic, kadProtocol, servicePrefix } from './protocols.ts'
+import { compareAddressRanks } from './nearness.ts'
+import { gossipTopic, kadProtocol, libp2pProtocolPrefix } from './protocols.ts'
 import type { NetSettings } from './settings.ts'
 
 type Services = {
@@ -25,10 +25,10 @@ type Services = {
   ping: Ping
   gossipsub: GossipSub
   kad: KadDHT
-  listeners: Listeners
+  listeners: DynamicListeners
 }
 
-export type Host = Libp2p<Services>
+export type Libp2pHost = Libp2p<Services>
 
 interface HostInit {
   readonly privateKey: PrivateKey
@@ -41,7 +41,7 @@ interface HostInit {
 }
 
 /** Creates the host without starting it. */
-export function createHost(init: HostInit): Promise<Host> {
+export function createLibp2pHost(init: HostInit): Promise<Libp2pHost> {
   return createLibp2p<Services>({
     start: false,
     privateKey: init.privateKey,
@@ -59,7 +59,7 @@ export function createHost(init: HostInit): Promise<Host> {
     streamMuxers: [createYamuxMuxer],
     connectionGater: init.gate,
     connectionManager: {
-      addressSorter: nearestFirst,
+      addressSorter: compareAddressRanks,
       maxConnections: LIMITS.connectionsMax,
       // The default of 5 per second and address is too low for a household behind one NAT, or many nodes on loopback.
       inboundConnectionThreshold: LIMITS.inboundConnectionsPerSecondMax,
@@ -77,9 +77,10 @@ export function createHost(init: HostInit): Promise<Host> {
 }
 
 function services({ scopeId, settings }: HostInit) {
-  const protocolPrefix = servicePrefix(scopeId)
+  const protocolPrefix = libp2pProtocolPrefix(scopeId)
   return {
-    listeners: (components: ConstructorParameters<typeof Listeners>[0]) => new Listeners(components),
+    listeners: (components: ConstructorParameters<typeof DynamicListeners>[0]) =>
+      new DynamicListeners(components),
     // Identify is run manually on confirmed links only. It makes gossip and Kad-DHT open streams, which would be lost silently on a duplicate connection.
     identify: identify({ protocolPrefix, runOnConnectionOpen: false }),
     identifyPush: identifyPush({ protocolPrefix }),
@@ -111,7 +112,7 @@ function services({ scopeId, settings }: HostInit) {
       maxInboundDataLength: LIMITS.gossipFrameBytesMax,
       maxOutboundBufferSize: LIMITS.gossipQueueBytesMax,
     }),
-    kad: kadOnDemand({
+    kad: createOnDemandKadDht({
       protocol: kadProtocol(scopeId),
       // With the defaults (client mode, private addresses removed) the routing table would stay empty on a LAN.
       clientMode: false,

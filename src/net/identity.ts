@@ -6,7 +6,7 @@ import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { privateKeyFromRaw } from '@libp2p/crypto/keys'
 import type { PeerId as Libp2pPeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { assert, type PeerId, peerId } from '../base/index.ts'
+import { assert, type PeerId, parsePeerId } from '../base/index.ts'
 
 const SEED_BYTES = 32
 /** RFC 8410: the PKCS #8 header of an Ed25519 seed. */
@@ -23,10 +23,10 @@ export function privateKeyOfSeed(seed: Uint8Array): PrivateKey {
 
 /** The peer id of the Ed25519 key with this 32-byte seed. */
 export function peerIdOfSeed(seed: Uint8Array): PeerId {
-  return peerId(peerIdFromPrivateKey(privateKeyOfSeed(seed)).toString())
+  return parsePeerId(peerIdFromPrivateKey(privateKeyOfSeed(seed)).toString())
 }
 
 /** Converts a peer id of libp2p. Returns `undefined` for a key that is not Ed25519, which is never admitted. */
 export function fromLibp2pPeerId(peer: Libp2pPeerId): PeerId | undefined {
-  return peer.type === 'Ed25519' ? peerId(peer.toString()) : undefined
+  return peer.type === 'Ed25519' ? parsePeerId(peer.toString()) : undefined
 }

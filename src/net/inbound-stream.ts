@@ -12,7 +12,7 @@
  */
 import type { Stream } from '@libp2p/interface'
 import { assert, CodedError, countStreamedBytes } from '../base/index.ts'
-import type { Traffic } from './counters.ts'
+import type { TrafficCounts } from './counters.ts'
 import { encodeCredit, FrameParser, type FrameViolation, frameCost } from './frame.ts'
 import type { ReceiveWindow } from './receive-window.ts'
 
@@ -21,7 +21,7 @@ export type InboundViolation = FrameViolation | 'cut_off'
 interface InboundStreamInit {
   readonly stream: Stream
   readonly window: ReceiveWindow
-  readonly traffic: Traffic
+  readonly traffic: TrafficCounts
   readonly messageBytesMax: number
   /** Called once per message. Its promise must not reject. */
   readonly deliver: (message: Uint8Array) => void | Promise<void>

@@ -12,13 +12,13 @@
  *
  * Start reading at `mesh-network.ts`. Why libp2p is used this way: `docs/decisions/0001-libp2p-3-and-its-packages.md`.
  */
-export { parseTcpEndpoint, tcpAddress } from './addresses.ts'
-export type { Traffic } from './counters.ts'
+export { formatTcpMultiaddr, parseTcpEndpoint } from './addresses.ts'
+export type { TrafficCounts } from './counters.ts'
 export { findFreePort } from './free-port.ts'
 export { peerIdOfSeed } from './identity.ts'
-export { isOverlayAddress, isWorsePath, type LinkPath, sharesNetwork } from './link-path.ts'
+export { isInLocalSubnet, isOverlayAddress, isWorsePath, type LinkPath } from './link-path.ts'
 export { MeshNetwork } from './mesh-network.ts'
-export type { LinkFacts, PeerEvent, SendResult } from './peer-facts.ts'
+export type { PeerConnectionInfo, PeerEvent, SendResult } from './peer-facts.ts'
 export { type PeerProbeResult, probeLargeMessages, probePeerAddresses } from './peer-trial.ts'
 export { PROTOCOLS, type Protocol } from './protocols.ts'
 export type { NetSettings } from './settings.ts'

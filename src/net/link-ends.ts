@@ -1,12 +1,12 @@
 /** Reads the addresses at the two ends of a connection. */
 import type { Connection } from '@libp2p/interface'
 import { getNetConfig, isNetworkAddress } from '@libp2p/utils'
-import type { LinkEnds } from './link-path.ts'
+import type { ConnectionAddresses } from './link-path.ts'
 
 const CIRCUIT = '/p2p-circuit'
 
 /** Returns `undefined` for a connection without an IP address at the other end. */
-export function readLinkEnds(connection: Connection): LinkEnds | undefined {
+export function readConnectionAddresses(connection: Connection): ConnectionAddresses | undefined {
   const { remoteAddr } = connection
   const isRelayed = remoteAddr.toString().includes(CIRCUIT)
   if (!isNetworkAddress(remoteAddr)) return undefined

@@ -23,7 +23,7 @@ interface LinkMonitorInit {
   readonly keeps: (peer: PeerId) => boolean
 }
 
-export class LinkMonitor {
+export class IdleLinkCloser {
   private readonly init: LinkMonitorInit
   private timer: NodeJS.Timeout | undefined
 

@@ -18,7 +18,7 @@ export type LinkPath = (typeof LINK_PATHS)[number]
 export const isWorsePath = (path: LinkPath, before: LinkPath): boolean =>
   LINK_PATHS.indexOf(path) > LINK_PATHS.indexOf(before)
 
-export interface LinkEnds {
+export interface ConnectionAddresses {
   readonly remote: string
   /** Own IP address; `undefined` when the system did not report it. */
   readonly local: string | undefined
@@ -41,7 +41,10 @@ const PRIVATE = blockList(
 /** Whether the address is from a range that only overlays use. False for a host name. */
 export const isOverlayAddress = (host: string): boolean => isIP(host) !== 0 && contains(OVERLAY, host)
 
-export function classifyLinkPath(ends: LinkEnds, interfaces: InterfaceTable = networkInterfaces()): LinkPath {
+export function classifyLinkPath(
+  ends: ConnectionAddresses,
+  interfaces: InterfaceTable = networkInterfaces(),
+): LinkPath {
   if (ends.isRelayed) return 'relayed'
   const remote = plain(ends.remote)
   const local = ends.local === undefined ? undefined : plain(ends.local)
@@ -56,7 +59,7 @@ export function classifyLinkPath(ends: LinkEnds, interfaces: InterfaceTable = ne
 export function findLocalInterface({
   remote,
   local,
-}: LinkEnds): { address: string; interfaceName: string } | undefined {
+}: ConnectionAddresses): { address: string; interfaceName: string } | undefined {
   if (local === undefined) return undefined
   const address = plain(local)
   const [interfaceName] = interfaceOf(plain(remote), address, networkInterfaces())
@@ -64,7 +67,7 @@ export function findLocalInterface({
 }
 
 /** Whether this machine is attached to a network that contains the address. */
-export const sharesNetwork = (remote: string, interfaces: InterfaceTable): boolean =>
+export const isInLocalSubnet = (remote: string, interfaces: InterfaceTable): boolean =>
   interfaceOf(plain(remote), undefined, interfaces)[0] !== undefined
 
 /** Whether the address belongs to this machine. Traffic to it does not leave the machine. */

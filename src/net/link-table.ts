@@ -7,11 +7,11 @@
  */
 import type { Connection, Stream } from '@libp2p/interface'
 import { type BootMs, type Clock, CodedError, type PeerId } from '../base/index.ts'
-import { AbuseLedger } from './abuse-ledger.ts'
+import { PeerBanTracker } from './abuse-ledger.ts'
 import { isConnectionChooser, shouldReplaceConnection } from './arbitration.ts'
 import type { CounterName } from './counters.ts'
 import { fromLibp2pPeerId } from './identity.ts'
-import { Link, type LinkDeps, type Violation } from './link.ts'
+import { Link, type LinkDeps, type LinkProtocolViolation } from './link.ts'
 import { rankOfConnection } from './nearness.ts'
 import { PROTOCOLS, type Protocol } from './protocols.ts'
 import { ReceiveWindow } from './receive-window.ts'
@@ -25,10 +25,10 @@ interface LinkTableInit
   /** `byPeer` is true when the other side or the network ended the connection. */
   readonly onDisconnected: (peer: PeerId, byPeer: boolean) => void
   /** Called when the last connection to `peer` has closed, even if the peer never confirmed it. */
-  readonly onGone: (peer: PeerId, last: LastLink) => void
+  readonly onGone: (peer: PeerId, last: ClosedLinkInfo) => void
 }
 
-export interface LastLink {
+export interface ClosedLinkInfo {
   /** How long the connection lasted after it was confirmed; 0 if it was never confirmed. */
   readonly livedMs: number
   readonly byPeer: boolean
@@ -47,7 +47,7 @@ interface Waiting {
 }
 
 export class LinkTable {
-  readonly abuse: AbuseLedger
+  readonly abuse: PeerBanTracker
   private readonly init: LinkTableInit
   private readonly entries = new Map<PeerId, Entry>()
   /** Pending replacement links. Each takes over from the peer's current link once both sides have confirmed it. */
@@ -57,7 +57,7 @@ export class LinkTable {
 
   constructor(init: LinkTableInit) {
     this.init = init
-    this.abuse = new AbuseLedger(init.settings)
+    this.abuse = new PeerBanTracker(init.settings)
   }
 
   connected(): Link[] {
@@ -259,7 +259,7 @@ export class LinkTable {
     this.init.onConnected(link)
   }
 
-  private onViolation(link: Link, protocol: Protocol, violation: Violation): void {
+  private onViolation(link: Link, protocol: Protocol, violation: LinkProtocolViolation): void {
     const { counters, clock, logger } = this.init
     counters.count(violation === 'no_credit' ? 'creditViolations' : 'malformedFrames')
     logger.warn(

@@ -8,7 +8,7 @@
  */
 import type { Connection, Stream } from '@libp2p/interface'
 import { LIMITS, type Logger, type PeerId, present, type Random, type ScopeId } from '../base/index.ts'
-import type { Counters } from './counters.ts'
+import type { NetworkCounters } from './counters.ts'
 import type { CreditViolation } from './frame.ts'
 import { InboundStream, type InboundViolation } from './inbound-stream.ts'
 import { OutboundStream } from './outbound-stream.ts'
@@ -17,19 +17,19 @@ import type { ReceiveWindow } from './receive-window.ts'
 import type { NetSettings } from './settings.ts'
 import { WriteScheduler } from './write-turns.ts'
 
-export type Violation = InboundViolation | CreditViolation
+export type LinkProtocolViolation = InboundViolation | CreditViolation
 
 export interface LinkDeps {
   readonly scopeId: ScopeId
   readonly settings: NetSettings
   readonly random: Random
-  readonly counters: Counters
+  readonly counters: NetworkCounters
   readonly logger: Logger
   readonly windowOf: (peer: PeerId, protocol: Protocol) => ReceiveWindow
   /** Passes a received message to its protocol's handler. Never throws or rejects. */
   readonly deliver: (peer: PeerId, protocol: Protocol, message: Uint8Array) => void | Promise<void>
   readonly onConnected: (link: Link) => void
-  readonly onViolation: (link: Link, protocol: Protocol, violation: Violation) => void
+  readonly onViolation: (link: Link, protocol: Protocol, violation: LinkProtocolViolation) => void
   /** Called when the link has failed for good. The callback must close the link. */
   readonly onHopeless: (link: Link, why: 'linksUnconfirmed' | 'linksGivenUp', reason: string) => void
 }

@@ -14,7 +14,7 @@ interface Transports {
   getListeners(): Listener[]
 }
 
-export class Listeners {
+export class DynamicListeners {
   private readonly transports: Transports
   private readonly open = new Map<string, Listener>()
 

@@ -18,7 +18,7 @@ type Host = Libp2p<{ kad: KadDHT }>
  * asks up to twenty peers, and each of those reads twenty peer records. That costs nearly half the CPU time of a growing mesh, and
  * connected peers are added to the table anyway.
  */
-export const kadOnDemand =
+export const createOnDemandKadDht =
   (init: KadDHTInit) =>
   (components: KadDHTComponents): KadDHT => {
     const kad = kadDHT(init)(components)

@@ -5,52 +5,57 @@ import type { Clock, Random, ScopeId } from '../base/index.ts'
 import { assert, CodedError, LIMITS, type Logger, type PeerId, present } from '../base/index.ts'
 import { AddressWatch } from './address-watch.ts'
 import { isOnOtherMachine, parseListenAddress, stripPeerId } from './addresses.ts'
-import { ByteStreams } from './byte-streams.ts'
-import { Connector } from './connector.ts'
-import { Counters, type Traffic } from './counters.ts'
+import { ByteStreamService } from './byte-streams.ts'
+import { PeerReconnector } from './connector.ts'
+import { NetworkCounters, type TrafficCounts } from './counters.ts'
 import { Dialler } from './dialler.ts'
 import { describeLibp2pError } from './failure.ts'
-import { connectionGate } from './gate.ts'
-import { Gossip } from './gossip.ts'
-import { type GossipHandler, Handlers, type MessageHandler, type PeerHandler } from './handlers.ts'
-import { createHost, type Host } from './host.ts'
+import { createConnectionGate } from './gate.ts'
+import { GossipService } from './gossip.ts'
+import {
+  type GossipHandler,
+  type MessageHandler,
+  NetworkEventDispatcher,
+  type PeerHandler,
+} from './handlers.ts'
+import { createLibp2pHost, type Libp2pHost } from './host.ts'
 import { peerIdOfSeed, privateKeyOfSeed } from './identity.ts'
 import { reachableAddresses } from './interfaces/index.ts'
 import type { Link } from './link.ts'
-import { readLinkEnds } from './link-ends.ts'
-import { LinkMonitor } from './link-monitor.ts'
+import { readConnectionAddresses } from './link-ends.ts'
+import { IdleLinkCloser } from './link-monitor.ts'
 import { classifyLinkPath, findLocalInterface } from './link-path.ts'
 import { LinkTable } from './link-table.ts'
 import { lookUpPeerAddresses } from './locate.ts'
 import { LogThrottle } from './log-throttle.ts'
 import { PathUpgrader } from './nearer-paths.ts'
 import { rankOfAddress, rankOfConnection } from './nearness.ts'
-import type { LinkFacts, SendResult } from './peer-facts.ts'
+import type { PeerConnectionInfo, SendResult } from './peer-facts.ts'
 import { PROTOCOLS, type Protocol, protocolName } from './protocols.ts'
-import { DEFAULT_SETTINGS, type NetSettings } from './settings.ts'
+import { DEFAULT_NET_SETTINGS, type NetSettings } from './settings.ts'
 import { toNetworkStartError } from './start-failure.ts'
 
 interface Running {
-  readonly host: Host
-  readonly gossip: Gossip
+  readonly host: Libp2pHost
+  readonly gossip: GossipService
 }
 
 export class MeshNetwork {
   readonly self: PeerId
-  readonly streams: ByteStreams
+  readonly streams: ByteStreamService
   private readonly init: MeshNetworkInit
   private readonly settings: NetSettings
   private readonly logger: Logger
   private readonly throttle: LogThrottle
-  private readonly stats = new Counters()
+  private readonly stats = new NetworkCounters()
   private readonly links: LinkTable
   private readonly dialler: Dialler
-  private readonly connector: Connector
-  private readonly monitor: LinkMonitor
+  private readonly connector: PeerReconnector
+  private readonly monitor: IdleLinkCloser
   private readonly addressWatch: AddressWatch
   private readonly nearerPaths: PathUpgrader
-  private readonly facts = new WeakMap<Link, LinkFacts>()
-  private readonly handlers: Handlers
+  private readonly facts = new WeakMap<Link, PeerConnectionInfo>()
+  private readonly handlers: NetworkEventDispatcher
   private running: Running | undefined
 
   /** @throws CodedError `input.invalid` for an address that is not a TCP multiaddr. */
@@ -59,16 +64,20 @@ export class MeshNetwork {
     for (const text of init.announce ?? []) parseListenAddress(text, 'announced address')
     this.init = init
     this.self = peerIdOfSeed(init.privateKeySeed)
-    this.settings = { ...DEFAULT_SETTINGS, ...init.settings }
+    this.settings = { ...DEFAULT_NET_SETTINGS, ...init.settings }
     this.logger = init.logger.child({ room: 'net' })
     this.throttle = new LogThrottle(this.logger, init.clock)
-    this.handlers = new Handlers({ logger: this.logger, throttle: this.throttle, counters: this.stats })
+    this.handlers = new NetworkEventDispatcher({
+      logger: this.logger,
+      throttle: this.throttle,
+      counters: this.stats,
+    })
     this.links = this.createLinks()
-    this.streams = new ByteStreams(this.links, init.scopeId, this.stats.byteStreams)
+    this.streams = new ByteStreamService(this.links, init.scopeId, this.stats.byteStreams)
     this.dialler = new Dialler(this.settings, init.proxy)
     this.connector = this.createConnector()
     const { links, settings } = this
-    this.monitor = new LinkMonitor({ links, settings, keeps: (peer) => this.connector.keeps(peer) })
+    this.monitor = new IdleLinkCloser({ links, settings, keeps: (peer) => this.connector.keeps(peer) })
     this.addressWatch = new AddressWatch({
       everyMs: settings.addressCheckMs,
       counters: this.stats,
@@ -89,7 +98,7 @@ export class MeshNetwork {
   }
 
   /** The messages and bytes sent and received since the start, by protocol. */
-  get traffic(): Readonly<Record<Protocol | 'gossip' | 'streams', Partial<Traffic>>> {
+  get traffic(): Readonly<Record<Protocol | 'gossip' | 'streams', Partial<TrafficCounts>>> {
     const { traffic, byteStreams, values } = this.stats
     const { bytesSent, bytesReceived } = byteStreams
     return {
@@ -114,14 +123,14 @@ export class MeshNetwork {
     this.handlers.assertComplete()
     const { scopeId, listen, announce = [] } = this.init
     const { self, settings, links } = this
-    const gate = connectionGate({
+    const gate = createConnectionGate({
       self,
       mayConnect: (peer) => links.mayConnect(peer),
       onRefused: (peer, direction) => this.onRefused(peer, direction),
     })
     const privateKey = privateKeyOfSeed(this.init.privateKeySeed)
     const { dialler } = this
-    const host = await createHost({ privateKey, scopeId, listen, announce, gate, dialler, settings })
+    const host = await createLibp2pHost({ privateKey, scopeId, listen, announce, gate, dialler, settings })
     const running = { host, gossip: this.createGossip(host) }
     this.running = running
     try {
@@ -192,7 +201,7 @@ export class MeshNetwork {
     return this.isConnected(peer) || this.connector.isOnDemand(peer)
   }
 
-  linkOf(peer: PeerId): LinkFacts | undefined {
+  linkOf(peer: PeerId): PeerConnectionInfo | undefined {
     const link = this.links.connectedTo(peer)
     return link === undefined ? undefined : this.facts.get(link)
   }
@@ -299,8 +308,8 @@ export class MeshNetwork {
     })
   }
 
-  private createConnector(): Connector {
-    return new Connector({
+  private createConnector(): PeerReconnector {
+    return new PeerReconnector({
       self: this.self,
       settings: this.settings,
       clock: this.init.clock,
@@ -326,7 +335,7 @@ export class MeshNetwork {
       links: () => this.links.connected().filter(({ peer }) => this.connector.keeps(peer)),
       addressesOf: (peer) => this.connector.addressesOf(peer),
       isBusy: ({ connection }) => this.streams.areOpenOn(connection),
-      hostOf: ({ connection }) => readLinkEnds(connection)?.remote,
+      hostOf: ({ connection }) => readConnectionAddresses(connection)?.remote,
       rankOfLink: ({ connection }) => rankOfConnection(connection),
       rankOfAddress: (address) => rankOfAddress(multiaddr(address)),
       dial: async (addresses) => {
@@ -336,9 +345,9 @@ export class MeshNetwork {
     })
   }
 
-  private createGossip(host: Host): Gossip {
+  private createGossip(host: Libp2pHost): GossipService {
     const { scopeId, clock, isAdmitted } = this.init
-    return new Gossip({
+    return new GossipService({
       gossipsub: host.services.gossipsub,
       scopeId,
       clock,
@@ -352,7 +361,7 @@ export class MeshNetwork {
     })
   }
 
-  private async listenTo(host: Host): Promise<void> {
+  private async listenTo(host: Libp2pHost): Promise<void> {
     host.addEventListener('connection:open', ({ detail }) =>
       this.ifRunning(host, () => this.links.onConnection(detail)),
     )
@@ -369,7 +378,7 @@ export class MeshNetwork {
   }
 
   /** Runs `action` only if `host` is still running. A stopping host's events are ignored, because its links are already closed. */
-  private ifRunning(host: Host, action: () => void): void {
+  private ifRunning(host: Libp2pHost, action: () => void): void {
     if (this.running?.host === host) action()
   }
 
@@ -379,7 +388,7 @@ export class MeshNetwork {
   }
 
   private onConnected(link: Link): void {
-    const ends = readLinkEnds(link.connection)
+    const ends = readConnectionAddresses(link.connection)
     if (ends !== undefined) {
       const path = classifyLinkPath(ends)
       // Tailscale in userspace mode (no network interface) forwards connections from other machines to loopback.

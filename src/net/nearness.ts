@@ -8,8 +8,8 @@ import type { Connection } from '@libp2p/interface'
 import { getNetConfig, isNetworkAddress } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { InterfaceTable } from './interfaces/index.ts'
-import { readLinkEnds } from './link-ends.ts'
-import { classifyLinkPath, type LinkPath, sharesNetwork } from './link-path.ts'
+import { readConnectionAddresses } from './link-ends.ts'
+import { classifyLinkPath, isInLocalSubnet, type LinkPath } from './link-path.ts'
 
 const RANKS = { loopback: 0, sameNetwork: 1, private: 2, overlay: 3, internet: 4, relayed: 5 } as const
 const LOST = 6
@@ -20,11 +20,11 @@ export function rankOfAddress(address: Multiaddr, interfaces: InterfaceTable = n
   if (isIP(host) === 0) return RANKS.internet
   const path = classifyLinkPath({ remote: host, local: undefined, isRelayed: false }, interfaces)
   if (path !== 'lan') return RANKS[path]
-  return sharesNetwork(host, interfaces) ? RANKS.sameNetwork : RANKS.private
+  return isInLocalSubnet(host, interfaces) ? RANKS.sameNetwork : RANKS.private
 }
 
 /** A comparator that puts the most direct addresses first: loopback, same subnet, private, overlay, internet, relayed. */
-export function nearestFirst(a: { multiaddr: Multiaddr }, b: { multiaddr: Multiaddr }): -1 | 0 | 1 {
+export function compareAddressRanks(a: { multiaddr: Multiaddr }, b: { multiaddr: Multiaddr }): -1 | 0 | 1 {
   const difference = rankOfAddress(a.multiaddr) - rankOfAddress(b.multiaddr)
   return difference === 0 ? 0 : difference < 0 ? -1 : 1
 }
@@ -46,7 +46,7 @@ export function rankOfConnection(
   connection: Connection,
   interfaces: InterfaceTable = networkInterfaces(),
 ): number {
-  const ends = readLinkEnds(connection)
+  const ends = readConnectionAddresses(connection)
   if (ends === undefined) return RANKS.relayed
   const path = classifyLinkPath(ends, interfaces)
   const { local } = ends

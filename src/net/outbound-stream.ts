@@ -13,19 +13,19 @@ import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import { CodedError, countStreamedBytes, LIMITS, type Logger, type Random } from '../base/index.ts'
 import { backoffMs } from './backoff.ts'
-import type { Counters, Traffic } from './counters.ts'
+import type { NetworkCounters, TrafficCounts } from './counters.ts'
 import { describeLibp2pError } from './failure.ts'
-import { CreditAccount, type CreditViolation, encodeFrames } from './frame.ts'
+import { type CreditViolation, encodeFrames, SendCreditTracker } from './frame.ts'
 import type { NetSettings } from './settings.ts'
-import type { Writer, WriteScheduler } from './write-turns.ts'
+import type { ScheduledBulkWriter, WriteScheduler } from './write-turns.ts'
 
 interface OutboundStreamInit {
   /** Opens a negotiated stream on the connection. */
   readonly open: (signal: AbortSignal) => Promise<Stream>
   readonly settings: NetSettings
   readonly random: Random
-  readonly counters: Counters
-  readonly traffic: Traffic
+  readonly counters: NetworkCounters
+  readonly traffic: TrafficCounts
   /** Set for a bulk-data protocol: a backlog larger than one write is sent through this round-robin scheduler. */
   readonly turns: WriteScheduler | undefined
   readonly logger: Logger
@@ -37,14 +37,14 @@ interface OutboundStreamInit {
   readonly onHopeless: (reason: string) => void
 }
 
-export class OutboundStream implements Writer {
+export class OutboundStream implements ScheduledBulkWriter {
   private readonly init: OutboundStreamInit
   private readonly queue: Uint8Array[] = []
   private queuedBytes = 0
   /** The unsent remainder of a partial write. Its flow-control credit has already been deducted. */
   private unwritten: Uint8ArrayList | undefined
   private stream: Stream | undefined
-  private account: CreditAccount
+  private account: SendCreditTracker
   private failures = 0
   private timer: NodeJS.Timeout | undefined
   private isFlushing = false
@@ -52,7 +52,7 @@ export class OutboundStream implements Writer {
 
   constructor(init: OutboundStreamInit) {
     this.init = init
-    this.account = new CreditAccount(LIMITS.peerCreditBytesMax)
+    this.account = new SendCreditTracker(LIMITS.peerCreditBytesMax)
   }
 
   open(): void {
@@ -112,7 +112,7 @@ export class OutboundStream implements Writer {
   private listen(stream: Stream): void {
     const isCurrent = () => this.stream === stream
     this.stream = stream
-    this.account = new CreditAccount(LIMITS.peerCreditBytesMax)
+    this.account = new SendCreditTracker(LIMITS.peerCreditBytesMax)
     stream.addEventListener('message', ({ data }) => {
       if (isCurrent()) this.onCredit(data.subarray())
     })

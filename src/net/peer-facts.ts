@@ -11,7 +11,7 @@ export type PeerEvent =
 export type SendResult = 'queued' | 'full' | 'disconnected' | 'dialling'
 
 /** How a peer is connected: the kind of network path, and the addresses at both ends. */
-export interface LinkFacts {
+export interface PeerConnectionInfo {
   readonly path: LinkPath
   readonly remoteAddress: string
   /** This machine's end of the connection, if the system has reported it. */

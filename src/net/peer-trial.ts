@@ -6,8 +6,8 @@ import { readArpTable } from '../os/index.ts'
 import { parsePeerAddress } from './addresses.ts'
 import { detectVpnDetour, type VpnDetour } from './detour.ts'
 import { isOnSameNetwork } from './nearby.ts'
-import type { LinkFacts } from './peer-facts.ts'
-import type { Route } from './proxy/index.ts'
+import type { PeerConnectionInfo } from './peer-facts.ts'
+import type { ProxyUrlOrDirect } from './proxy/index.ts'
 import { type AddressProbeResult, probeNodeAddress } from './try-address.ts'
 
 export interface PeerProbeResult extends AddressProbeResult {
@@ -22,7 +22,7 @@ export interface PeerProbeResult extends AddressProbeResult {
 export async function probeLargeMessages(
   peer: PeerId,
   addresses: readonly string[],
-  { remoteAddress }: LinkFacts,
+  { remoteAddress }: PeerConnectionInfo,
 ): Promise<boolean | undefined> {
   const used = addresses.find((text) => {
     const address = parsePeerAddress(peer, text)
@@ -42,8 +42,8 @@ export async function probeLargeMessages(
 export async function probePeerAddresses(
   peer: PeerId,
   addresses: readonly string[],
-  link: LinkFacts | undefined,
-  proxy?: Route,
+  link: PeerConnectionInfo | undefined,
+  proxy?: ProxyUrlOrDirect,
 ): Promise<readonly PeerProbeResult[]> {
   const isHere = link?.path === 'loopback'
   const chosen = addresses.filter((text) => {

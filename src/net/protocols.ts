@@ -14,4 +14,4 @@ export const gossipTopic = (scope: ScopeId): string => `/populi/${scope}/gossip/
 export const kadProtocol = (scope: ScopeId): string => `/populi/${scope}/kad/1`
 
 /** libp2p's identify and ping extend this prefix to `/<prefix>/id/1.0.0` and `/<prefix>/ping/1.0.0`. */
-export const servicePrefix = (scope: ScopeId): string => `populi/${scope}`
+export const libp2pProtocolPrefix = (scope: ScopeId): string => `populi/${scope}`

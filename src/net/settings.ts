@@ -71,7 +71,7 @@ export interface NetSettings {
   readonly barredMsMax: number
 }
 
-export const DEFAULT_SETTINGS: NetSettings = {
+export const DEFAULT_NET_SETTINGS: NetSettings = {
   messageBytesMax: LIMITS.peerMessageBytesMax,
   windowBytesMax: LIMITS.peerWindowBytesMax,
   taskWindowBytesMax: LIMITS.taskWindowBytesMax,

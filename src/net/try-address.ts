@@ -12,7 +12,7 @@ import { getNetConfig } from '@libp2p/utils'
 import { LIMITS, present } from '../base/index.ts'
 import { mtuOf } from '../os/index.ts'
 import { parseListenAddress } from './addresses.ts'
-import { connectThroughProxy, listProxyRoutes, type Route } from './proxy/index.ts'
+import { connectThroughProxy, listProxyRoutes, type ProxyUrlOrDirect } from './proxy/index.ts'
 
 /**
  * - `works`: short and long messages arrive. `long_lost`: only short ones do.
@@ -51,7 +51,7 @@ const FAILURES: Readonly<Record<string, Outcome>> = {
 export async function probeNodeAddress(
   address: string,
   stepMs: number = LIMITS.addressTrialMsMax,
-  proxy?: Route,
+  proxy?: ProxyUrlOrDirect,
 ): Promise<AddressProbeResult> {
   const { host, port = 0 } = getNetConfig(parseListenAddress(address, 'address'))
   const trials = await Promise.all(
@@ -63,7 +63,7 @@ export async function probeNodeAddress(
 interface Target {
   readonly host: string
   readonly port: number
-  readonly route: Route
+  readonly route: ProxyUrlOrDirect
 }
 
 async function tryRoute(target: Target, stepMs: number): Promise<AddressProbeResult> {

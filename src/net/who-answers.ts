@@ -6,9 +6,9 @@ import { randomBytes } from 'node:crypto'
 import type { PeerId, ScopeId } from '../base/index.ts'
 import { parsePeerAddress } from './addresses.ts'
 import { Dialler } from './dialler.ts'
-import { createHost } from './host.ts'
+import { createLibp2pHost } from './host.ts'
 import { privateKeyOfSeed } from './identity.ts'
-import { DEFAULT_SETTINGS } from './settings.ts'
+import { DEFAULT_NET_SETTINGS } from './settings.ts'
 
 /** @param timeoutMs how long each address has to answer. */
 export async function findRunningPeers<Peer extends { peer: PeerId; addresses: readonly string[] }>(
@@ -17,9 +17,9 @@ export async function findRunningPeers<Peer extends { peer: PeerId; addresses: r
   timeoutMs: number,
 ): Promise<readonly Peer[]> {
   const proven = new Set<string>()
-  const settings = { ...DEFAULT_SETTINGS, addressDialTimeoutMs: timeoutMs, dialTimeoutMs: 2 * timeoutMs }
+  const settings = { ...DEFAULT_NET_SETTINGS, addressDialTimeoutMs: timeoutMs, dialTimeoutMs: 2 * timeoutMs }
   const dialler = new Dialler(settings)
-  const host = await createHost({
+  const host = await createLibp2pHost({
     scopeId,
     settings,
     dialler,

@@ -1,7 +1,7 @@
 import { LIMITS } from '../base/index.ts'
 
 /** Shares the memory for received bytes among all byte streams of the node. */
-export class WindowPool {
+export class ReceiveWindowPool {
   private used = 0
 
   /** Reserves the minimum window for a new stream. Returns false if the pool is full. */

@@ -6,7 +6,7 @@
  */
 import { LIMITS } from '../base/index.ts'
 
-export interface Writer {
+export interface ScheduledBulkWriter {
   readonly isBlocked: boolean
   /** Writes one chunk, and requeues the writer if it has more. @returns the bytes written, or 0 if the connection is full. */
   writePart(bytesMax: number): number
@@ -14,11 +14,11 @@ export interface Writer {
 
 export class WriteScheduler {
   /** Writers with pending data, in round-robin order. */
-  private readonly waiting = new Set<Writer>()
+  private readonly waiting = new Set<ScheduledBulkWriter>()
   private isDue = false
   private partBytes: number = LIMITS.peerWriteBytesMax
 
-  ask(writer: Writer): void {
+  ask(writer: ScheduledBulkWriter): void {
     this.waiting.add(writer)
     this.goOn()
   }
@@ -31,7 +31,7 @@ export class WriteScheduler {
     queueMicrotask(() => queueMicrotask(() => this.run()))
   }
 
-  leave(writer: Writer): void {
+  leave(writer: ScheduledBulkWriter): void {
     this.waiting.delete(writer)
   }
 

@@ -1,9 +1,9 @@
 /** The composition root: wires the node core to the real network, disk and OS adapters, and to the features. It starts nothing. */
 
 import { CodedError, LIMITS, PROTOCOL_FEATURES } from '../base/index.ts'
-import { sizeOfRanges } from '../base/values/index.ts'
+import { countNumbersInRanges } from '../base/values/index.ts'
 import type { CgroupDelegation } from '../exec/index.ts'
-import { auditedEnrol, createFacade, type Facade } from '../http/index.ts'
+import { createFacade, type Facade, withEnrolAudit } from '../http/index.ts'
 import { answerMdnsQueries } from '../mdns/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
 import { findFreePort, type MeshNetwork } from '../net/index.ts'
@@ -12,26 +12,26 @@ import { isOnBattery } from '../os/index.ts'
 import { isArrayRunning, type TaskRecord } from '../task/index.ts'
 import { KeepAwake } from './awake/keep-awake.ts'
 import { needsPolkitRule, type TakeSleepLock, takeSleepLock } from './awake/sleep-locks.ts'
-import type { WholeConfig } from './config/load-config.ts'
-import { Control } from './control/control.ts'
+import type { FullNodeConfig } from './config/load-config.ts'
+import { ControlDispatcher } from './control/control.ts'
 import { CORE_CALLS } from './control/core-calls.ts'
 import { buildWithheldRecordFields } from './devices/withheld-devices.ts'
 import { createLastSeenLookup } from './events/event-log.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import type { Host, NodeFeature } from './host.ts'
-import { markAsLeft } from './identity/index.ts'
+import { writeLeftMeshMarker } from './identity/index.ts'
 import { storeOrDeleteRootKey } from './identity/key-file.ts'
-import { recordSigner } from './identity/record-signer.ts'
-import { Enrolment } from './joining/enrolment.ts'
+import { createNodeRecordSigner } from './identity/record-signer.ts'
+import { EnrolmentService } from './joining/enrolment.ts'
 import { readInviteState, WordInviteServer } from './joining/shown-invite.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import { ListenerManager } from './listening.ts'
-import { LocalControl } from './local/local-control.ts'
+import { CoreControlHandlers } from './local/local-control.ts'
 import { saveGeneration } from './members/generation-store.ts'
 import { ExpulsionCommands } from './mesh/expelling.ts'
 import { MeshNode } from './mesh/mesh-node.ts'
 import { applyMeshSwitch, createNetwork, trackPeerAddresses } from './networking.ts'
-import type { OpenedNode } from './open-node.ts'
+import type { OpenNodeResources } from './open-node.ts'
 import { AllowedNetworks, listUnusedOverlayAddresses } from './policy/networks.ts'
 import { createSwitchControl } from './policy/switching.ts'
 import { ROLE_TABLE } from './roles/role-table.ts'
@@ -41,20 +41,20 @@ import { VERSION } from './version.ts'
 
 interface Given {
   readonly features: readonly NodeFeature[]
-  readonly readConfig: () => WholeConfig
+  readonly readConfig: () => FullNodeConfig
   readonly lifecycle: Lifecycle
   readonly delegation: CgroupDelegation
 }
 
 export type ComposedNode = Host & {
-  readonly core: LocalControl
+  readonly core: CoreControlHandlers
   readonly awake: KeepAwake
   readonly facade: Facade
-  readonly control: Control
+  readonly control: ControlDispatcher
 }
 
 export async function composeNode(
-  opened: OpenedNode,
+  opened: OpenNodeResources,
   { features, readConfig, lifecycle, delegation }: Given,
 ): Promise<ComposedNode> {
   const { dataDir, config, identity, hooks, events } = opened
@@ -71,7 +71,7 @@ export async function composeNode(
   const node = await createMeshNode(opened, { network, execution, delegation, facadeUrls, protocolFeatures })
   // A node with the submitter role never runs other nodes' tasks, whatever its settings say.
   if (node.rights.role === 'submitter') opened.switches.useRemote({ lends: false })
-  lifecycle.onStop(() => (node.orders.isOut(identity.peerId) ? markAsLeft(dataDir) : undefined))
+  lifecycle.onStop(() => (node.orders.isOut(identity.peerId) ? writeLeftMeshMarker(dataDir) : undefined))
   if (node.orders.isOut(identity.peerId)) {
     await opened.registry.saved()
     throw new CodedError('node.left', { path: dataDir })
@@ -83,7 +83,7 @@ export async function composeNode(
   const listening = new ListenerManager(opened)
   const { search, networks } = connect(opened, { node, network, listening, readConfig })
   const switchControl = createSwitchControl(opened, node, network, () => applyMeshSwitch(network, listening))
-  const core = new LocalControl({
+  const core = new CoreControlHandlers({
     ...opened,
     ...execution,
     node,
@@ -101,7 +101,7 @@ export async function composeNode(
     expelling: new ExpulsionCommands({ ...opened, node }),
     stop: () => void lifecycle.stop(),
   })
-  const control = new Control(opened.audit, (id, call, args) => {
+  const control = new ControlDispatcher(opened.audit, (id, call, args) => {
     if (node.submitter.get(id) !== undefined) return undefined
     for (const answer of hooks.all('answerForTask')) {
       const answered = answer(id, call, args)
@@ -144,7 +144,7 @@ export async function composeNode(
     tls: config.facade.tls,
     clock: opened.clock,
     logger: opened.logger,
-    enrol: auditedEnrol((request, from) => enrolment.enrol(request, from), opened.audit),
+    enrol: withEnrolAudit((request, from) => enrolment.enrol(request, from), opened.audit),
     ownAddresses: reachableAddresses,
     mayBeGuest: hooks.one('guests')?.mayBeGuest,
     refusal: (route) =>
@@ -155,7 +155,7 @@ export async function composeNode(
 }
 
 function connect(
-  opened: OpenedNode,
+  opened: OpenNodeResources,
   parts: Pick<Host, 'node' | 'network' | 'listening' | 'readConfig'>,
 ): Pick<Host, 'search' | 'networks'> {
   const { node, network, listening } = parts
@@ -176,7 +176,7 @@ interface Adapters {
   readonly facadeUrls: () => readonly string[]
 }
 
-async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<MeshNode> {
+async function createMeshNode(opened: OpenNodeResources, adapters: Adapters): Promise<MeshNode> {
   const { dataDir, random, identity, stores } = opened
   const { network, execution, delegation } = adapters
   return new MeshNode({
@@ -198,14 +198,14 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     random: random.fork(),
     taskIds: unpredictableTaskIds,
     keepGeneration: (generation) => saveGeneration(stores.meta, generation),
-    recordSigner: recordSigner(identity.key),
+    recordSigner: createNodeRecordSigner(identity.key),
     ownRecord: (runningTasks) => ownRecord(opened, adapters, runningTasks),
     keepRootKey: (rootKey) => storeOrDeleteRootKey(dataDir, rootKey),
   })
 }
 
 function ownRecord(
-  { identity, config, clock, registry }: OpenedNode,
+  { identity, config, clock, registry }: OpenNodeResources,
   { network, execution, facadeUrls, protocolFeatures }: Adapters,
   runningTasks: number,
 ): NodeRecord {
@@ -240,11 +240,11 @@ function ownRecord(
 }
 
 function createEnrolment(
-  opened: OpenedNode,
+  opened: OpenNodeResources,
   node: MeshNode,
   where: { readonly ownAddresses: () => readonly string[]; readonly urls: () => readonly string[] },
-): Enrolment {
-  return new Enrolment({
+): EnrolmentService {
+  return new EnrolmentService({
     ...opened,
     ...where,
     heldRootKey: () => node.rootKeys.rootKey,
@@ -261,7 +261,7 @@ function createEnrolment(
 }
 
 function createShownInvite(
-  opened: OpenedNode,
+  opened: OpenNodeResources,
   node: MeshNode,
   urls: () => readonly string[],
 ): WordInviteServer {
@@ -285,7 +285,7 @@ export function createKeepAwake(
     logger,
     events,
     identity,
-  }: Pick<OpenedNode, 'config' | 'scheduler' | 'logger' | 'events' | 'identity'>,
+  }: Pick<OpenNodeResources, 'config' | 'scheduler' | 'logger' | 'events' | 'identity'>,
   { worker, submitter, binder }: MeshNode,
   takeLock: TakeSleepLock,
 ): KeepAwake {
@@ -315,6 +315,6 @@ const sleepWarning = (node: string): string =>
 function hasYetToStart(record: TaskRecord): boolean {
   const { state, array } = record
   return array !== undefined && isArrayRunning(record)
-    ? array.next < sizeOfRanges(array.indices)
+    ? array.next < countNumbersInRanges(array.indices)
     : state !== 'running'
 }

@@ -3,23 +3,23 @@
 import { GPU_KINDS, toCodedError } from '../base/index.ts'
 import {
   type CgroupDelegation,
-  Containers,
+  ContainerRunner,
   FunctionRegistry,
   GuardianClient,
-  LoginPath,
+  LoginShellPathCache,
   readCommandDefaults,
 } from '../exec/index.ts'
 import { AmdClient, CudaCheck, NvidiaClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
 import { execPath } from './data-dir/surviving-tasks.ts'
-import { combineDeviceWatches, DeviceWatch, type DeviceWatches } from './devices/device-watch.ts'
+import { type CombinedGpuMonitor, combineGpuMonitors, GpuDriverMonitor } from './devices/device-watch.ts'
 import { GpuManager } from './devices/gpus.ts'
 import { MachineRecordBuilder } from './devices/machine-record.ts'
 import { createSystemMeter } from './devices/system-meter.ts'
-import type { OpenedNode } from './open-node.ts'
+import type { OpenNodeResources } from './open-node.ts'
 import { MeteredExecutor } from './worker/metered-executor.ts'
 import { GpuReleaseExecutor } from './worker/proven-executor.ts'
-import type { MachineMeter } from './worker/reservations.ts'
+import type { MachineResourceMeter } from './worker/reservations.ts'
 import type { ContainerImages } from './worker/worker-context.ts'
 import { TERMINATION_PROOF_MS } from './worker/worker-context.ts'
 
@@ -29,27 +29,27 @@ const DRIVER_TIMEOUT_MS = 2000
 export interface ExecutionParts {
   readonly guardian: GuardianClient
   /** Provides the login shell's `PATH` for commands. `undefined` if the owner has configured a `PATH` for all commands. */
-  readonly loginPath: LoginPath | undefined
-  readonly devices: DeviceWatches
+  readonly loginPath: LoginShellPathCache | undefined
+  readonly devices: CombinedGpuMonitor
   readonly gpus: GpuManager
   /** Builds the hardware and capability fields of this node's record. */
   readonly machineFields: () => ReturnType<MachineRecordBuilder['fields']>
   readonly executor: GpuReleaseExecutor
-  readonly containers: Containers
+  readonly containers: ContainerRunner
   readonly images: ContainerImages
-  readonly meter: MachineMeter
+  readonly meter: MachineResourceMeter
   /** The functions of the program that embeds the node. */
   readonly functions: FunctionRegistry
 }
 
 /** Only constructs the components. `start-node.ts` starts them. */
-export function createExecutionParts(init: OpenedNode, delegation: CgroupDelegation): ExecutionParts {
+export function createExecutionParts(init: OpenNodeResources, delegation: CgroupDelegation): ExecutionParts {
   const { config, clock, scheduler } = init
   const execLogger = init.logger.child({ room: 'exec' })
   const defaults = readCommandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd })
   const loginPath =
     defaults.env['PATH'] === undefined
-      ? new LoginPath({ env: { ...process.env, ...defaults.env }, logger: execLogger })
+      ? new LoginShellPathCache({ env: { ...process.env, ...defaults.env }, logger: execLogger })
       : undefined
   const guardian = new GuardianClient({
     directory: execPath(init.dataDir),
@@ -62,7 +62,7 @@ export function createExecutionParts(init: OpenedNode, delegation: CgroupDelegat
     searchPath: loginPath,
     nice: config.commandsNice,
   })
-  const containers = new Containers({
+  const containers = new ContainerRunner({
     guardian,
     setting: config.runsNoCommands ? 'off' : config.containerEngine,
     env: defaults.env,
@@ -94,7 +94,10 @@ export function createExecutionParts(init: OpenedNode, delegation: CgroupDelegat
   }
 }
 
-function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionParts, 'gpus' | 'devices'> {
+function createGpus(
+  init: OpenNodeResources,
+  guardian: GuardianClient,
+): Pick<ExecutionParts, 'gpus' | 'devices'> {
   const { config, clock, scheduler, events, identity } = init
   const logger = init.logger.child({ room: 'gpu' })
   const failed = (thrown: unknown): void => init.fatal(toCodedError(thrown))
@@ -118,7 +121,7 @@ function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionP
   })
   const watches = GPU_KINDS.map(
     (kind) =>
-      new DeviceWatch({
+      new GpuDriverMonitor({
         ...common,
         scheduler,
         kind,
@@ -130,6 +133,6 @@ function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionP
         onWithheld: (finding) => gpus.heldChanged(finding),
       }),
   )
-  const devices = combineDeviceWatches(watches)
+  const devices = combineGpuMonitors(watches)
   return { gpus, devices }
 }

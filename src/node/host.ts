@@ -1,24 +1,24 @@
 /** The contract between the core and a feature: what a feature gets, and what it returns. */
 
-import type { SettingsOwner } from '../base/values/index.ts'
+import type { SettingsContributor } from '../base/values/index.ts'
 import type { MeshNetwork } from '../net/index.ts'
 import type { KeepAwake } from './awake/keep-awake.ts'
-import type { WholeConfig } from './config/load-config.ts'
-import type { Calls, Handlers } from './control/call.ts'
-import type { Control } from './control/control.ts'
+import type { FullNodeConfig } from './config/load-config.ts'
+import type { Calls, ControlCallHandlers } from './control/call.ts'
+import type { ControlDispatcher } from './control/control.ts'
 import type { ExecutionParts } from './execution-parts.ts'
 import type { ListenerManager } from './listening.ts'
-import type { LocalControl } from './local/local-control.ts'
+import type { CoreControlHandlers } from './local/local-control.ts'
 import type { PeerAddressDiscovery } from './members/member-search.ts'
 import type { Hooks } from './mesh/hooks.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
-import type { OpenedNode } from './open-node.ts'
-import type { PeerContext } from './policy/access-rules.ts'
+import type { OpenNodeResources } from './open-node.ts'
+import type { PeerAccessContext } from './policy/access-rules.ts'
 import type { AllowedNetworks } from './policy/networks.ts'
 import type { SwitchControl } from './policy/switch-control.ts'
-import type { TaskOption, TaskOptionsOwner } from './task-options/index.ts'
+import type { TaskOption, TaskOptionsProvider } from './task-options/index.ts'
 
-export interface Host extends OpenedNode, ExecutionParts {
+export interface Host extends OpenNodeResources, ExecutionParts {
   readonly node: MeshNode
   readonly network: MeshNetwork
   readonly listening: ListenerManager
@@ -27,10 +27,10 @@ export interface Host extends OpenedNode, ExecutionParts {
   readonly awake: Pick<KeepAwake, 'during' | 'hasBeenDenied'>
   readonly switchControl: SwitchControl
   /** Makes in-process control calls, which the audit log records under the given caller name. */
-  readonly control: Omit<Control, 'add'>
+  readonly control: Omit<ControlDispatcher, 'add'>
   /** Direct calls for the node's own work, which bypass the audit log. */
   readonly core: Pick<
-    LocalControl,
+    CoreControlHandlers,
     'status' | 'nodes' | 'tasks' | 'run' | 'existing' | 'accepted' | 'submitHere'
   >
   readonly features: readonly NodeFeature[]
@@ -38,7 +38,7 @@ export interface Host extends OpenedNode, ExecutionParts {
   /** The URLs that the node announces for its HTTP server. Pass `listening` to get only those on which it actually listens. */
   readonly facadeUrls: (which?: 'listening') => readonly string[]
   /** Loads the configuration again, as at the start. */
-  readonly readConfig: () => WholeConfig
+  readonly readConfig: () => FullNodeConfig
   /** Registers a shutdown step. Steps run in reverse order, so one registered in a hook runs before the core stops, and one registered in `create` runs after. */
   readonly onStop: (step: () => void | Promise<void>) => void
   /** Returns another feature's service. Returns `undefined` while `create` is running, or if the node lacks that feature. */
@@ -47,14 +47,14 @@ export interface Host extends OpenedNode, ExecutionParts {
 
 /** The result of a feature's `create`. */
 export type FeatureParts<Of extends Calls = Record<never, never>, Service = unknown> = Hooks & {
-  readonly handlers: Handlers<Of>
+  readonly handlers: ControlCallHandlers<Of>
   /** The API that this feature offers to other features, which get it with `host.use(feature)`. */
   readonly service?: Service | undefined
 }
 
 export interface NodeFeature<Of extends Calls = Calls, Service = unknown>
-  extends SettingsOwner,
-    TaskOptionsOwner {
+  extends SettingsContributor,
+    TaskOptionsProvider {
   readonly name: string
   readonly calls: Of
   /** Loads the node-side code lazily, so that the CLI can import the feature without it. `create` must start nothing. */
@@ -72,7 +72,7 @@ export const buildPeerContext = ({
   scheduler,
   events,
   hooks,
-}: Host): PeerContext => ({
+}: Host): PeerAccessContext => ({
   clock,
   scheduler,
   events,

@@ -3,7 +3,7 @@
  * shows how the parts are connected, `start-node.ts` how a node starts on a real machine, and `host.ts` what a feature gets.
  */
 
-export { Audit } from './audit/audit.ts'
+export { AuditRecorder } from './audit/audit.ts'
 export { AuthorityClient } from './authority/authority-client.ts'
 export { AuthorityDriver } from './authority/authority-driver.ts'
 export { FeatureGate } from './authority/feature-gate.ts'
@@ -11,17 +11,17 @@ export { isSleepLockDenied, needsPolkitRule } from './awake/sleep-locks.ts'
 export { ControlServer } from './control/control-server.ts'
 export { type ArchivedFolder, archiveDataDir, readStoppedNodeInfo } from './data-dir/archive.ts'
 export {
+  allowsOtherOsUsers,
   eventsPath,
   initNode,
   joinNode,
   type MadeFolder,
   readMeshCredential,
   saveSettingsFromFlags,
-  servesOtherAccounts,
   storePath,
 } from './data-dir/folder.ts'
 export { checkDataDirAccess } from './data-dir/folder-access.ts'
-export { checkStore, isStoreInUse, rejoinStore } from './data-dir/store-care.ts'
+export { checkStore, isStoreInUse, resetStoreForRejoin } from './data-dir/store-care.ts'
 export { endSurvivingTasks } from './data-dir/surviving-tasks.ts'
 export { FOREIGN_USE_COOLDOWN_MS } from './devices/foreign-use.ts'
 export {
@@ -34,20 +34,20 @@ export { buildMeshGpuViews } from './devices/gpu-views.ts'
 export { GpuManager } from './devices/gpus.ts'
 export { type Gpu, listProcessesOnGpu } from './devices/inventory.ts'
 export type { OfferedGpu, UnloadableModelServers } from './devices/offered-gpus.ts'
-export { listRecordedGpus } from './devices/recorded-gpu.ts'
+export { listNodeRecordGpus } from './devices/recorded-gpu.ts'
 export { EventCounts } from './events/event-counts.ts'
 export { EventLog } from './events/event-log.ts'
 export type { TaskTracer } from './events/event-sources.ts'
 export {
   Histogram,
-  type Labels,
   type MetricFamily,
+  type MetricLabels,
+  type MetricSample,
   type OutcomeCounts,
-  type Sample,
   samplesByOutcome,
 } from './events/metric-family.ts'
 export type { EventSink } from './events/node-events.ts'
-export { CAUSED_BY_VARIABLE, nameOfWork, readCausingRules } from './events/task-facts.ts'
+export { CAUSED_BY_VARIABLE, defaultTaskNameOf, readCausingRules } from './events/task-facts.ts'
 export { buildPeerContext, type FeatureParts, type Host, type NodeFeature } from './host.ts'
 export { saveInvalidatedInvites } from './joining/expulsion-duties.ts'
 export { exchangeWordsForInvite } from './joining/invite-for-words.ts'
@@ -58,35 +58,35 @@ export { listNodeWarnings } from './local/warnings.ts'
 export { AddressTable, saveAddresses } from './members/address-table.ts'
 export { loadOrders, saveOrders } from './members/create-orders.ts'
 export { generationAfterLoss, saveGeneration } from './members/generation-store.ts'
-export { MemberRegistry, noSuchNode } from './members/member-registry.ts'
+export { createNoSuchNodeError, MemberRegistry } from './members/member-registry.ts'
 export { MembershipDriver } from './members/membership-driver.ts'
-export type { NewOrder } from './members/new-order.ts'
-export { blockerOfRefusal } from './members/order-bars.ts'
-export type { OrderKeys } from './members/order-judge.ts'
+export type { AdminOrderDraft } from './members/new-order.ts'
+export { adminBlockReasonOfError } from './members/order-bars.ts'
+export type { AdminOrderSigner } from './members/order-judge.ts'
 export { OrdersDriver } from './members/orders-driver.ts'
-export { LIST_ROSTER } from './members/roster-exchange.ts'
+export { LIST_ROSTER_REQUEST } from './members/roster-exchange.ts'
 export { saveRoster } from './members/roster-store.ts'
 export { loadTrustedSubmitters, saveTrustedSubmitters } from './members/trust-store.ts'
 export { ExpulsionCommands } from './mesh/expelling.ts'
-export { type GuestRules, HookSet } from './mesh/hooks.ts'
+export { type GuestSandboxPolicy, HookSet } from './mesh/hooks.ts'
 export type { MeshNodeInit } from './mesh/mesh-node.ts'
 export { MeshNode } from './mesh/mesh-node.ts'
 export { applyMeshSwitch } from './networking.ts'
-export type { OpenedNode } from './open-node.ts'
+export type { OpenNodeResources } from './open-node.ts'
 export { Rpc } from './peers/rpc.ts'
-export { WallClocks } from './peers/wall-clocks.ts'
+export { ClockSkewTracker } from './peers/wall-clocks.ts'
 export {
   ACCESS_CHECK_MS,
   type AccessRuleContext,
+  findAdminOrderAccessError,
   findInboundAccessError,
   findOutboundAccessError,
   KEEP_CONNECTED_MS,
-  type PeerContext,
-  refusalByAdminOrder,
+  type PeerAccessContext,
 } from './policy/access-rules.ts'
-export { lendWhileStopped, switchWhileStopped } from './policy/at-rest.ts'
+export { runLendCommandOffline, runSwitchCommandOffline } from './policy/at-rest.ts'
 export { SwitchControl } from './policy/switch-control.ts'
-export { Switches } from './policy/switches.ts'
+export { KillSwitches } from './policy/switches.ts'
 export { type EmbeddableNode, startNode } from './start-node.ts'
 export { parseKnownReason } from './submitter/candidates.ts'
 export { describeTaskState } from './submitter/explaining.ts'
@@ -101,14 +101,19 @@ export {
 export { buildRetryRequest } from './submitter/repeated-task.ts'
 export { Submission } from './submitter/submission.ts'
 export { COPIED_LOG_PREFIX, Submitter } from './submitter/submitter.ts'
-export { PEER_SETTLING_MS, type ResultDownloads } from './submitter/submitter-context.ts'
+export { PEER_CONNECT_GRACE_MS, type ResultDownloadService } from './submitter/submitter-context.ts'
 export { type TaskIdGenerator, unpredictableTaskIds } from './submitter/task-ids.ts'
 export { findTailOffset, readNextLogPart, readTaskLog } from './submitter/task-log-reader.ts'
 export { encodeOutputGapNotice } from './submitter/task-output.ts'
-export { NO_SECRETS, type SecretsOwner, type TaskSecrets, withSecretsKept } from './submitter/task-secrets.ts'
-export { taskView } from './submitter/task-views.ts'
+export {
+  NO_SECRETS,
+  type SecretsLookup,
+  storeSecretsAndSubmit,
+  type TaskSecretStore,
+} from './submitter/task-secrets.ts'
+export { buildTaskView } from './submitter/task-views.ts'
 export { buildTaskWork, checkWorkSize, workspaceIdOf } from './submitter/task-work.ts'
-export { frameHeader, frameSplitter, readUpTo } from './transport/bytes.ts'
+export { createBinaryFrameParser, encodeFrameHeader, readUpTo } from './transport/bytes.ts'
 export { CancellableScheduler } from './transport/ending-scheduler.ts'
 export { fromJson, toJson } from './transport/json.ts'
 export { requestExternalUrl } from './transport/outbound-http.ts'

@@ -7,7 +7,7 @@
  */
 
 import { CodedError, type Logger, toCodedError } from '../base/index.ts'
-import { isLoopback, isWildcard } from '../base/values/index.ts'
+import { isLoopback, isWildcardAddress } from '../base/values/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
 import type { NodeConfig } from './config/index.ts'
 import type { Scheduler, StopTimer } from './transport/ports.ts'
@@ -24,7 +24,7 @@ export interface AddressListener {
 }
 
 /** Reports whether the owner has disconnected this machine from the mesh, by turning off the `mesh` switch or declaring an absence. */
-export interface Isolation {
+export interface MeshIsolationStatus {
   isCut(): boolean
   warnings(): readonly CodedError[]
 }
@@ -33,7 +33,7 @@ interface ListeningInit {
   readonly config: Pick<NodeConfig, 'peerOn' | 'peerHost' | 'facadeHost'>
   readonly scheduler: Scheduler
   readonly logger: Logger
-  readonly isolation?: Isolation
+  readonly isolation?: MeshIsolationStatus
   readonly interfaces?: () => readonly OwnInterface[]
 }
 
@@ -108,7 +108,7 @@ export class ListenerManager {
       .map((name) => new CodedError('net.interface_absent', { interface: name }))
     const present = new Set(own.flatMap(({ addresses }) => addresses))
     const gone = [...new Set(peerOn.length > 0 ? [] : [peerHost, facadeHost])]
-      .filter((host) => !isWildcard(host) && !isLoopback(host) && !present.has(host))
+      .filter((host) => !isWildcardAddress(host) && !isLoopback(host) && !present.has(host))
       .map((address) => new CodedError('net.address_absent', { address }))
     return [...absent, ...gone, ...this.failures.values(), ...(this.init.isolation?.warnings() ?? [])]
   }
@@ -172,5 +172,5 @@ export class ListenerManager {
 
 function withoutMesh({ isForThisMachineToo }: AddressListener, hosts: readonly string[]): readonly string[] {
   if (isForThisMachineToo !== true) return []
-  return hosts.map((host) => (isWildcard(host) ? '127.0.0.1' : host)).filter(isLoopback)
+  return hosts.map((host) => (isWildcardAddress(host) ? '127.0.0.1' : host)).filter(isLoopback)
 }

@@ -1,16 +1,16 @@
 /** Connects the network with the node: where it listens, and which peers it knows. */
 
 import type { Facade } from '../http/index.ts'
-import { MeshNetwork, tcpAddress } from '../net/index.ts'
+import { formatTcpMultiaddr, MeshNetwork } from '../net/index.ts'
 import type { NodeConfig } from './config/index.ts'
 import type { AddressListener, ListenerManager } from './listening.ts'
 import { PeerAddressDiscovery } from './members/member-search.ts'
 import { LEAVE_GRACE_MS } from './mesh/expulsion-effects.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
-import type { OpenedNode } from './open-node.ts'
+import type { OpenNodeResources } from './open-node.ts'
 
 /** The network starts without listeners; they are opened later (see `listening.ts`). */
-export function createNetwork(opened: OpenedNode): MeshNetwork {
+export function createNetwork(opened: OpenNodeResources): MeshNetwork {
   const { config, clock, random, logger, identity, registry, isolation } = opened
   return new MeshNetwork({
     privateKeySeed: identity.key.exportSeed(),
@@ -29,7 +29,7 @@ export function createNetwork(opened: OpenedNode): MeshNetwork {
 export function trackPeerAddresses(
   network: MeshNetwork,
   { addresses }: MeshNode,
-  opened: OpenedNode,
+  opened: OpenNodeResources,
 ): { readonly search: PeerAddressDiscovery; readonly updatePeers: () => void } {
   const { registry, identity, scheduler } = opened
   network.setNeighbours([])
@@ -52,7 +52,7 @@ export async function applyMeshSwitch(network: MeshNetwork, listening: ListenerM
 }
 
 export function createPeerListener(network: MeshNetwork, { peerPort }: NodeConfig): AddressListener {
-  const addressOf = (host: string): string => tcpAddress(host, peerPort)
+  const addressOf = (host: string): string => formatTcpMultiaddr(host, peerPort)
   return {
     open: (host) => network.listen(addressOf(host)),
     close: (host) => network.leave(addressOf(host)),

@@ -3,32 +3,32 @@
 import { randomBytes } from 'node:crypto'
 import type { RosterEntry } from '../authority/index.ts'
 import { type Clock, CodedError, type Logger, type NodeId, Random, SystemClock } from '../base/index.ts'
-import type { SettingsOwner } from '../base/values/index.ts'
+import type { SettingsContributor } from '../base/values/index.ts'
 import { type MetaStore, type NodeStores, openStores } from '../store/index.ts'
 import { createLogger } from '../telemetry/index.ts'
-import { Audit } from './audit/audit.ts'
-import { type WholeConfig, warnAboutUnusedVariables } from './config/index.ts'
+import { AuditRecorder } from './audit/audit.ts'
+import { type FullNodeConfig, warnAboutUnusedVariables } from './config/index.ts'
 import { eventsPath, readMeshCredential, storePath } from './data-dir/folder.ts'
 import { DataDirWatch } from './data-dir/folder-watch.ts'
 import { EventLog } from './events/event-log.ts'
 import { credentialExpiryOf, type Identity, loadIdentity, roleOfCredential } from './identity/index.ts'
 import type { Lifecycle } from './lifecycle.ts'
-import type { Isolation } from './listening.ts'
+import type { MeshIsolationStatus } from './listening.ts'
 import { nextGeneration } from './members/generation-store.ts'
 import { type CredentialFacts, MemberRegistry } from './members/member-registry.ts'
 import { loadRoster, saveRoster } from './members/roster-store.ts'
-import { TraitTable } from './members/trait-table.ts'
+import { MachineTraitStore } from './members/trait-table.ts'
 import { HookSet } from './mesh/hooks.ts'
-import { Switches } from './policy/switches.ts'
+import { KillSwitches } from './policy/switches.ts'
 import { type Scheduler, SystemScheduler } from './transport/ports.ts'
 
 /** The configuration, identity, stores and basic services from which the rest of the node is built. */
-export interface OpenedNode {
+export interface OpenNodeResources {
   readonly dataDir: string
-  readonly config: WholeConfig
-  readonly switches: Switches
+  readonly config: FullNodeConfig
+  readonly switches: KillSwitches
   readonly hooks: HookSet
-  readonly isolation: Isolation
+  readonly isolation: MeshIsolationStatus
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly random: Random
@@ -36,22 +36,22 @@ export interface OpenedNode {
   readonly identity: Identity
   readonly stores: NodeStores
   readonly events: EventLog
-  readonly audit: Audit
+  readonly audit: AuditRecorder
   /** This node's generation: a counter that increases with every start (see `nextGeneration`). */
   readonly life: number
   readonly registry: MemberRegistry
-  readonly traits: TraitTable
+  readonly traits: MachineTraitStore
   readonly fatal: (error: CodedError) => void
 }
 
 /** @param givenLogger replaces the default logger. @throws CodedError `store.absent`, `store.in_use`, `store.corrupt`, … */
 export async function openNode(
   dataDir: string,
-  config: WholeConfig,
-  features: readonly SettingsOwner[],
+  config: FullNodeConfig,
+  features: readonly SettingsContributor[],
   lifecycle: Lifecycle,
   givenLogger: Logger | undefined,
-): Promise<OpenedNode> {
+): Promise<OpenNodeResources> {
   const clock = new SystemClock()
   const identity = await loadIdentity(dataDir, clock.wall())
   const ofNode = { node: identity.nodeId }
@@ -86,7 +86,7 @@ export async function openNode(
   const scheduler = new SystemScheduler()
   const stopWatch = watch.start(scheduler, fatal)
   lifecycle.onStop(async () => stopWatch())
-  const switches = new Switches(dataDir, config)
+  const switches = new KillSwitches(dataDir, config)
   const hooks = new HookSet()
   return {
     dataDir,
@@ -104,10 +104,10 @@ export async function openNode(
     identity,
     stores,
     events,
-    audit: new Audit(events, identity.nodeId),
+    audit: new AuditRecorder(events, identity.nodeId),
     life: await nextGeneration(stores, clock),
     registry,
-    traits: new TraitTable(stores.meta, registry, logger),
+    traits: new MachineTraitStore(stores.meta, registry, logger),
     fatal,
   }
 }

@@ -8,16 +8,16 @@ import { resolve } from 'node:path'
 import { isErrorWithCode, type Logger, toCodedError } from '../base/index.ts'
 import {
   claimDelegatedCgroup,
-  endSurvivors,
+  endSurvivingCommands,
   type FunctionHandler,
   type FunctionRegistry,
   isServiceRestarting,
   type LeftoverExecution,
-  NO_DELEGATION,
+  NO_CGROUP_DELEGATION,
 } from '../exec/index.ts'
 import { type ComposedNode, composeNode } from './compose.ts'
-import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
-import type { Control } from './control/control.ts'
+import { type ConfigFlags, type FullNodeConfig, loadConfig, type NodeConfig } from './config/index.ts'
+import type { ControlDispatcher } from './control/control.ts'
 import { ControlServer } from './control/control-server.ts'
 import type { StatusView } from './control/index.ts'
 import { RESTART_ORDER_REASON } from './control/index.ts'
@@ -28,7 +28,7 @@ import { Lifecycle } from './lifecycle.ts'
 import type { MemberRegistry } from './members/member-registry.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import { createFacadeListener, createPeerListener } from './networking.ts'
-import { type OpenedNode, openNode } from './open-node.ts'
+import { type OpenNodeResources, openNode } from './open-node.ts'
 import { VERSION } from './version.ts'
 
 /** The parts that an embedding program supplies. */
@@ -41,7 +41,7 @@ interface Program {
 
 /** A running node, with the parts that only a program in the same process can use. */
 export interface EmbeddableNode {
-  readonly control: Pick<Control, 'as'>
+  readonly control: Pick<ControlDispatcher, 'as'>
   /** A snapshot of the node's status, taken when startup finished. */
   readonly ready: StatusView
   /** Resolves after `stop`; rejects with the `CodedError` if the node stopped on a fatal error. */
@@ -66,14 +66,15 @@ export async function startNode(options: {
   const dataDir = resolve(options.dataDir)
   checkDataDirAccess(dataDir, { command: 'up' })
   const flagsFrom = program === undefined ? 'command line' : 'program'
-  const readConfig = (): WholeConfig =>
+  const readConfig = (): FullNodeConfig =>
     loadConfig({ dataDir, env: process.env, flags: options.flags, flagsFrom, features })
   const config = readConfig()
   const lifecycle = new Lifecycle(config)
   try {
     const opened = await openNode(dataDir, config, features, lifecycle, program?.logger)
     // An embedded node does not claim the cgroup, which belongs to the host program.
-    const delegation = program === undefined ? await claimDelegatedCgroup(opened.logger) : NO_DELEGATION
+    const delegation =
+      program === undefined ? await claimDelegatedCgroup(opened.logger) : NO_CGROUP_DELEGATION
     const composed = await composeNode(opened, { features, readConfig, lifecycle, delegation })
     for (const [name, handler] of Object.entries(program?.functions ?? {}))
       composed.functions.register(name, handler)
@@ -105,7 +106,7 @@ async function bringUp(
   devices.start()
   void gpus.start(config.gpuSystemRoot)
   lifecycle.onStop(() => devices.stop())
-  if (config.runsNoCommands) await endSurvivors(composed.guardian.directory, logger)
+  if (config.runsNoCommands) await endSurvivingCommands(composed.guardian.directory, logger)
   const leftovers = config.runsNoCommands ? [] : await startGuardian(composed, lifecycle)
   // Until the worker has read its journal and taken over the surviving commands, it would answer that their ranks and folders are unknown.
   const reattached = Promise.withResolvers<void>()
@@ -172,13 +173,16 @@ function endRestartMaintenance({ core, identity: { nodeId: node }, logger }: Com
     .catch((err: unknown) => logger.warn({ err }, 'the node stays in maintenance after its restart'))
 }
 
-function recordStart({ events, identity, life }: OpenedNode): void {
+function recordStart({ events, identity, life }: OpenNodeResources): void {
   const before = events.query({ kinds: ['node'], node: undefined, sinceUnixMs: undefined, limit: 1 })[0]
   const afterCrash = before === undefined ? undefined : before.type !== 'node:stopped'
   const detail = { version: VERSION, life, pid: process.pid, afterCrash }
   events.record({ kind: 'node', type: 'node:started', node: identity.nodeId, detail })
 }
 
-function recordStopEvent({ events, identity }: OpenedNode, type: 'node:stopping' | 'node:stopped'): void {
+function recordStopEvent(
+  { events, identity }: OpenNodeResources,
+  type: 'node:stopping' | 'node:stopped',
+): void {
   events.record({ kind: 'node', type, node: identity.nodeId })
 }

@@ -1,7 +1,7 @@
 /** The cores and memory that this process and its children can have: those of the machine, or less in a container. */
 import { availableParallelism, totalmem } from 'node:os'
 import { OwnCgroupLimits } from './linux/own-limits.ts'
-import { machineAvailableBytes } from './macos/memory.ts'
+import { hostAvailableMemoryBytes } from './macos/memory.ts'
 
 let known: OwnCgroupLimits | undefined
 
@@ -17,7 +17,8 @@ export const usableCores = (): number =>
 export const usableMemoryBytes = (): number => Math.min(totalmem(), limits().memoryBytes)
 
 /** The memory that a new program can get. */
-export const availableMemoryBytes = (): number => Math.min(machineAvailableBytes(), limits().availableBytes())
+export const availableMemoryBytes = (): number =>
+  Math.min(hostAvailableMemoryBytes(), limits().availableBytes())
 
 /** The CPU time used and allowed under the cgroup quota. `undefined` without a quota, where the machine's CPU times apply. */
 export function readCpuQuotaTimes(): { readonly busyMs: number; readonly totalMs: number } | undefined {

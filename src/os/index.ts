@@ -2,7 +2,7 @@
 
 export { availableMemoryBytes, readCpuQuotaTimes, usableCores, usableMemoryBytes } from './capacity.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
-export { hasMount, readPidInContainer } from './linux/namespaced.ts'
+export { processHasMount, readPidInContainer } from './linux/namespaced.ts'
 export {
   type InterfaceKind,
   kindOfInterface,
@@ -15,18 +15,18 @@ export { findNvidiaDeviceNodes } from './linux/nvidia-nodes.ts'
 export {
   filesOpenForWriting,
   isOpenFileInFolder,
-  type OpenFiles,
   pathOfOpenFile,
+  type WriteModeByPath,
 } from './linux/open-files.ts'
 export { canSuspend } from './linux/power.ts'
 export {
-  ancestryOf,
   buildProcessGoneCheck,
   canSeeSocketsOf,
-  hasSocket,
-  isInFirstPidNamespace,
-  ownArgumentBytes,
-  pathSeenBy,
+  isInHostPidNamespace,
+  listProcessAncestry,
+  processHasSocket,
+  readRawCommandLine,
+  resolvePathInProcess,
 } from './linux/process-descent.ts'
 export {
   assertSupportedSystem,
@@ -34,13 +34,13 @@ export {
   CGROUPS_FOLDER,
   commandLineOf,
   controlGroupOf,
-  folderIdentity,
-  hasChildren,
+  hasChildProcesses,
   isAlive,
   isSignalForbidden,
   listProcesses,
   type ProcessIdentity,
   type ProcessInfo,
+  readFolderInodeId,
   readProcess,
   readProcessStatus,
   readProcessVariables,
@@ -55,13 +55,13 @@ export {
   findDesktopSocket,
   findSocketPid,
   isSocketInOwnPidNamespace,
-  listeningPorts,
-  listenScopeOf,
+  listLoopbackListeners,
+  readPortExposure,
 } from './linux/sockets.ts'
-export { cpuMsOf, cpuTicks, memoryKibOf } from './linux/usage.ts'
+export { cpuMsOf, memoryKibOf, readMachineCpuTicks } from './linux/usage.ts'
 export { openPeekableInput, type PeekableInput } from './linux/waiting-input.ts'
 export { isWsl, wslConfigFiles } from './linux/wsl.ts'
 export { isMacos, refuseOnMacos } from './macos/programs.ts'
 export { isOutsideMacDesktop } from './macos/session.ts'
-export { refusePortShadowing } from './macos/shadowed-port.ts'
+export { assertPortFreeOnMacos } from './macos/shadowed-port.ts'
 export { hasBattery, isOnBattery } from './power.ts'

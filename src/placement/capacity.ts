@@ -5,7 +5,7 @@
 
 import {
   addAmounts,
-  findShortResource,
+  findInsufficientResource,
   formatMemory,
   LIMITS,
   type Reason,
@@ -34,20 +34,20 @@ export function isAtTaskLimit({ resources }: PlacementTask, { capacity, runningT
     : capacity.reservingTasks >= LIMITS.workerReservationsMax
 }
 
-export function capacityObjection(task: PlacementTask, candidate: Candidate): Reason | undefined {
+export function findCapacityShortage(task: PlacementTask, candidate: Candidate): Reason | undefined {
   const need = reservationOf(task.resources)
   if (need === undefined) return undefined
   const { capacity } = candidate
   // An array member that only takes the default core (`isFiller`) may run on an older worker without reservations: this node counts the cores itself.
   const mayBeUncounted = task.isFiller === true && need.memoryMib === 0
   if (capacity === undefined || !(capacity.isCounted || mayBeUncounted)) return 'reservations_missing'
-  const missing = findShortResource(need, capacity.total)
+  const missing = findInsufficientResource(need, capacity.total)
   if (missing !== undefined) return `${missing}_missing`
   if (isHeldFor(task, candidate)) return undefined
   const free = unreserved(capacity)
   const lack =
-    findShortResource(need, free) ??
-    findShortResource(shareOf(task, need, capacity), subtractAmounts(free, capacity.overbooked))
+    findInsufficientResource(need, free) ??
+    findInsufficientResource(shareOf(task, need, capacity), subtractAmounts(free, capacity.overbooked))
   return lack === undefined ? capacity.shortage : `${lack}_taken`
 }
 
@@ -79,7 +79,7 @@ export function withReservation(capacity: Capacity, task: PlacementTask, times =
 const coresText = (cores: number): string => `${Number(cores.toFixed(2))} ${cores === 1 ? 'core' : 'cores'}`
 
 /** Maps each kind of core or memory shortage to a message that compares the task's needs with the machine. */
-export function capacityConditions(
+export function describeCapacityShortages(
   { resources }: PlacementTask,
   { nodeId: node, capacity, machine }: Candidate,
 ): Partial<Record<Reason, string>> {
@@ -111,7 +111,7 @@ export function describeLargestMachine(
   const totals = asked.flatMap(({ nodeId, capacity }) =>
     capacity?.isCounted ? { nodeId, ...capacity.total } : [],
   )
-  const lacks = totals.map((total) => need && findShortResource(need, total))
+  const lacks = totals.map((total) => need && findInsufficientResource(need, total))
   if (need === undefined || totals.length === 0 || lacks.includes(undefined)) return undefined
   const part = lacks.includes('memory') ? 'memoryMib' : 'cores'
   const largest = totals.reduce((most, one) => (one[part] > most[part] ? one : most))

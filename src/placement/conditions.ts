@@ -4,13 +4,13 @@
  */
 
 import { formatSize, REASONS, type Reason } from '../base/index.ts'
-import { capacityConditions } from './capacity.ts'
-import { chooseGpusForTask, type Device, filterAcceptedGpus, readGpuKind } from './devices.ts'
+import { describeCapacityShortages } from './capacity.ts'
+import { chooseGpusForTask, filterAcceptedGpus, type PlacementGpu, readGpuKind } from './devices.ts'
 import { findMissingLabels } from './labels.ts'
 import { GPU_HELD_REASONS } from './passing.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
 
-/** @param against the result of `findObjections`. */
+/** @param against the result of `findPlacementBlockers`. */
 export function describeRequiredChanges(
   task: PlacementTask,
   candidate: Candidate,
@@ -20,7 +20,7 @@ export function describeRequiredChanges(
   const known = {
     ...generalConditions(candidate.nodeId),
     ...taskConditions(task, candidate),
-    ...capacityConditions(task, candidate),
+    ...describeCapacityShortages(task, candidate),
   }
   const conditions = against.flatMap((reason) =>
     GPU_HELD_REASONS.has(reason) ? [] : (known[reason] ?? reason),
@@ -109,7 +109,7 @@ const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
 })
 
 /** Describes which GPUs must be freed for the task to fit, the easiest first. */
-function describeGpusToFree({ resources }: PlacementTask, gpus: readonly Device[]): readonly string[] {
+function describeGpusToFree({ resources }: PlacementTask, gpus: readonly PlacementGpu[]): readonly string[] {
   const conditions: string[] = []
   let devices = filterAcceptedGpus(resources, gpus).filter(
     ({ memoryMib }) => memoryMib >= (resources.min_vram_mib ?? 0),
@@ -137,7 +137,7 @@ const EFFORT = {
   withheld: 5,
 } as const
 
-function describeGpuToFree(device: Device, vram: number): string {
+function describeGpuToFree(device: PlacementGpu, vram: number): string {
   const { state, freeMib, heldBy } = device
   const name = nameOf(device)
   const holder = heldBy === undefined ? '' : ` by ${holderText(device, heldBy)}`
@@ -154,13 +154,13 @@ function describeGpuToFree(device: Device, vram: number): string {
 }
 
 /** Names the holder of a GPU: a task, or a process with its pid and program name. */
-function holderText({ state }: Device, heldBy: string): string {
+function holderText({ state }: PlacementGpu, heldBy: string): string {
   if (state === 'leased' || state === 'shared') return `task ${heldBy.replaceAll(' ', ', ')}`
   const [, pid, program] = /^(\d+) (.+)$/.exec(heldBy) ?? []
   return pid === undefined ? heldBy : `pid ${pid} \`${program}\``
 }
 
 /** A uuid prefix that is long enough to recognise the GPU: `GPU-1f2e3d4c`. */
-const nameOf = ({ uuid }: Device): string => uuid.slice(0, 'GPU-1f2e3d4c'.length)
+const nameOf = ({ uuid }: PlacementGpu): string => uuid.slice(0, 'GPU-1f2e3d4c'.length)
 
 const gib = (mib: number): string => `${Number((mib / 1024).toFixed(1))} GiB`

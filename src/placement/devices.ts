@@ -8,7 +8,7 @@ import { acceptsGpuKind, GPU_KINDS, type GpuKind, type Reason, type Resources } 
 import { isTransientReason } from './passing.ts'
 
 /** One GPU. The states are those of the field `gpus` in the node record. */
-export interface Device {
+export interface PlacementGpu {
   readonly uuid: string
   readonly name: string
   /** The GPU's vendor. Defaults to `nvidia`. */
@@ -28,18 +28,20 @@ export interface Device {
 
 /** The GPUs that a task would get, and how many other suitable ones would remain. */
 interface Fit {
-  readonly devices: readonly Device[]
+  readonly devices: readonly PlacementGpu[]
   readonly left: number
 }
 
-export const readGpuKind = ({ kind = 'nvidia' }: Pick<Device, 'kind'>): GpuKind => kind
+export const readGpuKind = ({ kind = 'nvidia' }: Pick<PlacementGpu, 'kind'>): GpuKind => kind
 
 /** The GPUs of the kinds that the task accepts. */
-export const filterAcceptedGpus = (resources: Resources, gpus: readonly Device[]): readonly Device[] =>
-  gpus.filter((device) => acceptsGpuKind(resources, readGpuKind(device)))
+export const filterAcceptedGpus = (
+  resources: Resources,
+  gpus: readonly PlacementGpu[],
+): readonly PlacementGpu[] => gpus.filter((device) => acceptsGpuKind(resources, readGpuKind(device)))
 
 /** Chooses GPUs of one kind for a task; `undefined` when not enough are free. */
-export function chooseGpusForTask(resources: Resources, gpus: readonly Device[]): Fit | undefined {
+export function chooseGpusForTask(resources: Resources, gpus: readonly PlacementGpu[]): Fit | undefined {
   const { gpus: count = 0 } = resources
   const usable = filterAcceptedGpus(resources, gpus).filter(
     (device) => whyNot(device, resources) === undefined,
@@ -52,7 +54,7 @@ export function chooseGpusForTask(resources: Resources, gpus: readonly Device[])
 }
 
 /** Lists why these GPUs cannot serve the task right now; empty if they can. Cheap checks come first, as this runs for every task and node. */
-export function findGpuObjections(resources: Resources, gpus: readonly Device[]): readonly Reason[] {
+export function findGpuBlockers(resources: Resources, gpus: readonly PlacementGpu[]): readonly Reason[] {
   const { gpus: count = 0 } = resources
   if (count === 0) return []
   if (gpus.length < count) return ['gpu_missing']
@@ -68,11 +70,11 @@ export function findGpuObjections(resources: Resources, gpus: readonly Device[])
 const distanceOf = (reasons: readonly Reason[]): number =>
   reasons.length === 0 ? 0 : reasons.every(isTransientReason) ? 1 : 2
 
-function objectionsToKind(resources: Resources, gpus: readonly Device[]): readonly Reason[] {
+function objectionsToKind(resources: Resources, gpus: readonly PlacementGpu[]): readonly Reason[] {
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
-  const isLarge = ({ memoryMib }: Device): boolean => memoryMib >= vram
+  const isLarge = ({ memoryMib }: PlacementGpu): boolean => memoryMib >= vram
   if (countOf(gpus, isLarge) < count) return ['gpu_too_small']
-  const isFree = (device: Device): boolean => whyNot(device, resources) === undefined
+  const isFree = (device: PlacementGpu): boolean => whyNot(device, resources) === undefined
   const isLinked = resources.same_nvlink === true && count > 1
   if (!isLinked && countOf(gpus, isFree) >= count) return []
   const large = gpus.filter(isLarge)
@@ -83,14 +85,14 @@ function objectionsToKind(resources: Resources, gpus: readonly Device[]): readon
   return [...new Set(open.flatMap((device) => whyNot(device, resources) ?? []))]
 }
 
-function countOf(gpus: readonly Device[], has: (device: Device) => boolean): number {
+function countOf(gpus: readonly PlacementGpu[], has: (device: PlacementGpu) => boolean): number {
   let count = 0
   for (const device of gpus) if (has(device)) count += 1
   return count
 }
 
 /** The reason why a task cannot have this GPU now; `undefined` when it can. */
-function whyNot(device: Device, { min_vram_mib: vram = 0, share_gpu }: Resources): Reason | undefined {
+function whyNot(device: PlacementGpu, { min_vram_mib: vram = 0, share_gpu }: Resources): Reason | undefined {
   if (device.reason === 'gpu_serving' && device.state !== 'free') return device.reason
   switch (device.state) {
     case 'leased':
@@ -111,7 +113,10 @@ function whyNot(device: Device, { min_vram_mib: vram = 0, share_gpu }: Resources
 }
 
 /** Splits the GPUs into sets that a task can use together: by NVLink group if the task requires NVLink, otherwise by vendor. */
-function linkedSets(gpus: readonly Device[], resources: Resources): readonly (readonly Device[])[] {
+function linkedSets(
+  gpus: readonly PlacementGpu[],
+  resources: Resources,
+): readonly (readonly PlacementGpu[])[] {
   const { gpus: count = 0, same_nvlink } = resources
   if (resources.gpu_kind === 'any' && same_nvlink !== true)
     return GPU_KINDS.map((kind) => gpus.filter((device) => readGpuKind(device) === kind))
@@ -122,11 +127,11 @@ function linkedSets(gpus: readonly Device[], resources: Resources): readonly (re
 }
 
 /** Whether the device is an AMD APU, which is several times slower than a discrete GPU. NVIDIA's unified-memory compute devices do not count. */
-export const isApu = (device: Device): boolean =>
+export const isApu = (device: PlacementGpu): boolean =>
   device.isSystemMemory === true && readGpuKind(device) === 'amd'
 
 /** Prefers shared GPUs, then cards to APUs, then small ones. GPUs on probation come last. */
-function compareDevices(one: Device, other: Device): number {
+function compareDevices(one: PlacementGpu, other: PlacementGpu): number {
   return (
     RANK[one.state] - RANK[other.state] ||
     Number(isApu(one)) - Number(isApu(other)) ||

@@ -1,8 +1,8 @@
-import { acceptsGpuKind, findLimitBlockers, hasLimits, type Reason } from '../base/index.ts'
-import { capacityObjection, isAtTaskLimit } from './capacity.ts'
-import { filterAcceptedGpus, findGpuObjections } from './devices.ts'
+import { acceptsGpuKind, findLimitBlockers, hasResourceLimits, type Reason } from '../base/index.ts'
+import { findCapacityShortage, isAtTaskLimit } from './capacity.ts'
+import { filterAcceptedGpus, findGpuBlockers } from './devices.ts'
 import { findMissingLabels } from './labels.ts'
-import type { Candidate, Machine, PlacementPolicy, PlacementTask } from './plan.ts'
+import type { Candidate, MachineCapabilities, PlacementPolicy, PlacementTask } from './plan.ts'
 import { isVersionAtLeast } from './version.ts'
 import { isWorkTypeAllowed, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from './work-types.ts'
 
@@ -10,7 +10,7 @@ import { isWorkTypeAllowed, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from './work-typ
  * All reasons against running `task` on `candidate`; empty when the node is eligible. The list is complete, so that a person sees everything that must
  * change. It starts with the options of the task, followed by admin orders, the settings of this node, the state of the worker, and its hardware.
  */
-export function findObjections(
+export function findPlacementBlockers(
   task: PlacementTask,
   candidate: Candidate,
   policy: PlacementPolicy,
@@ -95,19 +95,24 @@ function objectToWorker(found: Reason[], { status, connected, isOutdated, sleep 
 const refusesOthers = ({ machine, remoteExecute, isSubmitter }: Candidate): boolean =>
   machine !== undefined && !remoteExecute && !isSubmitter
 
-function objectToMachine(found: Reason[], task: PlacementTask, candidate: Candidate, machine: Machine): void {
+function objectToMachine(
+  found: Reason[],
+  task: PlacementTask,
+  candidate: Candidate,
+  machine: MachineCapabilities,
+): void {
   const { gpus, driver, cuda, cpus = 0, labels, paths, engine, isEngineDown } = machine
   const { id, function: called, resources } = task
   const { functions, reservedFor } = candidate
   if (called !== undefined && !functions.includes(called)) found.push('function_not_registered')
   if (isAtTaskLimit(task, candidate)) found.push('worker_full')
-  const lack = cpus < (resources.cpus ?? 0) ? 'cores_missing' : capacityObjection(task, candidate)
+  const lack = cpus < (resources.cpus ?? 0) ? 'cores_missing' : findCapacityShortage(task, candidate)
   if (lack !== undefined) found.push(lack)
   if (findMissingLabels(labels, resources.labels).length > 0) found.push('label_missing')
   if (resources.image !== undefined && engine === undefined)
     found.push(candidate.knowsImages === true ? 'engine_missing' : 'images_missing')
   if (resources.image !== undefined && isEngineDown === true) found.push('engine_down')
-  if (hasLimits(resources)) found.push(...findLimitBlockers(resources, machine.limitBlockers))
+  if (hasResourceLimits(resources)) found.push(...findLimitBlockers(resources, machine.limitBlockers))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return
   // A driver problem hides the machine's GPUs. Report the problem instead of missing GPUs, so that the task can wait for a fix.
@@ -119,5 +124,5 @@ function objectToMachine(found: Reason[], task: PlacementTask, candidate: Candid
   if (!isVersionAtLeast(driver, resources.min_driver)) found.push('driver_too_old')
   if (!isVersionAtLeast(cuda, resources.min_cuda)) found.push('cuda_too_old')
   if (reservedFor !== undefined && reservedFor !== id) found.push('reserved_for_earlier')
-  found.push(...findGpuObjections(resources, gpus))
+  found.push(...findGpuBlockers(resources, gpus))
 }

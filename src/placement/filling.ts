@@ -1,7 +1,7 @@
 /** Finds the machines that array members can fill, and the workers at which a waiting task queues. */
 
 import { isReservationShortage, type NodeId, type PeerId, type Reason, reservationOf } from '../base/index.ts'
-import { findObjections } from './eligibility.ts'
+import { findPlacementBlockers } from './eligibility.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
 
 /** Rejection reasons that usually clear quickly. Includes `worker_suspect`: a node briefly suspects its peers after waking or losing a connection. */
@@ -17,14 +17,14 @@ const BRIEF: ReadonlySet<Reason> = new Set<Reason>([
 const isOnlyBusy = (against: readonly Reason[]): boolean => against.every((reason) => BRIEF.has(reason))
 
 /** Adjusts the policy to keep a task that reserves cores or memory off this node, unless this node accepts remote work or no other could run it. */
-export function withLocalNodeSpared(
+export function avoidLocalNodeIfPossible(
   task: PlacementTask,
   candidates: readonly Candidate[],
   policy: PlacementPolicy,
 ): PlacementPolicy {
   const isSpared = reservesWithoutGpus(task) && policy.author === undefined
   if (!isSpared || candidates.some(({ self, remoteExecute }) => self && remoteExecute)) return policy
-  const hasOther = candidates.some((one) => !one.self && isOnlyBusy(findObjections(task, one, policy)))
+  const hasOther = candidates.some((one) => !one.self && isOnlyBusy(findPlacementBlockers(task, one, policy)))
   return hasOther ? { ...policy, sparesHome: true } : policy
 }
 
@@ -37,9 +37,9 @@ export function countEligibleCores(
   candidates: readonly Candidate[],
   given: PlacementPolicy,
 ): number {
-  const policy = withLocalNodeSpared(task, candidates, given)
+  const policy = avoidLocalNodeIfPossible(task, candidates, given)
   return candidates
-    .filter((one) => isOnlyBusy(findObjections(task, one, policy)))
+    .filter((one) => isOnlyBusy(findPlacementBlockers(task, one, policy)))
     .reduce((sum, { capacity }) => sum + (capacity?.total.cores ?? 0), 0)
 }
 
@@ -54,12 +54,12 @@ export function findWorkersToQueueAt(
   given: PlacementPolicy,
 ): readonly PeerId[] {
   if (reservationOf(task.resources) === undefined || task.group !== undefined) return []
-  const policy = withLocalNodeSpared(task, candidates, given)
+  const policy = avoidLocalNodeIfPossible(task, candidates, given)
   const isSmallest = task.isFiller === true && task.resources.memory_mib === undefined
   return candidates.flatMap((one) => {
     const { isCounted = false, isContested, shortage } = one.capacity ?? {}
     if (!isCounted || (isSmallest && !isContested && shortage === undefined)) return []
-    return findObjections(task, one, policy).every(isReservationShortage) ? one.peer : []
+    return findPlacementBlockers(task, one, policy).every(isReservationShortage) ? one.peer : []
   })
 }
 

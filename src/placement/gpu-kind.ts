@@ -1,6 +1,6 @@
 /** Resolves the GPU kind of a new task once, so that all its attempts, array members and ranks use the same kind. */
 import { GPU_KINDS, type GpuKind, needsNvidia } from '../base/index.ts'
-import { chooseGroup } from './group-choice.ts'
+import { chooseGroupMachines } from './group-choice.ts'
 import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
 
 /** @returns the GPU kind to set on the task, or `undefined` to leave its requirements unchanged. */
@@ -14,7 +14,11 @@ export function resolveGpuKind(
     return hasOnlyAmd(candidates) && !needsNvidia(resources) ? 'amd' : undefined
   if (resources.gpu_kind !== 'any' || group === undefined) return undefined
   const choices = GPU_KINDS.map((kind) => {
-    const choice = chooseGroup({ ...task, resources: { ...resources, gpu_kind: kind } }, candidates, policy)
+    const choice = chooseGroupMachines(
+      { ...task, resources: { ...resources, gpu_kind: kind } },
+      candidates,
+      policy,
+    )
     return { kind, ...choice }
   })
   const now = choices.find(({ surface }) => surface !== 'none')

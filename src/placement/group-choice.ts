@@ -1,24 +1,26 @@
 /** Chooses all machines of a task that needs several, or none. */
 import { present } from '../base/index.ts'
-import { findObjections } from './eligibility.ts'
+import { findPlacementBlockers } from './eligibility.ts'
 import { isTransientReason } from './passing.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
-import { comparePreference, scoreCandidate, sumScorePoints } from './score.ts'
+import { compareRankedCandidates, scoreCandidate, sumScorePoints } from './score.ts'
 
-export function chooseGroup(
+export function chooseGroupMachines(
   task: PlacementTask,
   candidates: readonly Candidate[],
   policy: PlacementPolicy,
 ): PlacementChoice {
   const { size, on } = present(task.group, 'the machines of a group')
   const best = candidates
-    .map((candidate) => ({ candidate, against: findObjections(task, candidate, policy) }))
+    .map((candidate) => ({ candidate, against: findPlacementBlockers(task, candidate, policy) }))
     .filter(({ against }) => against.every(isTransientReason))
     .map((one) => ({
       ...one,
       points: one.against.length === 0 ? sumScorePoints(scoreCandidate(task, one.candidate, policy)) : 0,
     }))
-    .sort((one, other) => one.against.length - other.against.length || comparePreference(task, one, other))
+    .sort(
+      (one, other) => one.against.length - other.against.length || compareRankedCandidates(task, one, other),
+    )
     .slice(0, size)
   if (best.length < size) return { surface: 'none', reason: 'too_few_machines', nearest: undefined }
   const nodes = best.map(({ candidate }) => candidate)

@@ -1,19 +1,19 @@
 /** placement: a pure core that chooses the node for a task, with the reasons for and against every candidate. */
 
 export { describeLargestMachine, withReservation } from './capacity.ts'
-export { chooseGpusForTask, type Device, findGpuObjections, readGpuKind } from './devices.ts'
+export { chooseGpusForTask, findGpuBlockers, type PlacementGpu, readGpuKind } from './devices.ts'
 export { explainPlacement } from './explain.ts'
 export { countEligibleCores, findNearestBusyNode, findWorkersToQueueAt } from './filling.ts'
 export { resolveGpuKind } from './gpu-kind.ts'
-export { canAnswerSoon, type ModelCandidate, type ModelVerdict, rankModels } from './model-choice.ts'
+export { canAnswerSoon, type ModelCandidate, type ModelVerdict, rankModelServers } from './model-choice.ts'
 export { chooseGpusToUnload, chooseServerToStop, hasModelOnGpu } from './model-space.ts'
-export { compareModelVariants, pickReferenceServer, type VariantFacts } from './model-variants.ts'
+export { compareModelVariants, type ModelFingerprint, pickReferenceServer } from './model-variants.ts'
 export { isTransientReason } from './passing.ts'
 export { choosePlacement, mayRunOn, planPlacement } from './place.ts'
 export type {
   Candidate,
   Capacity,
-  Machine,
+  MachineCapabilities,
   MachineSleepState,
   PlacementChoice,
   PlacementPlan,

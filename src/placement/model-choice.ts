@@ -45,7 +45,7 @@ const WITHOUT_GPU_MS = 60_000
 const LOAD_MS_MAX = 30_000
 
 /** All candidates, the best one first. */
-export function rankModels<Of extends ModelCandidate>(
+export function rankModelServers<Of extends ModelCandidate>(
   candidates: readonly Of[],
   switches: Switches,
 ): readonly ModelVerdict<Of>[] {

@@ -1,11 +1,11 @@
 /** Decides which models to unload from a GPU or from memory. A model is unloaded only if that lets other work start. */
 import type { PeerId } from '../base/index.ts'
-import { chooseGpusForTask, type Device } from './devices.ts'
+import { chooseGpusForTask, type PlacementGpu } from './devices.ts'
 import { choosePlacement } from './place.ts'
 import type { Candidate, PlacementPolicy } from './plan.ts'
 import { type TaskAwaitingPlacement, withTaskPlaced } from './waiting.ts'
 
-const isServing = ({ reason }: Device): boolean => reason === 'gpu_serving'
+const isServing = ({ reason }: PlacementGpu): boolean => reason === 'gpu_serving'
 
 export const hasModelOnGpu = ({ machine }: Candidate): boolean => machine?.gpus.some(isServing) === true
 
@@ -37,7 +37,7 @@ export function chooseGpusToUnload(
 
 /** The node with all models unloaded. Their GPUs get the state `probation`, so that placement prefers GPUs that are already free. */
 function withoutModels(node: Candidate): Candidate {
-  const cleared = (gpu: Device): Device =>
+  const cleared = (gpu: PlacementGpu): PlacementGpu =>
     isServing(gpu) ? { ...gpu, state: 'probation', reason: undefined, freeMib: gpu.memoryMib } : gpu
   return { ...node, machine: node.machine && { ...node.machine, gpus: node.machine.gpus.map(cleared) } }
 }

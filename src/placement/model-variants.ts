@@ -1,6 +1,6 @@
 /** Detects servers that offer different models under the same name, and picks the reference model. */
 
-export interface VariantFacts {
+export interface ModelFingerprint {
   /** `METHOD:HASH`; hashes of different methods cannot be compared. */
   readonly weights: string | undefined
   /** The size of the model files. Servers report sizes a few percent apart; different quantisations differ by more. */
@@ -12,8 +12,8 @@ type Sameness = 'same' | 'different' | 'unknown'
 
 const SIZE_TOLERANCE = 0.1
 
-export function compareModelVariants(one: VariantFacts, other: VariantFacts): Sameness {
-  const methodOf = ({ weights }: VariantFacts): string | undefined => weights?.split(':')[0]
+export function compareModelVariants(one: ModelFingerprint, other: ModelFingerprint): Sameness {
+  const methodOf = ({ weights }: ModelFingerprint): string | undefined => weights?.split(':')[0]
   if (one.weights !== undefined && methodOf(one) === methodOf(other))
     return one.weights === other.weights ? 'same' : 'different'
   const { sizeBytes: a = 0 } = one

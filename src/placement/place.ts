@@ -8,9 +8,9 @@
 
 import { assert, type PeerId, type Reason } from '../base/index.ts'
 import { describeRequiredChanges } from './conditions.ts'
-import { findObjections } from './eligibility.ts'
-import { withLocalNodeSpared } from './filling.ts'
-import { chooseGroup } from './group-choice.ts'
+import { findPlacementBlockers } from './eligibility.ts'
+import { avoidLocalNodeIfPossible } from './filling.ts'
+import { chooseGroupMachines } from './group-choice.ts'
 import { isTransientReason } from './passing.ts'
 import type {
   Candidate,
@@ -18,10 +18,10 @@ import type {
   PlacementPlan,
   PlacementPolicy,
   PlacementTask,
-  Verdict,
+  PlacementVerdict,
 } from './plan.ts'
 import {
-  comparePreference,
+  compareRankedCandidates,
   type RankedCandidate,
   scoreCandidate,
   sumScorePoints,
@@ -38,17 +38,17 @@ export function choosePlacement(
   candidates: readonly Candidate[],
   given: PlacementPolicy,
 ): PlacementChoice {
-  if (task.group !== undefined) return chooseGroup(task, candidates, given)
+  if (task.group !== undefined) return chooseGroupMachines(task, candidates, given)
   const policy = policyFor(task, candidates, given)
   let best: RankedCandidate | undefined
   let nearest: BlockedCandidate | undefined
   let selves = 0
   for (const candidate of candidates) {
     if (candidate.self) selves += 1
-    const against = findObjections(task, candidate, policy)
+    const against = findPlacementBlockers(task, candidate, policy)
     if (against.length === 0) {
       const ranked = { candidate, points: sumScorePoints(scoreCandidate(task, candidate, policy)) }
-      if (best === undefined || comparePreference(task, ranked, best) < 0) best = ranked
+      if (best === undefined || compareRankedCandidates(task, ranked, best) < 0) best = ranked
     } else if (best === undefined && against.every(isTransientReason)) {
       const blocked = { candidate, against }
       if (nearest === undefined || compareDistance(blocked, nearest) < 0) nearest = blocked
@@ -97,7 +97,7 @@ export function mayRunOn(
 ): boolean {
   const policy = policyFor(task, candidates, given)
   return candidates.some(
-    (one) => isAsked(one.peer) && findObjections(task, one, policy).every(isTransientReason),
+    (one) => isAsked(one.peer) && findPlacementBlockers(task, one, policy).every(isTransientReason),
   )
 }
 
@@ -107,13 +107,13 @@ function policyFor(
   candidates: readonly Candidate[],
   given: PlacementPolicy,
 ): PlacementPolicy {
-  const policy = withLocalNodeSpared(task, candidates, given)
+  const policy = avoidLocalNodeIfPossible(task, candidates, given)
   const isFree = task.on === undefined && task.group === undefined
   if (!isFree || !candidates.some((one) => one.hasUnreliableClock)) return policy
   const [only, second] = candidates.filter(
     (one) =>
       one.machine !== undefined &&
-      findObjections(task, one, { ...policy, onlyMachine: one.peer }).every(isTransientReason),
+      findPlacementBlockers(task, one, { ...policy, onlyMachine: one.peer }).every(isTransientReason),
   )
   return only === undefined || second !== undefined ? policy : { ...policy, onlyMachine: only.peer }
 }
@@ -124,9 +124,9 @@ function verdictOn(
   chosen: Candidate | undefined,
   why: Reason,
   policy: PlacementPolicy,
-): Verdict {
+): PlacementVerdict {
   const { peer, nodeId } = candidate
-  const against = findObjections(task, candidate, policy)
+  const against = findPlacementBlockers(task, candidate, policy)
   if (against.length > 0 || chosen === undefined) {
     const conditions = describeRequiredChanges(task, candidate, against)
     return { peer, nodeId, eligible: false, reasons: against, conditions, score: undefined }
@@ -159,7 +159,8 @@ function whyChosen(
   if (task.resources.min_vram_mib === undefined) return 'local_queue_default'
   const lacksMemory = candidates.some(
     (candidate) =>
-      findObjections(task, candidate, policy).every((reason) => ABOUT_MEMORY.has(reason)) && !candidate.self,
+      findPlacementBlockers(task, candidate, policy).every((reason) => ABOUT_MEMORY.has(reason)) &&
+      !candidate.self,
   )
   return lacksMemory ? 'local_queue_fallback_insufficient_vram' : 'local_queue_default'
 }
@@ -192,6 +193,7 @@ function whyNever(task: PlacementTask, candidates: readonly Candidate[], policy:
   const requested = candidates.find(({ nodeId }) => nodeId === task.on)
   if (requested === undefined) return 'requested_node_unknown'
   return (
-    findObjections(task, requested, policy).find((reason) => !isTransientReason(reason)) ?? 'no_eligible_node'
+    findPlacementBlockers(task, requested, policy).find((reason) => !isTransientReason(reason)) ??
+    'no_eligible_node'
   )
 }

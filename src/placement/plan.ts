@@ -8,7 +8,7 @@ import type {
   TaskId,
   WorkType,
 } from '../base/index.ts'
-import type { Device } from './devices.ts'
+import type { PlacementGpu } from './devices.ts'
 import type { ConnectionKind } from './work-types.ts'
 
 /** The properties of a task that placement uses. */
@@ -47,8 +47,8 @@ export interface PlacementTask {
 }
 
 /** The hardware of a machine, as the node itself has measured it. Only the labels and paths come from its owner. */
-export interface Machine {
-  readonly gpus: readonly Device[]
+export interface MachineCapabilities {
+  readonly gpus: readonly PlacementGpu[]
   readonly driver: string | undefined
   readonly cuda: string | undefined
   readonly cpus: number | undefined
@@ -155,7 +155,7 @@ export interface Candidate {
   /** The candidate's GPU kinds as known before the placing node restarted. Used while `machine` is unknown. */
   readonly lastGpuKinds?: readonly GpuKind[] | undefined
   /** `undefined` until the node has reported its hardware. */
-  readonly machine: Machine | undefined
+  readonly machine: MachineCapabilities | undefined
 }
 
 export interface PlacementPolicy {
@@ -178,7 +178,7 @@ export interface PlacementPolicy {
 }
 
 /** A node's placement score, as penalty points per component. The lowest total wins. */
-export interface Score {
+export interface PlacementScore {
   /** Minus one point per idle core. For a GPU task, plus one point per running task instead. */
   readonly load: number
   /** Points for the kind of connection and its round-trip time. */
@@ -190,7 +190,7 @@ export interface Score {
 }
 
 /** Whether one candidate node may run the task, and why it was or was not chosen. */
-export interface Verdict {
+export interface PlacementVerdict {
   readonly peer: PeerId
   readonly nodeId: NodeId
   readonly eligible: boolean
@@ -199,7 +199,7 @@ export interface Verdict {
   /** Only for a node that is not eligible: everything that must change, as one clause for each reason. */
   readonly conditions: readonly string[]
   /** Only for an eligible node: its points, of which the fewest win. */
-  readonly score: Score | undefined
+  readonly score: PlacementScore | undefined
 }
 
 type Machines = readonly Pick<Candidate, 'peer' | 'nodeId'>[]
@@ -227,5 +227,5 @@ export type PlacementChoice =
 /** A placement decision, together with an explanation for every candidate node. */
 export type PlacementPlan = PlacementChoice & {
   /** One verdict for each candidate, in the order of their node ids. */
-  readonly verdicts: readonly Verdict[]
+  readonly verdicts: readonly PlacementVerdict[]
 }

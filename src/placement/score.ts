@@ -13,8 +13,8 @@
 
 import type { PeerId, Reason, Resources, TaskId } from '../base/index.ts'
 import { idleCores } from './capacity.ts'
-import { chooseGpusForTask, type Device, isApu } from './devices.ts'
-import type { Candidate, PlacementPolicy, PlacementTask, Score } from './plan.ts'
+import { chooseGpusForTask, isApu, type PlacementGpu } from './devices.ts'
+import type { Candidate, PlacementPolicy, PlacementScore, PlacementTask } from './plan.ts'
 
 /** An eligible node with its points. */
 export interface RankedCandidate {
@@ -23,7 +23,7 @@ export interface RankedCandidate {
 }
 
 /** Maps each score component to the reason shown when a node loses on that component, most important first. */
-export const WORSE_SCORE_REASONS: readonly (readonly [part: keyof Score, reason: Reason])[] = [
+export const WORSE_SCORE_REASONS: readonly (readonly [part: keyof PlacementScore, reason: Reason])[] = [
   ['owner', 'lent_less_gladly'],
   ['fit', 'larger_than_needed'],
   ['link', 'further_away'],
@@ -51,7 +51,7 @@ export function scoreCandidate(
   { resources }: PlacementTask,
   { runningTasks, surface, rttMs = 0, lending, machine, capacity }: Candidate,
   { isScored }: PlacementPolicy,
-): Score {
+): PlacementScore {
   if (!isScored) return { load: runningTasks, link: 0, fit: 0, owner: 0 }
   // Ignore idle cores for a GPU task, so that it goes to the smallest sufficient machine and not the one with the most cores.
   const idle = capacity === undefined || (resources.gpus ?? 0) > 0 ? -runningTasks : idleCores(capacity)
@@ -64,7 +64,7 @@ export function scoreCandidate(
   }
 }
 
-function fitOf(resources: Resources, gpus: readonly Device[]): number {
+function fitOf(resources: Resources, gpus: readonly PlacementGpu[]): number {
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
   const fit = count === 0 ? undefined : chooseGpusForTask(resources, gpus)
   if (fit === undefined) return 0
@@ -77,10 +77,11 @@ function fitOf(resources: Resources, gpus: readonly Device[]): number {
   )
 }
 
-export const sumScorePoints = ({ load, link, fit, owner }: Score): number => load + link + fit + owner
+export const sumScorePoints = ({ load, link, fit, owner }: PlacementScore): number =>
+  load + link + fit + owner
 
 /** Negative when `a` is preferred. The order is total, so the result is never 0 for two different peers. */
-export function comparePreference(
+export function compareRankedCandidates(
   { id: taskId, typedOn }: PlacementTask,
   a: RankedCandidate,
   b: RankedCandidate,

@@ -12,7 +12,7 @@
 
 import { LIMITS, type PeerId, present, type TaskId } from '../base/index.ts'
 import { withReservation } from './capacity.ts'
-import { chooseGpusForTask, type Device } from './devices.ts'
+import { chooseGpusForTask, type PlacementGpu } from './devices.ts'
 import { reservesWithoutGpus } from './filling.ts'
 import { choosePlacement } from './place.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
@@ -108,7 +108,7 @@ export function withTaskGpusTaken(node: Candidate, { resources }: PlacementTask)
   if (machine === undefined) return { ...node, runningTasks }
   const taken = new Set(chooseGpusForTask(resources, machine.gpus)?.devices)
   const { share_gpu, min_vram_mib: vram = 0 } = resources
-  const state: Device['state'] = share_gpu === true ? 'shared' : 'leased'
+  const state: PlacementGpu['state'] = share_gpu === true ? 'shared' : 'leased'
   const gpus = machine.gpus.map((device) =>
     taken.has(device) ? { ...device, state, freeMib: device.freeMib - vram } : device,
   )

@@ -5,7 +5,7 @@ import {
   type LogIndex,
   logIndex,
   type PeerId,
-  peerId,
+  parsePeerId,
   type Term,
   term,
 } from '../base/index.ts'
@@ -18,7 +18,7 @@ const COUNTER_MAX = 2 ** 52
 
 export const peerIdSchema = z.string().transform((value, context) => {
   try {
-    return peerId(value)
+    return parsePeerId(value)
   } catch (thrown) {
     if (!(thrown instanceof CodedError)) throw thrown
     context.addIssue('not a peer id')
@@ -74,7 +74,7 @@ export class FieldReader {
     const value = this.next()
     if (typeof value !== 'string') throw this.malformed('a peer id')
     try {
-      return peerId(value)
+      return parsePeerId(value)
     } catch (thrown) {
       throw thrown instanceof CodedError ? this.malformed('a peer id') : thrown
     }

@@ -21,7 +21,7 @@ import {
 import { FieldReader } from './codec-fields.ts'
 import type { Entry, EntryKind } from './entry.ts'
 import { entryBytes } from './log.ts'
-import type { Envelope, RaftMessage } from './messages.ts'
+import type { RaftMessage, RaftMessageHeader } from './messages.ts'
 
 const WHAT = 'raft message'
 /** The position of a type is its code on the wire. Add new types at the end and never reorder. */
@@ -48,7 +48,7 @@ const MESSAGE_BYTES = 64
  * Encodes a non-empty list of messages to one peer, in order. Produces one frame, or several if `LIMITS.peerMessageBytesMax` requires it.
  * A single oversized message, which can only be a snapshot, yields an oversized frame.
  */
-export function encodeMessages(messages: readonly RaftMessage[]): readonly Uint8Array[] {
+export function encodeRaftFrames(messages: readonly RaftMessage[]): readonly Uint8Array[] {
   const { from, to } = present(messages[0], 'a message to encode')
   assert(
     messages.every((message) => message.from === from && message.to === to),
@@ -119,7 +119,7 @@ function wireOf(message: RaftMessage): readonly unknown[] {
  * @throws CodedError `wire.malformed`, or `wire.unknown_type` for a type that only a newer version may know. The
  * returned messages have the right shape; `RaftCore.step` judges whether they make sense.
  */
-export function decodeMessages(bytes: Uint8Array): readonly RaftMessage[] {
+export function decodeRaftFrame(bytes: Uint8Array): readonly RaftMessage[] {
   const frame = new FieldReader(WHAT, decodeUnchecked(bytes, WHAT))
   const from = frame.peer()
   const to = frame.peer()
@@ -137,7 +137,11 @@ function readMessage(from: PeerId, to: PeerId, fields: FieldReader): RaftMessage
   return message
 }
 
-function readFields(type: RaftMessage['type'], envelope: Envelope, fields: FieldReader): RaftMessage {
+function readFields(
+  type: RaftMessage['type'],
+  envelope: RaftMessageHeader,
+  fields: FieldReader,
+): RaftMessage {
   const { from, to, term } = envelope
   switch (type) {
     case 'pre-vote-request':
@@ -173,7 +177,7 @@ function readFields(type: RaftMessage['type'], envelope: Envelope, fields: Field
   }
 }
 
-function readAppend({ from, to, term }: Envelope, fields: FieldReader): RaftMessage {
+function readAppend({ from, to, term }: RaftMessageHeader, fields: FieldReader): RaftMessage {
   const prevIndex = fields.index()
   const prevTerm = fields.term()
   const commitIndex = fields.index()

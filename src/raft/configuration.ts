@@ -37,7 +37,7 @@ export interface Configuration {
 type Leave = 'auto' | 'explicit'
 
 /** The complete target of a membership change. The lists may be unsorted and contain duplicates. */
-export interface WantedConfiguration {
+export interface TargetRaftConfiguration {
   readonly voters: readonly PeerId[]
   readonly learners: readonly PeerId[]
   /** How the joint configuration is left. Defaults to `auto`, and has no effect if only learners change. */
@@ -72,7 +72,7 @@ export function votersAndLearners(configuration: Configuration): ReadonlySet<Pee
 /** Computes the next configuration to append in order to reach `wanted`, or the reason why there is none. `current` must not be joint. */
 export function planNextConfiguration(
   current: Configuration,
-  wanted: WantedConfiguration,
+  wanted: TargetRaftConfiguration,
 ): Configuration | 'nothing-to-change' | 'invalid-change' {
   const voters = [...new Set(wanted.voters)].sort()
   const learners = [...new Set(wanted.learners)].sort()
@@ -86,7 +86,7 @@ export function planNextConfiguration(
 }
 
 /** Returns the configuration that ends joint consensus: only the new voters (C_new), without the outgoing ones. */
-export function leaveJoint(current: Configuration): Configuration {
+export function toFinalConfiguration(current: Configuration): Configuration {
   return { voters: current.voters, votersOutgoing: [], learners: current.learners, leave: 'auto' }
 }
 

@@ -21,7 +21,7 @@ import {
   type Random,
   unreachable,
 } from '../base/index.ts'
-import type { Configuration, WantedConfiguration } from './configuration.ts'
+import type { Configuration, TargetRaftConfiguration } from './configuration.ts'
 import { encodeConfiguration } from './configuration-codec.ts'
 import {
   countOwnVote,
@@ -34,12 +34,12 @@ import {
 } from './election.ts'
 import type { Entry, HardState } from './entry.ts'
 import { onAppendRequest, onHeartbeatRequest, onInstallSnapshot } from './following.ts'
-import type { Leadership } from './leadership.ts'
+import type { LeaderState } from './leadership.ts'
 import {
   advanceCommit,
-  proposeChange,
   proposeCommand,
   proposeLeaveJoint,
+  proposeMembershipChange,
   tickLeader,
   ticksUntilLeaderSends,
   ticksUntilLeaderTimeout,
@@ -53,8 +53,8 @@ import type {
   RaftMessage,
   StepResult,
 } from './messages.ts'
-import { checkOptions, type RaftOptions } from './options.ts'
-import { Pledges } from './pledges.ts'
+import { type RaftOptions, validateRaftOptions } from './options.ts'
+import { DurabilityPledgeTable } from './pledges.ts'
 import type { NotLeader, ProposeResult, ReadResult, TransferResult } from './proposal.ts'
 import { confirmReads, requestRead } from './reading.ts'
 import type { Ready, Role, RoleChange } from './ready.ts'
@@ -64,8 +64,8 @@ import { restoreRaftState } from './restore.ts'
 import type { RaftState } from './state.ts'
 import { HANDLED } from './state.ts'
 import { buildRaftStatus, type RaftStatus } from './status.ts'
-import { type Takeover, takeOver } from './takeover.ts'
-import { continueTransfer, startTransfer } from './transfer.ts'
+import { forceRaftTakeover, type Takeover } from './takeover.ts'
+import { advanceLeadershipTransfer, startLeadershipTransfer } from './transfer.ts'
 import { RaftWriteTracker } from './writes.ts'
 
 interface RaftCoreInit {
@@ -83,7 +83,7 @@ const BEYOND_LOG: StepResult = { outcome: 'refused', reason: 'beyond-log' }
 
 export class RaftCore {
   /** The term and last entry that each peer has reported as persisted. */
-  readonly pledges = new Pledges()
+  readonly pledges = new DurabilityPledgeTable()
   private readonly init: RaftCoreInit
   private state: RaftState
   private writes: RaftWriteTracker
@@ -95,7 +95,13 @@ export class RaftCore {
   constructor(init: RaftCoreInit) {
     this.init = init
     const { self, saved, random, appliedIndex = saved.base.index } = init
-    this.state = restoreRaftState({ self, saved, options: checkOptions(init.options), random, appliedIndex })
+    this.state = restoreRaftState({
+      self,
+      saved,
+      options: validateRaftOptions(init.options),
+      random,
+      appliedIndex,
+    })
     this.writes = new RaftWriteTracker(this.state, saved.hardState)
     this.reported = this.roleChange()
     this.reportedConfiguration = this.state.configuration
@@ -120,7 +126,7 @@ export class RaftCore {
 
   /** Begins a new log with this server as the only voter (`takeover.ts`). Must not be called while a snapshot is being installed. */
   takeOver(takeover: Takeover): void {
-    takeOver(this.state, takeover)
+    forceRaftTakeover(this.state, takeover)
   }
 
   /** Ticks until `tick` can next have an effect; at least 1. The driver may sleep and then deliver them all at once. Other input may change the value. */
@@ -200,9 +206,11 @@ export class RaftCore {
    * Begins a change to the wanted configuration, if this server leads; `configuration.ts` describes how it continues. Added voters count at
    * once, so they should be reachable: otherwise the group may lose its quorum until they are.
    */
-  proposeConfiguration(wanted: WantedConfiguration): ProposeResult {
+  proposeConfiguration(wanted: TargetRaftConfiguration): ProposeResult {
     const { leadership } = this
-    return leadership === undefined ? this.notLeader() : proposeChange(this.state, leadership, wanted)
+    return leadership === undefined
+      ? this.notLeader()
+      : proposeMembershipChange(this.state, leadership, wanted)
   }
 
   /** Ends a joint configuration with `leave: 'explicit'`, once it is committed. */
@@ -214,7 +222,7 @@ export class RaftCore {
   /** Hands leadership over to `to`. Proposals are refused until `to` leads or an election timeout has passed. */
   transferLeadership(to: PeerId): TransferResult {
     const { leadership } = this
-    return leadership === undefined ? this.notLeader() : startTransfer(this.state, leadership, to)
+    return leadership === undefined ? this.notLeader() : startLeadershipTransfer(this.state, leadership, to)
   }
 
   /** Sends `peer` the commit index without waiting for the next tick, because a request on that peer is waiting for it. */
@@ -330,7 +338,7 @@ export class RaftCore {
     return buildRaftStatus(this.state, this.leadership)
   }
 
-  private get leadership(): Leadership | undefined {
+  private get leadership(): LeaderState | undefined {
     const { role } = this.state
     return role.role === 'leader' ? role.leadership : undefined
   }
@@ -376,7 +384,7 @@ export class RaftCore {
         if (message.matchIndex > log.lastIndex) return BEYOND_LOG
         progress.active = true
         if (progress.accepted(message.matchIndex, log.baseIndex)) {
-          continueTransfer(state, leadership)
+          advanceLeadershipTransfer(state, leadership)
           advanceCommit(state, leadership)
         }
         return HANDLED

@@ -1,7 +1,7 @@
 /** Summarises the terms of the log on disk, to check that the disk still has what this server once acknowledged (see `pledges.ts`). */
 import type { Term } from '../base/index.ts'
 import type { SavedLog } from './log-store.ts'
-import type { Pledge } from './pledges.ts'
+import type { DurabilityPledge } from './pledges.ts'
 
 /** A run of log entries with the same term, starting at index `from`. It ends where the next span starts. */
 interface TermSpan {
@@ -26,7 +26,7 @@ export class PersistedLogSummary {
   }
 
   /** Whether the disk still has the term and entry that this server once acknowledged. False means that the disk was rolled back. */
-  keeps({ term, index, entryTerm }: Pledge): boolean {
+  keeps({ term, index, entryTerm }: DurabilityPledge): boolean {
     if (term !== this.term) return term < this.term
     // Compacted entries were committed, so they are the same on every server.
     if (index <= this.baseIndex) return true

@@ -1,5 +1,5 @@
 import { type LogIndex, logIndex, type PeerId } from '../base/index.ts'
-import { FollowerProgress, type SendingRules } from './progress.ts'
+import { type AppendFlowOptions, FollowerProgress } from './progress.ts'
 import type { ReadId } from './proposal.ts'
 
 /** A read that waits until a quorum has answered heartbeat `round`. */
@@ -17,7 +17,7 @@ interface Transfer {
 }
 
 /** The state that a server has only while it leads (figure 2, "volatile state on leaders"). */
-export class Leadership {
+export class LeaderState {
   /** The replication progress of every other member. */
   readonly progress = new Map<PeerId, FollowerProgress>()
   /**
@@ -56,7 +56,7 @@ export class Leadership {
     others: ReadonlySet<PeerId>,
     nextIndex: LogIndex,
     isActive: boolean,
-    rules: SendingRules,
+    rules: AppendFlowOptions,
   ): void {
     for (const peer of this.progress.keys()) if (!others.has(peer)) this.progress.delete(peer)
     for (const peer of others)

@@ -7,26 +7,26 @@ import {
   type Configuration,
   isJoint,
   isVoter,
-  leaveJoint,
   planNextConfiguration,
-  type WantedConfiguration,
+  type TargetRaftConfiguration,
+  toFinalConfiguration,
 } from './configuration.ts'
 import { encodeConfiguration } from './configuration-codec.ts'
 import type { Entry, EntryKind } from './entry.ts'
-import { Leadership } from './leadership.ts'
+import { LeaderState } from './leadership.ts'
 import { entryBytes } from './log.ts'
 import type { ProposalRefusal, ProposeResult } from './proposal.ts'
 import { hasQuorum, quorumIndex } from './quorum.ts'
-import { hasLeaderWork, heartbeatInterval, heartbeatPaceOf, sendAppends } from './replication.ts'
+import { hasLeaderWork, heartbeatInterval, heartbeatSlowdownFactor, sendAppends } from './replication.ts'
 import type { RaftState } from './state.ts'
-import { tickTransfer } from './transfer.ts'
+import { tickLeadershipTransfer } from './transfer.ts'
 
 const NO_DATA = new Uint8Array(0)
 
 /** Called when the election is won. */
 export function becomeLeader(state: RaftState): void {
   const next = logIndex(state.log.lastIndex + 1)
-  const leadership = new Leadership(next)
+  const leadership = new LeaderState(next)
   trackEverybody(state, leadership, next, false)
   state.role = { role: 'leader', leadership }
   state.electionElapsed = 0
@@ -34,10 +34,10 @@ export function becomeLeader(state: RaftState): void {
   appendEntry(state, 'empty', NO_DATA)
 }
 
-export function tickLeader(state: RaftState, leadership: Leadership): void {
+export function tickLeader(state: RaftState, leadership: LeaderState): void {
   countIdleness(state, leadership)
   state.electionElapsed = quorumElapsed(state, leadership) + 1
-  leadership.pace = heartbeatPaceOf(state, leadership)
+  leadership.pace = heartbeatSlowdownFactor(state, leadership)
   if (state.electionElapsed >= state.stretched(state.options.electionTicks, leadership.pace)) {
     state.electionElapsed = 0
     const isHeard = (peer: PeerId): boolean =>
@@ -50,18 +50,18 @@ export function tickLeader(state: RaftState, leadership: Leadership): void {
   }
   for (const progress of leadership.progress.values())
     if (progress.awaitsCommitUpdate(state.log)) progress.tellCommit()
-  tickTransfer(leadership)
+  tickLeadershipTransfer(leadership)
   leadership.heartbeatElapsed++
   leadership.learnerHeartbeatElapsed++
   if (leadership.heartbeatElapsed >= heartbeatInterval(state, leadership)) leadership.isHeartbeatDue = true
 }
 
 /** Ticks since the last CheckQuorum. Resets to 0 when an idle period ends, so that followers get a full timeout after the rare idle heartbeats. */
-function quorumElapsed(state: RaftState, leadership: Leadership): number {
-  return heartbeatPaceOf(state, leadership) < leadership.pace ? 0 : state.electionElapsed
+function quorumElapsed(state: RaftState, leadership: LeaderState): number {
+  return heartbeatSlowdownFactor(state, leadership) < leadership.pace ? 0 : state.electionElapsed
 }
 
-function countIdleness(state: RaftState, leadership: Leadership): void {
+function countIdleness(state: RaftState, leadership: LeaderState): void {
   const { progress } = leadership
   // Only responsive followers that lag keep the leader from going idle. An unresponsive one may be switched off for the night.
   const isSomeoneBehind = [...progress.values()].some((each) => each.active && !each.isCaughtUp(state.log))
@@ -72,7 +72,7 @@ function countIdleness(state: RaftState, leadership: Leadership): void {
 }
 
 /** The number of ticks until `tickLeader` has something to send; at least 1. */
-export function ticksUntilLeaderSends(state: RaftState, leadership: Leadership): number {
+export function ticksUntilLeaderSends(state: RaftState, leadership: LeaderState): number {
   const { progress, heartbeatElapsed } = leadership
   if ([...progress.values()].some((each) => each.awaitsCommitUpdate(state.log))) return 1
   if (progress.size === 0) return Number.POSITIVE_INFINITY
@@ -80,13 +80,16 @@ export function ticksUntilLeaderSends(state: RaftState, leadership: Leadership):
 }
 
 /** The number of ticks until the leader checks for silent servers: its quorum, or the target of a transfer. */
-export function ticksUntilLeaderTimeout(state: RaftState, leadership: Leadership): number {
-  const electionTicks = state.stretched(state.options.electionTicks, heartbeatPaceOf(state, leadership))
+export function ticksUntilLeaderTimeout(state: RaftState, leadership: LeaderState): number {
+  const electionTicks = state.stretched(
+    state.options.electionTicks,
+    heartbeatSlowdownFactor(state, leadership),
+  )
   const toTransferEnd = leadership.transfer?.ticksLeft ?? Number.POSITIVE_INFINITY
   return Math.min(electionTicks - quorumElapsed(state, leadership), toTransferEnd)
 }
 
-export function proposeCommand(state: RaftState, leadership: Leadership, data: Uint8Array): ProposeResult {
+export function proposeCommand(state: RaftState, leadership: LeaderState, data: Uint8Array): ProposeResult {
   const bytes = entryBytes(data)
   if (leadership.transfer !== undefined) return refused('transferring')
   if (bytes > state.options.maxEntryBytes) return refused('too-large')
@@ -96,26 +99,26 @@ export function proposeCommand(state: RaftState, leadership: Leadership, data: U
   return { accepted: true, index: entry.index, term: entry.term }
 }
 
-export function proposeChange(
+export function proposeMembershipChange(
   state: RaftState,
-  leadership: Leadership,
-  wanted: WantedConfiguration,
+  leadership: LeaderState,
+  wanted: TargetRaftConfiguration,
 ): ProposeResult {
   if (isJoint(state.configuration)) return refused('configuration-pending')
   return propose(state, leadership, () => planNextConfiguration(state.configuration, wanted))
 }
 
 /** Proposes leaving a joint configuration that was entered with `leave: 'explicit'`. */
-export function proposeLeaveJoint(state: RaftState, leadership: Leadership): ProposeResult {
+export function proposeLeaveJoint(state: RaftState, leadership: LeaderState): ProposeResult {
   const { configuration } = state
   return propose(state, leadership, () =>
-    isJoint(configuration) ? leaveJoint(configuration) : 'nothing-to-change',
+    isJoint(configuration) ? toFinalConfiguration(configuration) : 'nothing-to-change',
   )
 }
 
 function propose(
   state: RaftState,
-  leadership: Leadership,
+  leadership: LeaderState,
   next: () => Configuration | 'nothing-to-change' | 'invalid-change',
 ): ProposeResult {
   if (leadership.transfer !== undefined) return refused('transferring')
@@ -131,7 +134,7 @@ function propose(
  * commitIndex = N" (§5.3, §5.4). The leader's own match is the part of its log that is on its disk, and counts only if
  * the leader is a voter.
  */
-export function advanceCommit(state: RaftState, leadership: Leadership): void {
+export function advanceCommit(state: RaftState, leadership: LeaderState): void {
   const { log } = state
   while (state.role.role === 'leader') {
     const quorum = quorumIndex(state.configuration, (peer) =>
@@ -143,7 +146,7 @@ export function advanceCommit(state: RaftState, leadership: Leadership): void {
     if (isJoint(state.configuration)) {
       // Once the joint configuration is committed, append the final one automatically, even if an earlier leader began the change.
       if (state.configuration.leave === 'auto' && quorum >= leadership.configurationBarrier)
-        appendConfiguration(state, leadership, leaveJoint(state.configuration))
+        appendConfiguration(state, leadership, toFinalConfiguration(state.configuration))
       // Removed learners stop receiving the log as soon as the joint configuration is committed.
       else if (hasAdvanced) trackEverybody(state, leadership, logIndex(log.lastIndex + 1), true)
     } else if (hasAdvanced && state.configurations.currentIndex <= quorum) {
@@ -153,7 +156,7 @@ export function advanceCommit(state: RaftState, leadership: Leadership): void {
 }
 
 /** Finishes a membership change once the final configuration (C_new) is committed. */
-function endChange(state: RaftState, leadership: Leadership): void {
+function endChange(state: RaftState, leadership: LeaderState): void {
   // Send the commit index to all servers right away. This is the last contact with removed servers, which may include this leader.
   for (const progress of leadership.progress.values()) progress.tellCommit()
   sendAppends(state, leadership)
@@ -167,7 +170,7 @@ function appendEntry(state: RaftState, kind: EntryKind, data: Uint8Array): Entry
 }
 
 /** Appends a configuration entry. As on every server, it takes effect immediately, before it is committed. */
-function appendConfiguration(state: RaftState, leadership: Leadership, next: Configuration): LogIndex {
+function appendConfiguration(state: RaftState, leadership: LeaderState, next: Configuration): LogIndex {
   const { index } = appendEntry(state, 'configuration', encodeConfiguration(next))
   state.configurations.append(index, next)
   leadership.configurationBarrier = index
@@ -178,7 +181,7 @@ function appendConfiguration(state: RaftState, leadership: Leadership, next: Con
 
 function trackEverybody(
   state: RaftState,
-  leadership: Leadership,
+  leadership: LeaderState,
   nextIndex: LogIndex,
   isActive: boolean,
 ): void {

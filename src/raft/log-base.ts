@@ -12,7 +12,7 @@ export interface LogBase {
   readonly configuration: Uint8Array
 }
 
-export const NEVER_COMPACTED: LogBase = {
+export const INITIAL_LOG_BASE: LogBase = {
   index: logIndex(0),
   term: term(0),
   configuration: new Uint8Array(0),

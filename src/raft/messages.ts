@@ -7,7 +7,7 @@ import type { LogIndex, PeerId, Term } from '../base/index.ts'
 import type { Entry } from './entry.ts'
 import type { Snapshot } from './snapshot.ts'
 
-export interface Envelope {
+export interface RaftMessageHeader {
   readonly from: PeerId
   readonly to: PeerId
   readonly term: Term
@@ -20,27 +20,27 @@ interface LogEnd {
 }
 
 /** "Would you vote for me if I campaigned in the next term?" Changes no state at either server. */
-export interface PreVoteRequest extends Envelope, LogEnd {
+export interface PreVoteRequest extends RaftMessageHeader, LogEnd {
   readonly type: 'pre-vote-request'
 }
 
-export interface PreVoteResponse extends Envelope {
+export interface PreVoteResponse extends RaftMessageHeader {
   readonly type: 'pre-vote-response'
   readonly granted: boolean
 }
 
-export interface VoteRequest extends Envelope, LogEnd {
+export interface VoteRequest extends RaftMessageHeader, LogEnd {
   readonly type: 'vote-request'
   /** The leader requested this election, so voters take part even while the leader lease is in force. */
   readonly isTransfer: boolean
 }
 
-export interface VoteResponse extends Envelope {
+export interface VoteResponse extends RaftMessageHeader {
   readonly type: 'vote-response'
   readonly granted: boolean
 }
 
-export interface AppendRequest extends Envelope {
+export interface AppendRequest extends RaftMessageHeader {
   readonly type: 'append-request'
   /** The entry right before `entries`; 0 with term 0 before the first one. */
   readonly prevIndex: LogIndex
@@ -52,13 +52,13 @@ export interface AppendRequest extends Envelope {
 }
 
 /** A follower's confirmation that its log matches the leader's up to `matchIndex` and is on disk that far. */
-export interface AppendAccepted extends Envelope {
+export interface AppendAccepted extends RaftMessageHeader {
   readonly type: 'append-accepted'
   readonly matchIndex: LogIndex
 }
 
 /** A follower's report that its log does not match at `rejectedIndex`. The logs may match at `hintIndex`, where its entry has `hintTerm`. */
-export interface AppendRejected extends Envelope {
+export interface AppendRejected extends RaftMessageHeader {
   readonly type: 'append-rejected'
   /** `prevIndex` of the refused request. */
   readonly rejectedIndex: LogIndex
@@ -66,7 +66,7 @@ export interface AppendRejected extends Envelope {
   readonly hintTerm: Term
 }
 
-export interface HeartbeatRequest extends Envelope {
+export interface HeartbeatRequest extends RaftMessageHeader {
   readonly type: 'heartbeat-request'
   /** The leader's commit index, capped at this follower's match index. */
   readonly commitIndex: LogIndex
@@ -76,19 +76,19 @@ export interface HeartbeatRequest extends Envelope {
   readonly pace: number
 }
 
-export interface HeartbeatResponse extends Envelope {
+export interface HeartbeatResponse extends RaftMessageHeader {
   readonly type: 'heartbeat-response'
   readonly round: number
 }
 
 /** Sent instead of entries that the leader has compacted. Answered like an append, once it is durable. */
-export interface InstallSnapshot extends Envelope {
+export interface InstallSnapshot extends RaftMessageHeader {
   readonly type: 'install-snapshot'
   readonly snapshot: Snapshot
 }
 
 /** Tells the target of a leadership transfer to start an election immediately. Sent once its log has caught up with the leader's. */
-export interface TimeoutNow extends Envelope {
+export interface TimeoutNow extends RaftMessageHeader {
   readonly type: 'timeout-now'
 }
 
@@ -113,7 +113,7 @@ export type RaftMessage =
 export type StepResult =
   | { readonly outcome: 'handled' }
   | { readonly outcome: 'ignored'; readonly reason: IgnoreReason }
-  | { readonly outcome: 'refused'; readonly reason: RefuseReason }
+  | { readonly outcome: 'refused'; readonly reason: RaftProtocolViolation }
 
 type IgnoreReason =
   /** The message belongs to an earlier term. A request was answered with the current term. */
@@ -132,7 +132,7 @@ type IgnoreReason =
   /** A snapshot is being written, and the log accepts no entries until it is durable. */
   | 'installing-snapshot'
 
-export type RefuseReason =
+export type RaftProtocolViolation =
   /** The message is addressed to another server, or claims to come from this one. */
   | 'misaddressed'
   /** Entries with gaps, terms that fall or are newer than the leader's, or a configuration that cannot be read. */

@@ -96,7 +96,7 @@ export const RAFT_DEFAULTS: RaftOptions = {
 }
 
 /** @throws InvariantError for options that cannot work. They come from the program, never from a peer. */
-export function checkOptions(options: RaftOptions): RaftOptions {
+export function validateRaftOptions(options: RaftOptions): RaftOptions {
   const { electionTicks, heartbeatTicks, learnerHeartbeatTicks, idlePace, idleHeartbeatTicks } = options
   const { maxAppendBytes, maxEntryBytes, maxUncommittedBytes, maxInflightBytes } = options
   const { commitUpdate: _, heartbeats: __, ...counts } = options

@@ -23,7 +23,7 @@ interface LogEnd {
 }
 
 /** The first index of the new log in a takeover, given the end of the old log. */
-export function takeoverIndex({ term, lastIndex }: LogEnd, now: UnixMs): LogIndex {
+export function firstIndexAfterTakeover({ term, lastIndex }: LogEnd, now: UnixMs): LogIndex {
   return logIndex(Math.max(now * INDEXES_PER_MS, 2 * GAP + Math.max(term, lastIndex)))
 }
 

@@ -11,26 +11,26 @@ import { type LogIndex, logIndex, type PeerId, type Term, term } from '../base/i
 import type { RaftMessage } from './messages.ts'
 
 /** The state that a server has reported as persisted: its term, and the log entry at `index` with `entryTerm`. Index 0 means the term only. */
-export interface Pledge {
+export interface DurabilityPledge {
   readonly term: Term
   readonly index: LogIndex
   readonly entryTerm: Term
 }
 
-export const NO_PLEDGE: Pledge = { term: term(0), index: logIndex(0), entryTerm: term(0) }
+export const NO_PLEDGE: DurabilityPledge = { term: term(0), index: logIndex(0), entryTerm: term(0) }
 
 /** Returns the later of two pledges of one server. */
-export function laterPledge(one: Pledge, other: Pledge): Pledge {
+export function laterPledge(one: DurabilityPledge, other: DurabilityPledge): DurabilityPledge {
   if (one.term !== other.term) return one.term > other.term ? one : other
   return one.index >= other.index ? one : other
 }
 
-export class Pledges {
-  private readonly heard = new Map<PeerId, Pledge>()
+export class DurabilityPledgeTable {
+  private readonly heard = new Map<PeerId, DurabilityPledge>()
   /** A counter that is incremented whenever a pledge is recorded or removed. */
   version = 0
 
-  of(peer: PeerId): Pledge {
+  of(peer: PeerId): DurabilityPledge {
     return this.heard.get(peer) ?? NO_PLEDGE
   }
 
@@ -44,7 +44,7 @@ export class Pledges {
   }
 
   /** Records a pledge of `peer`, unless a later one is already known. */
-  track(peer: PeerId, pledge: Pledge): void {
+  track(peer: PeerId, pledge: DurabilityPledge): void {
     const before = this.of(peer)
     const after = laterPledge(before, pledge)
     if (after === before) return

@@ -13,7 +13,7 @@ import { type LogIndex, logIndex, type Term } from '../base/index.ts'
 import type { RaftOptions } from './options.ts'
 
 /** The state of one follower, as its leader knows it. */
-export interface ProgressView {
+export interface FollowerProgressView {
   /** The last index that is known to be on the follower's disk. */
   readonly matchIndex: LogIndex
   /** The next entry to send. */
@@ -40,7 +40,7 @@ interface LogMarks {
 }
 
 /** The Raft options that control the flow of append messages to a follower. */
-export type SendingRules = Pick<RaftOptions, 'maxInflightAppends' | 'maxInflightBytes' | 'commitUpdate'>
+export type AppendFlowOptions = Pick<RaftOptions, 'maxInflightAppends' | 'maxInflightBytes' | 'commitUpdate'>
 
 interface LogEnd {
   readonly index: LogIndex
@@ -52,14 +52,14 @@ interface Inflight {
   readonly bytes: number
 }
 
-export class FollowerProgress implements ProgressView {
+export class FollowerProgress implements FollowerProgressView {
   matchIndex: LogIndex = logIndex(0)
   nextIndex: LogIndex
-  mode: ProgressView['mode'] = 'probe'
+  mode: FollowerProgressView['mode'] = 'probe'
   active: boolean
   /** The newest heartbeat round that the follower answered. */
   answeredRound = 0
-  private readonly rules: SendingRules
+  private readonly rules: AppendFlowOptions
   /** In-flight appends that carry entries, oldest first. */
   private readonly window: Inflight[] = []
   private inflightBytes = 0
@@ -76,7 +76,7 @@ export class FollowerProgress implements ProgressView {
   /** The follower acknowledged entries since the last round of heartbeats. */
   private isInTouch = false
 
-  constructor(nextIndex: LogIndex, active: boolean, rules: SendingRules) {
+  constructor(nextIndex: LogIndex, active: boolean, rules: AppendFlowOptions) {
     this.nextIndex = nextIndex
     this.active = active
     this.rules = rules

@@ -9,12 +9,12 @@
  */
 import { LIMITS } from '../base/index.ts'
 import { isSoleVoter } from './configuration.ts'
-import type { Leadership } from './leadership.ts'
+import type { LeaderState } from './leadership.ts'
 import type { ReadResult } from './proposal.ts'
 import { hasQuorum } from './quorum.ts'
 import type { RaftState } from './state.ts'
 
-export function requestRead(state: RaftState, leadership: Leadership): ReadResult {
+export function requestRead(state: RaftState, leadership: LeaderState): ReadResult {
   if (!state.hasCommittedInTerm) return { accepted: false, reason: 'nothing-committed-in-term' }
   if (leadership.reads.length >= LIMITS.raftReadsPendingMax)
     return { accepted: false, reason: 'too-many-reads' }
@@ -30,7 +30,7 @@ export function requestRead(state: RaftState, leadership: Leadership): ReadResul
 }
 
 /** Confirms the pending reads whose heartbeat round a quorum has answered. Called on each heartbeat response. */
-export function confirmReads(state: RaftState, leadership: Leadership): void {
+export function confirmReads(state: RaftState, leadership: LeaderState): void {
   const { reads } = leadership
   let confirmed = 0
   for (const { id, index, round } of reads) {
@@ -43,7 +43,7 @@ export function confirmReads(state: RaftState, leadership: Leadership): void {
   if (confirmed > 0) leadership.reads = reads.slice(confirmed)
 }
 
-function hasAnswered(state: RaftState, { progress }: Leadership, round: number): boolean {
+function hasAnswered(state: RaftState, { progress }: LeaderState, round: number): boolean {
   return hasQuorum(
     state.configuration,
     (peer) => peer === state.self || (progress.get(peer)?.answeredRound ?? 0) >= round,

@@ -4,12 +4,21 @@
  */
 import { CodedError, type LogIndex, logIndex, term } from '../base/index.ts'
 import { decodeConfiguration } from './configuration-codec.ts'
-import type { AppendRequest, InstallSnapshot, RaftMessage, RefuseReason, StepResult } from './messages.ts'
+import type {
+  AppendRequest,
+  InstallSnapshot,
+  RaftMessage,
+  RaftProtocolViolation,
+  StepResult,
+} from './messages.ts'
 import { isFromOutdatedLeader } from './outdated-log.ts'
 import type { RaftState } from './state.ts'
 
 /** Returns the reason if the message could not have come from a correct server, otherwise `undefined`. */
-export function findProtocolViolation(state: RaftState, message: RaftMessage): RefuseReason | undefined {
+export function findProtocolViolation(
+  state: RaftState,
+  message: RaftMessage,
+): RaftProtocolViolation | undefined {
   if (message.to !== state.self || message.from === state.self) return 'misaddressed'
   if (message.type === 'append-request' && !isWellFormed(message)) return 'malformed-entries'
   if (message.type === 'install-snapshot' && !isPossible(message)) return 'malformed-snapshot'

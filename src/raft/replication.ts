@@ -6,7 +6,7 @@
  */
 import { type LogIndex, logIndex, type PeerId, present } from '../base/index.ts'
 import { encodeConfiguration } from './configuration-codec.ts'
-import type { Leadership } from './leadership.ts'
+import type { LeaderState } from './leadership.ts'
 import { entryBytes } from './log.ts'
 import type { FollowerProgress } from './progress.ts'
 import type { RaftState } from './state.ts'
@@ -15,7 +15,7 @@ import type { RaftState } from './state.ts'
  * The heartbeat slowdown factor: `idlePace` while the leader is idle, otherwise 1. Slower failure detection is harmless then, because the
  * first new entry is sent at once and restores the usual pace.
  */
-export function heartbeatPaceOf(state: RaftState, leadership: Leadership): number {
+export function heartbeatSlowdownFactor(state: RaftState, leadership: LeaderState): number {
   const { idleAfterTicks, idlePace } = state.options
   const isIdle = leadership.idleElapsed >= idleAfterTicks && !hasLeaderWork(state, leadership)
   return isIdle ? idlePace : 1
@@ -25,29 +25,29 @@ export function heartbeatPaceOf(state: RaftState, leadership: Leadership): numbe
  * Ticks between two rounds of heartbeats. The longer interval begins only after a heartbeat has announced it, because
  * followers must know that they have to wait longer.
  */
-export function heartbeatInterval(state: RaftState, leadership: Leadership): number {
-  const pace = Math.min(heartbeatPaceOf(state, leadership), leadership.toldPace.voters)
+export function heartbeatInterval(state: RaftState, leadership: LeaderState): number {
+  const pace = Math.min(heartbeatSlowdownFactor(state, leadership), leadership.toldPace.voters)
   return pace > 1 ? state.options.idleHeartbeatTicks : state.options.heartbeatTicks
 }
 
 /** Whether the leader has new entries since it became idle, pending reads, or a transfer in progress. */
-export function hasLeaderWork({ log }: RaftState, { idleIndex, reads, transfer }: Leadership): boolean {
+export function hasLeaderWork({ log }: RaftState, { idleIndex, reads, transfer }: LeaderState): boolean {
   return log.lastIndex !== idleIndex || reads.length > 0 || transfer !== undefined
 }
 
-export function hasMessagesToSend(state: RaftState, leadership: Leadership): boolean {
+export function hasMessagesToSend(state: RaftState, leadership: LeaderState): boolean {
   if (leadership.isHeartbeatDue) return leadership.progress.size > 0
   for (const progress of leadership.progress.values()) if (progress.next(state.log) !== 'nothing') return true
   return false
 }
 
 /** Queues the due heartbeats and appends for all followers, to be sent with the next `Ready`. */
-export function sendMessages(state: RaftState, leadership: Leadership): void {
+export function sendMessages(state: RaftState, leadership: LeaderState): void {
   if (leadership.isHeartbeatDue) sendHeartbeats(state, leadership)
   sendAppends(state, leadership)
 }
 
-export function sendAppends(state: RaftState, leadership: Leadership): void {
+export function sendAppends(state: RaftState, leadership: LeaderState): void {
   for (const [peer, progress] of leadership.progress) {
     let next = progress.next(state.log)
     while (next === 'append') {
@@ -66,8 +66,8 @@ export function sendAppends(state: RaftState, leadership: Leadership): void {
  * Sends a round of heartbeats. Caught-up learners get them rarely: only voters count for elections, CheckQuorum, commits and reads, and
  * learners find out about new entries and leaders from appends.
  */
-function sendHeartbeats(state: RaftState, leadership: Leadership): void {
-  const pace = heartbeatPaceOf(state, leadership)
+function sendHeartbeats(state: RaftState, leadership: LeaderState): void {
+  const pace = heartbeatSlowdownFactor(state, leadership)
   const { toldPace } = leadership
   const learnerInterval = state.options.learnerHeartbeatTicks * Math.min(pace, toldPace.learners)
   const isForAll = leadership.learnerHeartbeatElapsed >= learnerInterval
@@ -115,7 +115,7 @@ function sendAppend(state: RaftState, peer: PeerId, progress: FollowerProgress):
 /** Sends the snapshot that the driver has provided for `peer`, unless the peer no longer needs it. */
 export function sendSnapshot(
   state: RaftState,
-  leadership: Leadership,
+  leadership: LeaderState,
   peer: PeerId,
   snapshot: { readonly index: LogIndex; readonly data: Uint8Array },
 ): void {

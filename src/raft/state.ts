@@ -10,9 +10,9 @@ import { allVoters, type Configuration, isSoleVoter } from './configuration.ts'
 import { decodeConfiguration } from './configuration-codec.ts'
 import type { ConfigurationHistory } from './configuration-history.ts'
 import type { Entry, HardState } from './entry.ts'
-import type { Leadership } from './leadership.ts'
+import type { LeaderState } from './leadership.ts'
 import type { RaftLog } from './log.ts'
-import type { Envelope, RaftMessage, StepResult } from './messages.ts'
+import type { RaftMessage, RaftMessageHeader, StepResult } from './messages.ts'
 import type { RaftOptions } from './options.ts'
 import { isLogOutdated } from './outdated-log.ts'
 import type { ConfirmedRead, ReadId } from './proposal.ts'
@@ -23,7 +23,7 @@ type RoleState =
   | { readonly role: 'follower'; readonly leader: PeerId | undefined }
   | { readonly role: 'pre-candidate'; readonly ballot: Ballot }
   | { readonly role: 'candidate'; readonly ballot: Ballot }
-  | { readonly role: 'leader'; readonly leadership: Leadership }
+  | { readonly role: 'leader'; readonly leadership: LeaderState }
 
 export const HANDLED: StepResult = { outcome: 'handled' }
 
@@ -194,7 +194,7 @@ export class RaftState {
   }
 
   /** The fields that every message from this server to `to` has. */
-  envelopeTo(to: PeerId): Envelope {
+  envelopeTo(to: PeerId): RaftMessageHeader {
     return { from: this.self, to, term: this.term }
   }
 

@@ -1,7 +1,7 @@
 import type { LogIndex, PeerId, Term } from '../base/index.ts'
 import type { Configuration } from './configuration.ts'
-import type { Leadership } from './leadership.ts'
-import type { ProgressView } from './progress.ts'
+import type { LeaderState } from './leadership.ts'
+import type { FollowerProgressView } from './progress.ts'
 import type { Role } from './ready.ts'
 import type { RaftState } from './state.ts'
 
@@ -40,13 +40,13 @@ export interface RaftStatus {
   /** The server to which this leader is handing over leadership. */
   readonly transferTo: PeerId | undefined
   /** On the leader, the replication progress of every other server. Empty on other servers. */
-  readonly progress: ReadonlyMap<PeerId, ProgressView>
+  readonly progress: ReadonlyMap<PeerId, FollowerProgressView>
 }
 
 const NO_PROGRESS: RaftStatus['progress'] = new Map()
 
 /** @param leadership present when this server leads. */
-export function buildRaftStatus(state: RaftState, leadership: Leadership | undefined): RaftStatus {
+export function buildRaftStatus(state: RaftState, leadership: LeaderState | undefined): RaftStatus {
   const { log } = state
   return {
     self: state.self,

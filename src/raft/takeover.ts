@@ -18,7 +18,7 @@ export interface Takeover {
 }
 
 /** Builds the base of the new log in a takeover, with this server as the only voter. */
-export function takeoverBase(
+export function buildTakeoverLogBase(
   self: PeerId,
   index: LogIndex,
   learners: readonly PeerId[],
@@ -29,10 +29,10 @@ export function takeoverBase(
 }
 
 /** Replaces the log with a new one in which this server is the only voter. Once that is on disk, the server elects itself on its next tick. */
-export function takeOver(state: RaftState, { index, learners, data }: Takeover): void {
+export function forceRaftTakeover(state: RaftState, { index, learners, data }: Takeover): void {
   assert(state.pendingSnapshot === undefined, 'no snapshot is being installed')
   state.becomeFollower(term(index), undefined)
   // Drop pending responses: they are addressed to leaders and candidates of the old group.
   state.messagesAfterPersist = []
-  state.takeSnapshot({ ...takeoverBase(state.self, index, learners), data })
+  state.takeSnapshot({ ...buildTakeoverLogBase(state.self, index, learners), data })
 }

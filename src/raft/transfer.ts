@@ -4,21 +4,25 @@
  * continues.
  */
 import type { PeerId } from '../base/index.ts'
-import type { Leadership } from './leadership.ts'
+import type { LeaderState } from './leadership.ts'
 import type { TransferResult } from './proposal.ts'
 import type { RaftState } from './state.ts'
 
-export function startTransfer(state: RaftState, leadership: Leadership, to: PeerId): TransferResult {
+export function startLeadershipTransfer(
+  state: RaftState,
+  leadership: LeaderState,
+  to: PeerId,
+): TransferResult {
   if (leadership.transfer !== undefined) return { accepted: false, reason: 'transferring' }
   if (to === state.self || !state.configuration.voters.includes(to))
     return { accepted: false, reason: 'not-a-voter' }
   leadership.transfer = { to, ticksLeft: state.options.electionTicks, isAsked: false }
-  continueTransfer(state, leadership)
+  advanceLeadershipTransfer(state, leadership)
   return { accepted: true }
 }
 
 /** Sends `timeout-now` to the target of a leadership transfer, if its log has caught up with the leader's. */
-export function continueTransfer(state: RaftState, leadership: Leadership): void {
+export function advanceLeadershipTransfer(state: RaftState, leadership: LeaderState): void {
   const { transfer } = leadership
   if (transfer === undefined || transfer.isAsked) return
   if (leadership.matchOf(transfer.to) < state.log.lastIndex) return
@@ -27,7 +31,7 @@ export function continueTransfer(state: RaftState, leadership: Leadership): void
 }
 
 /** Abandons a transfer whose time is over. */
-export function tickTransfer(leadership: Leadership): void {
+export function tickLeadershipTransfer(leadership: LeaderState): void {
   if (leadership.transfer === undefined) return
   leadership.transfer.ticksLeft--
   if (leadership.transfer.ticksLeft <= 0) leadership.transfer = undefined

@@ -13,11 +13,11 @@
  * does not make a write fail: the engine waits for space.
  */
 import { assert, CodedError, LIMITS } from '../base/index.ts'
-import type { Engine, Operation } from './engine.ts'
+import type { Operation, StorageEngine } from './engine.ts'
 import type { Section } from './keyspace.ts'
-import { type Fingerprint, type Ledger, sealLedger } from './ledger.ts'
+import { encodeIntegrityLedger, type Fingerprint, type IntegrityLedger } from './ledger.ts'
 
-export interface Change {
+export interface StoreChange {
   readonly operations: readonly Operation[]
   /**
    * Called synchronously when the change is queued, and never if it is refused, so a store updates its in-memory state here. Returns the
@@ -36,10 +36,10 @@ interface Waiting {
   readonly written: (() => void) | undefined
 }
 
-const NOTHING: Change = { operations: [], accept: () => ({}) }
+const NOTHING: StoreChange = { operations: [], accept: () => ({}) }
 
 /** Combines several changes into one, so that all of them are in one batch. */
-export function combineStoreChanges(...changes: readonly Change[]): Change {
+export function combineStoreChanges(...changes: readonly StoreChange[]): StoreChange {
   return {
     operations: changes.flatMap((one) => one.operations),
     accept: () => Object.assign({}, ...changes.map((one) => one.accept())),
@@ -50,15 +50,15 @@ export function combineStoreChanges(...changes: readonly Change[]): Change {
 }
 
 export class BatchWriter {
-  private readonly engine: Engine
-  private ledger: Ledger
+  private readonly engine: StorageEngine
+  private ledger: IntegrityLedger
   private waiting: Waiting[] = []
   private waitingBytes = 0
   private writing = false
   private closed = false
   private failure: CodedError | undefined
 
-  constructor(engine: Engine, ledger: Ledger) {
+  constructor(engine: StorageEngine, ledger: IntegrityLedger) {
     this.engine = engine
     this.ledger = ledger
   }
@@ -67,7 +67,7 @@ export class BatchWriter {
    * Resolves when the change is on the disk.
    * @throws CodedError `store.write_failed`, `limit.exceeded`; then no part of the change was accepted.
    */
-  write(change: Change): Promise<void> {
+  write(change: StoreChange): Promise<void> {
     const settle = Promise.withResolvers<void>()
     this.enqueue(change, settle)
     void this.drain()
@@ -78,7 +78,7 @@ export class BatchWriter {
    * Accepts the change for the next batch. Waits for that batch only when too many bytes are waiting. @throws as
    * `write`
    */
-  async defer(change: Change): Promise<void> {
+  async defer(change: StoreChange): Promise<void> {
     this.enqueue(change, undefined)
     if (this.waitingBytes > LIMITS.storeDeferredBytesMax) await this.flush()
   }
@@ -106,7 +106,7 @@ export class BatchWriter {
     }
   }
 
-  private enqueue(change: Change, settle: PromiseWithResolvers<void> | undefined): void {
+  private enqueue(change: StoreChange, settle: PromiseWithResolvers<void> | undefined): void {
     assert(!this.closed, 'a closed store was written')
     if (this.failure !== undefined) throw this.failure
     const bytes = sizeOf(change.operations)
@@ -137,8 +137,8 @@ export class BatchWriter {
 
   private async writeGroup(group: readonly Waiting[]): Promise<void> {
     const sections = Object.assign({ ...this.ledger.sections }, ...group.map((one) => one.fingerprints))
-    const ledger: Ledger = { batch: this.ledger.batch + 1, sections }
-    const { key, value } = sealLedger(ledger)
+    const ledger: IntegrityLedger = { batch: this.ledger.batch + 1, sections }
+    const { key, value } = encodeIntegrityLedger(ledger)
     const operations = group.flatMap((one) => one.operations)
     operations.push({ type: 'put', key, value })
     try {

@@ -9,9 +9,9 @@ export type Operation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: 'del'; readonly key: Uint8Array }
 
-export type Visitor = (key: Uint8Array, value: Uint8Array) => void
+export type StoreRecordVisitor = (key: Uint8Array, value: Uint8Array) => void
 
-export interface Engine extends RecordSource {
+export interface StorageEngine extends RecordSource {
   readonly mark: HighWaterMark
   /**
    * Writes all operations or none. Resolves when they are on the disk, and waits for space on a full disk.
@@ -33,7 +33,7 @@ export interface RecordSource {
    * Visits every record whose key starts with the byte `prefix`, in ascending order of key.
    * @throws CodedError `store.corrupt`, and every error of the visitor.
    */
-  scan(prefix: number, visit: Visitor): Promise<void>
+  scan(prefix: number, visit: StoreRecordVisitor): Promise<void>
 }
 
 /**

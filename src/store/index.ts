@@ -6,18 +6,18 @@
  */
 
 export { DiskBudget, type DiskSpace, isDiskFull } from './disk-budget.ts'
-export type { Engine, HighWaterMark, Operation, Visitor } from './engine.ts'
+export type { HighWaterMark, Operation, StorageEngine, StoreRecordVisitor } from './engine.ts'
 export { requireDatabaseUnlocked } from './level-engine.ts'
 export { removeStores } from './level-folder.ts'
-export { LineRing } from './line-ring.ts'
-export type { ListedMetaStore, MetaStore } from './meta.ts'
+export { RotatingLineLog } from './line-ring.ts'
+export type { ListableMetaStore, MetaStore } from './meta.ts'
 export {
+  addOutputLogsToStores,
   type NodeStores,
   type OpenOptions,
   openOutputLogs,
   openStores,
   openStoresOnEngine,
-  withOutputs,
 } from './node-stores.ts'
 export type { OutputFile, OutputFiles } from './output-files.ts'
 export { type RebuildReport, rebuildForRejoin, writeSalvagedRecords } from './rebuild.ts'

@@ -41,7 +41,7 @@ export function singletonKey(section: Section | 'format' | 'ledger'): Uint8Array
   return Uint8Array.of(SECTION_KEY_PREFIX[section])
 }
 
-export function namedKey(section: Section, name: string): Uint8Array {
+export function buildNamedRecordKey(section: Section, name: string): Uint8Array {
   const key = Buffer.allocUnsafe(1 + Buffer.byteLength(name))
   key[0] = SECTION_KEY_PREFIX[section]
   key.write(name, 1)
@@ -62,22 +62,22 @@ export function entryKey(index: number): Uint8Array {
 /** Writes the key of an entry to the front of `bytes`. */
 export function writeEntryKey(bytes: Buffer, index: number): void {
   bytes[0] = SECTION_KEY_PREFIX.entries
-  writeNumber(bytes, 1, index)
+  writeUint64(bytes, 1, index)
 }
 
 /** The index in a key that `entryKey` made. `undefined` when the key has another shape. */
 export function parseEntryKey(key: Uint8Array): LogIndex | undefined {
   if (key.length !== ENTRY_KEY_BYTES) return undefined
-  const index = readNumber(new DataView(key.buffer, key.byteOffset), 1)
+  const index = readUint64(new DataView(key.buffer, key.byteOffset), 1)
   return index <= Number.MAX_SAFE_INTEGER ? logIndex(index) : undefined
 }
 
 /** Writes a counter as 8 bytes. Two 32-bit halves are cheaper than a BigInt. */
-export function writeNumber(bytes: Buffer, at: number, value: number): void {
+export function writeUint64(bytes: Buffer, at: number, value: number): void {
   bytes.writeUInt32BE(Math.floor(value / HALF), at)
   bytes.writeUInt32BE(value % HALF, at + 4)
 }
 
-export function readNumber(view: DataView, at: number): number {
+export function readUint64(view: DataView, at: number): number {
   return view.getUint32(at) * HALF + view.getUint32(at + 4)
 }

@@ -14,7 +14,7 @@
 import { z } from 'zod'
 import { encode } from '../base/index.ts'
 import { SECTIONS, type Section, singletonKey } from './keyspace.ts'
-import { decodeCheckedRecord, decodePayload, encodeCheckedRecord, type SealedRecord } from './record.ts'
+import { decodeCheckedRecord, decodePayload, type EncodedStoreRecord, encodeCheckedRecord } from './record.ts'
 
 export interface Fingerprint {
   readonly count: number
@@ -24,7 +24,7 @@ export interface Fingerprint {
 
 type Fingerprints = Readonly<Record<Section, Fingerprint>>
 
-export interface Ledger {
+export interface IntegrityLedger {
   /** Number of batches since the store was created. */
   readonly batch: number
   readonly sections: Fingerprints
@@ -39,18 +39,23 @@ const firstFormatSchema = z.strictObject({
   sections: z.partialRecord(z.enum(SECTIONS), z.strictObject({ count: number, digest: number })),
 })
 
-export function emptyLedger(): Ledger {
+export function emptyIntegrityLedger(): IntegrityLedger {
   return { batch: 0, sections: sectionsFrom(() => EMPTY_FINGERPRINT) }
 }
 
-export function sealLedger({ batch, sections }: Ledger): SealedRecord {
+export function encodeIntegrityLedger({ batch, sections }: IntegrityLedger): EncodedStoreRecord {
   const numbers = [batch]
   for (const section of SECTIONS) numbers.push(sections[section].count, sections[section].digest)
   return encodeCheckedRecord(singletonKey('ledger'), encode(numbers))
 }
 
 /** @throws CodedError `store.corrupt` */
-export function unsealLedger(path: string, key: Uint8Array, value: Uint8Array, format: number): Ledger {
+export function decodeIntegrityLedger(
+  path: string,
+  key: Uint8Array,
+  value: Uint8Array,
+  format: number,
+): IntegrityLedger {
   const what = 'the ledger'
   const { payload } = decodeCheckedRecord(path, what, key, value)
   if (format === 1) {

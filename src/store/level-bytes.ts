@@ -2,7 +2,7 @@
  * Reads the variable-length integers and strings of LevelDB's files. Every method returns `undefined` when the bytes
  * have run out.
  */
-export class LevelBytes {
+export class LevelDbByteReader {
   private readonly bytes: Buffer
   private at = 0
 

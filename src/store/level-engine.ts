@@ -11,11 +11,11 @@ import { Level } from 'level'
 import { CodedError, LIMITS } from '../base/index.ts'
 import { isMacos } from '../os/index.ts'
 import type { DiskBudget } from './disk-budget.ts'
-import type { Engine, Operation, Visitor } from './engine.ts'
+import type { Operation, StorageEngine, StoreRecordVisitor } from './engine.ts'
 import { readErrorMessage, writeFailedError } from './file-errors.ts'
 import { translateLevelOpenError } from './level-errors.ts'
 import { hasDatabase, readLevelFolder } from './level-folder.ts'
-import { highWaterMarkPath, type MarkFile, openMarkFile } from './mark-file.ts'
+import { type HighWaterMarkFile, highWaterMarkPath, openHighWaterMarkFile } from './mark-file.ts'
 import { corruptStoreError, throwOnDamage } from './record.ts'
 
 const OPTIONS = {
@@ -36,11 +36,15 @@ const SCAN_BYTES = 1024 * 1024
  * @param create makes the folder when it is absent.
  * @throws CodedError `store.absent`, `store.in_use`, `store.corrupt`, `store.write_failed`, `store.full`
  */
-export async function openLevelEngine(path: string, create: boolean, space: DiskBudget): Promise<Engine> {
+export async function openLevelEngine(
+  path: string,
+  create: boolean,
+  space: DiskBudget,
+): Promise<StorageEngine> {
   const exists = await hasDatabase(path)
   if (exists) await requireDatabaseUnlocked(path)
   await space.ready()
-  const mark = await openMarkFile(path)
+  const mark = await openHighWaterMarkFile(path)
   if (exists) await readLevelFolder(path, throwOnDamage)
   else if (mark.found !== undefined && mark.found > 0)
     throw corruptStoreError(
@@ -52,9 +56,9 @@ export async function openLevelEngine(path: string, create: boolean, space: Disk
   return new LevelEngine(path, database, mark, space)
 }
 
-class LevelEngine implements Engine {
+class LevelEngine implements StorageEngine {
   readonly path: string
-  readonly mark: MarkFile
+  readonly mark: HighWaterMarkFile
   private readonly space: DiskBudget
   private database: Level<Uint8Array, Uint8Array>
   /** Serializes writes. If a full disk truncated one record, LevelDB would also lose a record written after it. */
@@ -63,14 +67,19 @@ class LevelEngine implements Engine {
   private isTorn = false
   private failure: CodedError | undefined
 
-  constructor(path: string, database: Level<Uint8Array, Uint8Array>, mark: MarkFile, space: DiskBudget) {
+  constructor(
+    path: string,
+    database: Level<Uint8Array, Uint8Array>,
+    mark: HighWaterMarkFile,
+    space: DiskBudget,
+  ) {
     this.path = path
     this.database = database
     this.mark = mark
     this.space = space
   }
 
-  async scan(prefix: number, visit: Visitor): Promise<void> {
+  async scan(prefix: number, visit: StoreRecordVisitor): Promise<void> {
     const range = { gte: Uint8Array.of(prefix), lt: Uint8Array.of(prefix + 1) }
     const iterator = this.database.iterator({ ...range, highWaterMarkBytes: SCAN_BYTES })
     try {

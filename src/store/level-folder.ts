@@ -7,11 +7,11 @@
 import { readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { hasErrorCode, writeFailedError } from './file-errors.ts'
-import { readLogFile } from './log-file.ts'
+import { parseLevelDbLogFile } from './log-file.ts'
 import { type Manifest, readManifest } from './manifest-file.ts'
 import { highWaterMarkPath } from './mark-file.ts'
-import { corruptStoreError, type OnDamage, throwIfPermissionDenied } from './record.ts'
-import { readTable } from './table-file.ts'
+import { type CorruptionHandler, corruptStoreError, throwIfPermissionDenied } from './record.ts'
+import { parseLevelDbTable } from './table-file.ts'
 
 const LOG_NAME = /^(\d{6,})\.log$/
 
@@ -44,7 +44,7 @@ interface FolderVisitor {
  */
 export async function readLevelFolder(
   path: string,
-  onDamage: OnDamage,
+  onDamage: CorruptionHandler,
   visitor?: FolderVisitor,
 ): Promise<void> {
   const manifest = await readCurrentManifest(path, onDamage)
@@ -52,7 +52,7 @@ export async function readLevelFolder(
   for (const [name, bytes] of tablesOf(manifest, names)) {
     const file = await read(path, name, onDamage)
     if (file === undefined) continue
-    const { damage, blocks } = readTable(file)
+    const { damage, blocks } = parseLevelDbTable(file)
     for (const what of damage) onDamage(corruptStoreError(path, `${name}: ${what}`))
     if (bytes !== undefined && file.length !== bytes && damage.length === 0)
       onDamage(corruptStoreError(path, `${name}: ${file.length} of ${bytes} bytes`))
@@ -82,7 +82,7 @@ function tablesOf(
   return Array.from(manifest.tables, ([number, bytes]) => [`${padded(number)}.ldb`, bytes] as const)
 }
 
-async function readCurrentManifest(path: string, onDamage: OnDamage): Promise<Manifest | undefined> {
+async function readCurrentManifest(path: string, onDamage: CorruptionHandler): Promise<Manifest | undefined> {
   const current = await read(path, 'CURRENT', onDamage)
   if (current === undefined) return undefined
   const name = /^(MANIFEST-\d+)\n$/.exec(current.toString('latin1'))?.[1]
@@ -100,15 +100,15 @@ async function readCurrentManifest(path: string, onDamage: OnDamage): Promise<Ma
   return manifest
 }
 
-async function readLog(path: string, name: string, onDamage: OnDamage): Promise<readonly Buffer[]> {
+async function readLog(path: string, name: string, onDamage: CorruptionHandler): Promise<readonly Buffer[]> {
   const file = await read(path, name, onDamage)
   if (file === undefined) return []
-  const { batches, damage } = readLogFile(file)
+  const { batches, damage } = parseLevelDbLogFile(file)
   if (damage !== undefined) onDamage(corruptStoreError(path, `${name}: ${damage}`))
   return batches
 }
 
-async function read(path: string, name: string, onDamage: OnDamage): Promise<Buffer | undefined> {
+async function read(path: string, name: string, onDamage: CorruptionHandler): Promise<Buffer | undefined> {
   try {
     return await readFile(join(path, name))
   } catch (cause) {

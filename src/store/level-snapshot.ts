@@ -7,11 +7,11 @@
  * whatever file it is in (db/dbformat.h, db/write_batch.cc of LevelDB).
  */
 import type { CodedError } from '../base/index.ts'
-import type { RecordSource, Visitor } from './engine.ts'
-import { LevelBytes } from './level-bytes.ts'
+import type { RecordSource, StoreRecordVisitor } from './engine.ts'
+import { LevelDbByteReader } from './level-bytes.ts'
 import { readLevelFolder } from './level-folder.ts'
 import { corruptStoreError } from './record.ts'
-import { readBlock } from './table-file.ts'
+import { parseLevelDbBlock } from './table-file.ts'
 
 /** A key in a table is followed by the sequence number (7 bytes) and the kind (1 byte) of the change. */
 const TAG_BYTES = 8
@@ -25,7 +25,7 @@ interface Change {
   readonly value: Buffer | undefined
 }
 
-export class LevelSnapshot implements RecordSource {
+export class OfflineLevelDbReader implements RecordSource {
   readonly path: string
   private readonly changes = new Map<string, Change>()
 
@@ -34,8 +34,8 @@ export class LevelSnapshot implements RecordSource {
   }
 
   /** @param onDamage receives an error for every part that cannot be read. */
-  static async read(path: string, onDamage: (damage: CodedError) => void): Promise<LevelSnapshot> {
-    const snapshot = new LevelSnapshot(path)
+  static async read(path: string, onDamage: (damage: CodedError) => void): Promise<OfflineLevelDbReader> {
+    const snapshot = new OfflineLevelDbReader(path)
     const check = (isSound: boolean, what: string) => {
       if (!isSound) onDamage(corruptStoreError(path, what))
     }
@@ -46,7 +46,7 @@ export class LevelSnapshot implements RecordSource {
     return snapshot
   }
 
-  async scan(prefix: number, visit: Visitor): Promise<void> {
+  async scan(prefix: number, visit: StoreRecordVisitor): Promise<void> {
     const keys = [...this.changes.keys()].filter((key) => key.charCodeAt(0) === prefix).sort()
     for (const key of keys) {
       const value = this.changes.get(key)?.value
@@ -55,7 +55,7 @@ export class LevelSnapshot implements RecordSource {
   }
 
   private addBlock(block: Buffer): boolean {
-    const entries = readBlock(block)
+    const entries = parseLevelDbBlock(block)
     for (const { key, value } of entries ?? []) {
       const nameBytes = key.length - TAG_BYTES
       if (nameBytes < 0) return false
@@ -68,7 +68,7 @@ export class LevelSnapshot implements RecordSource {
   private addBatch(batch: Buffer): boolean {
     if (batch.length < BATCH_HEADER_BYTES) return false
     let sequence = batch.readUIntLE(0, 6)
-    const bytes = new LevelBytes(batch.subarray(BATCH_HEADER_BYTES))
+    const bytes = new LevelDbByteReader(batch.subarray(BATCH_HEADER_BYTES))
     while (!bytes.atEnd) {
       const kind = bytes.take(1)?.[0]
       const key = bytes.text()

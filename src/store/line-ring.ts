@@ -46,7 +46,7 @@ interface Found {
 
 const NOTHING: Found = { lines: [], count: 0, isTorn: false }
 
-export class LineRing {
+export class RotatingLineLog {
   /** The lines read from disk when the ring was opened, oldest first. Limited to the newest `linesMax`. */
   readonly found: readonly string[]
   private readonly current: string
@@ -66,7 +66,7 @@ export class LineRing {
   }
 
   /** Opens the ring and reads its lines. Never throws: unreadable parts are reported to `onDamage` and skipped. */
-  static async open({ folder, name, linesMax, onDamage }: LineRingInit): Promise<LineRing> {
+  static async open({ folder, name, linesMax, onDamage }: LineRingInit): Promise<RotatingLineLog> {
     try {
       await mkdir(folder, { recursive: true, mode: FOLDER_MODE })
     } catch (cause) {
@@ -74,7 +74,7 @@ export class LineRing {
     }
     const paths = { current: join(folder, `${name}.log`), old: join(folder, `${name}.old.log`) }
     const old = await readLines(paths.old, onDamage)
-    return new LineRing(paths, linesMax, old, await readLines(paths.current, onDamage))
+    return new RotatingLineLog(paths, linesMax, old, await readLines(paths.current, onDamage))
   }
 
   /**

@@ -32,7 +32,7 @@ interface LogRecord {
   readonly end: number
 }
 
-export function readLogFile(file: Buffer): LogContents {
+export function parseLevelDbLogFile(file: Buffer): LogContents {
   const batches: Buffer[] = []
   let parts: Buffer[] = []
   let at = 0

@@ -9,18 +9,18 @@ import type { Entry, HardState } from '../raft/index.ts'
 import type { RecordSource } from './engine.ts'
 import { parseEntryKey, SECTION_KEY_PREFIX } from './keyspace.ts'
 import type { Fingerprint } from './ledger.ts'
-import { decodeEntryRun, type StoredBase } from './log-records.ts'
-import { catchStoreDamage, corruptStoreError, decodeCheckedRecord, type OnDamage } from './record.ts'
+import { decodeEntryRun, type StoredLogBase } from './log-records.ts'
+import { type CorruptionHandler, catchStoreDamage, corruptStoreError, decodeCheckedRecord } from './record.ts'
 
 interface LogParts {
-  readonly base: StoredBase
+  readonly base: StoredLogBase
   readonly hardState: HardState | undefined
   readonly lastIndex: number
   readonly appliedIndex: number
 }
 
 /** Checks that the log base, last index, commit index and applied index are consistent with each other. */
-export function checkLogConsistency(path: string, parts: LogParts, onDamage: OnDamage): void {
+export function checkLogConsistency(path: string, parts: LogParts, onDamage: CorruptionHandler): void {
   const { base, hardState, lastIndex, appliedIndex } = parts
   const commits = hardState?.commitIndex ?? 0
   if (base.index > appliedIndex)
@@ -45,7 +45,7 @@ export interface EntryRun {
 }
 
 interface LogReading {
-  readonly base: StoredBase
+  readonly base: StoredLogBase
   /** The expected end of the log according to the ledger: the last index, and the checksum of the last run of entries. */
   readonly expected: Fingerprint | undefined
   /** Called for each stored run of entries, before `visit` is called for its entries. */
@@ -53,7 +53,7 @@ interface LogReading {
   readonly visit: (entry: Entry) => void
   /** Called with the first index of each run that has been compacted away but is not deleted from disk yet. */
   readonly visitObsolete?: (first: LogIndex) => void
-  readonly onDamage: OnDamage
+  readonly onDamage: CorruptionHandler
 }
 
 interface RawRun {
@@ -63,7 +63,7 @@ interface RawRun {
 }
 
 /** Visits every valid entry after the base in order. Each damaged or missing entry is reported as damage. */
-export async function readEntries(source: RecordSource, reading: LogReading): Promise<void> {
+export async function scanRaftLogEntries(source: RecordSource, reading: LogReading): Promise<void> {
   const { path } = source
   const { expected, onDamage } = reading
   const walk = new LogWalk(path, reading)

@@ -12,24 +12,24 @@
 import { z } from 'zod'
 import { bytesSchema, encode, logIndex, type PeerId, present, term } from '../base/index.ts'
 import type { Entry, HardState, LogBase } from '../raft/index.ts'
-import { ENTRY_KEY_BYTES, readNumber, writeEntryKey, writeNumber } from './keyspace.ts'
+import { ENTRY_KEY_BYTES, readUint64, writeEntryKey, writeUint64 } from './keyspace.ts'
 import { EMPTY_FINGERPRINT } from './ledger.ts'
 import {
   type CheckedRecord,
   corruptStoreError,
   decodePayload,
+  type EncodedStoreRecord,
   RecordDraft,
-  type SealedRecord,
 } from './record.ts'
 
 type EntryKind = Entry['kind']
 
 /** The log base as stored on disk. `check` is the checksum that the first run after it links to, or 0 after a snapshot replaced the log. */
-export interface StoredBase extends LogBase {
+export interface StoredLogBase extends LogBase {
   readonly check: number
 }
 
-export const NEVER_COMPACTED: StoredBase = {
+export const INITIAL_STORED_LOG_BASE: StoredLogBase = {
   index: logIndex(0),
   term: term(0),
   configuration: new Uint8Array(),
@@ -70,7 +70,7 @@ const FIELDS_BYTES = 9
 const ENTRY_BYTES = FIELDS_BYTES + 4
 
 /** Encodes consecutive entries as one checksummed record. CBOR is avoided because entries make up most of what a voter writes. */
-export function encodeEntryRun(entries: readonly Entry[], previous: number): SealedRecord {
+export function encodeEntryRun(entries: readonly Entry[], previous: number): EncodedStoreRecord {
   let bytesInAll = CHECK_BYTES
   for (const { data } of entries) bytesInAll += ENTRY_BYTES + data.length
   const draft = new RecordDraft(ENTRY_KEY_BYTES, bytesInAll)
@@ -79,7 +79,7 @@ export function encodeEntryRun(entries: readonly Entry[], previous: number): Sea
   bytes.writeUInt32BE(previous, payloadAt)
   let at = payloadAt + CHECK_BYTES
   for (const { term, kind, data } of entries) {
-    writeNumber(bytes, at, term)
+    writeUint64(bytes, at, term)
     bytes[at + 8] = KINDS.indexOf(kind)
     bytes.writeUInt32BE(data.length, at + FIELDS_BYTES)
     bytes.set(data, at + ENTRY_BYTES)
@@ -109,7 +109,7 @@ export function decodeEntryRun(
   const entryAt = (at: number, dataAt: number, end: number): RunEntry => {
     const kind = dataAt <= end && end <= payload.length ? KINDS[view.getUint8(at + 8)] : undefined
     if (kind === undefined) throw corruptStoreError(path, what)
-    return { term: term(readNumber(view, at)), kind, data: payload.subarray(dataAt, end) }
+    return { term: term(readUint64(view, at)), kind, data: payload.subarray(dataAt, end) }
   }
   const entries: RunEntry[] = []
   // Version 2 holds a single entry, so its data needs no length.
@@ -136,10 +136,10 @@ export function encodeHardState({ term, vote, commitIndex, votesFrom }: HardStat
 }
 
 /** @throws CodedError `store.corrupt` */
-export function decodeBase(path: string, payload: Uint8Array): StoredBase {
+export function decodeLogBase(path: string, payload: Uint8Array): StoredLogBase {
   return decodePayload(path, 'base of the log', baseSchema, payload)
 }
 
-export function encodeBase({ index, term, configuration, check }: StoredBase): Uint8Array {
+export function encodeLogBase({ index, term, configuration, check }: StoredLogBase): Uint8Array {
   return encode({ index, term, configuration, check })
 }

@@ -5,7 +5,7 @@
  *
  * Layout (db/version_edit.cc of LevelDB): an edit is a sequence of fields. Each field is a tag followed by its values.
  */
-import { LevelBytes } from './level-bytes.ts'
+import { LevelDbByteReader } from './level-bytes.ts'
 
 export interface Manifest {
   /** The size of each live table in bytes, by file number. */
@@ -19,7 +19,7 @@ export function readManifest(edits: readonly Buffer[]): Manifest | undefined {
   const tables = new Map<number, number>()
   let logNumber: number | undefined
   for (const edit of edits) {
-    const bytes = new LevelBytes(edit)
+    const bytes = new LevelDbByteReader(edit)
     while (!bytes.atEnd) {
       const field = readField(bytes)
       if (field === undefined) return undefined
@@ -37,7 +37,7 @@ type Field =
   | { readonly kind: 'deleted'; readonly number: number }
   | { readonly kind: 'other' }
 
-function readField(bytes: LevelBytes): Field | undefined {
+function readField(bytes: LevelDbByteReader): Field | undefined {
   switch (bytes.varint()) {
     case 1: // name of the comparator
       return bytes.text() && { kind: 'other' }

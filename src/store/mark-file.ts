@@ -41,7 +41,7 @@ interface MarkContents {
 export const highWaterMarkPath = (path: string): string => `${path}.mark`
 
 /** @returns `undefined` when there is no such file. @throws CodedError `store.corrupt` when it cannot be read. */
-export async function readMarkFile(path: string): Promise<MarkContents | undefined> {
+export async function readHighWaterMarkFile(path: string): Promise<MarkContents | undefined> {
   let file: Buffer
   try {
     file = await readFile(path)
@@ -66,14 +66,14 @@ export async function readMarkFile(path: string): Promise<MarkContents | undefin
  * Opens the mark of the database in the folder `path`.
  * @throws CodedError `store.corrupt` when there is a mark but none of its slots can be read.
  */
-export async function openMarkFile(path: string): Promise<MarkFile> {
-  const contents = await readMarkFile(highWaterMarkPath(path))
+export async function openHighWaterMarkFile(path: string): Promise<HighWaterMarkFile> {
+  const contents = await readHighWaterMarkFile(highWaterMarkPath(path))
   if (contents !== undefined && contents.count === undefined)
     throw corruptStoreError(highWaterMarkPath(path), 'no slot of the high-water mark can be read')
-  return new MarkFile(highWaterMarkPath(path), contents?.count)
+  return new HighWaterMarkFile(highWaterMarkPath(path), contents?.count)
 }
 
-export class MarkFile implements HighWaterMark {
+export class HighWaterMarkFile implements HighWaterMark {
   readonly found: number | undefined
   failure: CodedError | undefined
   private readonly path: string

@@ -10,14 +10,14 @@ export interface MetaStore {
 }
 
 /** A `MetaStore` whose values can also be listed and removed. */
-export interface ListedMetaStore extends MetaStore {
+export interface ListableMetaStore extends MetaStore {
   /** The values whose keys begin with the prefix. */
   list(prefix: string): readonly Uint8Array[]
   /** @throws CodedError `store.write_failed` */
   remove(keys: readonly string[]): Promise<void>
 }
 
-export class MetaRecords implements ListedMetaStore {
+export class MetaRecords implements ListableMetaStore {
   private readonly writer: BatchWriter
   private readonly records: RecordSet
   private readonly values: Map<string, Uint8Array>

@@ -9,11 +9,11 @@ import type { HardState, LogBase, LogStore } from '../raft/index.ts'
 import type { JournalStore, OutputLogs } from '../task/index.ts'
 import { BatchWriter, combineStoreChanges } from './batch-writer.ts'
 import { DiskBudget } from './disk-budget.ts'
-import type { Engine } from './engine.ts'
+import type { StorageEngine } from './engine.ts'
 import { Journal } from './journal.ts'
-import type { Ledger } from './ledger.ts'
+import type { IntegrityLedger } from './ledger.ts'
 import { openLevelEngine } from './level-engine.ts'
-import { type ListedMetaStore, MetaRecords } from './meta.ts'
+import { type ListableMetaStore, MetaRecords } from './meta.ts'
 import { type OutputFiles, OutputFolder } from './output-files.ts'
 import { SegmentedLogs } from './output-logs.ts'
 import { RaftLog } from './raft-log.ts'
@@ -31,7 +31,7 @@ export interface NodeStores {
   readonly workerJournal: JournalStore
   /** Task output logs, kept as files outside the database. They have their own size limits, and corruption in them does not prevent startup. */
   readonly outputs: { readonly submitter: OutputLogs; readonly worker: OutputLogs }
-  readonly meta: ListedMetaStore
+  readonly meta: ListableMetaStore
   readonly rejoin: Rejoin
   /**
    * Replaces the whole log by `base` and the whole state by `records`, the state machine's records as of `base.index`,
@@ -99,7 +99,7 @@ interface Opened {
 export async function openStores(path: string, options: OpenOptions): Promise<NodeStores> {
   const { space, outputs } = await openOutputs(path, options)
   const { stores } = await openStoresOnEngine(await openLevelEngine(path, options.create, space), options)
-  return withOutputs(stores, outputs)
+  return addOutputLogsToStores(stores, outputs)
 }
 
 /** Opens the output logs beside the database in the folder `path`, and the disk space that they share with it. */
@@ -127,7 +127,7 @@ export async function openOutputLogs(
   return { submitter, worker }
 }
 
-export function withOutputs(stores: Opened['stores'], outputs: Ends<SegmentedLogs>): NodeStores {
+export function addOutputLogsToStores(stores: Opened['stores'], outputs: Ends<SegmentedLogs>): NodeStores {
   const close = async () => {
     await Promise.all([outputs.submitter.close(), outputs.worker.close()])
     await stores.close()
@@ -135,7 +135,7 @@ export function withOutputs(stores: Opened['stores'], outputs: Ends<SegmentedLog
   return { ...stores, outputs, close }
 }
 
-export async function openStoresOnEngine(engine: Engine, options: OpenOptions): Promise<Opened> {
+export async function openStoresOnEngine(engine: StorageEngine, options: OpenOptions): Promise<Opened> {
   try {
     const head = await readStoreHead(engine)
     if (head === undefined) return await assemble(engine, await begin(engine, options))
@@ -151,12 +151,12 @@ export async function openStoresOnEngine(engine: Engine, options: OpenOptions): 
 }
 
 /** Initialises an empty database. @throws CodedError `store.corrupt` if `create` is false, or the high-water mark shows earlier writes. */
-async function begin(engine: Engine, { create }: OpenOptions): Promise<Ledger> {
+async function begin(engine: StorageEngine, { create }: OpenOptions): Promise<IntegrityLedger> {
   if (!create || (engine.mark.found ?? 0) > 0) throw corruptStoreError(engine.path, 'all records are missing')
   return await writeStoreHead(engine)
 }
 
-async function assemble(engine: Engine, ledger: Ledger): Promise<Opened> {
+async function assemble(engine: StorageEngine, ledger: IntegrityLedger): Promise<Opened> {
   const writer = new BatchWriter(engine, ledger)
   const marker = await RejoinMarker.open(engine, ledger)
   const submitted = await RecordSet.open(engine, 'submitterJournal', ledger)

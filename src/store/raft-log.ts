@@ -6,27 +6,27 @@
  */
 import { assert, KiB, type LogIndex, logIndex, present } from '../base/index.ts'
 import type { Entry, HardState, LogBase, LogStore, LogWrite, SavedLog } from '../raft/index.ts'
-import { type BatchWriter, type Change, combineStoreChanges } from './batch-writer.ts'
-import type { Engine, Operation } from './engine.ts'
+import { type BatchWriter, combineStoreChanges, type StoreChange } from './batch-writer.ts'
+import type { Operation, StorageEngine } from './engine.ts'
 import { entryKey } from './keyspace.ts'
-import { EMPTY_FINGERPRINT, type Fingerprint, type Ledger } from './ledger.ts'
-import { checkLogConsistency, type EntryRun, readEntries } from './log-reading.ts'
+import { EMPTY_FINGERPRINT, type Fingerprint, type IntegrityLedger } from './ledger.ts'
+import { checkLogConsistency, type EntryRun, scanRaftLogEntries } from './log-reading.ts'
 import {
-  decodeBase,
   decodeHardState,
-  encodeBase,
+  decodeLogBase,
   encodeEntryRun,
   encodeHardState,
-  NEVER_COMPACTED,
-  type StoredBase,
+  encodeLogBase,
+  INITIAL_STORED_LOG_BASE,
+  type StoredLogBase,
 } from './log-records.ts'
 import { throwOnDamage } from './record.ts'
 import { RecordSet } from './record-set.ts'
 
 interface RaftLogInit {
-  readonly engine: Engine
+  readonly engine: StorageEngine
   readonly writer: BatchWriter
-  readonly ledger: Ledger
+  readonly ledger: IntegrityLedger
   /** The applied index of the state machine's records, including deferred changes. */
   readonly appliedIndex: () => LogIndex
   /** True while a rejoin is pending. The node must not vote or acknowledge entries then, so appends are forbidden. */
@@ -52,7 +52,7 @@ export class RaftLog implements LogStore {
   private readonly hardStates: RecordSet
   private readonly bases: RecordSet
   private hardState: HardState | undefined
-  private base: StoredBase = NEVER_COMPACTED
+  private base: StoredLogBase = INITIAL_STORED_LOG_BASE
   /** The stored runs (records of consecutive entries) that are not fully compacted. The first may start before the log's base. */
   private readonly runs: EntryRun[] = []
   private last = 0
@@ -113,7 +113,7 @@ export class RaftLog implements LogStore {
   }
 
   /** Builds the store change that discards the whole log and restarts it at `base`, the position of a snapshot. */
-  restart(hardState: HardState, base: LogBase): Change {
+  restart(hardState: HardState, base: LogBase): StoreChange {
     assert(base.index >= this.base.index, 'a snapshot does not go back behind a compaction')
     const moved = this.moveBase({ ...base, check: EMPTY_FINGERPRINT.digest })
     // Delete only the runs that reach past the new base in this batch. Earlier runs are deleted in the background.
@@ -131,7 +131,7 @@ export class RaftLog implements LogStore {
   }
 
   /** Builds the store change for an append. */
-  change({ hardState, entries }: LogWrite): Change {
+  change({ hardState, entries }: LogWrite): StoreChange {
     const suffix = this.replaceSuffix(entries)
     const accept = () => {
       this.runs.length = suffix.kept
@@ -145,7 +145,7 @@ export class RaftLog implements LogStore {
   }
 
   /** Runs one change at a time: an append, or a change that replaces the log. */
-  async exclusively(change: () => Change): Promise<void> {
+  async exclusively(change: () => StoreChange): Promise<void> {
     assert(!this.isAppending, 'one append at a time')
     this.isAppending = true
     try {
@@ -166,7 +166,7 @@ export class RaftLog implements LogStore {
     return count
   }
 
-  private changeHardState(hardState: HardState): Change {
+  private changeHardState(hardState: HardState): StoreChange {
     const change = this.hardStates.change([{ name: '', value: encodeHardState(hardState) }])
     const accept = () => {
       this.hardState = hardState
@@ -175,8 +175,8 @@ export class RaftLog implements LogStore {
     return { operations: change.operations, accept }
   }
 
-  private moveBase(base: StoredBase): Change {
-    const change = this.bases.change([{ name: '', value: encodeBase(base) }])
+  private moveBase(base: StoredLogBase): StoreChange {
+    const change = this.bases.change([{ name: '', value: encodeLogBase(base) }])
     const accept = () => {
       this.base = base
       this.opened = undefined
@@ -218,10 +218,10 @@ export class RaftLog implements LogStore {
   private async read(expected: Fingerprint): Promise<void> {
     const { engine, appliedIndex } = this.init
     const base = (await this.bases.load()).get('')
-    if (base !== undefined) this.base = decodeBase(engine.path, base)
+    if (base !== undefined) this.base = decodeLogBase(engine.path, base)
     this.last = this.base.index
     this.lowest = this.base.index + 1
-    await readEntries(engine, {
+    await scanRaftLogEntries(engine, {
       base: this.base,
       expected,
       visitRun: (run) => this.runs.push(run),
@@ -243,7 +243,7 @@ export class RaftLog implements LogStore {
 
   private async readAgain(): Promise<Entry[]> {
     const entries: Entry[] = []
-    await readEntries(this.init.engine, {
+    await scanRaftLogEntries(this.init.engine, {
       base: this.base,
       expected: this.fingerprint,
       visit: (entry) => entries.push(entry),

@@ -12,11 +12,11 @@ import { access, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { CodedError } from '../base/index.ts'
 import type { JournalStore } from '../task/index.ts'
-import type { Engine } from './engine.ts'
+import type { StorageEngine } from './engine.ts'
 import { writeFailedError } from './file-errors.ts'
 import { openLevelEngine, requireDatabaseUnlocked } from './level-engine.ts'
 import { removeStores } from './level-folder.ts'
-import { LevelSnapshot } from './level-snapshot.ts'
+import { OfflineLevelDbReader } from './level-snapshot.ts'
 import { highWaterMarkPath, syncFolder } from './mark-file.ts'
 import { openOutputs, openStoresOnEngine } from './node-stores.ts'
 import type { NamedSection } from './section-reader.ts'
@@ -66,7 +66,7 @@ async function salvage(path: string, lost: string[]): Promise<Kept> {
   if (await exists(path)) await requireDatabaseUnlocked(path)
   else lost.push('the database is missing')
   const onDamage = (damage: CodedError) => lost.push(damage.message)
-  const snapshot = await LevelSnapshot.read(path, onDamage)
+  const snapshot = await OfflineLevelDbReader.read(path, onDamage)
   const head = await tryReadStoreHead(snapshot, undefined, () => undefined)
   if (head === undefined) lost.push('the ledger cannot be read: nobody can say whether more is missing')
   const kept = (section: NamedSection) => readIntactRecords(snapshot, section, head, onDamage)
@@ -79,7 +79,7 @@ async function salvage(path: string, lost: string[]): Promise<Kept> {
 
 /** Fills an empty engine with the salvaged records. */
 export async function writeSalvagedRecords(
-  engine: Engine,
+  engine: StorageEngine,
   { meta, submitterJournal, workerJournal }: Kept,
 ): Promise<void> {
   const { stores, writer, marker } = await openStoresOnEngine(engine, { create: true })

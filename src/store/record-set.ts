@@ -6,10 +6,10 @@
  * records that change in the same way (two tasks going from `running` to `ended`) would cancel out, and a batch with
  * both could vanish unnoticed.
  */
-import type { Change } from './batch-writer.ts'
-import type { Engine, Operation } from './engine.ts'
-import { namedKey } from './keyspace.ts'
-import type { Fingerprint, Ledger } from './ledger.ts'
+import type { StoreChange } from './batch-writer.ts'
+import type { Operation, StorageEngine } from './engine.ts'
+import { buildNamedRecordKey } from './keyspace.ts'
+import type { Fingerprint, IntegrityLedger } from './ledger.ts'
 import { encodeCheckedRecord, throwOnDamage } from './record.ts'
 import { mixBits, type NamedSection, readSection } from './section-reader.ts'
 
@@ -20,7 +20,7 @@ export interface NamedChange {
 }
 
 export class RecordSet {
-  private readonly engine: Engine
+  private readonly engine: StorageEngine
   private readonly section: NamedSection
   /** The mixed checksum of each record, needed to remove it from the digest when the record changes. Costs 8 bytes plus the name per record. */
   private readonly marks = new Map<string, number>()
@@ -28,13 +28,17 @@ export class RecordSet {
   /** The records read by `open`, cached until the first `load` or change. */
   private opened: Map<string, Uint8Array> | undefined = new Map()
 
-  private constructor(engine: Engine, section: NamedSection) {
+  private constructor(engine: StorageEngine, section: NamedSection) {
     this.engine = engine
     this.section = section
   }
 
   /** Reads and checks the section. @throws CodedError `store.corrupt`, `store.version` */
-  static async open(engine: Engine, section: NamedSection, ledger: Ledger): Promise<RecordSet> {
+  static async open(
+    engine: StorageEngine,
+    section: NamedSection,
+    ledger: IntegrityLedger,
+  ): Promise<RecordSet> {
     const set = new RecordSet(engine, section)
     const visit = (name: string, { check, payload }: { check: number; payload: Uint8Array }) => {
       set.mark(name, mixBits(check))
@@ -61,11 +65,11 @@ export class RecordSet {
     return records
   }
 
-  change(changes: readonly NamedChange[]): Change {
+  change(changes: readonly NamedChange[]): StoreChange {
     const operations: Operation[] = []
     const marks: (number | undefined)[] = []
     for (const { name, value } of changes) {
-      const key = namedKey(this.section, name)
+      const key = buildNamedRecordKey(this.section, name)
       if (value === undefined) {
         operations.push({ type: 'del', key })
         marks.push(undefined)

@@ -25,7 +25,7 @@ export interface CheckedRecord {
   readonly payload: Uint8Array
 }
 
-export interface SealedRecord {
+export interface EncodedStoreRecord {
   readonly key: Uint8Array
   readonly value: Uint8Array
   readonly check: number
@@ -43,7 +43,7 @@ export class RecordDraft {
     this.bytes = Buffer.allocUnsafe(this.payloadAt + payloadBytes)
   }
 
-  seal(version: RecordVersion): SealedRecord {
+  seal(version: RecordVersion): EncodedStoreRecord {
     const { bytes, keyBytes, payloadAt } = this
     bytes[keyBytes] = version
     const check = crc32(bytes.subarray(payloadAt), crc32(bytes.subarray(0, keyBytes + 1)))
@@ -53,7 +53,7 @@ export class RecordDraft {
 }
 
 /** Wraps a payload, in CBOR or the caller's own format, in a checksummed record. */
-export function encodeCheckedRecord(key: Uint8Array, payload: Uint8Array): SealedRecord {
+export function encodeCheckedRecord(key: Uint8Array, payload: Uint8Array): EncodedStoreRecord {
   const draft = new RecordDraft(key.length, payload.length)
   draft.bytes.set(key)
   draft.bytes.set(payload, draft.payloadAt)
@@ -97,14 +97,14 @@ export function decodePayload<Schema extends z.ZodType>(
 }
 
 /** Called for each corruption found. Opening a store throws the error; checking a store collects it and continues. */
-export type OnDamage = (damage: CodedError) => void
+export type CorruptionHandler = (damage: CodedError) => void
 
-export const throwOnDamage: OnDamage = (damage) => {
+export const throwOnDamage: CorruptionHandler = (damage) => {
   throw damage
 }
 
 /** Runs `read` and passes any `CodedError` to `onDamage`. @throws every other error */
-export function catchStoreDamage(onDamage: OnDamage, read: () => void): void {
+export function catchStoreDamage(onDamage: CorruptionHandler, read: () => void): void {
   try {
     read()
   } catch (thrown) {

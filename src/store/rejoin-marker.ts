@@ -1,6 +1,6 @@
-import type { Change } from './batch-writer.ts'
-import type { Engine } from './engine.ts'
-import type { Ledger } from './ledger.ts'
+import type { StoreChange } from './batch-writer.ts'
+import type { StorageEngine } from './engine.ts'
+import type { IntegrityLedger } from './ledger.ts'
 import { RecordSet } from './record-set.ts'
 
 /**
@@ -22,14 +22,14 @@ export class RejoinMarker {
   }
 
   /** @throws CodedError `store.corrupt` */
-  static async open(engine: Engine, ledger: Ledger): Promise<RejoinMarker> {
+  static async open(engine: StorageEngine, ledger: IntegrityLedger): Promise<RejoinMarker> {
     const records = await RecordSet.open(engine, 'rejoin', ledger)
     const marker = (await records.load()).get('')
     return new RejoinMarker(records, marker && (marker.length === 0 ? 'lost' : 'older'))
   }
 
   /** Builds the store change that sets the rejoin marker, or clears it if `reason` is `undefined`. */
-  set(reason: RejoinReason | undefined): Change {
+  set(reason: RejoinReason | undefined): StoreChange {
     const value = reason && (reason === 'older' ? OLDER : new Uint8Array())
     const change = this.records.change([{ name: '', value }])
     const accept = () => {

@@ -4,10 +4,10 @@ import { parseKeyName, SECTION_KEY_PREFIX, type Section } from './keyspace.ts'
 import type { Fingerprint } from './ledger.ts'
 import {
   type CheckedRecord,
+  type CorruptionHandler,
   catchStoreDamage,
   corruptStoreError,
   decodeCheckedRecord,
-  type OnDamage,
 } from './record.ts'
 
 /** The name of each section's records in error messages. */
@@ -30,14 +30,14 @@ export async function readSection(
   section: NamedSection,
   expected: Fingerprint | undefined,
   visit: (name: string, record: CheckedRecord) => void,
-  onDamage: OnDamage,
+  onDamage: CorruptionHandler,
 ): Promise<void> {
   const { path } = source
   const noun = NOUNS[section]
   let count = 0
   let digest = 0
   let damaged = 0
-  const countDamage: OnDamage = (damage) => {
+  const countDamage: CorruptionHandler = (damage) => {
     damaged += 1
     onDamage(damage)
   }

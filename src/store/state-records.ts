@@ -1,16 +1,16 @@
 import { z } from 'zod'
-import type { RecordChange, SavedState, StateStore } from '../authority/index.ts'
+import type { RecordChange, SavedAuthorityState, StateStore } from '../authority/index.ts'
 import { assert, encode, type LogIndex, logIndex } from '../base/index.ts'
-import type { BatchWriter, Change } from './batch-writer.ts'
-import type { Engine } from './engine.ts'
-import type { Ledger } from './ledger.ts'
+import type { BatchWriter, StoreChange } from './batch-writer.ts'
+import type { StorageEngine } from './engine.ts'
+import type { IntegrityLedger } from './ledger.ts'
 import { decodePayload } from './record.ts'
 import { type NamedChange, RecordSet } from './record-set.ts'
 
 const appliedSchema = z.int().nonnegative().transform(logIndex)
 
 /** @throws CodedError `store.corrupt` */
-export function decodeApplied(path: string, payload: Uint8Array): LogIndex {
+export function decodeAppliedIndex(path: string, payload: Uint8Array): LogIndex {
   return decodePayload(path, 'applied index', appliedSchema, payload)
 }
 
@@ -32,11 +32,15 @@ export class StateRecords implements StateStore {
   }
 
   /** Reads and checks all records. @throws CodedError `store.corrupt` */
-  static async open(engine: Engine, writer: BatchWriter, ledger: Ledger): Promise<StateRecords> {
+  static async open(
+    engine: StorageEngine,
+    writer: BatchWriter,
+    ledger: IntegrityLedger,
+  ): Promise<StateRecords> {
     const applied = await RecordSet.open(engine, 'applied', ledger)
     const state = new StateRecords(writer, applied, await RecordSet.open(engine, 'state', ledger))
     const payload = (await applied.load()).get('')
-    if (payload !== undefined) state.index = decodeApplied(engine.path, payload)
+    if (payload !== undefined) state.index = decodeAppliedIndex(engine.path, payload)
     return state
   }
 
@@ -45,7 +49,7 @@ export class StateRecords implements StateStore {
     return this.index
   }
 
-  async load(): Promise<SavedState> {
+  async load(): Promise<SavedAuthorityState> {
     await this.writer.flush()
     return { appliedIndex: this.index, records: await this.records.load() }
   }
@@ -56,13 +60,13 @@ export class StateRecords implements StateStore {
   }
 
   /** Replaces all existing records by `records`. */
-  replace(appliedIndex: LogIndex, records: ReadonlyMap<string, Uint8Array>): Change {
+  replace(appliedIndex: LogIndex, records: ReadonlyMap<string, Uint8Array>): StoreChange {
     const changes: NamedChange[] = Array.from(records, ([name, value]) => ({ name, value }))
     for (const name of this.records.names) if (!records.has(name)) changes.push({ name, value: undefined })
     return this.change(appliedIndex, changes)
   }
 
-  private change(appliedIndex: LogIndex, changes: readonly NamedChange[]): Change {
+  private change(appliedIndex: LogIndex, changes: readonly NamedChange[]): StoreChange {
     for (const { name } of changes) assert(name !== '', 'a state record has a key')
     const records = this.records.change(changes)
     const applied = this.applied.change([{ name: '', value: encode(appliedIndex) }])

@@ -6,13 +6,13 @@ import { CodedError, type LogIndex, type PeerId, type Term } from '../base/index
 import { type Configuration, decodeConfiguration, type HardState } from '../raft/index.ts'
 import { requireDatabaseUnlocked } from './level-engine.ts'
 import { hasDatabase, sumFileSizes } from './level-folder.ts'
-import { LevelSnapshot } from './level-snapshot.ts'
-import { checkLogConsistency, readEntries } from './log-reading.ts'
-import { decodeBase, decodeHardState, NEVER_COMPACTED } from './log-records.ts'
-import { highWaterMarkPath, readMarkFile } from './mark-file.ts'
-import { catchStoreDamage, corruptStoreError, type OnDamage } from './record.ts'
+import { OfflineLevelDbReader } from './level-snapshot.ts'
+import { checkLogConsistency, scanRaftLogEntries } from './log-reading.ts'
+import { decodeHardState, decodeLogBase, INITIAL_STORED_LOG_BASE } from './log-records.ts'
+import { highWaterMarkPath, readHighWaterMarkFile } from './mark-file.ts'
+import { type CorruptionHandler, catchStoreDamage, corruptStoreError } from './record.ts'
 import { type NamedSection, readSection } from './section-reader.ts'
-import { decodeApplied } from './state-records.ts'
+import { decodeAppliedIndex } from './state-records.ts'
 import { checkHighWaterMark, readStoreHead, type StoreHead } from './store-head.ts'
 
 /** The result of checking a store. Fields that could not be read are absent. */
@@ -54,13 +54,13 @@ interface LogReport {
 export async function checkStores(path: string): Promise<StoreReport> {
   const exists = await hasDatabase(path)
   const damage: string[] = []
-  const onDamage: OnDamage = (found) =>
+  const onDamage: CorruptionHandler = (found) =>
     damage.push(found.code === 'store.corrupt' ? what(found) : found.message)
   const mark = await readMark(path, onDamage)
   if (!exists && mark === undefined) throw new CodedError('store.absent', { path })
   if (!exists) onDamage(corruptStoreError(path, 'the database is missing'))
   else await requireDatabaseUnlocked(path)
-  const snapshot = await LevelSnapshot.read(path, onDamage)
+  const snapshot = await OfflineLevelDbReader.read(path, onDamage)
   const head = await tryReadStoreHead(snapshot, mark, onDamage)
   const { log, appliedIndex } = await readLog(snapshot, head, onDamage)
   const count = async (section: NamedSection) =>
@@ -85,10 +85,10 @@ export async function checkStores(path: string): Promise<StoreReport> {
 
 /** The valid records of a section. */
 export async function readIntactRecords(
-  snapshot: LevelSnapshot,
+  snapshot: OfflineLevelDbReader,
   section: NamedSection,
   head: StoreHead | undefined,
-  onDamage: OnDamage,
+  onDamage: CorruptionHandler,
 ): Promise<Map<string, Uint8Array>> {
   const records = new Map<string, Uint8Array>()
   const expected = head?.ledger.sections[section]
@@ -98,9 +98,9 @@ export async function readIntactRecords(
 
 /** Reads the store's format version and ledger. If they are unreadable, reports that to `onDamage` and returns `undefined`. */
 export async function tryReadStoreHead(
-  snapshot: LevelSnapshot,
+  snapshot: OfflineLevelDbReader,
   mark: number | undefined,
-  onDamage: OnDamage,
+  onDamage: CorruptionHandler,
 ): Promise<StoreHead | undefined> {
   try {
     const head = await readStoreHead(snapshot)
@@ -114,16 +114,16 @@ export async function tryReadStoreHead(
   }
 }
 
-async function readMark(path: string, onDamage: OnDamage): Promise<number | undefined> {
-  const contents = await readMarkFile(highWaterMarkPath(path))
+async function readMark(path: string, onDamage: CorruptionHandler): Promise<number | undefined> {
+  const contents = await readHighWaterMarkFile(highWaterMarkPath(path))
   for (const copy of contents?.damage ?? []) onDamage(corruptStoreError(path, `the high-water mark: ${copy}`))
   return contents?.count
 }
 
 async function readLog(
-  snapshot: LevelSnapshot,
+  snapshot: OfflineLevelDbReader,
   head: StoreHead | undefined,
-  onDamage: OnDamage,
+  onDamage: CorruptionHandler,
 ): Promise<{ log: LogReport; appliedIndex: LogIndex }> {
   const { path } = snapshot
   const sole = async <Value>(section: NamedSection, decode: (path: string, payload: Uint8Array) => Value) => {
@@ -135,13 +135,13 @@ async function readLog(
       })
     return value
   }
-  const base = (await sole('base', decodeBase)) ?? NEVER_COMPACTED
+  const base = (await sole('base', decodeLogBase)) ?? INITIAL_STORED_LOG_BASE
   const hardState = await sole('hardState', decodeHardState)
-  const appliedIndex = await sole('applied', decodeApplied)
+  const appliedIndex = await sole('applied', decodeAppliedIndex)
   let entries = 0
   let lastIndex = base.index
   let configuration = base.configuration.length === 0 ? undefined : base.configuration
-  await readEntries(snapshot, {
+  await scanRaftLogEntries(snapshot, {
     base,
     expected: head?.ledger.sections.entries,
     visit: ({ index, kind, data }) => {
@@ -161,7 +161,7 @@ async function readLog(
       ...reportOf(hardState),
       ...configurationIn(configuration),
     },
-    appliedIndex: appliedIndex ?? NEVER_COMPACTED.index,
+    appliedIndex: appliedIndex ?? INITIAL_STORED_LOG_BASE.index,
   }
 }
 

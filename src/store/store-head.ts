@@ -8,9 +8,14 @@
 import { z } from 'zod'
 import { CodedError, encode } from '../base/index.ts'
 import type { BatchWriter } from './batch-writer.ts'
-import type { Engine, Operation, RecordSource } from './engine.ts'
+import type { Operation, RecordSource, StorageEngine } from './engine.ts'
 import { SECTION_KEY_PREFIX, singletonKey } from './keyspace.ts'
-import { emptyLedger, type Ledger, sealLedger, unsealLedger } from './ledger.ts'
+import {
+  decodeIntegrityLedger,
+  emptyIntegrityLedger,
+  encodeIntegrityLedger,
+  type IntegrityLedger,
+} from './ledger.ts'
 import { corruptStoreError, decodeCheckedRecord, decodePayload, encodeCheckedRecord } from './record.ts'
 
 /** Version of the layout as a whole: keys, sections, ledger, mark. */
@@ -20,7 +25,7 @@ const formatSchema = z.object({ format: z.int().positive() })
 
 export interface StoreHead {
   readonly format: number
-  readonly ledger: Ledger
+  readonly ledger: IntegrityLedger
 }
 
 /** Reads the store's format version and ledger; `undefined` if the store is empty. @throws CodedError `store.version`, `store.corrupt` */
@@ -65,10 +70,10 @@ export function checkHighWaterMark(
 }
 
 /** Writes the first batch of a new store. @throws CodedError `store.write_failed` */
-export async function writeStoreHead(engine: Engine): Promise<Ledger> {
-  const ledger = emptyLedger()
+export async function writeStoreHead(engine: StorageEngine): Promise<IntegrityLedger> {
+  const ledger = emptyIntegrityLedger()
   await engine.mark.start(ledger.batch)
-  const { key, value } = sealLedger(ledger)
+  const { key, value } = encodeIntegrityLedger(ledger)
   await engine.write([putFormat(), { type: 'put', key, value }])
   return ledger
 }
@@ -83,10 +88,10 @@ function putFormat(): Operation {
   return { type: 'put', key, value }
 }
 
-async function readLedger(source: RecordSource, format: number): Promise<Ledger | undefined> {
-  let ledger: Ledger | undefined
+async function readLedger(source: RecordSource, format: number): Promise<IntegrityLedger | undefined> {
+  let ledger: IntegrityLedger | undefined
   await source.scan(SECTION_KEY_PREFIX.ledger, (key, value) => {
-    ledger = unsealLedger(source.path, key, value, format)
+    ledger = decodeIntegrityLedger(source.path, key, value, format)
   })
   return ledger
 }

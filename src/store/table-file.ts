@@ -11,7 +11,7 @@
  * turns compression off.
  */
 import { maskedCrc32c } from './crc32c.ts'
-import { LevelBytes } from './level-bytes.ts'
+import { LevelDbByteReader } from './level-bytes.ts'
 
 const FOOTER_BYTES = 48
 const MAGIC = 0xdb47_7524_8b80_fb57n
@@ -29,11 +29,11 @@ interface TableContents {
   readonly blocks: readonly Buffer[]
 }
 
-export function readTable(file: Buffer): TableContents {
+export function parseLevelDbTable(file: Buffer): TableContents {
   if (file.length < FOOTER_BYTES) return unreadable('too short for a table')
   if (file.readBigUInt64LE(file.length - 8) !== MAGIC) return unreadable('the footer')
   const body = file.subarray(0, -FOOTER_BYTES)
-  const footer = new LevelBytes(file.subarray(-FOOTER_BYTES))
+  const footer = new LevelDbByteReader(file.subarray(-FOOTER_BYTES))
   const meta = readHandle(footer)
   const index = readHandle(footer)
   const metaHandles = meta && handlesIn(body, meta)
@@ -78,10 +78,10 @@ function isWhole(body: Buffer, { offset, size }: Handle): boolean {
 
 /** Reads the block locations listed in an index block. Returns `undefined` if that block fails its checksum or cannot be parsed. */
 function handlesIn(body: Buffer, block: Handle): readonly Handle[] | undefined {
-  const entries = isWhole(body, block) ? readBlock(contentsOf(body, block)) : undefined
+  const entries = isWhole(body, block) ? parseLevelDbBlock(contentsOf(body, block)) : undefined
   const handles: Handle[] = []
   for (const { value } of entries ?? []) {
-    const handle = readHandle(new LevelBytes(value))
+    const handle = readHandle(new LevelDbByteReader(value))
     if (handle === undefined) return undefined
     handles.push(handle)
   }
@@ -98,12 +98,12 @@ interface BlockEntry {
  * restart points and their number.
  * @returns `undefined` when the block cannot be read.
  */
-export function readBlock(block: Buffer): readonly BlockEntry[] | undefined {
+export function parseLevelDbBlock(block: Buffer): readonly BlockEntry[] | undefined {
   if (block.length < 4) return undefined
   const restarts = block.readUInt32LE(block.length - 4)
   const entriesEnd = block.length - 4 - 4 * restarts
   if (entriesEnd < 0) return undefined
-  const bytes = new LevelBytes(block.subarray(0, entriesEnd))
+  const bytes = new LevelDbByteReader(block.subarray(0, entriesEnd))
   const entries: BlockEntry[] = []
   let before = Buffer.alloc(0)
   while (!bytes.atEnd) {
@@ -120,7 +120,7 @@ export function readBlock(block: Buffer): readonly BlockEntry[] | undefined {
   return entries
 }
 
-function readHandle(bytes: LevelBytes): Handle | undefined {
+function readHandle(bytes: LevelDbByteReader): Handle | undefined {
   const offset = bytes.varint()
   const size = bytes.varint()
   return offset === undefined || size === undefined ? undefined : { offset, size }

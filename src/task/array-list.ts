@@ -5,8 +5,8 @@
 
 import { CodedError } from '../base/index.ts'
 import type { JournalRecord, JournalWrite } from './journal-store.ts'
-import { decodeRecord, encodeRecord, readableRecords } from './record-codec.ts'
-import { arrayListSchema, decodeTaskRecord, encodeTaskRecord, type TaskRecord } from './task-record.ts'
+import { decodeReadableRecords, decodeRecord, encodeRecord } from './record-codec.ts'
+import { arrayInputsSchema, decodeTaskRecord, encodeTaskRecord, type TaskRecord } from './task-record.ts'
 
 const LIST_SUFFIX = '-list'
 const INLINE_RANGES_MAX = 64
@@ -43,10 +43,10 @@ export function decodeJournalTasks(
       throw new CodedError('wire.malformed', { what: 'array', reason: 'its list is missing' })
     return {
       ...record,
-      array: { ...record.array, ...decodeRecord(arrayListSchema, list, 'list of an array') },
+      array: { ...record.array, ...decodeRecord(arrayInputsSchema, list, 'list of an array') },
     }
   }
-  return readableRecords(
+  return decodeReadableRecords(
     journal.filter(({ key }) => !key.endsWith(LIST_SUFFIX)),
     decode,
     unreadable,

@@ -9,7 +9,7 @@ export interface AttemptName {
 }
 
 /** The fields with which a message names its attempt. */
-export interface AttemptFields {
+export interface AttemptIdFields {
   readonly idempotency_key: string
   readonly exec_lease_id?: LeaseId | undefined
   readonly attempt_serial?: number | undefined
@@ -24,17 +24,20 @@ export const attemptKey = (idempotencyKey: string, name: AttemptName): string =>
 export const isSameAttempt = (one: AttemptName, other: AttemptName): boolean =>
   attemptLabel(one) === attemptLabel(other)
 
-export const readAttemptName = (fields: AttemptFields): AttemptName => ({
+export const readAttemptName = (fields: AttemptIdFields): AttemptName => ({
   leaseId: fields.exec_lease_id,
   serial: fields.attempt_serial,
 })
 
-export const attemptFields = (idempotencyKey: string, { leaseId, serial }: AttemptName): AttemptFields => ({
+export const buildAttemptIdFields = (
+  idempotencyKey: string,
+  { leaseId, serial }: AttemptName,
+): AttemptIdFields => ({
   idempotency_key: idempotencyKey,
   exec_lease_id: leaseId,
   ...(serial === undefined ? {} : { attempt_serial: serial }),
 })
 
 /** Copies the fields that identify the attempt, for a reply to `message`. */
-export const copyAttemptFields = (message: AttemptFields): AttemptFields =>
-  attemptFields(message.idempotency_key, readAttemptName(message))
+export const copyAttemptIdFields = (message: AttemptIdFields): AttemptIdFields =>
+  buildAttemptIdFields(message.idempotency_key, readAttemptName(message))

@@ -14,24 +14,24 @@ import {
   mayStartNewAttempt,
   recordMeshCausedStop,
 } from './beginning-again.ts'
-import type { FallbackWait } from './fallback-wait.ts'
-import { beginRestartPause, nextRetry } from './holds.ts'
+import type { FallbackStateHandler } from './fallback-wait.ts'
+import { beginRestartPause, planNextRetry } from './holds.ts'
 import { type EndCause, isTaskEndingCause, type Outcome } from './messages.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
 import type { TaskResultMessage } from './offer-events.ts'
 import { LATE_REPORT_MS } from './run-states.ts'
 import { hasEndlessAttempts } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
-import { isGroupRankWork, readUploadedFolder } from './work.ts'
+import { isGroupRankWork, uploadedFolderOf } from './work.ts'
 
 interface OutcomeParts {
   readonly recorder: TaskRecorder
   readonly attempt: NewestAttempt
-  readonly fallback: FallbackWait
+  readonly fallback: FallbackStateHandler
   readonly place: (why: { readonly detail: string }) => void
 }
 
-export class AttemptOutcome {
+export class AttemptResultHandler {
   private readonly parts: OutcomeParts
   /** True after a submitter restart, when attached tasks have lost their client. Such a task is not rerun after a `submitter-lost` stop. */
   private wasRestarted = false
@@ -117,7 +117,7 @@ export class AttemptOutcome {
 
   private beginsRetry(outcome: Outcome): boolean {
     const { recorder, attempt } = this.parts
-    const retries = nextRetry(recorder.record, outcome, recorder.now.wall)
+    const retries = planNextRetry(recorder.record, outcome, recorder.now.wall)
     if (this.restartsAfter(outcome)) beginRestartPause(recorder, outcome)
     else if (retries === undefined) return false
     const { nodeId } = attempt.current
@@ -158,7 +158,7 @@ export class AttemptOutcome {
     // If the attempt stopped while its files or image were still being transferred, the command never ran and can simply be placed again.
     const { work, demand } = recorder.record
     const isUnbegun =
-      (readUploadedFolder(work) ?? demand.resources?.image) !== undefined &&
+      (uploadedFolderOf(work) ?? demand.resources?.image) !== undefined &&
       !attempt.current.started &&
       outcome.quiet
     if (isUnbegun && mayStartNewAttempt(recorder.record))

@@ -8,7 +8,7 @@ import { beginRestartPause } from './holds.ts'
 import type { EndCause, Outcome } from './messages.ts'
 import { hasEndlessAttempts, type TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
-import { isGroupRankWork, isInteractiveOrNested, readUploadedFolder } from './work.ts'
+import { isGroupRankWork, isInteractiveOrNested, uploadedFolderOf } from './work.ts'
 
 /** End causes that come from the mesh, not from a user or the task itself. */
 const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
@@ -64,7 +64,7 @@ export function restartsOnRequestedNode(record: TaskRecord): boolean {
 const isRepeatable = ({ retries, work, demand }: TaskRecord): boolean =>
   retries !== undefined ||
   restartsAlways(demand.resources) ||
-  readUploadedFolder(work)?.checkpoint !== undefined
+  uploadedFolderOf(work)?.checkpoint !== undefined
 
 /**
  * Whether an ended attempt is left out of the attempt limit. A shutdown still counts for a task without retries or a checkpoint, so that

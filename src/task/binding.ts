@@ -66,6 +66,6 @@ function riskOfVoters(voters: readonly VoterFacts[]): BindCause | undefined {
 }
 
 /** The binding state in an offer. `cause` is absent if the attempt is not bound yet but may be later. */
-export interface Binding {
+export interface BindDecision {
   readonly cause: BindCause | undefined
 }

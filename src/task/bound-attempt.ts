@@ -6,8 +6,8 @@
 import { LIMITS, type Reason, unixMs } from '../base/index.ts'
 import { formatLocalTime } from '../base/values/index.ts'
 import { BIND_CAUSES, type BindCause } from './binding.ts'
-import { describePossibleRun } from './earlier-attempts.ts'
-import type { FallbackWait } from './fallback-wait.ts'
+import { formatMayStillRunWarning } from './earlier-attempts.ts'
+import type { FallbackStateHandler } from './fallback-wait.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
 import type { BindingReview } from './submitter-events.ts'
 import type { TaskRecorder } from './task-recorder.ts'
@@ -15,13 +15,13 @@ import type { TaskRecorder } from './task-recorder.ts'
 export class BoundAttempt {
   private readonly recorder: TaskRecorder
   private readonly attempt: NewestAttempt
-  private readonly fallback: FallbackWait
+  private readonly fallback: FallbackStateHandler
   /** The boot-clock time since which the task has been past its deadline with its worker unreachable. Reset if this node sleeps. */
   private overdueSince: number | undefined
   /** The number of the attempt whose worker reported that it cannot renew its lease. The next call of `review` binds that attempt. */
   private unrenewed: number | undefined
 
-  constructor(recorder: TaskRecorder, attempt: NewestAttempt, fallback: FallbackWait) {
+  constructor(recorder: TaskRecorder, attempt: NewestAttempt, fallback: FallbackStateHandler) {
     this.recorder = recorder
     this.attempt = attempt
     this.fallback = fallback
@@ -74,7 +74,7 @@ export class BoundAttempt {
   abandon(state: 'cancelled' | 'failed', reason: Reason, why: string): void {
     const { nodeId } = this.attempt.current
     this.recorder.update({ isAbandoned: true })
-    this.recorder.finish(state, { reason, error: `${why}; ${describePossibleRun(nodeId)}` })
+    this.recorder.finish(state, { reason, error: `${why}; ${formatMayStillRunWarning(nodeId)}` })
   }
 
   /**

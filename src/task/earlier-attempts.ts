@@ -5,7 +5,7 @@
 import { LIMITS, type PeerId } from '../base/index.ts'
 import { isSameAttempt, readAttemptName } from './attempt-name.ts'
 import type { Outcome, TaskMessage } from './messages.ts'
-import { cancelMessage, resultAckMessage } from './submitter-messages.ts'
+import { buildTaskCancelMessage, resultAckMessage } from './submitter-messages.ts'
 import type { DownloadState, EarlierAttempt, TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
@@ -21,7 +21,7 @@ export function archiveAttempt(recorder: TaskRecorder): void {
 }
 
 /** Handles a message from a superseded attempt, or one that arrives after the task has ended. It never changes the task's state (fencing). */
-export function takeLateMessage(recorder: TaskRecorder, from: PeerId, message: TaskMessage): void {
+export function handleStaleAttemptMessage(recorder: TaskRecorder, from: PeerId, message: TaskMessage): void {
   const name = readAttemptName(message)
   const earlier = recorder.record.earlier?.find((one) => one.peer === from && isSameAttempt(one, name))
   if (message.type === 'remote_task_result') {
@@ -43,7 +43,7 @@ export function takeLateMessage(recorder: TaskRecorder, from: PeerId, message: T
     message.type === 'remote_task_output'
   ) {
     const reason = earlier === undefined ? 'stale_lease' : 'superseded'
-    recorder.do({ type: 'send', to: from, message: cancelMessage(recorder.record, name, reason) })
+    recorder.do({ type: 'send', to: from, message: buildTaskCancelMessage(recorder.record, name, reason) })
   }
 }
 
@@ -53,14 +53,14 @@ function takeOutcome(recorder: TaskRecorder, { number, nodeId }: EarlierAttempt,
   if (isAbandoned !== true || attempt?.number !== number || !outcome.quiet) return
   const how = outcome.cause === 'exited' ? ` with ${outcome.signal ?? `exit code ${outcome.exitCode}`}` : ''
   recorder.update({
-    error: error.replace(describePossibleRun(nodeId), `${nodeId} has since reported its end${how}`),
+    error: error.replace(formatMayStillRunWarning(nodeId), `${nodeId} has since reported its end${how}`),
   })
 }
 
-export const describePossibleRun = (node: string): string =>
+export const formatMayStillRunWarning = (node: string): string =>
   `the command may run on ${node} until that machine is back`
 
-export function recordEarlierFiles(recorder: TaskRecorder, number: number, home: DownloadState): void {
+export function recordAttemptDownload(recorder: TaskRecorder, number: number, home: DownloadState): void {
   change(recorder, number, { home })
   recorder.mustWrite()
   recorder.do({ type: 'files-recorded', attempt: number })

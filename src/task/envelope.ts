@@ -1,10 +1,10 @@
 import { z } from 'zod'
 import { bootMs, CodedError, LIMITS, type PeerId, resourcesSchema, type UnixMs } from '../base/index.ts'
 import { readAttemptName } from './attempt-name.ts'
-import type { Envelope, TaskMessageOf } from './messages.ts'
+import type { TaskMessageOf, TaskOfferEnvelope } from './messages.ts'
 import type { OfferRecord } from './offer-record.ts'
 import { withSecretValues } from './secrets.ts'
-import { sharedFactsSchema } from './shared-facts.ts'
+import { sharedTaskMetadataSchema } from './shared-facts.ts'
 import type { TaskTime } from './submitter-events.ts'
 import { workSchema } from './work.ts'
 
@@ -14,14 +14,18 @@ const payloadSchema = z.object({
   resources: resourcesSchema.optional(),
   priority: z.int().min(0).max(LIMITS.taskPriorityMax).optional().catch(undefined),
   detached: z.boolean().optional(),
-  shared: sharedFactsSchema.optional().catch(undefined),
+  shared: sharedTaskMetadataSchema.optional().catch(undefined),
 })
 
 /**
  * Makes the record of a new offer.
  * @throws CodedError `wire.malformed` when the payload holds no work that this version understands.
  */
-export function offerFromEnvelope(envelope: Envelope, submitter: PeerId, now: TaskTime): OfferRecord {
+export function parseOfferEnvelope(
+  envelope: TaskOfferEnvelope,
+  submitter: PeerId,
+  now: TaskTime,
+): OfferRecord {
   const leftMs = deadlineLeftMs(envelope, now.wall)
   return {
     idempotencyKey: envelope.idempotency_key,
@@ -46,14 +50,17 @@ export function offerFromEnvelope(envelope: Envelope, submitter: PeerId, now: Ta
  * wall clock.
  */
 export function deadlineLeftMs(
-  { deadline_in_ms: inMs, deadline_unix_ms: atMs }: Envelope,
+  { deadline_in_ms: inMs, deadline_unix_ms: atMs }: TaskOfferEnvelope,
   wall: UnixMs,
 ): number | undefined {
   return inMs ?? (atMs === undefined ? undefined : atMs - wall)
 }
 
 /** The record of an attempt that was cancelled before its offer arrived: the offer was lost or is still on its way. */
-export function offerFromCancel(cancel: TaskMessageOf<'remote_task_cancel'>, submitter: PeerId): OfferRecord {
+export function buildCancelledOfferRecord(
+  cancel: TaskMessageOf<'remote_task_cancel'>,
+  submitter: PeerId,
+): OfferRecord {
   return {
     idempotencyKey: cancel.idempotency_key,
     taskId: cancel.task_id,
@@ -68,7 +75,7 @@ export function offerFromCancel(cancel: TaskMessageOf<'remote_task_cancel'>, sub
 function payloadOf({
   payload,
   secrets,
-}: Envelope): Pick<OfferRecord, 'work' | 'resources' | 'priority' | 'shared' | 'isDetachedAtHome'> {
+}: TaskOfferEnvelope): Pick<OfferRecord, 'work' | 'resources' | 'priority' | 'shared' | 'isDetachedAtHome'> {
   let value: unknown
   try {
     value = JSON.parse(payload)

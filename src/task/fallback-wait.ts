@@ -9,14 +9,14 @@
  */
 import type { Reason } from '../base/index.ts'
 import { mayStartNewAttempt, restartsOnRequestedNode, wasEndedByWorkerRestart } from './beginning-again.ts'
-import { BIND_CAUSES, type Binding } from './binding.ts'
-import { describePossibleRun } from './earlier-attempts.ts'
+import { BIND_CAUSES, type BindDecision } from './binding.ts'
+import { formatMayStillRunWarning } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
 import { type NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
 import type { UnleasedAttemptTerms } from './submitter-events.ts'
 import type { TaskChangeReason, TaskRecorder } from './task-recorder.ts'
 
-export class FallbackWait {
+export class FallbackStateHandler {
   private readonly recorder: TaskRecorder
   private readonly attempt: NewestAttempt
   private readonly home: SubmitterNodeInfo
@@ -69,7 +69,7 @@ export class FallbackWait {
     this.recorder.enter(state, { reason: this.attempt.reason, detail })
   }
 
-  leaseGranted(lease: GrantedLease, binding: Binding | undefined): void {
+  leaseGranted(lease: GrantedLease, binding: BindDecision | undefined): void {
     if (this.attempt.outlivesLease)
       return this.recorder.do({ type: 'take-back-lease', leaseId: lease.leaseId })
     this.attempt.markTerminated()
@@ -170,7 +170,7 @@ export class FallbackWait {
     if (!attached || bound !== 'unreliable_clock' || outcome !== undefined || isUnbegun === true) return false
     const why = `it does not begin again, because ${BIND_CAUSES[bound]}`
     this.recorder.update({ isAbandoned: true })
-    this.recorder.finish('failed', { reason, error: `${error}; ${why}; ${describePossibleRun(nodeId)}` })
+    this.recorder.finish('failed', { reason, error: `${error}; ${why}; ${formatMayStillRunWarning(nodeId)}` })
     return true
   }
 

@@ -39,7 +39,7 @@ const pauseMsBefore = (retry: number): number =>
   Math.min(LIMITS.retryPauseMsMin * 2 ** (retry - 1), LIMITS.retryPauseMsMax)
 
 /** @returns the task's retry state with the next retry scheduled, or `undefined` when the outcome is final. */
-export function nextRetry(
+export function planNextRetry(
   record: TaskRecord,
   { cause, exitCode, quiet, errorCode }: Outcome,
   now: UnixMs,

@@ -5,17 +5,17 @@
 
 export { buildTaskRowDeletions, decodeJournalTasks, encodeTaskRows } from './array-list.ts'
 export {
-  type AttemptFields,
+  type AttemptIdFields,
   type AttemptName,
-  attemptFields,
   attemptKey,
   attemptLabel,
-  copyAttemptFields,
+  buildAttemptIdFields,
+  copyAttemptIdFields,
   readAttemptName,
 } from './attempt-name.ts'
-export { BIND_CAUSES, type Binding, decideBindCause } from './binding.ts'
+export { BIND_CAUSES, type BindDecision, decideBindCause } from './binding.ts'
 export { listAttemptsWithUnfetchedFiles, mayBeRunning } from './earlier-attempts.ts'
-export { deadlineLeftMs, offerFromCancel, offerFromEnvelope } from './envelope.ts'
+export { buildCancelledOfferRecord, deadlineLeftMs, parseOfferEnvelope } from './envelope.ts'
 export { readGraceMs } from './grace.ts'
 export {
   type GroupRendezvous,
@@ -33,13 +33,13 @@ export {
 } from './lease-start.ts'
 export {
   decodeTaskMessage,
-  type Envelope,
   encodeTaskMessage,
   type FilesProgress,
   type ImagePullProgress,
   isTaskEndingCause,
   type Outcome,
   type TaskMessage,
+  type TaskOfferEnvelope,
 } from './messages.ts'
 export { needsNewPlacement } from './newest-attempt.ts'
 export type { WorkerEffect, WorkerEvent } from './offer-events.ts'
@@ -53,8 +53,8 @@ export {
 } from './offer-record.ts'
 export { OfferedTask } from './offered-task.ts'
 export type { OutputLog, OutputLogs, OutputPiece } from './output-log.ts'
-export { readableRecords } from './record-codec.ts'
-export { cancelLatencyMs, computeRunDurationMs, type RunChange } from './run-states.ts'
+export { decodeReadableRecords } from './record-codec.ts'
+export { cancelLatencyMs, computeRunDurationMs, type RunStateChange } from './run-states.ts'
 export {
   hasSecrets,
   listSecretValues,
@@ -62,28 +62,33 @@ export {
   type SecretValues,
   secretsToMask,
 } from './secrets.ts'
-export { findSessionPredecessors, isPastPlacement, isReplaced, runsInSessionOrder } from './session-order.ts'
+export {
+  findSessionPredecessors,
+  isPastPlacement,
+  isReplacedByNewerTask,
+  runsInSessionOrder,
+} from './session-order.ts'
 export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'
 export type {
+  GroupStartFailure,
   OrderedEffect,
-  RoundBlocker,
-  Shortage,
   SubmitterEffect,
   SubmitterEvent,
+  WorkerResourceShortage,
 } from './submitter-events.ts'
 export {
   arrayIndexAt,
   arrayMemberLabelAt,
   arrayMemberPosition,
   countArrayMembersByState,
+  createTaskArrayState,
   deriveMemberTaskId,
   hasMembersToCreate,
   isArrayRunning,
   listIncompleteIndices,
-  newArray,
 } from './task-array.ts'
-export { addMemberDownload, sumDownloads } from './task-folder.ts'
+export { addMemberDownload, mergeDownloadStates } from './task-folder.ts'
 export { findRankBlocker, formatGroupMachines, hasActiveGroupRound, listGroupRanks } from './task-group.ts'
 export {
   type Attempt,
@@ -92,39 +97,39 @@ export {
   decodeTaskRecord,
   type EarlierAttempt,
   encodeTaskRecord,
-  type Fallback,
+  type FallbackPolicy,
   hasEndlessAttempts,
   isFinal,
   isInInterruptGracePeriod,
-  knownOutputEndOf,
+  minJournalledOutputEnd,
   newTaskRecord,
   outputEndOf,
-  type TaskChange,
+  type TaskHistoryEntry,
   type TaskRecord,
   type TaskSpec,
 } from './task-record.ts'
 export {
+  buildAttemptTraceparent,
+  deriveAttemptSpanId,
   deriveSpanId,
   newTraceparent,
   parseTraceId,
   parseTraceparent,
-  runSpanId,
-  runTraceparent,
   type TraceContext,
 } from './trace.ts'
 export {
   type Command,
   commandOf,
   type FunctionCall,
-  functionOf,
+  functionCallOf,
   type GroupMember,
   type GroupRankInfo,
   hasTerminal,
   isGroupRankWork,
   isInteractiveOrNested,
   readGroupRankInfo,
-  readUploadedFolder,
   timeoutMsOf,
   type UploadedFolder,
+  uploadedFolderOf,
   type Work,
 } from './work.ts'

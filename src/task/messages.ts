@@ -189,7 +189,7 @@ export const usageSchema = z.object({
 })
 export type Usage = z.output<typeof usageSchema>
 
-export const outcomeSchema = z.object({
+export const executionOutcomeSchema = z.object({
   cause: endCauseSchema,
   exitCode: z.number().int().optional(),
   signal: z.string().optional(),
@@ -243,7 +243,7 @@ export const outcomeSchema = z.object({
     })
     .optional(),
 })
-export type Outcome = z.output<typeof outcomeSchema>
+export type Outcome = z.output<typeof executionOutcomeSchema>
 
 const result = z.object({
   type: z.literal('remote_task_result'),
@@ -253,7 +253,7 @@ const result = z.object({
   result: z.string().nullable(),
   error: z.string().nullable(),
   /** The details of how the execution ended. Not in the legacy contract. */
-  outcome: outcomeSchema,
+  outcome: executionOutcomeSchema,
   /** How many processes the worker started for this attempt: 0 or 1. */
   starts: count,
   /** How long ago the execution ended. Set only if this message is sent late. Not in the legacy contract. */
@@ -292,7 +292,7 @@ const schemas = [
 const message = z.discriminatedUnion('type', schemas)
 export type TaskMessage = z.output<typeof message>
 export type TaskMessageOf<Type extends TaskMessage['type']> = Extract<TaskMessage, { type: Type }>
-export type Envelope = z.output<typeof envelope>
+export type TaskOfferEnvelope = z.output<typeof envelope>
 
 export const TASK_MESSAGE_TYPES: ReadonlySet<string> = new Set(
   schemas.map((schema) => schema.shape.type.value),

@@ -13,20 +13,20 @@
  */
 
 import { type BootMs, bootMs, LIMITS, type NodeId, type PeerId, present, type Reason } from '../base/index.ts'
-import { attemptFields } from './attempt-name.ts'
-import type { Binding } from './binding.ts'
+import { buildAttemptIdFields } from './attempt-name.ts'
+import type { BindDecision } from './binding.ts'
 import { archiveAttempt } from './earlier-attempts.ts'
 import { readGraceMs } from './grace.ts'
 import type { GrantedLease } from './lease-start.ts'
 import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { buildAttemptStartNotice } from './new-beginning.ts'
-import { countMissingOutputBytes, receiveOutput, recoverOutput } from './received-output.ts'
+import { countMissingOutputBytes, receiveOutput, restoreOutputOffset } from './received-output.ts'
 import type { UnleasedAttemptTerms } from './submitter-events.ts'
 import {
-  cancelMessage,
-  envelopeMessage,
+  buildLeaseRenewedMessage,
+  buildTaskCancelMessage,
+  buildTaskOfferMessage,
   outputAckMessage,
-  renewedMessage,
   resultAckMessage,
 } from './submitter-messages.ts'
 import {
@@ -142,7 +142,7 @@ export class NewestAttempt {
     this.set(newAttempt(peer, nodeId, outputEndOf(this.recorder.record)))
   }
 
-  leased({ leaseId, ttlMs, start: leaseStart }: GrantedLease, binding: Binding | undefined): void {
+  leased({ leaseId, ttlMs, start: leaseStart }: GrantedLease, binding: BindDecision | undefined): void {
     this.change({ leaseId, ttlMs, leaseStart, ...(binding && { canBind: true, bound: binding.cause }) })
   }
 
@@ -190,7 +190,7 @@ export class NewestAttempt {
     if (!this.isBindingUntold) return
     this.send({
       type: 'remote_task_bind',
-      ...attemptFields(this.recorder.record.idempotencyKey, this.current),
+      ...buildAttemptIdFields(this.recorder.record.idempotencyKey, this.current),
     })
   }
 
@@ -217,7 +217,7 @@ export class NewestAttempt {
   /** Answers a worker's renewal request, which extends the lease that this node grants the worker by one TTL. */
   renew(message: TaskMessageOf<'remote_task_renew'>): void {
     this.beginSpan()
-    this.send(renewedMessage(message))
+    this.send(buildLeaseRenewedMessage(message))
   }
 
   beginSaving(): void {
@@ -263,7 +263,7 @@ export class NewestAttempt {
    */
   recover(outputEnd: number): void {
     if (this.value === undefined) return
-    this.set(recoverOutput(this.value, outputEnd))
+    this.set(restoreOutputOffset(this.value, outputEnd))
     // Count the worker's lease from now. That is safe, because every renewal granted before the restart was earlier.
     this.beginSpan()
   }
@@ -295,7 +295,7 @@ export class NewestAttempt {
   /** Sends a cancel in reply to a message from the worker, or again in case the first cancel was lost. */
   sendCancel(): void {
     const reason = this.recorder.record.cancelRequested ? 'cancelled_by_user' : 'superseded'
-    this.send(cancelMessage(this.recorder.record, this.current, reason))
+    this.send(buildTaskCancelMessage(this.recorder.record, this.current, reason))
   }
 
   acknowledge(result: TaskMessage): void {
@@ -318,7 +318,7 @@ export class NewestAttempt {
       isShared: this.home.sharesTasks === true || record.typedOn !== undefined,
       isBound: bound !== undefined && bound !== 'submitter_restarted',
     }
-    this.send(envelopeMessage(record, this.current, terms, now.wall))
+    this.send(buildTaskOfferMessage(record, this.current, terms, now.wall))
   }
 
   private beginSpan(): void {

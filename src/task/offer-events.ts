@@ -2,7 +2,7 @@
 
 import type { LeaseId } from '../base/index.ts'
 import type { Outcome, TaskMessage, TaskMessageOf } from './messages.ts'
-import type { RunChange } from './run-states.ts'
+import type { RunStateChange } from './run-states.ts'
 import type { StopCause } from './stop-causes.ts'
 
 export type WorkerEvent =
@@ -42,6 +42,6 @@ export type WorkerEffect =
   | { readonly type: 'send'; readonly message: TaskMessage }
   /** Send the result after any buffered output. */
   | { readonly type: 'report'; readonly message: TaskResultMessage }
-  | { readonly type: 'run'; readonly change: RunChange; readonly cancelLatencyMs: number | undefined }
+  | { readonly type: 'run'; readonly change: RunStateChange; readonly cancelLatencyMs: number | undefined }
   /** Drop everything about the attempt except its key. */
   | { readonly type: 'forget' }

@@ -1,11 +1,11 @@
 import { z } from 'zod'
 import { bootMs, type LeaseId, type PeerId, resourcesSchema, type UnixMs } from '../base/index.ts'
 import { leaseStartSchema } from './lease-start.ts'
-import { outcomeSchema } from './messages.ts'
+import { executionOutcomeSchema } from './messages.ts'
 import { decodeRecord, encodeRecord } from './record-codec.ts'
-import { runChangeSchema } from './run-states.ts'
+import { runStateChangeSchema } from './run-states.ts'
 import { hasSecrets, withoutSecretValues } from './secrets.ts'
-import { sharedFactsSchema } from './shared-facts.ts'
+import { sharedTaskMetadataSchema } from './shared-facts.ts'
 import { STOP_CAUSE_OUTCOMES, type StopCause } from './stop-causes.ts'
 import { workSchema } from './work.ts'
 
@@ -40,14 +40,14 @@ const recordSchema = z.object({
   resources: resourcesSchema.optional(),
   /** The task's priority in the queue for cores and memory. */
   priority: z.number().optional(),
-  shared: sharedFactsSchema.optional(),
+  shared: sharedTaskMetadataSchema.optional(),
   state: z.enum(OFFER_STATES),
   stopCause: z.enum(Object.keys(STOP_CAUSE_OUTCOMES) as [StopCause, ...StopCause[]]).optional(),
-  outcome: outcomeSchema.optional(),
+  outcome: executionOutcomeSchema.optional(),
   starts: z.number(),
   /** The process id of the command's first process at the worker. */
   pid: z.number().optional(),
-  runs: z.array(runChangeSchema).default([]),
+  runs: z.array(runStateChangeSchema).default([]),
   /** Numbers this worker's attempts in the order in which they ended. Results are sent in this order. */
   endNumber: z.number().optional(),
   finishedUnixMs: unixMs.optional(),

@@ -35,7 +35,7 @@
  */
 
 import { LIMITS, type PeerId, type UnixMs, unreachable } from '../base/index.ts'
-import { type AttemptFields, attemptFields } from './attempt-name.ts'
+import { type AttemptIdFields, buildAttemptIdFields } from './attempt-name.ts'
 import { isTaskEndingCause, type Outcome, type TaskMessage } from './messages.ts'
 import type { TaskResultMessage, WorkerEffect, WorkerEvent } from './offer-events.ts'
 import type { OfferRecord } from './offer-record.ts'
@@ -43,8 +43,8 @@ import {
   cancelLatencyMs,
   computeRunDurationMs,
   LATE_REPORT_MS,
-  type RunChange,
   type RunState,
+  type RunStateChange,
 } from './run-states.ts'
 import { STOP_CAUSE_OUTCOMES, type StopCause } from './stop-causes.ts'
 import { isGroupRankWork } from './work.ts'
@@ -295,14 +295,14 @@ export class OfferedTask {
   /** Builds a message field with the age of `change`; empty if the change is more recent than `LATE_REPORT_MS`. */
   private age<Field extends string>(
     field: Field,
-    change: RunChange | undefined,
+    change: RunStateChange | undefined,
   ): { [Key in Field]?: number } {
     const agoMs = Math.round(this.now - (change?.atUnixMs ?? this.now))
     return agoMs < LATE_REPORT_MS ? {} : ({ [field]: agoMs } as { [Key in Field]: number })
   }
 
-  private attempt(): AttemptFields {
-    return attemptFields(this.current.idempotencyKey, this.current)
+  private attempt(): AttemptIdFields {
+    return buildAttemptIdFields(this.current.idempotencyKey, this.current)
   }
 
   private send(message: TaskMessage): void {

@@ -30,6 +30,6 @@ export const countMissingOutputBytes = ({ outputBytes }: Attempt, offset: number
   Math.max(0, offset - outputBytes)
 
 /** Recomputes how much of the attempt's output was received, after a restart. `outputEnd` is the end offset of the task's log on disk. */
-export function recoverOutput(attempt: Attempt, outputEnd: number): Attempt {
+export function restoreOutputOffset(attempt: Attempt, outputEnd: number): Attempt {
   return { ...attempt, outputBytes: outputEnd - attempt.outputBase }
 }

@@ -36,7 +36,7 @@ export function decodeRecord<Schema extends z.ZodType>(
  * Returns the records of a journal that can be read. An unreadable record is reported and stays in the journal, because
  * another version may have written it; the other tasks continue.
  */
-export function readableRecords<Record>(
+export function decodeReadableRecords<Record>(
   journal: readonly JournalRecord[],
   decodeOne: (bytes: Uint8Array) => Record,
   unreadable: (key: string, error: CodedError) => void,

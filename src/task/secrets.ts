@@ -3,7 +3,7 @@
  * the worker adds them to the command's environment in memory only.
  */
 import { CodedError } from '../base/index.ts'
-import type { Envelope } from './messages.ts'
+import type { TaskOfferEnvelope } from './messages.ts'
 import { commandOf, type Work } from './work.ts'
 
 export type SecretValues = Readonly<Record<string, string>>
@@ -29,7 +29,7 @@ export function withoutSecretSources(work: Work): Work {
 }
 
 /** @throws CodedError `wire.malformed` when a value is missing, because the command must not start without it. */
-export function withSecretValues(work: Work, values: Envelope['secrets'] = {}): Work {
+export function withSecretValues(work: Work, values: TaskOfferEnvelope['secrets'] = {}): Work {
   if (!('command' in work) || !hasSecrets(work)) return work
   const entries = secretNamesOf(work).map((name) => {
     if (Object.hasOwn(values, name)) return [name, values[name]]

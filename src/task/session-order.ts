@@ -10,7 +10,7 @@ export const runsInSessionOrder = ({ demand }: Pick<TaskRecord, 'demand'>): bool
 export const isPastPlacement = ({ state }: TaskRecord): boolean => state !== 'queued' && state !== 'placing'
 
 /** Whether `newer` replaces `older`. If two waiting commands are identical, the newer is kept, because its files may be newer. */
-export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
+export function isReplacedByNewerTask(older: TaskRecord, newer: TaskRecord): boolean {
   if (older.demand.session !== newer.demand.session) return false
   if (newer.demand.queue === 'interrupt') return true
   const isWaiting = !isPastPlacement(older) && older.starts === 0 && !isTaskOnHold(older)

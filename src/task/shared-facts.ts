@@ -12,7 +12,7 @@ const id = <Id extends string>() =>
  * Task metadata that a worker shows to admins while the submitter is offline. An offer without it is private: its submitter either does
  * not share tasks, or is an older version that would mistake a cancel at the worker for a lost attempt.
  */
-export const sharedFactsSchema = z.object({
+export const sharedTaskMetadataSchema = z.object({
   name: z
     .string()
     .max(LIMITS.idBytesMax * 2)
@@ -25,9 +25,9 @@ export const sharedFactsSchema = z.object({
   /** The task has a retry left if the command fails. */
   has_retry: z.boolean(),
 })
-type SharedFacts = z.output<typeof sharedFactsSchema>
+type SharedFacts = z.output<typeof sharedTaskMetadataSchema>
 
-export const sharedFactsOf = (
+export const buildSharedTaskMetadata = (
   { name, partOf, typedOn, createdUnixMs, retries }: TaskRecord,
   { outputBase }: Attempt,
 ): SharedFacts => ({

@@ -27,18 +27,18 @@ import {
 } from '../base/index.ts'
 import { attributeLossToSleep } from './after-sleep.ts'
 import { type AttemptName, isSameAttempt, readAttemptName } from './attempt-name.ts'
-import { AttemptOutcome } from './attempt-outcome.ts'
+import { AttemptResultHandler } from './attempt-outcome.ts'
 import { isContainerProblem, mayStartNewAttempt, waitsForRequestedNode } from './beginning-again.ts'
 import { BoundAttempt } from './bound-attempt.ts'
-import { archiveAttempt, recordEarlierFiles, takeLateMessage } from './earlier-attempts.ts'
-import { FallbackWait } from './fallback-wait.ts'
+import { archiveAttempt, handleStaleAttemptMessage, recordAttemptDownload } from './earlier-attempts.ts'
+import { FallbackStateHandler } from './fallback-wait.ts'
 import { applyHoldEvent } from './holds.ts'
 import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
-import type { Shortage, SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
+import type { SubmitterEffect, SubmitterEvent, TaskTime, WorkerResourceShortage } from './submitter-events.ts'
 import { isArrayRunning, onArrayEvent } from './task-array.ts'
-import { recordFolder } from './task-folder.ts'
-import { beginRound, hasActiveGroupRound, onRoundEvent } from './task-group.ts'
+import { updateTaskFolderState } from './task-folder.ts'
+import { beginGroupRound, hasActiveGroupRound, onGroupRoundEvent } from './task-group.ts'
 import type { TaskRecord } from './task-record.ts'
 import { TaskRecorder } from './task-recorder.ts'
 import { isGroupRankWork, readGroupRankInfo } from './work.ts'
@@ -54,7 +54,7 @@ const TRANSIENT_REFUSALS: ReadonlySet<string> = new Set<Reason>([
 ])
 
 type EventOf<Type extends SubmitterEvent['type']> = Extract<SubmitterEvent, { type: Type }>
-type PlaceOptions = { detail?: string; patient?: boolean; short?: Shortage }
+type PlaceOptions = { detail?: string; patient?: boolean; short?: WorkerResourceShortage }
 type TaskFilesMessage = TaskMessageOf<'remote_task_files'>
 
 const hasMembers = (record: TaskRecord): boolean => isArrayRunning(record) || hasActiveGroupRound(record)
@@ -62,8 +62,8 @@ const hasMembers = (record: TaskRecord): boolean => isArrayRunning(record) || ha
 export class SubmittedTask {
   private readonly recorder: TaskRecorder
   private readonly attempt: NewestAttempt
-  private readonly fallback: FallbackWait
-  private readonly outcome: AttemptOutcome
+  private readonly fallback: FallbackStateHandler
+  private readonly outcome: AttemptResultHandler
   private readonly bound: BoundAttempt
   private readonly home: SubmitterNodeInfo
   /** How many times the requested worker failed to respond before an offer. */
@@ -73,10 +73,10 @@ export class SubmittedTask {
     this.home = home
     this.recorder = new TaskRecorder(record)
     this.attempt = new NewestAttempt(this.recorder, home)
-    this.fallback = new FallbackWait(this.recorder, this.attempt, home, () => this.place({}))
+    this.fallback = new FallbackStateHandler(this.recorder, this.attempt, home, () => this.place({}))
     const { recorder, attempt, fallback } = this
     this.bound = new BoundAttempt(recorder, attempt, fallback)
-    this.outcome = new AttemptOutcome({ recorder, attempt, fallback, place: (why) => this.place(why) })
+    this.outcome = new AttemptResultHandler({ recorder, attempt, fallback, place: (why) => this.place(why) })
   }
 
   get record(): TaskRecord {
@@ -99,8 +99,8 @@ export class SubmittedTask {
   handle(event: SubmitterEvent, now: TaskTime): readonly SubmitterEffect[] {
     this.recorder.begin(now)
     if (event.type === 'files-home' && event.attempt !== undefined)
-      recordEarlierFiles(this.recorder, event.attempt, event.home)
-    else if (event.type === 'folder-updated') recordFolder(this.recorder, event.change)
+      recordAttemptDownload(this.recorder, event.attempt, event.home)
+    else if (event.type === 'folder-updated') updateTaskFolderState(this.recorder, event.change)
     else if (this.recorder.isEnded) this.afterEnd(event)
     else this.dispatch(event)
     if (this.recorder.isEnded && this.record.outcome === undefined) archiveAttempt(this.recorder)
@@ -160,7 +160,7 @@ export class SubmittedTask {
       case 'round-agreed':
       case 'round-reported':
       case 'round-ended':
-        return onRoundEvent(this.recorder, event, (why) => this.place(why))
+        return onGroupRoundEvent(this.recorder, event, (why) => this.place(why))
       case 'files-home':
       case 'folder-updated':
         return undefined
@@ -190,7 +190,7 @@ export class SubmittedTask {
   private onPlaced({ peer, nodeId, reason, detail, group }: EventOf<'placed'>): void {
     const { state } = this.record
     if ((state !== 'placing' && state !== 'queued') || this.recorder.endsAtDeadline()) return
-    if (group !== undefined) return beginRound(this.recorder, group, reason)
+    if (group !== undefined) return beginGroupRound(this.recorder, group, reason)
     this.attempt.begin(peer, nodeId)
     this.recorder.enter('leasing', { reason, detail })
     this.requestLease(false)
@@ -301,7 +301,7 @@ export class SubmittedTask {
   // Messages from the worker
 
   private onMessage(from: PeerId, message: TaskMessage): void {
-    if (!this.isOfThisAttempt(from, message)) return takeLateMessage(this.recorder, from, message)
+    if (!this.isOfThisAttempt(from, message)) return handleStaleAttemptMessage(this.recorder, from, message)
     this.bound.workerBack()
     switch (message.type) {
       case 'remote_task_ack':
@@ -317,7 +317,9 @@ export class SubmittedTask {
       case 'remote_task_files':
         return this.onUploadProgress(message)
       case 'remote_task_result':
-        return this.outcome.take(message) ? undefined : takeLateMessage(this.recorder, from, message)
+        return this.outcome.take(message)
+          ? undefined
+          : handleStaleAttemptMessage(this.recorder, from, message)
       case 'remote_task_bind':
       case 'remote_task_renewed':
       case 'remote_task_envelope':
@@ -369,7 +371,7 @@ export class SubmittedTask {
   }
 
   /** Places the task again after another task took the cores or memory first. This refusal does not count against the attempt limit. */
-  private waitInLine(reason: Shortage['reason']): void {
+  private waitInLine(reason: WorkerResourceShortage['reason']): void {
     const { peer, nodeId } = this.attempt.current
     this.attempt.exemptFromLimit()
     this.place({ detail: `${nodeId} refused: ${reason}`, short: { peer, reason } })
@@ -525,7 +527,7 @@ export class SubmittedTask {
   /** Handles events of an ended task: late messages are acknowledged, and late leases are given back. */
   private afterEnd(event: SubmitterEvent): void {
     if (event.type === 'lease-granted') this.recorder.do({ type: 'take-back-lease', leaseId: event.leaseId })
-    if (event.type === 'message') takeLateMessage(this.recorder, event.from, event.message)
+    if (event.type === 'message') handleStaleAttemptMessage(this.recorder, event.from, event.message)
     const { folder } = this.record
     if (event.type === 'files-home' && folder !== undefined) {
       this.recorder.update({ folder: { ...folder, home: event.home } })

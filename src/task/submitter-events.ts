@@ -2,11 +2,11 @@
 
 import type { BootMs, LeaseId, NodeId, PeerId, Reason, UnixMs } from '../base/index.ts'
 import type { AttemptName } from './attempt-name.ts'
-import type { BindCause, Binding } from './binding.ts'
+import type { BindCause, BindDecision } from './binding.ts'
 import type { GroupRendezvous } from './group-messages.ts'
 import type { GrantedLease, LeaseTerms } from './lease-start.ts'
 import type { FilesProgress, ImagePullProgress, TaskMessage, TaskMessageOf, Usage } from './messages.ts'
-import type { Attempt, DownloadState, EarlierAttempt, TaskChange, TaskRecord } from './task-record.ts'
+import type { Attempt, DownloadState, EarlierAttempt, TaskHistoryEntry, TaskRecord } from './task-record.ts'
 
 /** The time of an event on two clocks: the wall clock for the task's history, and the boot clock for lease expiry. */
 export interface TaskTime {
@@ -34,7 +34,7 @@ export type SubmitterEvent =
   /** No node has capacity for the task now. The event `placed` follows when one has. Repeated while the task waits. */
   | { readonly type: 'must-wait'; readonly reason: Reason; readonly detail: string }
   /** The authority granted the lease. `binding` is absent if the attempt cannot be bound to its worker. */
-  | ({ readonly type: 'lease-granted'; readonly binding?: Binding | undefined } & GrantedLease)
+  | ({ readonly type: 'lease-granted'; readonly binding?: BindDecision | undefined } & GrantedLease)
   /** The authority is unreachable or has no leader. If `unleased` is set, the task can still start as a bound attempt. */
   | {
       readonly type: 'lease-unavailable'
@@ -99,7 +99,7 @@ export type SubmitterEvent =
   | {
       readonly type: 'round-ended'
       readonly members: readonly TaskRecord[]
-      readonly blocker: RoundBlocker | undefined
+      readonly blocker: GroupStartFailure | undefined
     }
   /** A download of result files has finished, failed or been skipped, as `home` says. `attempt` is set for an earlier attempt's files. */
   | { readonly type: 'files-home'; readonly home: DownloadState; readonly attempt?: number | undefined }
@@ -107,7 +107,7 @@ export type SubmitterEvent =
   | { readonly type: 'recovered'; readonly outputEnd: number }
 
 /** Why the ranks of a group could not start together. */
-export interface RoundBlocker {
+export interface GroupStartFailure {
   readonly text: string
   /** The machine that caused the failure, and that the group's next placement avoids. */
   readonly peer?: PeerId | undefined
@@ -129,7 +129,7 @@ export interface BindingReview {
 export type SubmitterEffect = PromptEffect | OrderedEffect
 
 /** A worker has refused a task for lack of free cores or memory. */
-export interface Shortage {
+export interface WorkerResourceShortage {
   readonly peer: PeerId
   readonly reason: 'cores_taken' | 'memory_taken'
 }
@@ -141,7 +141,7 @@ type PromptEffect =
       readonly type: 'place'
       readonly exclude: readonly PeerId[]
       readonly patient: boolean
-      readonly short?: Shortage
+      readonly short?: WorkerResourceShortage
     }
   /** Request a lease; `again` marks a retry. Needs no journal write first, since a lease orphaned by a crash simply expires. */
   | { readonly type: 'request-lease'; readonly holder: PeerId; readonly again: boolean }
@@ -179,9 +179,9 @@ export type OrderedEffect =
   | { readonly type: 'files-going'; readonly progress: FilesProgress }
   | { readonly type: 'pulling'; readonly pull: ImagePullProgress }
   /** The task entered a state, which is reported to the user. */
-  | { readonly type: 'changed'; readonly change: TaskChange }
+  | { readonly type: 'changed'; readonly change: TaskHistoryEntry }
   /** An entry was added to the task's history, without a change of state. */
-  | { readonly type: 'history-added'; readonly change: TaskChange }
+  | { readonly type: 'history-added'; readonly change: TaskHistoryEntry }
   /** The download state of the result files was recorded. `attempt` is set for the files of an earlier attempt. */
   | { readonly type: 'files-recorded'; readonly attempt?: number }
   | { readonly type: 'cancelling' }

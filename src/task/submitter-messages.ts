@@ -1,8 +1,8 @@
 import type { UnixMs } from '../base/index.ts'
-import { type AttemptName, attemptFields, copyAttemptFields } from './attempt-name.ts'
+import { type AttemptName, buildAttemptIdFields, copyAttemptIdFields } from './attempt-name.ts'
 import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { withoutSecretSources } from './secrets.ts'
-import { sharedFactsOf } from './shared-facts.ts'
+import { buildSharedTaskMetadata } from './shared-facts.ts'
 import { type Attempt, isInInterruptGracePeriod, type TaskRecord } from './task-record.ts'
 import { describeWork } from './work.ts'
 
@@ -12,7 +12,7 @@ import { describeWork } from './work.ts'
  * @param isBound whether the worker may be told that the attempt is bound.
  * @param isShared whether the worker may show the task to admins.
  */
-export function envelopeMessage(
+export function buildTaskOfferMessage(
   task: TaskRecord,
   attempt: Attempt,
   { isRemote, isBound, isShared }: Readonly<{ isRemote: boolean; isBound: boolean; isShared?: boolean }>,
@@ -20,7 +20,7 @@ export function envelopeMessage(
 ): TaskMessage {
   return {
     type: 'remote_task_envelope',
-    ...attemptFields(task.idempotencyKey, attempt),
+    ...buildAttemptIdFields(task.idempotencyKey, attempt),
     task_id: Number(task.taskId),
     repository_id: task.scope,
     capability_requirements_json: '{}',
@@ -31,7 +31,7 @@ export function envelopeMessage(
       priority: task.demand.priority,
       session_id: task.demand.session,
       detached: isRemote || task.attached ? undefined : true,
-      shared: isShared ? sharedFactsOf(task, attempt) : undefined,
+      shared: isShared ? buildSharedTaskMetadata(task, attempt) : undefined,
     }),
     populi_scope_id: task.scope,
     submitted_unix_ms: task.createdUnixMs,
@@ -46,29 +46,29 @@ export function envelopeMessage(
 }
 
 /** Builds a message that stops an attempt. With `superseded` the submitter still wants the attempt's output; with `stale_lease` it does not. */
-export function cancelMessage(
+export function buildTaskCancelMessage(
   task: TaskRecord,
   attempt: AttemptName,
   reason: 'cancelled_by_user' | 'superseded' | 'stale_lease',
 ): TaskMessage {
   return {
     type: 'remote_task_cancel',
-    ...attemptFields(task.idempotencyKey, attempt),
+    ...buildAttemptIdFields(task.idempotencyKey, attempt),
     task_id: Number(task.taskId),
     reason,
     ...(reason === 'cancelled_by_user' && isInInterruptGracePeriod(task) && { interrupt: true }),
   }
 }
 
-export function renewedMessage(renew: TaskMessageOf<'remote_task_renew'>): TaskMessage {
-  return { type: 'remote_task_renewed', ...copyAttemptFields(renew), sequence: renew.sequence }
+export function buildLeaseRenewedMessage(renew: TaskMessageOf<'remote_task_renew'>): TaskMessage {
+  return { type: 'remote_task_renewed', ...copyAttemptIdFields(renew), sequence: renew.sequence }
 }
 
 /** @param bytes the total output forwarded so far. */
 export function outputAckMessage(output: TaskMessage, bytes: number): TaskMessage {
-  return { type: 'remote_task_output_ack', ...copyAttemptFields(output), bytes }
+  return { type: 'remote_task_output_ack', ...copyAttemptIdFields(output), bytes }
 }
 
 export function resultAckMessage(result: TaskMessage): TaskMessage {
-  return { type: 'remote_task_result_ack', ...copyAttemptFields(result) }
+  return { type: 'remote_task_result_ack', ...copyAttemptIdFields(result) }
 }

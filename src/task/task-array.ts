@@ -3,7 +3,13 @@
  * one that has ended. Members are named by their position, which counts from 0.
  */
 import { assert, present, type TaskId, taskId, type UnixMs } from '../base/index.ts'
-import { addToRanges, expandRanges, formatRanges, type Ranges, sizeOfRanges } from '../base/values/index.ts'
+import {
+  addToRanges,
+  countNumbersInRanges,
+  expandRanges,
+  formatRanges,
+  type IntegerRanges,
+} from '../base/values/index.ts'
 import type { Usage } from './messages.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
 import { addMemberDownload } from './task-folder.ts'
@@ -15,7 +21,7 @@ type TaskArray = NonNullable<TaskRecord['array']>
 /** The longest list of incomplete array indices to print in the retry hint. A longer one would fill the screen. */
 const RANGES_SHOWN_CHARS_MAX = 200
 
-export const newArray = (list: Omit<TaskArray, 'next' | 'open' | 'failed'>): TaskArray => ({
+export const createTaskArrayState = (list: Omit<TaskArray, 'next' | 'open' | 'failed'>): TaskArray => ({
   ...list,
   next: 0,
   open: [],
@@ -34,7 +40,7 @@ export const arrayMemberPosition = (array: TaskId, member: TaskId): number =>
   Number(member) - Number(array) - 1
 
 /** Caches each range's first position, followed by the array's size. Lists can be long: `0-200000:2` has one range per member. */
-const starts = new WeakMap<Ranges, readonly number[]>()
+const starts = new WeakMap<IntegerRanges, readonly number[]>()
 
 function startsOf({ indices }: TaskArray): readonly number[] {
   let sum = 0
@@ -73,7 +79,7 @@ export const listIncompleteIndices = (array: TaskArray): readonly number[] => [
 export function countArrayMembersByState(
   array: TaskArray,
 ): Record<'size' | 'completed' | 'failed' | 'unfinished', number> {
-  const [failed, unfinished] = [sizeOfRanges(array.failed), array.open.length]
+  const [failed, unfinished] = [countNumbersInRanges(array.failed), array.open.length]
   return { size: sizeOf(array), completed: array.next - unfinished - failed, failed, unfinished }
 }
 

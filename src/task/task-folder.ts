@@ -5,7 +5,7 @@ import type { TaskRecorder } from './task-recorder.ts'
 
 type Folder = NonNullable<TaskRecord['folder']>
 
-export function recordFolder(recorder: TaskRecorder, change: Partial<Folder>): void {
+export function updateTaskFolderState(recorder: TaskRecorder, change: Partial<Folder>): void {
   const { folder } = recorder.record
   if (folder === undefined) return
   recorder.update({ folder: { ...folder, ...change } })
@@ -15,7 +15,7 @@ export function recordFolder(recorder: TaskRecorder, change: Partial<Folder>): v
 const union = (one: readonly string[], other: readonly string[]): string[] => [...new Set([...one, ...other])]
 
 /** Combines the download states of two group ranks or array members. */
-export function sumDownloads(one: DownloadState, other: DownloadState): DownloadState {
+export function mergeDownloadStates(one: DownloadState, other: DownloadState): DownloadState {
   const beside = [...one.beside, ...other.beside]
   const more =
     (one.moreBeside ?? 0) + (other.moreBeside ?? 0) + Math.max(0, beside.length - LIMITS.namedPathsMax)
@@ -57,7 +57,7 @@ export function addMemberDownload(
     unfetched:
       sum('files') === 0 ? undefined : { node: at, files: sum('files'), bytes: sum('bytes'), expected },
     ...(home.state === 'home' && {
-      home: folder.home === undefined ? home : sumDownloads(folder.home, home),
+      home: folder.home === undefined ? home : mergeDownloadStates(folder.home, home),
     }),
   }
 }

@@ -10,7 +10,7 @@
 import { LIMITS, present, type Reason, type TaskId } from '../base/index.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
 import { deriveMemberTaskId } from './task-array.ts'
-import { sumDownloads } from './task-folder.ts'
+import { mergeDownloadStates } from './task-folder.ts'
 import type { DownloadState, TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 import type { GroupMember } from './work.ts'
@@ -32,7 +32,7 @@ export const formatGroupMachines = (record: TaskRecord): string =>
 
 const groupOf = ({ record }: TaskRecorder): Group => present(record.group, 'the machines of a group')
 
-export function beginRound(
+export function beginGroupRound(
   recorder: TaskRecorder,
   machines: readonly Omit<GroupMember, 'taskId'>[],
   reason: Reason,
@@ -46,7 +46,7 @@ export function beginRound(
   recorder.enter('leasing', { reason })
 }
 
-export function onRoundEvent(
+export function onGroupRoundEvent(
   recorder: TaskRecorder,
   event: Extract<SubmitterEvent, { type: `round-${string}` }>,
   place: Place,
@@ -137,5 +137,5 @@ function downloadStateOf(members: readonly TaskRecord[]): DownloadState | undefi
   const [first, ...others] = members.flatMap(({ folder }) =>
     folder?.home?.state === 'home' ? folder.home : [],
   )
-  return first && others.reduce(sumDownloads, first)
+  return first && others.reduce(mergeDownloadStates, first)
 }

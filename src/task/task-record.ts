@@ -10,20 +10,20 @@ import {
   taskRequirementsSchema,
   type UnixMs,
 } from '../base/index.ts'
-import type { Ranges } from '../base/values/index.ts'
+import type { IntegerRanges } from '../base/values/index.ts'
 import { collapseToRanges } from '../base/values/index.ts'
 import type { BindCause } from './binding.ts'
 import { groupRendezvousSchema } from './group-messages.ts'
 import { leaseStartSchema } from './lease-start.ts'
-import { endCauseSchema, outcomeSchema, usageSchema } from './messages.ts'
+import { endCauseSchema, executionOutcomeSchema, usageSchema } from './messages.ts'
 import { decodeRecord, encodeRecord } from './record-codec.ts'
-import { runChangeSchema } from './run-states.ts'
+import { runStateChangeSchema } from './run-states.ts'
 import { groupMembersSchema, workSchema } from './work.ts'
 
 export type TaskState = (typeof TASK_STATES)[number]
 
 const FALLBACKS = ['local', 'none', 'wait'] as const
-export type Fallback = (typeof FALLBACKS)[number]
+export type FallbackPolicy = (typeof FALLBACKS)[number]
 
 export function isFinal(state: TaskState): boolean {
   return state === 'completed' || state === 'failed' || state === 'cancelled'
@@ -67,7 +67,7 @@ const attemptSchema = z.object({
   /** The worker reported the end late, which shows that it has since restarted or reconnected. */
   isReportedLate: z.boolean().optional(),
   /** The outcome that the worker reported, if it ended only this attempt and not the task. */
-  outcome: outcomeSchema.optional(),
+  outcome: executionOutcomeSchema.optional(),
 })
 
 const changeSchema = z.object({
@@ -156,7 +156,7 @@ const folderSchema = z.object({
 })
 
 /** The immutable part of an array. A long list is journalled separately from the task record (`array-list.ts`). */
-export const arrayListSchema = z.object({
+export const arrayInputsSchema = z.object({
   indices: z.array(rangeSchema).readonly(),
   /** The input lines of `--each`. The member with index `i` gets `lines[i - 1]`. */
   lines: z.array(z.string()).readonly().optional(),
@@ -164,7 +164,7 @@ export const arrayListSchema = z.object({
   machines: z.array(branded<NodeId>()).readonly().optional(),
 })
 
-const arraySchema = arrayListSchema.extend({
+const arraySchema = arrayInputsSchema.extend({
   /** The maximum number of members that run at once. Absent: as many as fit. */
   atOnce: z.number().optional(),
   /** `open`: the positions of the unfinished members. `next`: the position of the next member to create. */
@@ -176,8 +176,8 @@ const arraySchema = arrayListSchema.extend({
   failed: z
     .array(z.union([z.number(), rangeSchema]))
     .transform(
-      (all): Ranges =>
-        all.every((one) => typeof one === 'number') ? collapseToRanges(all) : (all as Ranges),
+      (all): IntegerRanges =>
+        all.every((one) => typeof one === 'number') ? collapseToRanges(all) : (all as IntegerRanges),
     ),
 })
 
@@ -287,9 +287,9 @@ const recordSchema = z.object({
   replacedBy: branded<TaskId>().optional(),
   /** The task's state changes. Capped at `LIMITS.taskHistoryMax` by keeping the first entry and the newest ones. */
   history: z.array(changeSchema),
-  runs: z.array(runChangeSchema).default([]),
+  runs: z.array(runStateChangeSchema).default([]),
   folder: folderSchema.optional(),
-  outcome: outcomeSchema.optional(),
+  outcome: executionOutcomeSchema.optional(),
   /** Processes started for this task, as far as the submitter knows. */
   starts: z.number(),
   /** The number of final results recorded: 0 until the task ends, then exactly 1. */
@@ -324,7 +324,7 @@ export function outputEndOf({ attempt }: TaskRecord): number {
 }
 
 /** The minimum length of the task's log according to the journal. A shorter log on disk means that output was lost. */
-export function knownOutputEndOf(record: TaskRecord): number {
+export function minJournalledOutputEnd(record: TaskRecord): number {
   return isFinal(record.state) ? outputEndOf(record) : (record.attempt?.outputBase ?? 0)
 }
 
@@ -343,7 +343,7 @@ export const hasEndlessAttempts = ({ demand, starts }: TaskRecord): boolean =>
 export const isInInterruptGracePeriod = ({ isInterrupted, isEscalated, attempt }: TaskRecord): boolean =>
   isInterrupted === true && isEscalated !== true && attempt?.isRevoked !== true
 
-export type TaskChange = TaskRecord['history'][number]
+export type TaskHistoryEntry = TaskRecord['history'][number]
 
 /** The fields of a task record that are set at submission. */
 export type TaskSpec = Pick<

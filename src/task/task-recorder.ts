@@ -9,7 +9,7 @@
 import { LIMITS, present, type Reason, type UnixMs, unixMs } from '../base/index.ts'
 import type { RunState } from './run-states.ts'
 import type { SubmitterEffect, TaskTime } from './submitter-events.ts'
-import { isFinal, type TaskChange, type TaskRecord, type TaskState } from './task-record.ts'
+import { isFinal, type TaskHistoryEntry, type TaskRecord, type TaskState } from './task-record.ts'
 import { isGroupRankWork } from './work.ts'
 
 export interface TaskChangeReason {
@@ -143,10 +143,10 @@ export class TaskRecorder {
     return present(this.time, 'the time of the event')
   }
 
-  private inHistory(state: TaskState, { reason, detail }: TaskChangeReason): TaskChange {
+  private inHistory(state: TaskState, { reason, detail }: TaskChangeReason): TaskHistoryEntry {
     const { attempt, history } = this.current
     const hasNode = state !== 'queued' && state !== 'placing'
-    const change: TaskChange = {
+    const change: TaskHistoryEntry = {
       atUnixMs: this.now.wall,
       state,
       node: hasNode ? attempt?.nodeId : undefined,

@@ -48,11 +48,11 @@ export function deriveSpanId(taskId: string | number, stage: string): string {
 }
 
 /** The id of the span of one attempt. */
-export const runSpanId = (taskId: string | number, leaseId: LeaseId | undefined): string =>
+export const deriveAttemptSpanId = (taskId: string | number, leaseId: LeaseId | undefined): string =>
   deriveSpanId(taskId, `run ${leaseId ?? 'local'}`)
 
 /** The traceparent that the command of an attempt gets, or `undefined` when the task has no valid one. */
-export function runTraceparent(attempt: {
+export function buildAttemptTraceparent(attempt: {
   readonly traceparent?: string | undefined
   readonly taskId: number
   readonly leaseId?: LeaseId | undefined
@@ -60,7 +60,7 @@ export function runTraceparent(attempt: {
   const match = TRACEPARENT.exec(attempt.traceparent ?? '')
   return match === null
     ? undefined
-    : `00-${match[1]}-${runSpanId(attempt.taskId, attempt.leaseId)}-${match[3]}`
+    : `00-${match[1]}-${deriveAttemptSpanId(attempt.taskId, attempt.leaseId)}-${match[3]}`
 }
 
 const hexOf = (word: number): string => (word >>> 0).toString(16).padStart(8, '0')

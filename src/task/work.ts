@@ -111,13 +111,13 @@ export const hasTerminal = (work: Work): boolean => commandOf(work)?.terminal !=
 export const isInteractiveOrNested = (work: Work): boolean =>
   hasTerminal(work) || commandOf(work)?.inside !== undefined
 
-export const readUploadedFolder = (work: Work): UploadedFolder | undefined => commandOf(work)?.files
+export const uploadedFolderOf = (work: Work): UploadedFolder | undefined => commandOf(work)?.files
 
 export const readGroupRankInfo = (work: Work): GroupRankInfo | undefined => commandOf(work)?.group
 
 export const isGroupRankWork = (work: Work): boolean => readGroupRankInfo(work) !== undefined
 
-export function functionOf(work: Work): FunctionCall | undefined {
+export function functionCallOf(work: Work): FunctionCall | undefined {
   return 'function' in work ? work.function : undefined
 }
 

@@ -3,13 +3,13 @@ import { hkdf } from '@noble/hashes/hkdf.js'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha512 } from '@noble/hashes/sha2.js'
 import { type CpaceInputs, type CpaceMessage, concatByteArrays, concatLengthPrefixed, utf8 } from './cpace.ts'
-import type { Words } from './word-text.ts'
+import type { JoinWords } from './word-text.ts'
 
 const PURPOSE = utf8('populi-mesh/words/v1')
 const NOTHING = new Uint8Array()
 const KEY_BYTES = 32
 
-export const buildCpaceInputs = (words: Words, session: Uint8Array): CpaceInputs => ({
+export const buildCpaceInputs = (words: JoinWords, session: Uint8Array): CpaceInputs => ({
   password: words,
   channel: PURPOSE,
   session,

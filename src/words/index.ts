@@ -5,4 +5,4 @@
 export { SCALAR_BYTES, SESSION_BYTES } from './cpace.ts'
 export { WordExchangeResponder } from './shown-words.ts'
 export { WordExchangeInitiator } from './typed-words.ts'
-export { looksLikeWords, randomWords, readWords, type Words } from './word-text.ts'
+export { generateJoinWords, type JoinWords, looksLikeJoinWords, parseJoinWords } from './word-text.ts'

@@ -6,7 +6,7 @@ import {
   deriveInviteSealKey,
 } from './confirmation.ts'
 import { computeCpaceShare, deriveCpaceKey } from './cpace.ts'
-import type { Words } from './word-text.ts'
+import type { JoinWords } from './word-text.ts'
 
 /** The joining machine's first message: the session id and its public CPace share. */
 interface Opening {
@@ -31,12 +31,12 @@ interface Exchange {
  * guessing. A duplicate message gets the same answer, so a machine may use several addresses or repeat a lost request.
  */
 export class WordExchangeResponder {
-  readonly words: Words
+  readonly words: JoinWords
   private readonly exchanges = new Map<string, Exchange>()
   private wrongProofs = 0
   private isSpoilt = false
 
-  constructor(words: Words) {
+  constructor(words: JoinWords) {
     this.words = words
   }
 

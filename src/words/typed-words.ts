@@ -5,7 +5,7 @@ import {
   deriveInviteSealKey,
 } from './confirmation.ts'
 import { computeCpaceShare, deriveCpaceKey } from './cpace.ts'
-import type { Words } from './word-text.ts'
+import type { JoinWords } from './word-text.ts'
 
 /** The joining machine's side of the three-word key exchange. It proves that it knows the words before the inviting machine does. */
 export class WordExchangeInitiator {
@@ -14,7 +14,7 @@ export class WordExchangeInitiator {
   readonly #scalar: Uint8Array
 
   /** @param session 16 random bytes. @param scalar 32 secret random bytes. */
-  constructor(words: Words, { session, scalar }: { session: Uint8Array; scalar: Uint8Array }) {
+  constructor(words: JoinWords, { session, scalar }: { session: Uint8Array; scalar: Uint8Array }) {
     this.session = session
     this.share = computeCpaceShare(buildCpaceInputs(words, session), scalar)
     this.#scalar = scalar

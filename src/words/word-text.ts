@@ -5,7 +5,7 @@ import { ENGLISH } from './bip39-english.ts'
 
 declare const checked: unique symbol
 /** Three lowercase words from the word list, separated by spaces. */
-export type Words = string & { readonly [checked]: true }
+export type JoinWords = string & { readonly [checked]: true }
 
 const COUNT = 3
 /** All words of the list differ in their first four letters, so a user may abbreviate a word to four letters. */
@@ -16,18 +16,18 @@ const SEPARATORS = /[\s\p{Pd}\p{Pi}\p{Pf}"',.;:_`]+/u
 const WORD_COUNT_MAX = 6
 
 /** @param random returns an unpredictable integer from 0 to `below` − 1. */
-export function randomWords(random: (below: number) => number): Words {
-  return Array.from({ length: COUNT }, () => ENGLISH[random(ENGLISH.length)]).join(' ') as Words
+export function generateJoinWords(random: (below: number) => number): JoinWords {
+  return Array.from({ length: COUNT }, () => ENGLISH[random(ENGLISH.length)]).join(' ') as JoinWords
 }
 
 /** Whether the input looks like the three join words, as opposed to an invite string or a file name. */
-export function looksLikeWords(text: string): boolean {
+export function looksLikeJoinWords(text: string): boolean {
   const typed = wordsOf(text)
   return typed.length > 1 && typed.length <= WORD_COUNT_MAX && typed.every((word) => /^\p{L}+$/u.test(word))
 }
 
 /** Accepts upper case, other separators, and words abbreviated to at least four letters. @throws CodedError `input.invalid` */
-export function readWords(text: string): Words {
+export function parseJoinWords(text: string): JoinWords {
   const typed = wordsOf(text)
   if (typed.length !== COUNT)
     throw new CodedError('input.invalid', {
@@ -35,7 +35,7 @@ export function readWords(text: string): Words {
       got: typed.join(' '),
       accepts: 'the three words that `populi invite` shows, such as tiger maple canoe',
     })
-  return typed.map(wordMeant).join(' ') as Words
+  return typed.map(wordMeant).join(' ') as JoinWords
 }
 
 const wordsOf = (text: string): readonly string[] =>

@@ -4,7 +4,7 @@ import {
   type AutopilotInput,
   type AutopilotOptions,
   type MachineKind,
-  PeerHealth,
+  PeerHealthTracker,
   planVoters,
   type VoterCandidate,
   type VoterPlan,
@@ -207,7 +207,7 @@ class Mesh {
   view: AutopilotInput
   readonly isUp = new Map<PeerId, boolean>()
   now: BootMs = bootMs(0)
-  private readonly health = new PeerHealth()
+  private readonly health = new PeerHealthTracker()
   private readonly kinds: readonly MachineKind[]
 
   /** @param kinds of the machines in their order; the others are desktops. */

@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  checkClientRequest,
-  checkProposal,
   decodeProposal,
   encodeClientRequest,
   encodeProposal,
+  parseProposalWithSchema,
+  parseRequestWithSchema,
 } from '../../src/authority/command-codec.ts'
 import type { AuthorityCommand, ClientCommand, Proposal } from '../../src/authority/commands.ts'
-import { readClientRequest, readProposal } from '../../src/authority/hot-commands.ts'
+import { tryFastParseProposal, tryFastParseRequest } from '../../src/authority/hot-commands.ts'
 import { decodeClientRequest } from '../../src/authority/index.ts'
 import { CodedError, encode, type LeaseId, LIMITS, unixMs } from '../../src/base/index.ts'
 import { A, B, entryOf, key } from './support.ts'
@@ -144,17 +144,17 @@ describe('commands as bytes', () => {
     let accepted = 0
     fc.assert(
       fc.property(list(4, text, anyRequest, fc.nat(), anyCommand), (value) => {
-        const read = readProposal(value)
+        const read = tryFastParseProposal(value)
         if (read === undefined) return
         accepted += 1
-        expect(checkProposal(value)).toEqual(read)
+        expect(parseProposalWithSchema(value)).toEqual(read)
       }),
       { numRuns: 20_000 },
     )
     fc.assert(
       fc.property(list(2, anyRequest, anyCommand), (value) => {
-        const read = readClientRequest(value)
-        if (read !== undefined) expect(checkClientRequest(value)).toEqual(read)
+        const read = tryFastParseRequest(value)
+        if (read !== undefined) expect(parseRequestWithSchema(value)).toEqual(read)
       }),
       { numRuns: 20_000 },
     )
@@ -165,8 +165,8 @@ describe('commands as bytes', () => {
     const hot = ['lease.grant', 'lease.renew', 'lease.release', 'exec.grant', 'exec.renew', 'exec.release']
     for (const command of CLIENT_COMMANDS) {
       const [given, packed] = [
-        readClientRequest([[3, 9, 4], packedOf(command)]),
-        readProposal([A, [3, 9, 4], 5, packedOf(command)]),
+        tryFastParseRequest([[3, 9, 4], packedOf(command)]),
+        tryFastParseProposal([A, [3, 9, 4], 5, packedOf(command)]),
       ]
       const isHot = hot.includes(command.type)
       expect({ type: command.type, given }).toEqual({

@@ -1,15 +1,15 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { findNearerVoter, isFarFromMajority, majorityDistanceMs } from '../../src/authority/index.ts'
+import { findNearerVoter, isFarFromMajority, majorityRoundTripMs } from '../../src/authority/index.ts'
 import type { PeerId } from '../../src/base/index.ts'
 
 const peer = (name: string) => name as PeerId
 
 test('a commit takes the round trip to the farthest of the nearest majority', () => {
-  expect(majorityDistanceMs([], 1)).toBe(0)
-  expect(majorityDistanceMs([80, 0.4], 3)).toBe(0.4)
-  expect(majorityDistanceMs([80, 0.4, 12, 90], 5)).toBe(12)
-  expect(majorityDistanceMs([], 3)).toBe(Number.POSITIVE_INFINITY)
+  expect(majorityRoundTripMs([], 1)).toBe(0)
+  expect(majorityRoundTripMs([80, 0.4], 3)).toBe(0.4)
+  expect(majorityRoundTripMs([80, 0.4, 12, 90], 5)).toBe(12)
+  expect(majorityRoundTripMs([], 3)).toBe(Number.POSITIVE_INFINITY)
 })
 
 test('3 voters, the leader 80 ms away from both others: one of the two should lead', () => {
@@ -40,13 +40,13 @@ test('for any round trips: under the new leader no voter is clearly nearer, so l
       const from = (self: number) => all.filter((at) => at !== self).map((at) => between(self, at))
       const next = (leader: number): number | undefined => {
         const others = all.filter((at) => at !== leader).map((at) => [peer(String(at)), from(at)] as const)
-        const found = findNearerVoter(majorityDistanceMs(from(leader), size), new Map(others), size)
+        const found = findNearerVoter(majorityRoundTripMs(from(leader), size), new Map(others), size)
         return found === undefined ? undefined : Number(found)
       }
       for (const leader of all) {
         const heir = next(leader)
         if (heir !== undefined) expect(next(heir)).toBeUndefined()
-        if (heir !== undefined) expect(isFarFromMajority(majorityDistanceMs(from(leader), size))).toBe(true)
+        if (heir !== undefined) expect(isFarFromMajority(majorityRoundTripMs(from(leader), size))).toBe(true)
       }
     }),
   )

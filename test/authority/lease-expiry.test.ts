@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type Deadline, DeadlineHeap } from '../../src/authority/deadline-heap.ts'
+import { DeadlineHeap, type DeadlineHeapItem } from '../../src/authority/deadline-heap.ts'
 import { type Lease, LeaseExpiry } from '../../src/authority/index.ts'
 import { bootMs, type LeaseId, LIMITS } from '../../src/base/index.ts'
 import { A, key, Replica } from './support.ts'
@@ -80,7 +80,7 @@ describe('expiry of many leases', () => {
   })
 })
 
-interface Item extends Deadline {
+interface Item extends DeadlineHeapItem {
   readonly id: number
 }
 

@@ -2,7 +2,7 @@ import { encode as encode01 } from 'cborg'
 import { describe, expect, it } from 'vitest'
 import { AuthorityStateMachine } from '../../src/authority/index.ts'
 import { buildLegacyPeerId, parseLegacyJoinIndex } from '../../src/authority/legacy-peer.ts'
-import { LIMITS, logIndex, peerId } from '../../src/base/index.ts'
+import { LIMITS, logIndex, parsePeerId } from '../../src/base/index.ts'
 import { LegacyReplica } from './legacy-support.ts'
 import { A, codeOf, idOf } from './support.ts'
 
@@ -136,14 +136,14 @@ describe('the peer id of a legacy node', () => {
   it('is valid for all readers of peer ids, and shows the entry that it is made from', () => {
     for (const index of [1, 10, 907, 1_000_000, Number.MAX_SAFE_INTEGER]) {
       const peer = buildLegacyPeerId(logIndex(index))
-      expect(peerId(peer)).toBe(peer)
+      expect(parsePeerId(peer)).toBe(peer)
       expect(parseLegacyJoinIndex(peer)).toBe(index)
     }
   })
 
   it('is never mistaken for that of a machine', () => {
     expect(
-      parseLegacyJoinIndex(peerId('12D3KooWPjceQrSwdWXPyLLeABRXmuqt69Rg3sBYbU1Nft9HyQ6X')),
+      parseLegacyJoinIndex(parsePeerId('12D3KooWPjceQrSwdWXPyLLeABRXmuqt69Rg3sBYbU1Nft9HyQ6X')),
     ).toBeUndefined()
     expect(parseLegacyJoinIndex(A)).toBeUndefined()
   })

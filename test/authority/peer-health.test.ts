@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { PeerHealth } from '../../src/authority/index.ts'
+import { PeerHealthTracker } from '../../src/authority/index.ts'
 import { bootMs } from '../../src/base/index.ts'
 import { A, B } from './support.ts'
 
@@ -15,7 +15,7 @@ const down = { ...up(0), isConnected: false }
 
 describe('since when a peer is in its present state', () => {
   it('near or far, whether it is caught up or not', () => {
-    const health = new PeerHealth()
+    const health = new PeerHealthTracker()
     const far = { ...up(undefined), isFar: true }
     for (const at of [10, 20]) health.observe([far], bootMs(at))
     expect(health.of(A)?.farSince).toBe(10)
@@ -26,7 +26,7 @@ describe('since when a peer is in its present state', () => {
   })
 
   it('counts from the first observation, and from each change after it', () => {
-    const health = new PeerHealth()
+    const health = new PeerHealthTracker()
     health.observe([up(0)], bootMs(10))
     health.observe([up(0)], bootMs(20))
     expect(health.of(A)).toMatchObject({ isConnected: true, connectionSince: 10, caughtUpSince: 10 })
@@ -38,7 +38,7 @@ describe('since when a peer is in its present state', () => {
   })
 
   it('a peer without the log, or far behind, is not caught up, and the time starts again when it is', () => {
-    const health = new PeerHealth()
+    const health = new PeerHealthTracker()
     health.observe([up(undefined)], bootMs(10))
     expect(health.of(A)?.caughtUpSince).toBeUndefined()
     health.observe([up(257)], bootMs(20))
@@ -54,7 +54,7 @@ describe('since when a peer is in its present state', () => {
   })
 
   it('a peer that stands still close behind the end has not caught up before it reaches the former end', () => {
-    const health = new PeerHealth()
+    const health = new PeerHealthTracker()
     health.observe([up(100, 1000)], bootMs(10))
     health.observe([up(100, 1000)], bootMs(5000))
     expect(health.of(A)?.caughtUpSince).toBeUndefined()
@@ -64,7 +64,7 @@ describe('since when a peer is in its present state', () => {
   })
 
   it('a peer that is no longer listed is forgotten', () => {
-    const health = new PeerHealth()
+    const health = new PeerHealthTracker()
     health.observe([up(0), { ...up(0), peer: B }], bootMs(10))
     health.observe([{ ...up(0), peer: B }], bootMs(20))
     expect(health.of(A)).toBeUndefined()

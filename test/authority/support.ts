@@ -1,7 +1,7 @@
 import type { AuthorityCommand, Proposal } from '../../src/authority/commands.ts'
 import {
-  type Answer,
   type AppliedEntryResult,
+  type AuthorityAnswer,
   AuthorityStateMachine,
   encodeProposal,
   type RecordChange,
@@ -82,16 +82,16 @@ export class Replica {
     })
   }
 
-  grant(requester: PeerId, holder: PeerId, name: string, ttlMs = 5000): Answer {
+  grant(requester: PeerId, holder: PeerId, name: string, ttlMs = 5000): AuthorityAnswer {
     return this.apply(requester, { type: 'lease.grant', scopeKey: key(name), holder, ttlMs }).answer
   }
 }
 
-export function idOf(answer: Answer): number {
+export function idOf(answer: AuthorityAnswer): number {
   if (!answer.ok) throw new TypeError(`refused: ${answer.code}`)
   return answer.id
 }
 
-export function codeOf(answer: Answer): string {
+export function codeOf(answer: AuthorityAnswer): string {
   return answer.ok ? 'ok' : answer.code
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { HeldLease, type Lease, LeaseExpiry, planLease } from '../../src/authority/index.ts'
+import { HeldLease, type Lease, LeaseExpiry, planLeaseDeadlines } from '../../src/authority/index.ts'
 import { bootMs, type LeaseId, LIMITS } from '../../src/base/index.ts'
 import { A, key } from './support.ts'
 
@@ -32,7 +32,7 @@ describe('the timing argument', () => {
           const rho = 0.01
           const holderRate = 1 + holderDrift * rho * 0.999
           const leaderRate = 1 + leaderDrift * rho * 0.999
-          const { terminatedBy } = planLease(bootMs(sentReal * holderRate), ttlMs, rho, budget)
+          const { terminatedBy } = planLeaseDeadlines(bootMs(sentReal * holderRate), ttlMs, rho, budget)
           const expiry = new LeaseExpiry(rho)
           const applied = bootMs((sentReal + delay) * leaderRate)
           expiry.begin([], applied)
@@ -155,7 +155,7 @@ describe('a held lease', () => {
         fc.integer({ min: 1000, max: 5000 }),
         fc.integer({ min: 0, max: 20_000 }),
         (ttlMs, graceMs) => {
-          const plan = planLease(bootMs(0), ttlMs, 0.01, { graceMs, proofMs: 250 })
+          const plan = planLeaseDeadlines(bootMs(0), ttlMs, 0.01, { graceMs, proofMs: 250 })
           expect(plan.termAt).toBeLessThanOrEqual(plan.killAt)
           expect(plan.killAt + 250).toBeCloseTo(plan.terminatedBy)
           expect(plan.termAt).toBeGreaterThanOrEqual(plan.renewAt)

@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest'
 import {
   assert,
   CodedError,
-  errorEntries,
   InvariantError,
   isErrorCode,
+  listRegisteredErrors,
   present,
   toCodedError,
   unreachable,
@@ -58,7 +58,7 @@ describe('CodedError', () => {
 })
 
 describe('the registry', () => {
-  test.each(errorEntries())(
+  test.each(listRegisteredErrors())(
     '%s has a status, an exit code, and a sentence and hint of lower-case prose',
     (code, entry) => {
       expect(code).toMatch(/^[a-z]+(\.[a-z][a-z0-9_]*)?$/)

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { CodedError, leaseIdFromText, nodeId, peerId, scopeId, taskId } from '../../src/base/index.ts'
+import { CodedError, nodeId, parseLeaseId, parsePeerId, parseScopeId, taskId } from '../../src/base/index.ts'
 
 const PEER = '12D3KooWEyoppNCUx8Yx66oV9fJnriXwCcXwDDUA2kj6vnc6iDEp'
 
@@ -13,13 +13,13 @@ describe.each<[string, (text: string) => unknown, readonly string[], readonly st
   ],
   [
     'peer id',
-    peerId,
+    parsePeerId,
     [PEER],
     ['', PEER.slice(1), `${PEER}x`, PEER.replace('E', '0'), 'QmYyQSo1c1Ym7orWxLYvCrM2EmxFTANf8wXmmE7DWjhx5N'],
   ],
   [
     'scope id',
-    scopeId,
+    parseScopeId,
     ['a'.repeat(16), 'abcdefghijklmnopqrstuvwxyz234567', 'z'.repeat(52)],
     ['', 'a'.repeat(15), 'a'.repeat(53), 'A'.repeat(16), '1'.repeat(16), '../../../../etc/passwd'],
   ],
@@ -31,7 +31,7 @@ describe.each<[string, (text: string) => unknown, readonly string[], readonly st
   ],
   [
     'lease id',
-    leaseIdFromText,
+    parseLeaseId,
     ['1', '42', '9'.repeat(15)],
     ['', '0', '01', '-1', '1.0', '1e3', ' 1', '0x1', '9'.repeat(17)],
   ],
@@ -60,11 +60,11 @@ describe.each<[string, (text: string) => unknown, readonly string[], readonly st
 test('every lease id that is accepted survives the way to a number and back', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 999_999_999_999_999 }), (index) => {
-      expect(String(leaseIdFromText(String(index)))).toBe(String(index))
+      expect(String(parseLeaseId(String(index)))).toBe(String(index))
     }),
   )
 })
 
 test('a lease id above the exact range of numbers is refused, because it would name another lease', () => {
-  expect(() => leaseIdFromText('9007199254740993')).toThrow(CodedError)
+  expect(() => parseLeaseId('9007199254740993')).toThrow(CodedError)
 })

@@ -1,6 +1,6 @@
 /** Rules that keep the messages of the registries readable and interchangeable. */
 import { expect, test } from 'vitest'
-import { EVENT_TYPES, errorEntries, REASONS } from '../../src/base/index.ts'
+import { EVENT_TYPES, listRegisteredErrors, REASONS } from '../../src/base/index.ts'
 
 const reasons = Object.entries(REASONS)
 
@@ -25,7 +25,7 @@ const HIDDEN_SUBJECT = /(?:^|[.;:] )(?:of|whose|whoever|who|what|whom) /i
 
 test.each([
   ...reasons.flatMap(([code, { sentence, hint }]) => [[code, sentence] as const, [code, hint] as const]),
-  ...errorEntries().flatMap(([code, { sentence, hint }]) => [
+  ...listRegisteredErrors().flatMap(([code, { sentence, hint }]) => [
     [code, sentence] as const,
     [code, hint] as const,
   ]),

@@ -1,7 +1,7 @@
 import { decode as cborDecode, encode as cborEncode } from 'cborg'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { decodePlain, encodePlain } from '../../src/base/plain-cbor.ts'
+import { tryFastDecodeCbor, tryFastEncodeCbor } from '../../src/base/plain-cbor.ts'
 
 const STRICT = {
   strict: true,
@@ -55,7 +55,7 @@ describe('plain CBOR', () => {
     let written = 0
     fc.assert(
       fc.property(mixed, (value) => {
-        const bytes = encodePlain(value)
+        const bytes = tryFastEncodeCbor(value)
         if (bytes === undefined) return
         written += 1
         expect(bytes).toEqual(new Uint8Array(cborEncode(value)))
@@ -70,7 +70,7 @@ describe('plain CBOR', () => {
     fc.assert(
       fc.property(plain, (value) => {
         const bytes = cborEncode(value)
-        const got = decodePlain(bytes)
+        const got = tryFastDecodeCbor(bytes)
         if (got === undefined) return
         read += 1
         expect(got).toEqual(byCborg(bytes))
@@ -91,7 +91,7 @@ describe('plain CBOR', () => {
       })
     fc.assert(
       fc.property(fc.oneof(damaged, fc.uint8Array({ maxLength: 12 })), (bytes) => {
-        const got = decodePlain(bytes)
+        const got = tryFastDecodeCbor(bytes)
         if (got === undefined) return
         read += 1
         expect(got).toEqual(byCborg(bytes))
@@ -106,16 +106,16 @@ describe('plain CBOR', () => {
     circle.push(circle)
     const deep = Array.from({ length: 9 }).reduce<unknown>((inner) => [inner], 1)
     for (const value of [circle, deep, new Uint8Array(20_000), 'x'.repeat(20_000), Array(20_000).fill(0)])
-      expect(encodePlain(value)).toBeUndefined()
-    expect(decodePlain(new Uint8Array(100_000).fill(0x81))).toBeUndefined()
+      expect(tryFastEncodeCbor(value)).toBeUndefined()
+    expect(tryFastDecodeCbor(new Uint8Array(100_000).fill(0x81))).toBeUndefined()
   })
 
   test('bytes that were read are a copy, and those that were written are not written over', () => {
     const source = cborEncode([new Uint8Array([1, 2, 3])])
-    const [read] = decodePlain(source) as [Uint8Array]
-    const first = encodePlain(['a'])
+    const [read] = tryFastDecodeCbor(source) as [Uint8Array]
+    const first = tryFastEncodeCbor(['a'])
     source.fill(0)
-    encodePlain(['b'])
+    tryFastEncodeCbor(['b'])
     expect([read, first]).toEqual([new Uint8Array([1, 2, 3]), new Uint8Array([0x81, 0x61, 0x61])])
   })
 })

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { createIdleCollector } from '../../src/cli/collect-at-rest.ts'
+import { createIdleGcPoller } from '../../src/cli/collect-at-rest.ts'
 
 const MIB = 1024 ** 2
 
 function world() {
   const state = { busy: 0, rss: 180 * MIB, collections: 0 }
-  const poll = createIdleCollector({
+  const poll = createIdleGcPoller({
     busyPart: () => state.busy,
     rssBytes: () => state.rss,
     collect: () => {
@@ -55,7 +55,7 @@ describe('memory at rest', () => {
     const collect = (): void => {
       state.collections += 1
     }
-    const poll = createIdleCollector({ busyPart: () => 0, rssBytes: () => state.rss, collect })
+    const poll = createIdleGcPoller({ busyPart: () => 0, rssBytes: () => state.rss, collect })
     for (let count = 0; count < 10; count += 1) poll()
     expect(state.collections).toBe(1)
   })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { commandTree } from '../../bootstrap/release/manual.ts'
-import { commandTexts, flattenCommandTree } from '../../src/cli/index.ts'
+import { flattenCommandTree, metadataByCommand } from '../../src/cli/index.ts'
 import { cli } from './support.ts'
 
 test('the first screen of --help has the commands of the tutorial, and no line is wider than it', async () => {
@@ -16,7 +16,7 @@ test('every command has a group and a short summary, and its declarations name w
   const program = commandTree()
   const flaws: string[] = []
   for (const command of flattenCommandTree(program).slice(1)) {
-    const { usualOptions = [], values = {}, loadOptions } = commandTexts.get(command) ?? {}
+    const { usualOptions = [], values = {}, loadOptions } = metadataByCommand.get(command) ?? {}
     await loadOptions?.()
     const known = [
       ...command.options.map(({ long }) => long),

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { PeekedInput } from '../../src/cli/passed-input.ts'
+import { PeekingStdinForwarder } from '../../src/cli/passed-input.ts'
 import type { PeekableInput } from '../../src/os/linux/waiting-input.ts'
 
 class FakeInput implements PeekableInput {
@@ -33,7 +33,7 @@ function passed(waiting: FakeInput, pause = async (): Promise<void> => undefined
     yield Buffer.from(waiting.text)
     waiting.text = ''
   }
-  const input = new PeekedInput({ waiting, rest, pause })
+  const input = new PeekingStdinForwarder({ waiting, rest, pause })
   return { input, pieces: input.pieces[Symbol.asyncIterator]() }
 }
 

@@ -5,13 +5,13 @@ import type { LocalTerminal } from '../../src/cli/home-terminal.ts'
 import {
   type CliDeps,
   type CliIo,
-  type CliNode,
   createStreamSink,
   main,
   type OutputSink,
+  type StartedNodeHandle,
 } from '../../src/cli/index.ts'
-import type { EndingSignal } from '../../src/cli/io.ts'
-import type { PassedInput } from '../../src/cli/passed-input.ts'
+import type { TerminationSignal } from '../../src/cli/io.ts'
+import type { ForwardedStdin } from '../../src/cli/passed-input.ts'
 import { FEATURES } from '../../src/features/index.ts'
 import type { StoreReport } from '../../src/store/store-check.ts'
 import { FakeControl, INVITE, NOW, STATUS } from '../node/control/fake-control.ts'
@@ -38,7 +38,7 @@ export interface Setup {
   readonly terminal?: LocalTerminal
   readonly openInBrowser?: CliIo['openInBrowser']
   /** What `run` passes on. */
-  readonly passedInput?: PassedInput
+  readonly passedInput?: ForwardedStdin
   /** Width of the terminal. Without it, standard output is not a terminal. */
   readonly columns?: number
   readonly stdout?: OutputSink
@@ -55,7 +55,7 @@ export interface Ended {
 /** A started command, and how to interrupt it. */
 export interface Calling {
   readonly ended: Promise<Ended>
-  interrupt(signal?: EndingSignal): void
+  interrupt(signal?: TerminationSignal): void
   /** Everything on standard error so far. */
   err(): string
 }
@@ -66,7 +66,7 @@ export function calling(argv: readonly string[], setup: Setup = {}): Calling {
   const control = setup.control ?? new FakeControl()
   const out = memory(setup.columns)
   const err = memory(setup.columns)
-  const handlers = new Set<(signal: EndingSignal) => void>()
+  const handlers = new Set<(signal: TerminationSignal) => void>()
   const io: CliIo = {
     env: { HOME: '/home/ada', ...setup.env },
     cwd: setup.cwd ?? '/home/anna/dir',
@@ -150,7 +150,7 @@ function fakeDeps(control: FakeControl): CliDeps {
   }
 }
 
-export class FakeNode implements CliNode {
+export class FakeNode implements StartedNodeHandle {
   readonly ready = STATUS
   readonly stopped: Promise<void>
   stops = 0

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { expect, test } from 'vitest'
-import { CodedError, errorEntries } from '../../src/base/index.ts'
+import { CodedError, listRegisteredErrors } from '../../src/base/index.ts'
 import { FakeControl } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 
@@ -96,7 +96,7 @@ test('an argument too many is wrong use', async () => {
   })
 })
 
-test.each(errorEntries())(
+test.each(listRegisteredErrors())(
   'error %s: its exit code, its sentence and its hint, no stack',
   async (errorCode, entry) => {
     const control = new FakeControl()

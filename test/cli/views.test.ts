@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CodedError, quoteForShell, taskId, unixMs } from '../../src/base/index.ts'
-import { cutText, printable, textWidth } from '../../src/cli/render/text.ts'
+import { printable, textWidth, truncateToWidth } from '../../src/cli/render/text.ts'
 import { ago, duration, formatMilliseconds } from '../../src/cli/render/time.ts'
 import {
   ATTIC,
@@ -370,11 +370,11 @@ test('round trips read well at every size', () => {
 
 test('text: width as a terminal counts it, cut at whole characters, quoted as a shell reads it', () => {
   expect([textWidth('abc'), textWidth('日本'), textWidth('👩‍💻'), textWidth('é')]).toStrictEqual([3, 4, 2, 1])
-  expect([cutText('abcdef', 6), cutText('abcdef', 4), cutText('日本語', 4)]).toStrictEqual([
-    'abcdef',
-    'abc…',
-    '日…',
-  ])
+  expect([
+    truncateToWidth('abcdef', 6),
+    truncateToWidth('abcdef', 4),
+    truncateToWidth('日本語', 4),
+  ]).toStrictEqual(['abcdef', 'abc…', '日…'])
   expect(quoteForShell(['a-b=c', '', "it's", '$x'])).toBe("a-b=c '' 'it'\\''s' '$x'")
   expect(printable('a\tb\r\n\u0000\u009bé')).toBe('a\\tb\\u000d\\n\\u0000\\u009bé')
   expect(printable('a\u200b\ufeff')).toBe('a\\u200b\\ufeff')

@@ -5,13 +5,13 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { CodedError } from '../../src/base/index.ts'
 import type { CliDeps } from '../../src/cli/index.ts'
-import type { WordsView } from '../../src/node/control/index.ts'
+import type { JoinCodeView } from '../../src/node/control/index.ts'
 import { FakeControl, INVITE } from '../node/control/fake-control.ts'
 import { WORDS } from '../node/control/fake-words.ts'
 import { calling, cli } from './support.ts'
 
 const TERMINAL = { columns: 200, isStdinTerminal: true }
-const over = (fields: Partial<WordsView>): WordsView => ({ ...WORDS, words: undefined, ...fields })
+const over = (fields: Partial<JoinCodeView>): JoinCodeView => ({ ...WORDS, words: undefined, ...fields })
 const unanswered = new CodedError('enrol.words_unanswered', { where: 'here', reason: 'silence' })
 
 /** A machine that joins. @param refusals of the machines that are asked for an invite. */

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { type ExecutionId, present, silentLogger } from '../../src/base/index.ts'
 import { CommandCgroup } from '../../src/exec/command-group.ts'
-import { claimDelegatedCgroup, NO_DELEGATION } from '../../src/exec/delegation.ts'
+import { claimDelegatedCgroup, NO_CGROUP_DELEGATION } from '../../src/exec/delegation.ts'
 import { GuardianClient } from '../../src/exec/index.ts'
 import {
   type CgroupHost,
@@ -58,7 +58,7 @@ test.each([
   ],
 ])('a writable group that %s stays untouched', async (_, make) => {
   const host = make()
-  expect(await claimDelegatedCgroup(silentLogger, host)).toMatchObject(NO_DELEGATION)
+  expect(await claimDelegatedCgroup(silentLogger, host)).toMatchObject(NO_CGROUP_DELEGATION)
   expect(readdirSync(host.folder).sort()).toEqual(['cgroup.controllers', 'cgroup.procs'])
 })
 

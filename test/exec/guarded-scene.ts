@@ -3,7 +3,7 @@ import { expect, onTestFinished } from 'vitest'
 import { bootMs } from '../../src/base/index.ts'
 import { createCommandStarter } from '../../src/exec/command-starter.ts'
 import { CommandContainers } from '../../src/exec/containers/guardian-side.ts'
-import { StartedContainers } from '../../src/exec/containers/wrappers.ts'
+import { TaskStartedContainers } from '../../src/exec/containers/wrappers.ts'
 import { NO_DEADLINE } from '../../src/exec/execution.ts'
 import { GuardedExecution } from '../../src/exec/guarded-execution.ts'
 import type { RunCommand } from '../../src/exec/protocol.ts'
@@ -28,7 +28,7 @@ export const noContainers = (command: RunCommand) =>
   new CommandContainers(
     command,
     '/nowhere',
-    new StartedContainers('/nowhere', '', () => expect.unreachable('no engine')),
+    new TaskStartedContainers('/nowhere', '', () => expect.unreachable('no engine')),
   )
 
 export function begin(script: string, deadline = NO_DEADLINE): Scene {

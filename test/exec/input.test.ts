@@ -1,5 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import type { CommandInputSink, ExecutionSpec, InputSource, TerminalStart } from '../../src/exec/index.ts'
+import type {
+  CommandInputSink,
+  ExecutionSpec,
+  InputSource,
+  PseudoTerminalOptions,
+} from '../../src/exec/index.ts'
 import { living, run, shell, startedClient, uniqueSleep, until } from './world.ts'
 
 /** Gives these pieces and then the end. */
@@ -58,7 +63,10 @@ describe('the standard input of a command', () => {
 
 describe('a command with a terminal', () => {
   const terminal = { columns: 91, rows: 33, streams: ['stdin', 'stdout', 'stderr'] as const }
-  const open = async (argv: ExecutionSpec['argv'], streams: TerminalStart['streams'] = terminal.streams) => {
+  const open = async (
+    argv: ExecutionSpec['argv'],
+    streams: PseudoTerminalOptions['streams'] = terminal.streams,
+  ) => {
     const reader = Promise.withResolvers<CommandInputSink>()
     const input: InputSource = { opened: reader.resolve, read: () => undefined }
     const client = await startedClient()

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { silentLogger } from '../../src/base/index.ts'
 import { addPopuliToPath } from '../../src/cli/own-command.ts'
-import { LoginPath } from '../../src/exec/index.ts'
+import { LoginShellPathCache } from '../../src/exec/index.ts'
 import { isAlive, readProcess } from '../../src/os/index.ts'
 
 const NEVER_MS = 1e9
@@ -20,16 +20,22 @@ afterEach(() => rmSync(home, { recursive: true, force: true }))
 function loginPath(
   profile: string,
   more: { SHELL?: string; timeoutMs?: number; waitMs?: number } = {},
-): LoginPath {
+): LoginShellPathCache {
   const { SHELL = '/bin/bash', ...limits } = more
   writeFileSync(join(home, '.profile'), `${profile}\n`)
   const env = { HOME: home, SHELL, PATH: '/first:/usr/bin:/bin' }
-  const path = new LoginPath({ env, logger: silentLogger, timeoutMs: NEVER_MS, waitMs: NEVER_MS, ...limits })
+  const path = new LoginShellPathCache({
+    env,
+    logger: silentLogger,
+    timeoutMs: NEVER_MS,
+    waitMs: NEVER_MS,
+    ...limits,
+  })
   onTestFinished(() => path.stop())
   return path
 }
 
-const foldersOf = (path: LoginPath): readonly string[] => path.current.split(':')
+const foldersOf = (path: LoginShellPathCache): readonly string[] => path.current.split(':')
 
 test('the folders of a chatty, interactive profile go before those of the system but not before the node’s own, and relative ones are left out', async () => {
   const path = loginPath(

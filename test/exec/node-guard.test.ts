@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { bootMs, CodedError } from '../../src/base/index.ts'
 import { NO_DEADLINE } from '../../src/exec/index.ts'
-import { NodeGuard } from '../../src/exec/node-guard.ts'
+import { NodeKillDeadline } from '../../src/exec/node-guard.ts'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 interface World {
-  readonly guard: NodeGuard
+  readonly guard: NodeKillDeadline
   /** The times that the guardian received, in order. */
   readonly told: (number | undefined)[]
   /** The result of each `send`, until the test changes it. */
@@ -15,7 +15,7 @@ interface World {
 
 function world(): World {
   const told: (number | undefined)[] = []
-  const guard = new NodeGuard((command) => {
+  const guard = new NodeKillDeadline((command) => {
     if (command.kind === 'guard-node') told.push(command.killAt)
     return at.sent
   })

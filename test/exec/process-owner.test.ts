@@ -1,6 +1,6 @@
 /** Decides to whom a process belongs that a GPU driver names by its pid. The processes of the machine are simulated. */
 import { expect, test } from 'vitest'
-import { findProcessOwner, type ProcessFacts } from '../../src/exec/process-owner.ts'
+import { findProcessOwner, type ProcessInspector } from '../../src/exec/process-owner.ts'
 
 /**
  * Guardian 10 (marked) has started task 20, which has started 21. 30 is a program of the owner. 40 has ended and was
@@ -14,7 +14,7 @@ const PARENTS = new Map([
   [40, 1],
 ])
 
-function facts(more: Partial<ProcessFacts> = {}): ProcessFacts {
+function facts(more: Partial<ProcessInspector> = {}): ProcessInspector {
   return {
     read: (pid) => {
       const parent = PARENTS.get(pid)
@@ -27,7 +27,7 @@ function facts(more: Partial<ProcessFacts> = {}): ProcessFacts {
   }
 }
 
-const ownerOf = (pid: number, more?: Partial<ProcessFacts>) => findProcessOwner(pid, 'me', facts(more))
+const ownerOf = (pid: number, more?: Partial<ProcessInspector>) => findProcessOwner(pid, 'me', facts(more))
 
 test('a task that has overwritten its environment is known by the guardian above it', () => {
   expect([ownerOf(20), ownerOf(21), ownerOf(30)]).toEqual(['task', 'task', 'foreign'])

@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { present } from '../../src/base/index.ts'
 import {
-  endProcesses,
   isUnreadableGroupMember,
+  killMatchingProcesses,
   type ProcessCriteria,
   ProcessSearch,
   planKillSignals,
@@ -12,7 +12,7 @@ import {
   listProcesses,
   type ProcessIdentity,
   type ProcessInfo,
-  parseStat,
+  parseProcStat,
   readProcess,
 } from '../../src/os/linux/processes.ts'
 import { isAlive, living, shell, uniqueSleep, until } from './world.ts'
@@ -44,7 +44,7 @@ describe('a search', () => {
     await until(() => living(`sleep\0${tag}`).length === 2)
     const search = new ProcessSearch(criteria(leader))
     expect((await search.scan()).found).toHaveLength(3)
-    expect(await endProcesses(search)).toBe(true)
+    expect(await killMatchingProcesses(search)).toBe(true)
     expect(living(tag)).toEqual([])
   })
 
@@ -55,7 +55,7 @@ describe('a search', () => {
     for (const startTicks of [leader.startTicks - 100, leader.startTicks + 100]) {
       const search = new ProcessSearch(criteria({ pid: leader.pid, startTicks }))
       expect((await search.scan()).found).toEqual([])
-      expect(await endProcesses(search)).toBe(true)
+      expect(await killMatchingProcesses(search)).toBe(true)
     }
     expect(isAlive(leader.pid)).toBe(true)
   })
@@ -88,7 +88,7 @@ describe('a search', () => {
     const found = async (isNew: boolean) =>
       (await new ProcessSearch(criteria(leader, { marker, isNew })).scan()).found
     expect((await found(true)).map(({ pid }) => pid)).toEqual((await found(false)).map(({ pid }) => pid))
-    await endProcesses(new ProcessSearch(criteria(leader, { isNew: true })))
+    await killMatchingProcesses(new ProcessSearch(criteria(leader, { isNew: true })))
     expect(living(tag)).toEqual([])
   })
 
@@ -171,14 +171,14 @@ describe('/proc/PID/stat', () => {
   const tail = '7 8 9 0 -1 4194304 0 0 0 0 0 0 0 0 20 0 1 0 123456 1000 200'
 
   test('is read behind the name, which may look like anything', () => {
-    const stat = parseStat(`42 (a) R 1 (b) S ${tail}`)
+    const stat = parseProcStat(`42 (a) R 1 (b) S ${tail}`)
     expect(stat).toEqual({ pid: 42, parent: 7, group: 8, session: 9, startTicks: 123456, alive: true })
   })
 
   test('tells the dead from the living: a zombie with threads lives', () => {
-    expect(parseStat(`42 (x) Z ${tail}`).alive).toBe(false)
-    expect(parseStat(`42 (x) X ${tail}`).alive).toBe(false)
-    expect(parseStat(`42 (x) D ${tail}`).alive).toBe(true)
-    expect(parseStat(`42 (x) Z ${tail.replace(' 20 0 1 0 ', ' 20 0 3 0 ')}`).alive).toBe(true)
+    expect(parseProcStat(`42 (x) Z ${tail}`).alive).toBe(false)
+    expect(parseProcStat(`42 (x) X ${tail}`).alive).toBe(false)
+    expect(parseProcStat(`42 (x) D ${tail}`).alive).toBe(true)
+    expect(parseProcStat(`42 (x) Z ${tail.replace(' 20 0 1 0 ', ' 20 0 3 0 ')}`).alive).toBe(true)
   })
 })

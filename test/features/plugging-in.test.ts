@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { defineFeature, type Feature } from '../../src/features/feature.ts'
 import { ALL_CALLS, FEATURES } from '../../src/features/index.ts'
-import { CORE_CALLS, call, connect, NO_AUDIT } from '../../src/node/control/index.ts'
+import { CORE_CALLS, createControlClient, defineCall, NO_AUDIT } from '../../src/node/control/index.ts'
 import { initNode, joinNode, startNode } from '../../src/node/index.ts'
 import { ALL } from '../../src/node/roles/index.ts'
 import { cli } from '../cli/support.ts'
@@ -26,14 +26,14 @@ async function deskAndAttic(features: readonly Feature[], toml = '', ofAttic = f
   }
   await initNode({ dataDir: desk, nodeId: 'desk' }, features)
   await start(desk)
-  const client = connect(desk, CORE_CALLS)
+  const client = createControlClient(desk, CORE_CALLS)
   const { invite } = await client.invite({ ttlMs: 600_000 })
   await joinNode({ dataDir: attic, nodeId: 'attic', invite }, features)
   await writeFile(join(attic, 'populi.toml'), toml)
   await start(attic)
   await expect.poll(async () => (await client.plan({ ...REQUEST, on: 'attic' })).node).toBe('attic')
   const populi = (...words: string[]) =>
-    cli(['--data-dir', desk, ...words], { features, cwd: folder, deps: { connect } })
+    cli(['--data-dir', desk, ...words], { features, cwd: folder, deps: { connect: createControlClient } })
   return { desk, populi }
 }
 
@@ -41,8 +41,12 @@ test('2 machines without any feature: a task runs on the other one, and the call
   const { desk, populi } = await deskAndAttic([])
   const ended = await populi('run', '--on', 'attic', '--', 'echo', 'from afar')
   expect(ended, ended.err).toMatchObject({ code: 0, out: 'from afar\n' })
-  expect(await connect(desk, CORE_CALLS).tasks()).toMatchObject([{ node: 'attic', state: 'completed' }])
-  await expect(connect(desk, ALL_CALLS).overview()).rejects.toMatchObject({ code: 'wire.unknown_type' })
+  expect(await createControlClient(desk, CORE_CALLS).tasks()).toMatchObject([
+    { node: 'attic', state: 'completed' },
+  ])
+  await expect(createControlClient(desk, ALL_CALLS).overview()).rejects.toMatchObject({
+    code: 'wire.unknown_type',
+  })
 })
 
 test('2 machines: one more entry in the list gives a command, a call with its audit entry, a request and a setting', async () => {
@@ -80,11 +84,11 @@ const loading =
 
 // `npm run types` fails when one of the marked declarations compiles.
 void (() => [
-  call({ route: 'GET /v1/a', output: z.string(), roles: ALL, audit: NO_AUDIT }),
+  defineCall({ route: 'GET /v1/a', output: z.string(), roles: ALL, audit: NO_AUDIT }),
   // @ts-expect-error no roles
-  call({ route: 'GET /v1/a', output: z.string(), audit: NO_AUDIT }),
+  defineCall({ route: 'GET /v1/a', output: z.string(), audit: NO_AUDIT }),
   // @ts-expect-error no audit entry
-  call({ route: 'GET /v1/a', output: z.string(), roles: ALL }),
+  defineCall({ route: 'GET /v1/a', output: z.string(), roles: ALL }),
   defineFeature({ name: 'a', calls: GREET_CALLS, load: loading({ greet: () => 'hello' }) }),
   // @ts-expect-error no handler
   defineFeature({ name: 'a', calls: GREET_CALLS, load: loading({}) }),

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { LIMITS, silentLogger } from '../../src/base/index.ts'
 import { AmdDriver } from '../../src/gpu/amd-driver.ts'
-import { AmdClient, captureGpus, type Device, type DriverSample } from '../../src/gpu/index.ts'
+import { AmdClient, captureGpus, type DriverSample, type SampledGpu } from '../../src/gpu/index.ts'
 import { AmdTree, addressOf, deviceOf, GiB, MiB } from './amd-tree.ts'
 import { compiler, DEVICES, FakeDriver } from './fake-nvml/fake-driver.ts'
 
@@ -14,9 +14,9 @@ function newTree(): AmdTree {
   return tree
 }
 
-const devicesIn = (sample: DriverSample): readonly Device[] =>
+const devicesIn = (sample: DriverSample): readonly SampledGpu[] =>
   sample.state === 'ready' ? sample.devices : []
-const devicesOf = ({ root }: AmdTree): readonly Device[] => devicesIn(new AmdDriver(root).sample())
+const devicesOf = ({ root }: AmdTree): readonly SampledGpu[] => devicesIn(new AmdDriver(root).sample())
 
 describe('identity', () => {
   it('selects a GPU by its id, and by its position if the id is missing or repeated', () => {

@@ -3,7 +3,7 @@
  * missing fact.
  */
 import { describe, expect, it } from 'vitest'
-import type { Device, DriverSample } from '../../src/gpu/index.ts'
+import type { DriverSample, SampledGpu } from '../../src/gpu/index.ts'
 import { NvmlDriver } from '../../src/gpu/nvml-driver.ts'
 import { compiler, DEVICES, FakeDriver } from './fake-nvml/fake-driver.ts'
 
@@ -25,7 +25,7 @@ class Driver {
     return sample as Ready
   }
 
-  devices(): readonly Partial<Device>[] {
+  devices(): readonly Partial<SampledGpu>[] {
     return this.sample().devices
   }
 }

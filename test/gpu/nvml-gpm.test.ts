@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { NvmlGpm } from '../../src/gpu/nvml-gpm.ts'
+import { TensorActivitySampler } from '../../src/gpu/nvml-gpm.ts'
 
 it('the request for metrics is as large as the structure that the newest NVML declares', () => {
   let bytes = 0
@@ -8,7 +8,7 @@ it('the request for metrics is as large as the structure that the newest NVML de
     if (name === 'nvmlGpmMetricsGet') bytes = args[0]?.byteLength ?? 0
     return 0
   }
-  const gpm = new NvmlGpm({ call } as never)
+  const gpm = new TensorActivitySampler({ call } as never)
   gpm.tensorActive(1n as never)
   gpm.tensorActive(1n as never)
   // `sizeof(c_nvmlGpmMetricsGet_t)` in NVIDIA's nvidia-ml-py, with 477 metrics.

@@ -4,7 +4,7 @@ import { type AddressInfo, connect } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { MiB, silentLogger } from '../../src/base/index.ts'
 import { ByteBudget, ConnectionLimiter } from '../../src/http/index.ts'
-import { Listener } from '../../src/http/listener.ts'
+import { HttpDispatcher } from '../../src/http/listener.ts'
 import type { Reply } from '../../src/http/reply.ts'
 
 test.each(['before', 'after'])(
@@ -12,7 +12,7 @@ test.each(['before', 'after'])(
   async (when) => {
     const budget = new ByteBudget(MiB)
     const reply = Promise.withResolvers<Reply>()
-    const listener = new Listener({
+    const listener = new HttpDispatcher({
       endpoints: [
         {
           method: 'GET',

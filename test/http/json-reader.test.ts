@@ -2,15 +2,15 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
 import { LEGACY_ROUTES, object } from '../../src/contract/index.ts'
-import { readJson } from '../../src/http/json-reader.ts'
+import { parseLegacyJson } from '../../src/http/json-reader.ts'
 
 const inbox = LEGACY_ROUTES.inbox.request
 const deliver = LEGACY_ROUTES.deliver.request
 const node = LEGACY_ROUTES.join.request
 const anything = object('Anything', {})
 
-const kindOf = (text: string, shape: Parameters<typeof readJson>[0] = inbox) => {
-  const read = readJson(shape, text)
+const kindOf = (text: string, shape: Parameters<typeof parseLegacyJson>[0] = inbox) => {
+  const read = parseLegacyJson(shape, text)
   return 'fault' in read ? read.fault.kind : 'fits'
 }
 
@@ -110,7 +110,7 @@ describe('a field', () => {
 
   test('with a default may be absent and may not be null; a byte has 256 values', () => {
     const message = { sender_agent_id: '1', receiver_agent_id: '2', message_type: 't', payload: 'x' }
-    const read = readJson(deliver, JSON.stringify(message))
+    const read = parseLegacyJson(deliver, JSON.stringify(message))
     expect(read).toEqual({ value: { ...message, priority: 128 } })
     for (const priority of [null, 256, -1, 1.5])
       expect(kindOf(JSON.stringify({ ...message, priority }), deliver)).toBe('wrongShape')
@@ -120,7 +120,7 @@ describe('a field', () => {
   test('that is unknown is dropped, at any depth, and names of prototypes are such fields', () => {
     const text =
       '{"__proto__":{"id":"x"},"constructor":1,"id":"a","capabilities":{"zzz":1,"labels":["b"]},"version":"v","last_seen_unix_ms":1}'
-    const read = readJson(node, text)
+    const read = parseLegacyJson(node, text)
     if (!('value' in read)) return expect.fail(read.fault.detail)
     expect(Object.keys(read.value)).toEqual(['id', 'capabilities', 'version', 'last_seen_unix_ms'])
     expect(Object.keys(read.value.capabilities)).not.toContain('zzz')
@@ -129,7 +129,7 @@ describe('a field', () => {
 
   test('that does not fit is reported with its path, line and column, but without its content', () => {
     const text = '{"id":"a",\n "capabilities":{"gpu_cuda":"SECRET"}}'
-    expect(readJson(node, text)).toEqual({
+    expect(parseLegacyJson(node, text)).toEqual({
       fault: {
         kind: 'wrongShape',
         detail: 'capabilities.gpu_cuda: invalid type: a string, expected a boolean at line 2 column 37',

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { CodedError } from '../../src/base/index.ts'
-import { CALLERS } from '../../src/http/caller.ts'
+import { CALLERS_BY_ROLE } from '../../src/http/caller.ts'
 import { createFacade, type FacadeSecrets } from '../../src/http/index.ts'
 import { metricsEndpoints } from '../../src/http/metrics-endpoints.ts'
 import { Refused } from '../../src/http/reply.ts'
@@ -88,7 +88,7 @@ describe('another machine', () => {
     })
     const authorization = token === undefined ? {} : { authorization: `Bearer ${token}` }
     const call = {
-      caller: CALLERS.nobody,
+      caller: CALLERS_BY_ROLE.nobody,
       client: '10.0.0.7',
       remoteAddress: '10.0.0.7',
       contentType: undefined,

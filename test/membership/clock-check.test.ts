@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { bootMs, LIMITS, type PeerId } from '../../src/base/index.ts'
-import { ClockCheck, type ClockSample } from '../../src/membership/index.ts'
+import { ClockFaultDetector, type ClockSample } from '../../src/membership/index.ts'
 
 const MINUTE_MS = 60_000
 
@@ -23,8 +23,8 @@ const sampleOf = ({ here, there, wallHere, wallThere, tookMs = 2, life = 1 }: Pa
   ownWallMs: 1_800_000_000_000 + (wallHere ?? here),
 })
 
-function checked(witnesses: readonly Passed[], isWitness = (_: PeerId) => true): ClockCheck {
-  const check = new ClockCheck(0.01)
+function checked(witnesses: readonly Passed[], isWitness = (_: PeerId) => true): ClockFaultDetector {
+  const check = new ClockFaultDetector(0.01)
   const peers = witnesses.map((_, at) => `peer-${at}` as PeerId)
   for (const peer of peers) check.take(peer, sampleOf({ here: 0, there: 0 }), isWitness)
   for (const [at, passed] of witnesses.entries()) check.take(peers[at] as PeerId, sampleOf(passed), isWitness)

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { PeerId } from '../../src/base/index.ts'
-import { type Expulsion, judgeExpulsions, OrderTable } from '../../src/membership/index.ts'
+import { AdminOrderTable, type Expulsion, resolveExpelledPeers } from '../../src/membership/index.ts'
 import { NOW, order } from './order-support.ts'
 import { peer } from './support.ts'
 
@@ -12,7 +12,7 @@ const by = (issuer: PeerId, ...subjects: readonly PeerId[]): readonly Expulsion[
   subjects.map((subject) => ({ issuer, subject }))
 
 const outOf = (expulsions: readonly Expulsion[], self?: PeerId): readonly PeerId[] =>
-  [...judgeExpulsions(expulsions, self).out].sort()
+  [...resolveExpelledPeers(expulsions, self).out].sort()
 
 const someone = fc.constantFrom(...MACHINES)
 const anyExpulsions = fc.array(fc.record({ issuer: someone, subject: someone }), { maxLength: 10 })
@@ -25,7 +25,7 @@ describe('who belongs to the mesh', () => {
 
   it('two machines that expel each other are both out until a third one decides', () => {
     const both = [...by(DESK, THIEF), ...by(THIEF, DESK)]
-    expect(judgeExpulsions(both)).toEqual({
+    expect(resolveExpelledPeers(both)).toEqual({
       out: new Set([DESK, THIEF]),
       undecided: new Set([DESK, THIEF]),
     })
@@ -60,7 +60,7 @@ describe('for any expulsions', () => {
   it('both rules hold, and nobody is out whom nobody has expelled', () => {
     fc.assert(
       fc.property(anyExpulsions, (all) => {
-        const { out, undecided } = judgeExpulsions(all)
+        const { out, undecided } = resolveExpelledPeers(all)
         for (const machine of MACHINES) {
           const issuers = all.filter(({ subject }) => subject === machine).map(({ issuer }) => issuer)
           const isExpelled = issuers.some((issuer) => !out.has(issuer)) || issuers.includes(machine)
@@ -87,7 +87,7 @@ describe('the book of orders', () => {
   const expulsion = (issuer: PeerId, subject: PeerId) => order({ field: 'expel', issuer, subject })
 
   it('forgets the other orders of an expelled machine, takes no new ones, and bars it', () => {
-    const registry = new OrderTable()
+    const registry = new AdminOrderTable()
     const quarantine = order({ issuer: THIEF, subject: NAS })
     registry.merge(quarantine)
     expect(registry.merge(expulsion(DESK, THIEF))).toBe('new')
@@ -102,7 +102,7 @@ describe('the book of orders', () => {
   })
 
   it('two books that compare their rows have the expulsions of all issuers', () => {
-    const [left, right] = [new OrderTable(), new OrderTable()]
+    const [left, right] = [new AdminOrderTable(), new AdminOrderTable()]
     left.merge(expulsion(DESK, THIEF))
     right.merge(expulsion(NAS, THIEF))
     right.merge(expulsion(THIEF, DESK))

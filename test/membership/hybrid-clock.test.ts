@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
-import { compareTimes, HybridClock } from '../../src/membership/hybrid-clock.ts'
+import { compareHybridTimes, HybridClock } from '../../src/membership/hybrid-clock.ts'
 
 const anyTime = fc.record({ wallMs: fc.nat(1000), counter: fc.nat(3) })
 
@@ -45,7 +45,7 @@ describe('hybrid logical time', () => {
           } else {
             const next = clock.next(one)
             expect(next.wallMs).toBeGreaterThanOrEqual(one)
-            expect(seen.every((before) => compareTimes(next, before) > 0)).toBe(true)
+            expect(seen.every((before) => compareHybridTimes(next, before) > 0)).toBe(true)
             seen.push(next)
           }
         }

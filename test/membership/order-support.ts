@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { type PeerId, unixMs } from '../../src/base/index.ts'
 import {
+  type DecodedAdminOrder,
   decodeAdminOrder,
   encodeOrderStatement,
-  type Order,
   type OrderStatement,
 } from '../../src/membership/index.ts'
 import { peer } from './support.ts'
@@ -25,7 +25,7 @@ type Fields = Partial<{
 }>
 
 /** An order as a peer would send it. Its signature identifies the issuer and the statement. */
-export function order(fields: Fields = {}): Order {
+export function order(fields: Fields = {}): DecodedAdminOrder {
   const { untilUnixMs, drainDeadlineUnixMs, ...rest } = fields
   const about = {
     version: 1,
@@ -53,7 +53,7 @@ function signatureFor(statement: Uint8Array): Uint8Array {
 }
 
 /** Few times and few subjects, so that orders compete and tie. */
-export const anyOrder: fc.Arbitrary<Order> = fc
+export const anyOrder: fc.Arbitrary<DecodedAdminOrder> = fc
   .record({
     field: fc.constantFrom('quarantine' as const, 'maintenance' as const, 'retire' as const),
     issuer: fc.constantFrom(A, B),

@@ -2,26 +2,26 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LIMITS, unixMs } from '../../src/base/index.ts'
 import {
+  AdminOrderTable,
+  type DecodedAdminOrder,
   decodeAdminOrder,
   findNewWorkBlocker,
   findRunningWorkBlocker,
-  isDrainOver,
-  type Order,
-  OrderTable,
+  isPastDrainDeadline,
 } from '../../src/membership/index.ts'
 import { A, anyOrder, B, NOW, order } from './order-support.ts'
 import { peer } from './support.ts'
 
 const now = unixMs(NOW)
 
-function registryOf(orders: readonly Order[]): OrderTable {
-  const registry = new OrderTable()
+function registryOf(orders: readonly DecodedAdminOrder[]): AdminOrderTable {
+  const registry = new AdminOrderTable()
   for (const one of orders) registry.merge(one)
   return registry
 }
 
 /** The properties by which two tables are compared, besides their digest. */
-const contents = (registry: OrderTable): readonly string[] =>
+const contents = (registry: AdminOrderTable): readonly string[] =>
   registry
     .list()
     .map(({ signed }) => Buffer.from(signed.statement).toString('hex'))
@@ -75,7 +75,7 @@ describe('the order in force', () => {
   })
 
   it('stays current in a full book, which accepts news about known nodes but nothing about others', () => {
-    const registry = new OrderTable()
+    const registry = new AdminOrderTable()
     const letters = 'abcdefghijkmnopqrstuvwxyz'
     const subjects = Array.from({ length: LIMITS.ordersMax }, (_, at) =>
       peer([625, 25, 1].map((size) => letters[Math.floor(at / size) % 25]).join('')),
@@ -170,7 +170,7 @@ describe('the combined effect of the orders about a node', () => {
     )
     expect(ends).toEqual([undefined, 'maintenance'])
     const patient = registryOf([order({ field: 'maintenance' })]).adminState(B, now)
-    expect(isDrainOver(patient, unixMs(NOW + 1e12))).toBe(false)
+    expect(isPastDrainDeadline(patient, unixMs(NOW + 1e12))).toBe(false)
   })
 
   it('a maintenance that has ended has no deadline any more', () => {
@@ -178,7 +178,7 @@ describe('the combined effect of the orders about a node', () => {
       order({ field: 'maintenance', untilUnixMs: NOW + 50, drainDeadlineUnixMs: NOW + 100 }),
     ])
     const later = unixMs(NOW + 100)
-    expect(isDrainOver(registry.adminState(B, later), later)).toBe(false)
+    expect(isPastDrainDeadline(registry.adminState(B, later), later)).toBe(false)
   })
 })
 

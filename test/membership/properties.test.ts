@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CodedError, type PeerId } from '../../src/base/index.ts'
 import type { GossipMessage, MembershipInput, StreamMessage } from '../../src/membership/index.ts'
-import { type MemberStatusFact, overrules } from '../../src/membership/member.ts'
+import { type MemberStatusFact, supersedesMemberStatus } from '../../src/membership/member.ts'
 import { at, Driven, ROSTER, record, SELF, STRANGER, signed } from './support.ts'
 
 const PEERS = [...ROSTER.keys()]
@@ -17,7 +17,7 @@ const anyPeer = fc.constantFrom(...PEERS, STRANGER)
 const others = fc.constantFrom(...OTHERS)
 
 const greater = (one: MemberStatusFact, other: MemberStatusFact): MemberStatusFact =>
-  overrules(other, one) ? other : one
+  supersedesMemberStatus(other, one) ? other : one
 
 describe('the rule that decides between two facts', () => {
   test('merging is commutative, associative and idempotent', () => {
@@ -34,7 +34,7 @@ describe('the rule that decides between two facts', () => {
     fc.assert(
       fc.property(facts, facts, (known, said) => {
         fc.pre(known.status === 'dead' && said.status !== 'dead' && said.status !== 'left')
-        expect(overrules(said, known)).toBe(said.incarnation > known.incarnation)
+        expect(supersedesMemberStatus(said, known)).toBe(said.incarnation > known.incarnation)
       }),
     )
   })

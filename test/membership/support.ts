@@ -1,12 +1,12 @@
 import {
+  asIncarnation,
   type BootMs,
   bootMs,
   type Incarnation,
-  incarnation,
   type NodeId,
   nodeId,
   type PeerId,
-  peerId,
+  parsePeerId,
   Random,
 } from '../../src/base/index.ts'
 import { firstIncarnation } from '../../src/membership/incarnation.ts'
@@ -41,7 +41,7 @@ export const ROSTER: ReadonlyMap<PeerId, NodeId> = new Map([
 
 /** A peer id that begins with `letters`. */
 export function peer(letters: string): PeerId {
-  return peerId(`12D3KooW${letters.padEnd(44, 'z')}`)
+  return parsePeerId(`12D3KooW${letters.padEnd(44, 'z')}`)
 }
 
 /** Different peer ids, made of letters that base58 has. */
@@ -58,7 +58,7 @@ export function rosterOf(members: number): ReadonlyMap<PeerId, NodeId> {
 
 /** The incarnation after this many refutations in a generation. */
 export function at(life: number, refutations = 0): Incarnation {
-  return incarnation(firstIncarnation(life) + refutations)
+  return asIncarnation(firstIncarnation(life) + refutations)
 }
 
 export function record(id: string, fields: Partial<NodeRecord> = {}): NodeRecord {
@@ -284,7 +284,7 @@ export class Driven {
 
   private refuted(peer: PeerId, accused: Incarnation | undefined): Incarnation {
     const known = this.incarnations.get(peer) ?? at(1)
-    const now = accused !== undefined && accused >= known ? incarnation(accused + 1) : known
+    const now = accused !== undefined && accused >= known ? asIncarnation(accused + 1) : known
     this.incarnations.set(peer, now)
     return now
   }

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { CreditAccount, encodeCredit, encodeFrames, FrameParser, frameCost } from '../../src/net/frame.ts'
+import { encodeCredit, encodeFrames, FrameParser, frameCost, SendCreditTracker } from '../../src/net/frame.ts'
 
 const MESSAGE_MAX = 1000
 const PLENTY = 1_000_000
@@ -105,7 +105,7 @@ describe('credit', () => {
         fc.array(fc.integer({ min: 1, max: 1000 }), { minLength: 1, maxLength: 20 }),
         cuts,
         (words, places) => {
-          const account = new CreditAccount(PLENTY)
+          const account = new SendCreditTracker(PLENTY)
           for (const chunk of chunks(Buffer.concat(words.map(encodeCredit)), places))
             expect(account.push(chunk)).toBeUndefined()
           expect(account.credit).toBe(words.reduce((sum, word) => sum + word, 0))
@@ -115,7 +115,7 @@ describe('credit', () => {
   })
 
   test('the first word may be zero and opens the account, a later zero is refused', () => {
-    const account = new CreditAccount(PLENTY)
+    const account = new SendCreditTracker(PLENTY)
     expect(account.isOpen).toBe(false)
     expect(account.push(encodeCredit(0))).toBeUndefined()
     expect(account.isOpen).toBe(true)
@@ -124,7 +124,7 @@ describe('credit', () => {
   })
 
   test('more credit than any receiver could mean is refused', () => {
-    const account = new CreditAccount(1000)
+    const account = new SendCreditTracker(1000)
     expect(account.push(encodeCredit(1000))).toBeUndefined()
     expect(account.push(encodeCredit(1))).toBe('too_much_credit')
   })

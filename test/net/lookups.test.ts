@@ -1,10 +1,10 @@
 /** Queries of the Kad-DHT are expensive for all peers, so they are rare (ADR 0083). */
 import { afterEach, expect, test, vi } from 'vitest'
 import { present, Random, SystemClock, silentLogger } from '../../src/base/index.ts'
-import { Connector } from '../../src/net/connector.ts'
-import { Counters } from '../../src/net/counters.ts'
+import { PeerReconnector } from '../../src/net/connector.ts'
+import { NetworkCounters } from '../../src/net/counters.ts'
 import { peerIdOfSeed } from '../../src/net/index.ts'
-import { DEFAULT_SETTINGS } from '../../src/net/settings.ts'
+import { DEFAULT_NET_SETTINGS } from '../../src/net/settings.ts'
 import { hostOf, seeds, startPair, stopAll } from './support.ts'
 
 afterEach(async () => {
@@ -19,12 +19,12 @@ function missing() {
   vi.useFakeTimers()
   const peer = present(PEER, 'a peer')
   const findAddresses = vi.fn(async () => [])
-  const connector = new Connector({
+  const connector = new PeerReconnector({
     self: present(SELF, 'a peer'),
-    settings: DEFAULT_SETTINGS,
+    settings: DEFAULT_NET_SETTINGS,
     clock: new SystemClock(),
     random: new Random(1),
-    counters: new Counters(),
+    counters: new NetworkCounters(),
     logger: silentLogger,
     hasConnection: () => false,
     dial: async () => undefined,

@@ -7,7 +7,7 @@ import { z } from 'zod'
 import { createSocksServer } from '../../bootstrap/drill/trip/socks-server.ts'
 import { peerIdOfSeed } from '../../src/net/identity.ts'
 import { connectThroughProxy, listProxyRoutes } from '../../src/net/proxy/index.ts'
-import { postToMesh } from '../../src/node/identity/index.ts'
+import { postJoinRequest } from '../../src/node/identity/index.ts'
 import { bytes, seeds, startNode, stopAll, WAIT } from './support.ts'
 
 afterEach(stopAll)
@@ -42,9 +42,9 @@ test('a request to join goes through the proxy, which resolves the name', async 
   const host = `desk.invalid:${(server.address() as AddressInfo).port}`
   const route = { method: 'POST', path: '/', request: z.null(), answer: z.string() }
   const target = { url: `http://${host}`, proxy: (await proxy()).url }
-  expect(await postToMesh(target, route, null, never, { attemptMsMax: 60_000, answerBytesMax: 100 })).toBe(
-    host,
-  )
+  expect(
+    await postJoinRequest(target, route, null, never, { attemptMsMax: 60_000, answerBytesMax: 100 }),
+  ).toBe(host)
 })
 
 test('an error names the proxy and the cause, and never the password', async () => {

@@ -5,7 +5,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bootMs, Random } from '../../src/base/index.ts'
-import { AbuseLedger } from '../../src/net/abuse-ledger.ts'
+import { PeerBanTracker } from '../../src/net/abuse-ledger.ts'
 import {
   dropStaleAddresses,
   parseListenAddress,
@@ -17,8 +17,8 @@ import { isConnectionChooser, shouldReplaceConnection } from '../../src/net/arbi
 import { backoffMs } from '../../src/net/backoff.ts'
 import { describeLibp2pError } from '../../src/net/failure.ts'
 import { peerIdOfSeed } from '../../src/net/index.ts'
-import { nearestFirst } from '../../src/net/nearness.ts'
-import { DEFAULT_SETTINGS } from '../../src/net/settings.ts'
+import { compareAddressRanks } from '../../src/net/nearness.ts'
+import { DEFAULT_NET_SETTINGS } from '../../src/net/settings.ts'
 
 const seed = (value: number) => new Uint8Array(32).fill(value)
 const [one, two] = [peerIdOfSeed(seed(1)), peerIdOfSeed(seed(2))]
@@ -66,17 +66,17 @@ describe('arbitration', () => {
 
 describe('abuse', () => {
   const settings = {
-    ...DEFAULT_SETTINGS,
+    ...DEFAULT_NET_SETTINGS,
     violationsMax: 3,
     abuseWindowMs: 1000,
     barredMsMin: 100,
     barredMsMax: 250,
   }
-  const at = (ledger: AbuseLedger, ...times: number[]) =>
+  const at = (ledger: PeerBanTracker, ...times: number[]) =>
     times.map((time) => ledger.record(one, bootMs(time)))
 
   test('some violations within the window shut the peer out, for longer each time up to the maximum', () => {
-    const ledger = new AbuseLedger(settings)
+    const ledger = new PeerBanTracker(settings)
     expect(at(ledger, 0, 1, 2)).toEqual([false, false, true])
     expect(ledger.isBarred(one, bootMs(101))).toBe(true)
     expect(ledger.isBarred(one, bootMs(102))).toBe(false)
@@ -89,11 +89,17 @@ describe('abuse', () => {
   })
 
   test('violations that lie far apart do not add up', () => {
-    expect(at(new AbuseLedger(settings), 0, 1, 1002, 1003, 2005)).toEqual([false, false, false, false, false])
+    expect(at(new PeerBanTracker(settings), 0, 1, 1002, 1003, 2005)).toEqual([
+      false,
+      false,
+      false,
+      false,
+      false,
+    ])
   })
 
   test('a peer that is no longer admitted is forgotten', () => {
-    const ledger = new AbuseLedger(settings)
+    const ledger = new PeerBanTracker(settings)
     at(ledger, 0, 1, 2)
     ledger.keepOnly((peer) => peer !== one)
     expect(ledger.isBarred(one, bootMs(3))).toBe(false)
@@ -172,7 +178,7 @@ describe('addresses', () => {
     const mixed = [six, seven, four, five, two, three, one].map((text = '') => ({
       multiaddr: multiaddr(text),
     }))
-    expect(mixed.sort(nearestFirst).map(({ multiaddr: each }) => each.toString())).toEqual(order)
+    expect(mixed.sort(compareAddressRanks).map(({ multiaddr: each }) => each.toString())).toEqual(order)
   })
 })
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
-import { ActiveStreams } from '../../src/net/active-streams.ts'
+import { StreamWindowBudget } from '../../src/net/active-streams.ts'
 import { WriteScheduler } from '../../src/net/write-turns.ts'
 
 beforeEach(() => vi.useFakeTimers({ toFake: ['performance'] }))
@@ -49,7 +49,7 @@ it('parts grow by what the connection takes at once, and are small again when it
 
 it('streams that carry data at the same time share one window, down to the smallest one', () => {
   const { streamWindowBytesMax: all, streamWindowBytesMin: least } = LIMITS
-  const active = new ActiveStreams()
+  const active = new StreamWindowBudget()
   expect(active.windowMax).toBe(all)
   const streams = Array.from({ length: 100 }, () => ({}))
   for (const stream of streams.slice(0, 4)) active.carried(stream)

@@ -11,21 +11,21 @@ import { expect, vi } from 'vitest'
 import {
   LIMITS,
   type PeerId,
+  parseScopeId,
   present,
   Random,
   type ScopeId,
   SystemClock,
-  scopeId,
   silentLogger,
 } from '../../src/base/index.ts'
-import { CreditAccount, encodeCredit } from '../../src/net/frame.ts'
+import { encodeCredit, SendCreditTracker } from '../../src/net/frame.ts'
 import { peerIdOfSeed, privateKeyOfSeed } from '../../src/net/identity.ts'
 import { MeshNetwork, type NetSettings, type PeerEvent, type Protocol } from '../../src/net/index.ts'
 import type { MeshNetworkInit } from '../../src/net/mesh-network.ts'
 import { createYamuxMuxer } from '../../src/net/muxer.ts'
-import { gossipTopic, PROTOCOLS, protocolName, servicePrefix } from '../../src/net/protocols.ts'
+import { gossipTopic, libp2pProtocolPrefix, PROTOCOLS, protocolName } from '../../src/net/protocols.ts'
 
-export const SCOPE: ScopeId = scopeId('testscopetestscope')
+export const SCOPE: ScopeId = parseScopeId('testscopetestscope')
 export const WAIT = { timeout: 120_000, interval: 20 }
 
 const stops: (() => Promise<void>)[] = []
@@ -147,7 +147,7 @@ export async function startRaw(seed: Uint8Array) {
     connectionGater: { denyDialMultiaddr: () => false },
     connectionMonitor: { enabled: false },
     services: {
-      identify: identify({ protocolPrefix: servicePrefix(SCOPE) }),
+      identify: identify({ protocolPrefix: libp2pProtocolPrefix(SCOPE) }),
       gossipsub: gossipsub({ allowPublishToZeroTopicPeers: true }),
     },
   })
@@ -172,7 +172,7 @@ export async function startFriendlyRaw(seed: Uint8Array) {
 /** Opens a protocol's stream and waits for the first credit word. */
 export async function openRaw(connection: Connection, protocol: Protocol) {
   const stream = await connection.newStream(protocolName(SCOPE, protocol))
-  const account = new CreditAccount(LIMITS.peerCreditBytesMax)
+  const account = new SendCreditTracker(LIMITS.peerCreditBytesMax)
   await new Promise<void>((resolve, reject) => {
     stream.addEventListener('message', ({ data }) => {
       account.push(data.subarray())

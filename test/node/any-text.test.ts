@@ -7,7 +7,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { decodeSnapshot } from '../../src/authority/index.ts'
 import { CodedError, MiB, silentLogger } from '../../src/base/index.ts'
 import { LEGACY_ROUTES, type ObjectShape, rawJson, type Shape } from '../../src/contract/index.ts'
-import { CALLERS } from '../../src/http/caller.ts'
+import { CALLERS_BY_ROLE } from '../../src/http/caller.ts'
 import { buildFacadeEndpoints } from '../../src/http/endpoints.ts'
 import { Refused, type Reply } from '../../src/http/reply.ts'
 import { trimUnicodeWhitespace } from '../../src/http/trimmed.ts'
@@ -125,7 +125,7 @@ async function ask(node: string, route: keyof typeof LEGACY_ROUTES, body?: unkno
   const endpoint = endpoints.find(({ path }) => path === LEGACY_ROUTES[route].path)
   if (endpoint === undefined) throw new RangeError(route)
   const call = {
-    caller: CALLERS.mesh,
+    caller: CALLERS_BY_ROLE.mesh,
     client: 'test',
     remoteAddress: '127.0.0.1',
     contentType: 'application/json',

@@ -8,8 +8,8 @@ import { cancelAndWait } from '../../src/node/submitter/cancelling.ts'
 import { describeTaskState } from '../../src/node/submitter/explaining.ts'
 import { resolveFallbackPolicy } from '../../src/node/submitter/placing.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
-import { taskView } from '../../src/node/submitter/task-views.ts'
-import { NO_FILES } from '../../src/node/worker/worker-context.ts'
+import { buildTaskView } from '../../src/node/submitter/task-views.ts'
+import { NOOP_TASK_FILES } from '../../src/node/worker/worker-context.ts'
 import { deriveMemberTaskId } from '../../src/task/index.ts'
 import { done, expel } from './support/expelling.ts'
 import { numbered, type Options, printed, TaskScene } from './support/task-scene.ts'
@@ -283,7 +283,7 @@ describe('3 voters: the worker of a bound task is out of reach', () => {
       const task = await running(['fail', '5000'], { on: 'b', ...options })
       scene.cut('ab', 'bc')
       await run(60_000)
-      expect(taskView(recordOf(task))).toMatchObject({ state: 'running', reason: 'worker_away' })
+      expect(buildTaskView(recordOf(task))).toMatchObject({ state: 'running', reason: 'worker_away' })
       expect(describeTaskState(recordOf(task))).toMatch(/out of reach since 2\d{3}-/)
       scene.heal()
       expect(describeTaskState(await scene.finish(task))).toBe('has failed on b with exit code 3')
@@ -305,11 +305,11 @@ describe('3 voters: the worker of a bound task is out of reach', () => {
   it('cancel --force ends the task at once; the worker stops when it is back, and its output is kept', async () => {
     const task = await away()
     await cancel(task, true)
-    expect(taskView(recordOf(task))).toMatchObject({ state: 'cancelled', mayBeRunning: true })
+    expect(buildTaskView(recordOf(task))).toMatchObject({ state: 'cancelled', mayBeRunning: true })
     scene.heal()
     await run(3000)
     expect(scene.isExecuted(task.task.taskId)).toBe(false)
-    expect(taskView(recordOf(task)).mayBeRunning).toBeUndefined()
+    expect(buildTaskView(recordOf(task)).mayBeRunning).toBeUndefined()
     expect(await printed(task, 1)).toBe(numbered(12))
   })
 
@@ -383,7 +383,8 @@ describe('3 voters: the worker restarts', () => {
       await scene.mesh.boot('b')
     }
     const [collect, releaseCopy] = [vi.fn(), vi.fn()]
-    const spy = () => scene.mesh.get('b').node.hooks.add({ taskFiles: { ...NO_FILES, collect, releaseCopy } })
+    const spy = () =>
+      scene.mesh.get('b').node.hooks.add({ taskFiles: { ...NOOP_TASK_FILES, collect, releaseCopy } })
     spy()
     await run(60_000)
     await scene.untilState(task, 'queued')

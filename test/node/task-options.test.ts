@@ -10,13 +10,13 @@ import { defineFeature } from '../../src/features/feature.ts'
 import { ALL_CALLS, FEATURES } from '../../src/features/index.ts'
 import { buildTools } from '../../src/features/mcp/cli/tools.ts'
 import { createNode } from '../../src/index.ts'
-import { connect } from '../../src/node/control/index.ts'
+import { createControlClient } from '../../src/node/control/index.ts'
 import { type EmbeddableNode, initNode, joinNode, startNode } from '../../src/node/index.ts'
 import {
   allTaskOptions,
   entryAcceptsOption,
   optionName,
-  type TaskEntry,
+  type TaskEntryPoint,
   type TaskOption,
 } from '../../src/node/task-options/index.ts'
 import { cli } from '../cli/support.ts'
@@ -127,7 +127,7 @@ const features = [...FEATURES, greetFeature, spyFeature]
 const TABLE = allTaskOptions(features)
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'populi-options-')))
 const dataDir = join(root, 'desk')
-const client = connect(dataDir, ALL_CALLS)
+const client = createControlClient(dataDir, ALL_CALLS)
 const nodes: EmbeddableNode[] = []
 const terminal = {
   streams: ['stdout'] as const,
@@ -136,7 +136,7 @@ const terminal = {
   pass: async () => ({ restore: () => undefined }),
 }
 const populi = (cwd: string, ...words: string[]) =>
-  cli(['--data-dir', dataDir, ...words], { features, cwd, terminal, deps: { connect } })
+  cli(['--data-dir', dataDir, ...words], { features, cwd, terminal, deps: { connect: createControlClient } })
 
 beforeAll(async () => {
   for (const nodeId of ['desk', 'attic']) {
@@ -153,14 +153,15 @@ beforeAll(async () => {
       labels: nodeId === 'attic' ? 'big' : 'small',
     }
     nodes.push(await startNode({ dataDir: own.dataDir, features, flags }))
-    await connect(own.dataDir, ALL_CALLS).setSecret({ name: 'C', value: 'stored' })
+    await createControlClient(own.dataDir, ALL_CALLS).setSecret({ name: 'C', value: 'stored' })
   }
   for (const [from, on] of [
     ['desk', 'attic'],
     ['attic', 'desk'],
   ] as const)
     await vi.waitUntil(
-      async () => (await connect(join(root, from), ALL_CALLS).plan({ ...REQUEST, on })).node === on,
+      async () =>
+        (await createControlClient(join(root, from), ALL_CALLS).plan({ ...REQUEST, on })).node === on,
       240_000,
     )
 })
@@ -203,7 +204,10 @@ const thenRun = (add: Entry['start']) => async (cwd: string, given: Given) => {
 }
 
 async function callTool(cwd: string, given: Given) {
-  const agentCli = Object.assign(new Cli(createProcessIo(), { connect } as CliDeps, features), { dataDir })
+  const agentCli = Object.assign(
+    new Cli(createProcessIo(), { connect: createControlClient } as CliDeps, features),
+    { dataDir },
+  )
   const rights = { root: cwd, readOnly: false, on: undefined, maxGpus: undefined }
   const call = {
     cli: agentCli,
@@ -219,7 +223,7 @@ async function callTool(cwd: string, given: Given) {
 }
 
 interface Entry {
-  readonly takes: TaskEntry | ((option: TaskOption) => boolean)
+  readonly takes: TaskEntryPoint | ((option: TaskOption) => boolean)
   /** @returns what the user is told. */
   readonly start: (cwd: string, given: Given) => Promise<string>
   readonly isRetried?: true

@@ -4,7 +4,7 @@ import { nodeId } from '../../src/base/index.ts'
 import type { NodeConfig } from '../../src/node/config/index.ts'
 import { resolveFallbackPolicy } from '../../src/node/submitter/placing.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
-import { taskView } from '../../src/node/submitter/task-views.ts'
+import { buildTaskView } from '../../src/node/submitter/task-views.ts'
 import { type Options, TaskScene } from './support/task-scene.ts'
 
 let scene: TaskScene
@@ -50,7 +50,7 @@ it('3 voters: an attached task fails when the machine is lost, and says that it 
   scene.mesh.stop('b')
   const record = await scene.finish(task)
   expect(record).toMatchObject({ state: 'failed', error: expect.stringContaining('clock of that machine') })
-  expect(taskView(record)).toMatchObject({ mayBeRunning: true })
+  expect(buildTaskView(record)).toMatchObject({ mayBeRunning: true })
   expect(places(task)).toEqual(['b'])
   scene.mesh.goOn('b')
 })

@@ -4,11 +4,11 @@ import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { proposedInterfaces } from '../../src/cli/setup/proposed-interfaces.ts'
+import { proposeListenInterfaces } from '../../src/cli/setup/proposed-interfaces.ts'
 import { deniedFolderNotices } from '../../src/features/doctor/cli/owner-advice.ts'
 import { findDeniedFolders } from '../../src/features/doctor/node/protected-folders.ts'
 import { ownInterfaces } from '../../src/net/interfaces/index.ts'
-import { refusePortShadowing } from '../../src/os/index.ts'
+import { assertPortFreeOnMacos } from '../../src/os/index.ts'
 import { parseVmStatAvailableBytes } from '../../src/os/macos/memory.ts'
 import { readMacPowerState } from '../../src/os/macos/power.ts'
 import { DiskBudget } from '../../src/store/disk-budget.ts'
@@ -45,7 +45,7 @@ test('Wi-Fi and Tailscale are proposed, and the bridge of virtual machines is no
     { address, netmask: '', family: 'IPv4' as const, mac: '', internal: false, cidr: null },
   ]
   const table = { en0: at('192.168.1.7'), bridge100: at('192.168.64.1'), utun4: at('100.64.0.7') }
-  expect(proposedInterfaces(ownInterfaces(table)).map(({ name }) => name)).toEqual(['en0', 'utun4'])
+  expect(proposeListenInterfaces(ownInterfaces(table)).map(({ name }) => name)).toEqual(['en0', 'utun4'])
 })
 
 test('a batch of the database is done only when Node.js has synced, which empties the cache of the drive', async () => {
@@ -69,9 +69,9 @@ test('a port that another program holds counts as taken, although macOS would gi
   const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
-  await expect(refusePortShadowing('127.0.0.1', port)).rejects.toMatchObject({ code: 'EADDRINUSE' })
+  await expect(assertPortFreeOnMacos('127.0.0.1', port)).rejects.toMatchObject({ code: 'EADDRINUSE' })
   await once(server.close(), 'close')
-  await refusePortShadowing('127.0.0.1', port)
+  await assertPortFreeOnMacos('127.0.0.1', port)
 })
 
 test('the folders that macOS keeps from the node are named, with the program that needs the permission', async () => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import koffi from 'koffi'
 import { expect, onTestFinished, test } from 'vitest'
-import { NotifySocket } from '../../src/os/native/notify-socket.ts'
+import { SystemdNotifySocket } from '../../src/os/native/notify-socket.ts'
 
 type Call = (...args: readonly unknown[]) => number
 
@@ -34,11 +34,11 @@ test('messages reach a path and an abstract name', async () => {
     [`\0${abstract}`, `@${abstract}`],
   ] as const) {
     const received = listener(name)
-    new NotifySocket(given).tell({ READY: 1, STATUS: 'two\nlines' })
+    new SystemdNotifySocket(given).tell({ READY: 1, STATUS: 'two\nlines' })
     expect(received()).toBe('READY=1\nSTATUS=two lines')
   }
 })
 
 test('a manager that is gone does no harm', () => {
-  expect(() => new NotifySocket('/absent/notify').tell({ WATCHDOG: 1 })).not.toThrow()
+  expect(() => new SystemdNotifySocket('/absent/notify').tell({ WATCHDOG: 1 })).not.toThrow()
 })

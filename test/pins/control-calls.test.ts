@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import { type ControlClient, controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import { type LeaseId, taskId } from '../../src/base/index.ts'
-import { Audit } from '../../src/node/audit/audit.ts'
+import { AuditRecorder } from '../../src/node/audit/audit.ts'
 import { controlSocketPath } from '../../src/node/control/index.ts'
 import { ATTIC, DESK, FakeControl, result, stateEvent } from '../node/control/fake-control.ts'
 import { controlOf, impostor, REQUEST, serverOn, temporaryFolder } from '../node/control/harness.ts'
@@ -114,7 +114,7 @@ function shortened(message: string, chars: number): string {
 
 test('each control call has the bytes and the audit entry of the released versions', async () => {
   const lines: string[] = []
-  const audit = new Audit(
+  const audit = new AuditRecorder(
     {
       listen: () => () => undefined,
       record: ({ reason = 'done', detail = {}, isFrequent }) =>

@@ -3,24 +3,24 @@
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { GuardianClient } from '../../src/exec/index.ts'
-import { Outbox } from '../../src/features/artifacts/node/outbox.ts'
+import { ArtifactOutbox } from '../../src/features/artifacts/node/outbox.ts'
 import { Dashboard } from '../../src/features/dashboard/node/dashboard.ts'
-import { LongMessageMonitor } from '../../src/features/doctor/node/long-messages.ts'
+import { MtuBlackHoleMonitor } from '../../src/features/doctor/node/long-messages.ts'
 import { CopyJobs } from '../../src/features/files/node/copy-jobs.ts'
 import { FilesClient } from '../../src/features/files/process/index.ts'
-import { OwnAbsence } from '../../src/features/fleet/node/own-absence.ts'
+import { LocalAbsenceTest } from '../../src/features/fleet/node/own-absence.ts'
 import { Forwards } from '../../src/features/forward/node/forwards.ts'
 import { FEATURES } from '../../src/features/index.ts'
-import { LegacyWork } from '../../src/features/legacy/node/legacy-work.ts'
+import { OrchestratorInboxWorker } from '../../src/features/legacy/node/legacy-work.ts'
 import { Models } from '../../src/features/models/node/models.ts'
 import { OtelExport } from '../../src/features/otel/node/otel-export.ts'
-import { Reactions } from '../../src/features/reactions/node/reactions.ts'
+import { ReactionEngine } from '../../src/features/reactions/node/reactions.ts'
 import { Rollout } from '../../src/features/rollout/node/rollout.ts'
 import { PinnedScheduleRunner } from '../../src/features/schedules/node/own-schedules.ts'
 import { initNode } from '../../src/library/index.ts'
 import { MeshNetwork } from '../../src/net/index.ts'
 import { KeepAwake } from '../../src/node/awake/keep-awake.ts'
-import { DeviceWatch } from '../../src/node/devices/device-watch.ts'
+import { GpuDriverMonitor } from '../../src/node/devices/device-watch.ts'
 import { EventLog } from '../../src/node/events/event-log.ts'
 import { startNode } from '../../src/node/index.ts'
 import { ListenerManager } from '../../src/node/listening.ts'
@@ -31,18 +31,18 @@ import { temporaryFolder } from '../node/control/harness.ts'
 import { LOOPBACK_FLAGS } from '../node/support/declarations.ts'
 
 const PARTS = [
-  ...[EventLog, DeviceWatch, GuardianClient, MeshNetwork, ListenerManager, KeepAwake, Worker, Submitter],
+  ...[EventLog, GpuDriverMonitor, GuardianClient, MeshNetwork, ListenerManager, KeepAwake, Worker, Submitter],
   ...[
     MembershipDriver,
     PinnedScheduleRunner,
     CopyJobs,
     FilesClient,
-    Outbox,
+    ArtifactOutbox,
     Forwards,
-    LegacyWork,
-    OwnAbsence,
+    OrchestratorInboxWorker,
+    LocalAbsenceTest,
   ],
-  ...[Dashboard, Models, Reactions, OtelExport, Rollout, LongMessageMonitor],
+  ...[Dashboard, Models, ReactionEngine, OtelExport, Rollout, MtuBlackHoleMonitor],
 ]
 
 test('the parts of a node start and stop in the order of the released versions', async () => {

@@ -1,6 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { type Resources, taskId } from '../../src/base/index.ts'
-import { type Candidate, type Device, type PlacementTask, planPlacement } from '../../src/placement/index.ts'
+import {
+  type Candidate,
+  type PlacementGpu,
+  type PlacementTask,
+  planPlacement,
+} from '../../src/placement/index.ts'
 import { candidate, gpu, HERE, needing, OPEN, PLAIN, task, withGpus } from './support.ts'
 
 /** What must change for attic to take the task. */
@@ -11,7 +16,7 @@ function changes(attic: Candidate, wanted: PlacementTask): readonly string[] | u
 
 describe('what would have to change', () => {
   const BLENDER = '4242 blender'
-  const cases: readonly [string, Resources, readonly Device[], readonly string[]][] = [
+  const cases: readonly [string, Resources, readonly PlacementGpu[], readonly string[]][] = [
     [
       'memory that a program of the owner holds',
       { min_vram_mib: 20_480 },

@@ -3,14 +3,15 @@ import type { GpuKind, Resources } from '../../src/base/index.ts'
 import {
   type Candidate,
   chooseGpusForTask,
-  type Device,
-  findGpuObjections,
+  findGpuBlockers,
+  type PlacementGpu,
   planPlacement,
   resolveGpuKind,
 } from '../../src/placement/index.ts'
 import { candidate, gpu, HERE, needing, OPEN, PLAIN } from './support.ts'
 
-const amd = (name: string, fields: Partial<Device> = {}): Device => gpu(name, { kind: 'amd', ...fields })
+const amd = (name: string, fields: Partial<PlacementGpu> = {}): PlacementGpu =>
+  gpu(name, { kind: 'amd', ...fields })
 const machine = (name: string, ...gpuKinds: GpuKind[]): Candidate =>
   candidate(name, {
     machine: { ...PLAIN, gpuKinds, gpus: gpuKinds.map((kind, at) => gpu(`g${at}`, { kind })) },
@@ -28,19 +29,19 @@ describe('the GPUs of one machine', () => {
     [{ gpus: 2, gpu_kind: 'any', min_cuda: '12' }, undefined],
   ])('%j gets %j', (resources, kinds) => {
     expect(chooseGpusForTask(resources, gpus)?.devices.map(({ kind = 'nvidia' }) => kind)).toEqual(kinds)
-    expect(findGpuObjections(resources, gpus)).toEqual(kinds ? [] : ['gpu_kind_missing'])
+    expect(findGpuBlockers(resources, gpus)).toEqual(kinds ? [] : ['gpu_kind_missing'])
   })
 
   it('a task of any kind waits for a busy kind when the other is too small', () => {
     const both = [gpu('n', { memoryMib: 1024 }), amd('a', { state: 'leased' })]
-    expect(findGpuObjections({ gpus: 1, gpu_kind: 'any', min_vram_mib: 2048 }, both)).toEqual(['gpu_leased'])
+    expect(findGpuBlockers({ gpus: 1, gpu_kind: 'any', min_vram_mib: 2048 }, both)).toEqual(['gpu_leased'])
   })
 
   it('a task waits for a busy GPU beside one that the account may not open, and not for that one alone', () => {
     const closed = amd('a', { state: 'withheld', reason: 'gpu_no_access' })
     const one = { gpus: 1, gpu_kind: 'amd' } as const
-    expect(findGpuObjections(one, [closed, amd('b', { state: 'leased' })])).toEqual(['gpu_leased'])
-    expect(findGpuObjections(one, [closed])).toEqual(['gpu_no_access'])
+    expect(findGpuBlockers(one, [closed, amd('b', { state: 'leased' })])).toEqual(['gpu_leased'])
+    expect(findGpuBlockers(one, [closed])).toEqual(['gpu_no_access'])
   })
 
   it('a free card is preferred to an APU, on one machine and on two, unless only the APU is large enough', () => {

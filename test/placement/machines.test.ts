@@ -1,6 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import type { Reason, Resources } from '../../src/base/index.ts'
-import { type Candidate, type Device, type PlacementTask, planPlacement } from '../../src/placement/index.ts'
+import {
+  type Candidate,
+  type PlacementGpu,
+  type PlacementTask,
+  planPlacement,
+} from '../../src/placement/index.ts'
 import { isTransientReason } from '../../src/placement/passing.ts'
 import { candidate, gpu, HERE, needing, OPEN, PLAIN, task, withGpus } from './support.ts'
 
@@ -12,7 +17,7 @@ function against(attic: Candidate, wanted: PlacementTask): readonly Reason[] | u
 const PAIR = [gpu('a', { nvlinkGroup: 1 }), gpu('b', { nvlinkGroup: 1 }), gpu('c')]
 
 describe('what a machine lacks stands against it', () => {
-  const cases: readonly [readonly Reason[], Resources, readonly Device[]][] = [
+  const cases: readonly [readonly Reason[], Resources, readonly PlacementGpu[]][] = [
     [['gpu_missing'], { gpus: 1 }, []],
     [['gpu_missing'], { gpus: 4 }, PAIR],
     [['gpu_too_small'], { gpus: 2, min_vram_mib: 20_000 }, [gpu('a'), gpu('b', { memoryMib: 8192 })]],
@@ -80,7 +85,7 @@ describe('what a machine lacks stands against it', () => {
 })
 
 describe('what is enough', () => {
-  const cases: readonly [Resources, readonly Device[]][] = [
+  const cases: readonly [Resources, readonly PlacementGpu[]][] = [
     [{ gpus: 2, same_nvlink: true }, PAIR],
     [{ gpus: 1, same_nvlink: true }, [gpu('a')]],
     [{ gpus: 1, share_gpu: true }, [gpu('a', { state: 'shared' })]],

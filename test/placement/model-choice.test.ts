@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { nodeId } from '../../src/base/index.ts'
-import { canAnswerSoon, type ModelCandidate, rankModels } from '../../src/placement/index.ts'
+import { canAnswerSoon, type ModelCandidate, rankModelServers } from '../../src/placement/index.ts'
 
 type Facts = Partial<ModelCandidate & ModelCandidate['node']>
 const ON = { remoteExecuteEnabled: true, leaseGatingEnabled: true }
@@ -53,7 +53,7 @@ it.each<[string, Facts, Facts, string]>([
 ])('%s', (_, desk, laptop, chosen) => {
   const both = [on('desk', desk), on('laptop', laptop)]
   for (const order of [both, both.toReversed()])
-    expect(rankModels(order, ON)[0]?.candidate.node.nodeId).toBe(chosen)
+    expect(rankModelServers(order, ON)[0]?.candidate.node.nodeId).toBe(chosen)
 })
 
 it.each<[Facts, string[], boolean]>([
@@ -63,12 +63,12 @@ it.each<[Facts, string[], boolean]>([
   [{ status: 'dead' }, ['worker_not_alive'], false],
   [{ status: 'suspect' }, ['worker_suspect'], true],
 ])('a machine with %j has the objections %j', (facts, objections, may) => {
-  expect(rankModels([on('desk', facts)], ON).map((one) => [one.objections, canAnswerSoon(one)])).toEqual([
-    [objections, may],
-  ])
+  expect(
+    rankModelServers([on('desk', facts)], ON).map((one) => [one.objections, canAnswerSoon(one)]),
+  ).toEqual([[objections, may]])
 })
 
 it('with remote execution switched off, requests stay on their machine', () => {
-  const ranked = rankModels([on('desk', {}), on('laptop', {})], { ...ON, remoteExecuteEnabled: false })
+  const ranked = rankModelServers([on('desk', {}), on('laptop', {})], { ...ON, remoteExecuteEnabled: false })
   expect(ranked.map(({ objections }) => objections)).toEqual([[], ['remote_execute_disabled']])
 })

@@ -4,8 +4,8 @@ import { nodeId, REASONS, type Resources, taskId, WORK_TYPES, type WorkType } fr
 import {
   type Candidate,
   choosePlacement,
-  type Device,
   explainPlacement,
+  type PlacementGpu,
   type PlacementPolicy,
   type PlacementTask,
   planPlacement,
@@ -19,7 +19,7 @@ const SIZES = [8192, 24_576] as const
 
 const maybe = <Value>(value: fc.Arbitrary<Value>) => fc.option(value, { nil: undefined })
 
-const devices: fc.Arbitrary<readonly Device[]> = fc
+const devices: fc.Arbitrary<readonly PlacementGpu[]> = fc
   .array(
     fc.record({
       memoryMib: fc.constantFrom(...SIZES),

@@ -1,12 +1,18 @@
-import { nodeId, type PeerId, peerId, type Resources, taskId } from '../../src/base/index.ts'
-import type { Candidate, Device, Machine, PlacementPolicy, PlacementTask } from '../../src/placement/index.ts'
+import { nodeId, type PeerId, parsePeerId, type Resources, taskId } from '../../src/base/index.ts'
+import type {
+  Candidate,
+  MachineCapabilities,
+  PlacementGpu,
+  PlacementPolicy,
+  PlacementTask,
+} from '../../src/placement/index.ts'
 
 export function peer(name: string): PeerId {
-  return peerId(`12D3KooW${name.replaceAll('l', 'L').padEnd(44, 'z')}`)
+  return parsePeerId(`12D3KooW${name.replaceAll('l', 'L').padEnd(44, 'z')}`)
 }
 
 /** A machine without GPUs. */
-export const PLAIN: Machine = {
+export const PLAIN: MachineCapabilities = {
   gpus: [],
   driver: undefined,
   cuda: undefined,
@@ -55,7 +61,7 @@ export function candidate(name: string, fields: Partial<Candidate> = {}): Candid
 }
 
 /** A free GPU with 24 GiB. */
-export function gpu(name: string, fields: Partial<Device> = {}): Device {
+export function gpu(name: string, fields: Partial<PlacementGpu> = {}): PlacementGpu {
   const { memoryMib = 24_576 } = fields
   return {
     uuid: `GPU-${name}`,
@@ -70,7 +76,11 @@ export function gpu(name: string, fields: Partial<Device> = {}): Device {
   }
 }
 
-export function withGpus(name: string, gpus: readonly Device[], fields: Partial<Candidate> = {}): Candidate {
+export function withGpus(
+  name: string,
+  gpus: readonly PlacementGpu[],
+  fields: Partial<Candidate> = {},
+): Candidate {
   return candidate(name, { machine: { ...PLAIN, gpus, driver: '550.54.14', cuda: '12.4' }, ...fields })
 }
 

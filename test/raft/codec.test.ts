@@ -12,7 +12,7 @@ import {
 } from '../../src/base/index.ts'
 import { type Configuration, NO_CONFIGURATION } from '../../src/raft/configuration.ts'
 import { decodeConfiguration, encodeConfiguration } from '../../src/raft/configuration-codec.ts'
-import { decodeMessages, encodeMessages, type RaftMessage } from '../../src/raft/index.ts'
+import { decodeRaftFrame, encodeRaftFrames, type RaftMessage } from '../../src/raft/index.ts'
 import { peer } from './support/names.ts'
 
 const peers = fc.integer({ min: 1, max: 9 }).map((number) => peer(`n${number}`))
@@ -91,7 +91,7 @@ const frames = fc
 /** The code of the error that decoding throws; `undefined` when it does not throw. */
 function refusal(frame: Uint8Array): string | undefined {
   try {
-    decodeMessages(frame)
+    decodeRaftFrame(frame)
     return undefined
   } catch (thrown) {
     if (thrown instanceof CodedError) return thrown.code
@@ -106,9 +106,9 @@ describe('messages', () => {
   test('every list of messages fits one frame and is the same after decoding', () => {
     fc.assert(
       fc.property(frames, (messages) => {
-        const [frame, ...others] = encodeMessages(messages)
+        const [frame, ...others] = encodeRaftFrames(messages)
         expect(others).toEqual([])
-        expect(decodeMessages(present(frame, 'a frame'))).toEqual(messages)
+        expect(decodeRaftFrame(present(frame, 'a frame'))).toEqual(messages)
       }),
       { numRuns: 500 },
     )
@@ -137,7 +137,7 @@ describe('messages', () => {
     const random = new Random(1)
     fc.assert(
       fc.property(frames, (messages) => {
-        const frame = present(encodeMessages(messages)[0], 'a frame').slice()
+        const frame = present(encodeRaftFrames(messages)[0], 'a frame').slice()
         frame[random.integer(0, frame.length - 1)] = random.integer(0, 255)
         refusal(frame.subarray(0, random.integer(frame.length - 3, frame.length)))
       }),
@@ -157,14 +157,14 @@ describe('messages', () => {
       entries: [{ index: logIndex(index), term: term(1), kind: 'command', data: new Uint8Array(size) }],
     })
     const many = [1, 2, 3, 4, 5, 6].map((index) => append(LIMITS.peerMessageBytesMax / 4, index))
-    const encoded = encodeMessages(many)
+    const encoded = encodeRaftFrames(many)
     expect(encoded.length).toBe(2)
     for (const frame of encoded) expect(frame.byteLength).toBeLessThanOrEqual(LIMITS.peerMessageBytesMax)
-    expect(encoded.flatMap(decodeMessages)).toEqual(many)
+    expect(encoded.flatMap(decodeRaftFrame)).toEqual(many)
     const data = new Uint8Array(2 * LIMITS.peerMessageBytesMax)
     const snapshot = { index: logIndex(9), term: term(1), configuration: new Uint8Array(0), data }
     const large: RaftMessage = { type: 'install-snapshot', from: n1, to: n2, term: term(1), snapshot }
-    expect(encodeMessages([heartbeat(), large, heartbeat()]).map(decodeMessages)).toEqual([
+    expect(encodeRaftFrames([heartbeat(), large, heartbeat()]).map(decodeRaftFrame)).toEqual([
       [heartbeat()],
       [large],
       [heartbeat()],
@@ -172,7 +172,7 @@ describe('messages', () => {
   })
 
   test('messages to two peers in one frame are a defect of the caller', () => {
-    expect(() => encodeMessages([heartbeat(), heartbeat({ to: peer('n3') })])).toThrow(
+    expect(() => encodeRaftFrames([heartbeat(), heartbeat({ to: peer('n3') })])).toThrow(
       'one server to one other',
     )
   })
@@ -221,7 +221,7 @@ describe('messages', () => {
       })),
     })
     const size = (count: number): number =>
-      encodeMessages([message(count)]).reduce((sum, frame) => sum + frame.byteLength, 0)
+      encodeRaftFrames([message(count)]).reduce((sum, frame) => sum + frame.byteLength, 0)
     expect((size(101) - size(1)) / 100).toBeLessThan(110)
   })
 })

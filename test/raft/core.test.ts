@@ -4,7 +4,7 @@ import { LIMITS, logIndex, MiB, present, Random, term } from '../../src/base/ind
 import { NO_CONFIGURATION } from '../../src/raft/configuration.ts'
 import {
   bootstrapLog,
-  NEVER_COMPACTED,
+  INITIAL_LOG_BASE,
   RAFT_DEFAULTS,
   RaftCore,
   type RaftMessage,
@@ -145,7 +145,7 @@ describe('restart', () => {
     ],
     [
       'a base whose configuration cannot be read',
-      { ...cutAt(5), base: { ...NEVER_COMPACTED, index: logIndex(5) } },
+      { ...cutAt(5), base: { ...INITIAL_LOG_BASE, index: logIndex(5) } },
       5,
     ],
   ])('%s: refused as a damaged store', (_, saved, applied) => {
@@ -210,7 +210,7 @@ describe('limits', () => {
       data,
     }))
     const long = core({
-      base: NEVER_COMPACTED,
+      base: INITIAL_LOG_BASE,
       hardState: { term: term(1), vote: undefined, commitIndex: logIndex(21) },
       entries: [...first.entries, ...entries],
     })

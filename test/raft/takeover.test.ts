@@ -5,7 +5,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { logIndex, type PeerId, term, unixMs } from '../../src/base/index.ts'
-import { RAFT_DEFAULTS, type RaftMessage, takeoverIndex } from '../../src/raft/index.ts'
+import { firstIndexAfterTakeover, RAFT_DEFAULTS, type RaftMessage } from '../../src/raft/index.ts'
 import { Machine, savedGroup } from './support/machine.ts'
 import { peer } from './support/names.ts'
 
@@ -59,7 +59,7 @@ class World {
   takeOver(machine: Machine, apartMs: number): void {
     if (machine.core.status.isInstalling) return
     this.now += apartMs + 1
-    const index = takeoverIndex(machine.core.status, unixMs(this.now))
+    const index = firstIndexAfterTakeover(machine.core.status, unixMs(this.now))
     machine.takeOver(index, PEERS)
     this.latest = Math.max(this.latest, index)
   }
@@ -128,8 +128,8 @@ describe('any takeovers on any sides', () => {
 
 test('a takeover begins after everything that its server knows, whatever its clock says', () => {
   const end = { term: term(7), lastIndex: logIndex(5_000_000) }
-  expect(takeoverIndex(end, unixMs(0))).toBeGreaterThan(5_000_000)
-  const index = takeoverIndex(end, unixMs(Date.UTC(2092, 0)))
+  expect(firstIndexAfterTakeover(end, unixMs(0))).toBeGreaterThan(5_000_000)
+  const index = firstIndexAfterTakeover(end, unixMs(Date.UTC(2092, 0)))
   expect(String(index)).toHaveLength(15)
-  expect(takeoverIndex({ term: term(index), lastIndex: index }, unixMs(0))).toBeGreaterThan(index)
+  expect(firstIndexAfterTakeover({ term: term(index), lastIndex: index }, unixMs(0))).toBeGreaterThan(index)
 })

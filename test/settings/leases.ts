@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PRESETS } from '../../src/node/config/index.ts'
+import { TIMING_PRESETS } from '../../src/node/config/index.ts'
 import { REQUEST } from '../node/control/harness.ts'
 import { addNode, ENDLESS, LENDS, startDesk } from './support.ts'
 
@@ -10,7 +10,7 @@ test('2 nodes: `authority.voter` gives the vote away, after the time that `timin
   const startMs = performance.now()
   await addNode(desk, 'attic', { 'timing.preset': 'wan' })
   await expect.poll(async () => (await desk.client.status()).authority.voters).toEqual(['attic'])
-  expect(performance.now() - startMs).toBeGreaterThan(0.9 * PRESETS.wan.stableLearnerMs)
+  expect(performance.now() - startMs).toBeGreaterThan(0.9 * TIMING_PRESETS.wan.stableLearnerMs)
 })
 
 test('a node with `authority.witness` takes no task', async () => {

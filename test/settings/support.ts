@@ -7,7 +7,7 @@ import { present } from '../../src/base/index.ts'
 import { defineFeature, type Feature } from '../../src/features/feature.ts'
 import { ALL_CALLS, FEATURES } from '../../src/features/index.ts'
 import { allSettings } from '../../src/node/config/index.ts'
-import { connect, type RunRequest } from '../../src/node/control/index.ts'
+import { createControlClient, type RunRequest } from '../../src/node/control/index.ts'
 import type { Host } from '../../src/node/host.ts'
 import { initNode, joinNode, startNode } from '../../src/node/index.ts'
 import { LogOutput } from '../../src/telemetry/log-output.ts'
@@ -53,7 +53,7 @@ export async function start(
   const observer = defineFeature({ name: 'observer', calls: {}, load: async () => ({ create }) })
   const { ready, stop } = await startNode({ dataDir, flags, features: [...features, observer] })
   onTestFinished(stop)
-  const client = connect(dataDir, ALL_CALLS)
+  const client = createControlClient(dataDir, ALL_CALLS)
   const url = present(ready.facadeUrls.at(-1), 'the URL')
   const plan = (request: Partial<RunRequest> = {}) => client.plan({ ...REQUEST, ...request })
   return {
@@ -65,7 +65,7 @@ export async function start(
     plan,
     host: present(host, 'the host'),
     populi: (...words: string[]) =>
-      cli(['--data-dir', dataDir, ...words], { cwd: dataDir, deps: { connect } }),
+      cli(['--data-dir', dataDir, ...words], { cwd: dataDir, deps: { connect: createControlClient } }),
     viewOf: async (name: string) => (await client.nodes()).find(({ nodeId }) => nodeId === name),
     verdictOn: async (name: string, request?: Partial<RunRequest>) =>
       (await plan(request)).nodes.find(({ node }) => node === name),

@@ -6,7 +6,7 @@ import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { InvariantError, logIndex, present, Random } from '../../src/base/index.ts'
-import { NEVER_COMPACTED } from '../../src/raft/index.ts'
+import { INITIAL_LOG_BASE } from '../../src/raft/index.ts'
 import { checkStores, openStores, rebuildForRejoin } from '../../src/store/index.ts'
 import { temporaryFolder } from './level-place.ts'
 import { bytes, contents, entry, hardState } from './samples.ts'
@@ -146,7 +146,7 @@ describe('a rebuild', () => {
     const append = () => stores.log.append({ hardState: hardState(1, 0), entries: [] })
     await expect(append()).rejects.toThrow(InvariantError)
     const barred = { ...hardState(5, 0), votesFrom: logIndex(120) }
-    await stores.rejoin.done(barred, NEVER_COMPACTED)
+    await stores.rejoin.done(barred, INITIAL_LOG_BASE)
     expect(stores.rejoin.isPending).toBe(false)
     await stores.close()
     stores = await openStores(database, EXISTING)

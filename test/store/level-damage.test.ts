@@ -5,7 +5,7 @@ import { Level } from 'level'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { encode, present } from '../../src/base/index.ts'
 import { type NodeStores, openStores } from '../../src/store/index.ts'
-import { highWaterMarkPath, openMarkFile, readMarkFile } from '../../src/store/mark-file.ts'
+import { highWaterMarkPath, openHighWaterMarkFile, readHighWaterMarkFile } from '../../src/store/mark-file.ts'
 import { encodeCheckedRecord } from '../../src/store/record.ts'
 import { temporaryFolder } from './level-place.ts'
 import { bytes, contents } from './samples.ts'
@@ -73,8 +73,8 @@ function heldAfter(batchesLost: number): string {
 
 /** The state after a crash before the mark of the last `count` batches was synced. */
 async function setMarkBack(count: number): Promise<void> {
-  const found = present((await readMarkFile(highWaterMarkPath(database)))?.count, 'mark')
-  const mark = await openMarkFile(database)
+  const found = present((await readHighWaterMarkFile(highWaterMarkPath(database)))?.count, 'mark')
+  const mark = await openHighWaterMarkFile(database)
   await mark.start(found - count)
   await mark.close()
 }

@@ -2,10 +2,10 @@ import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { LineRing } from '../../src/store/index.ts'
+import { RotatingLineLog } from '../../src/store/index.ts'
 
 interface Opened {
-  readonly ring: LineRing
+  readonly ring: RotatingLineLog
   readonly damage: string[]
 }
 
@@ -17,13 +17,18 @@ async function temporaryFolder(): Promise<string> {
 
 async function openIn(folder: string, linesMax = 10): Promise<Opened> {
   const damage: string[] = []
-  const ring = await LineRing.open({ folder, name: 'mesh', linesMax, onDamage: (what) => damage.push(what) })
+  const ring = await RotatingLineLog.open({
+    folder,
+    name: 'mesh',
+    linesMax,
+    onDamage: (what) => damage.push(what),
+  })
   onTestFinished(() => ring.close())
   return { ring, damage }
 }
 
 /** Appends `line 0`, `line 1` and so on, one by one. */
-async function write(ring: LineRing, from: number, to: number): Promise<void> {
+async function write(ring: RotatingLineLog, from: number, to: number): Promise<void> {
   for (let number = from; number < to; number += 1) await ring.append([`line ${number}`])
 }
 

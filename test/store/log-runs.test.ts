@@ -9,8 +9,8 @@ import { MemoryDisk, openMemoryStores } from '../../simulations/world/memory-dis
 import { logIndex, Random, term } from '../../src/base/index.ts'
 import type { Entry, LogBase } from '../../src/raft/index.ts'
 import type { NodeStores } from '../../src/store/index.ts'
-import { entryKey, writeNumber } from '../../src/store/keyspace.ts'
-import { sealLedger, unsealLedger } from '../../src/store/ledger.ts'
+import { entryKey, writeUint64 } from '../../src/store/keyspace.ts'
+import { decodeIntegrityLedger, encodeIntegrityLedger } from '../../src/store/ledger.ts'
 import { RecordDraft } from '../../src/store/record.ts'
 import { bytes, entry, hardState, NO_BASE } from './samples.ts'
 
@@ -132,16 +132,16 @@ async function logOfEntries(count: number): Promise<MemoryDisk> {
     const draft = new RecordDraft(9, 13 + data.length)
     draft.bytes.set(entryKey(index))
     draft.bytes.writeUInt32BE(previous, draft.payloadAt)
-    writeNumber(draft.bytes, draft.payloadAt + 4, 1)
+    writeUint64(draft.bytes, draft.payloadAt + 4, 1)
     draft.bytes[draft.payloadAt + 12] = 1
     draft.bytes.set(data, draft.payloadAt + 13)
     const { key, value, check } = draft.seal(2)
     disk.records.set(Buffer.from(key).toString('latin1'), new Uint8Array(value))
     previous = check
   }
-  const ledger = unsealLedger('memory', Uint8Array.of(2), disk.records.get('\x02') ?? Buffer.of(), 2)
+  const ledger = decodeIntegrityLedger('memory', Uint8Array.of(2), disk.records.get('\x02') ?? Buffer.of(), 2)
   const entries = { count, digest: previous }
-  const { value } = sealLedger({ ...ledger, sections: { ...ledger.sections, entries } })
+  const { value } = encodeIntegrityLedger({ ...ledger, sections: { ...ledger.sections, entries } })
   disk.records.set('\x02', new Uint8Array(value))
   return disk
 }

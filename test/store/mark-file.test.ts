@@ -2,7 +2,12 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { highWaterMarkPath, type MarkFile, openMarkFile, readMarkFile } from '../../src/store/mark-file.ts'
+import {
+  type HighWaterMarkFile,
+  highWaterMarkPath,
+  openHighWaterMarkFile,
+  readHighWaterMarkFile,
+} from '../../src/store/mark-file.ts'
 import { temporaryFolder } from './level-place.ts'
 
 const SLOT_BYTES = 4096
@@ -11,18 +16,18 @@ const SLOTS = [0, 1, 2]
 let root: string
 let database: string
 let path: string
-let mark: MarkFile
+let mark: HighWaterMarkFile
 
 beforeEach(async () => {
   root = await temporaryFolder()
   database = join(root, 'db')
   path = highWaterMarkPath(database)
-  mark = await openMarkFile(database)
+  mark = await openHighWaterMarkFile(database)
 })
 
 afterEach(() => rm(root, { recursive: true }))
 
-const count = async () => (await readMarkFile(path))?.count
+const count = async () => (await readHighWaterMarkFile(path))?.count
 
 test('a mark that was never created is not found; a new one has its number at once', async () => {
   expect(mark.found).toBeUndefined()
@@ -35,8 +40,8 @@ test('after a close the number of the last advance is found, however many advanc
   await mark.start(7)
   for (let batch = 8; batch <= 500; batch += 1) mark.advance(batch)
   await mark.close()
-  expect(await openMarkFile(database)).toMatchObject({ found: 500 })
-  expect(await readMarkFile(path)).toEqual({ count: 500, damage: [] })
+  expect(await openHighWaterMarkFile(database)).toMatchObject({ found: 500 })
+  expect(await readHighWaterMarkFile(path)).toEqual({ count: 500, damage: [] })
 })
 
 test('a torn slot leaves one of the other two, and the next start makes all three sound', async () => {
@@ -48,13 +53,13 @@ test('a torn slot leaves one of the other two, and the next start makes all thre
     const torn = Buffer.from(whole)
     torn.fill(0xee, slot * SLOT_BYTES, (slot + 1) * SLOT_BYTES)
     await writeFile(path, torn)
-    const found = await readMarkFile(path)
+    const found = await readHighWaterMarkFile(path)
     expect(found?.damage).toEqual([1, 2].map((copy) => `copy ${copy} of slot ${slot + 1}`))
     expect(found?.count).toBeGreaterThanOrEqual(41)
-    const next = await openMarkFile(database)
+    const next = await openHighWaterMarkFile(database)
     await next.start(42)
     await next.close()
-    expect(await readMarkFile(path)).toEqual({ count: 42, damage: [] })
+    expect(await readHighWaterMarkFile(path)).toEqual({ count: 42, damage: [] })
   }
 })
 
@@ -78,7 +83,7 @@ describe('while one number is being synced', () => {
     await mark.start(0)
     for (let batch = 1; batch <= 60; batch += 1) {
       mark.advance(batch)
-      const found = await readMarkFile(path)
+      const found = await readHighWaterMarkFile(path)
       expect(found?.damage.length).toBeLessThanOrEqual(2)
       expect(found?.count).toBeLessThanOrEqual(batch)
     }

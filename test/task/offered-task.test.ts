@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { type Outcome, offerFromCancel, type StopCause, type WorkerEvent } from '../../src/task/index.ts'
+import {
+  buildCancelledOfferRecord,
+  type Outcome,
+  type StopCause,
+  type WorkerEvent,
+} from '../../src/task/index.ts'
 import { endedBy, exited, HOME, KEY, L1, names } from './support.ts'
 import { offer, WorkerScript } from './worker-script.ts'
 
@@ -114,7 +119,7 @@ describe('a stop', () => {
       task_id: 42,
       reason: 'cancelled_by_user',
     } as const
-    const task = new WorkerScript(offerFromCancel(cancel, HOME))
+    const task = new WorkerScript(buildCancelledOfferRecord(cancel, HOME))
     expect(task.names(CANCEL)).toEqual(['run', 'run', 'journal-later', 'report', 'release-lease'])
     expect(task.restart().names({ type: 'offered' })).toEqual(['report'])
   })

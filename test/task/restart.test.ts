@@ -1,6 +1,6 @@
 /** A submitter that was restarted continues every task in its journal. */
 import { describe, expect, it } from 'vitest'
-import { knownOutputEndOf } from '../../src/task/index.ts'
+import { minJournalledOutputEnd } from '../../src/task/index.ts'
 import {
   endedBy,
   exited,
@@ -173,7 +173,7 @@ describe('output over a restart', () => {
     expect(script.task.record.attempt).toMatchObject({ peer: HOME, outputBase: 4, outputBytes: 0 })
     script.say(HOME, output(L2, 0, 9, 9))
     expect(restarted(script, 6).task.record.attempt).toMatchObject({ outputBase: 4, outputBytes: 2 })
-    expect(knownOutputEndOf(restarted(script, 6).task.record)).toBe(4)
+    expect(minJournalledOutputEnd(restarted(script, 6).task.record)).toBe(4)
   })
 
   it('with a gap: the log counts the missing bytes, and no byte comes twice', () => {

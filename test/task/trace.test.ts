@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { LeaseId } from '../../src/base/index.ts'
-import { deriveSpanId, parseTraceId, runTraceparent } from '../../src/task/index.ts'
+import { buildAttemptTraceparent, deriveSpanId, parseTraceId } from '../../src/task/index.ts'
 
 const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736'
 const PARENT = `00-${TRACE}-00f067aa0ba902b7-01`
@@ -8,7 +8,7 @@ const PARENT = `00-${TRACE}-00f067aa0ba902b7-01`
 describe('W3C Trace Context', () => {
   it('keeps the trace id and its flags over a hop, and gives the hop a span id of its own', () => {
     const [one, other] = [1, 2].map((lease) =>
-      runTraceparent({ traceparent: PARENT, taskId: 7, leaseId: lease as LeaseId }),
+      buildAttemptTraceparent({ traceparent: PARENT, taskId: 7, leaseId: lease as LeaseId }),
     )
     expect(one).toMatch(new RegExp(`^00-${TRACE}-[0-9a-f]{16}-01$`))
     expect(new Set([PARENT, one, other]).size).toBe(3)
@@ -36,6 +36,6 @@ describe('W3C Trace Context', () => {
     `00-${TRACE.toUpperCase()}-00f067aa0ba902b7-01`,
   ])('%s is no trace', (text) => {
     expect(parseTraceId(text)).toBeUndefined()
-    expect(runTraceparent({ traceparent: text, taskId: 7 })).toBeUndefined()
+    expect(buildAttemptTraceparent({ traceparent: text, taskId: 7 })).toBeUndefined()
   })
 })

@@ -4,7 +4,7 @@ import {
   encodeOfferRecord,
   OfferedTask,
   type OfferRecord,
-  offerFromEnvelope,
+  parseOfferEnvelope,
   type WorkerEffect,
   type WorkerEvent,
 } from '../../src/task/index.ts'
@@ -50,6 +50,6 @@ export class WorkerScript {
 
 export function offer(fields: Partial<Envelope> = {}): WorkerScript {
   return new WorkerScript(
-    offerFromEnvelope({ ...envelope(L1), ...fields }, HOME, { wall: unixMs(1), boot: bootMs(1) }),
+    parseOfferEnvelope({ ...envelope(L1), ...fields }, HOME, { wall: unixMs(1), boot: bootMs(1) }),
   )
 }

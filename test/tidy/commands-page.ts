@@ -1,7 +1,12 @@
 /** Writes docs/reference/commands.md from the tree of commands. */
 import type { Command, Option } from 'commander'
 import { commandTree, epilogueOf, ownOptions } from '../../bootstrap/release/manual.ts'
-import { commandTexts, commandWordsOf, flattenCommandTree, groupedCommands } from '../../src/cli/index.ts'
+import {
+  commandWordsOf,
+  flattenCommandTree,
+  groupCommandsByHeading,
+  metadataByCommand,
+} from '../../src/cli/index.ts'
 import { capitalizeFirst } from '../../src/cli/render/text.ts'
 import { page, table } from './reference-pages.ts'
 
@@ -27,7 +32,7 @@ function commandSection(command: Command, earlier: readonly Command[]): string {
     ...command.registeredArguments.map((one) => [`\`${one.name()}\``, one.description]),
     ...options.filter((one) => !shared.includes(one)).map(rowOf),
   ]
-  const text = commandTexts.get(command)
+  const text = metadataByCommand.get(command)
   const examples = epilogueOf(command)
     .replace(/^Example:\n/, '')
     .replace(/^ {2}\$ /gm, '')
@@ -48,7 +53,7 @@ function commandSection(command: Command, earlier: readonly Command[]): string {
 
 export function commandsPage(): string {
   const program = commandTree()
-  const groups = groupedCommands(program)
+  const groups = groupCommandsByHeading(program)
   const all = groups.flatMap(([, members]) => members.flatMap(flattenCommandTree))
   return page('Commands', [
     ...groups.map(([title, members]) => `- **${title}:** ${members.map(linkTo).join(', ')}`),

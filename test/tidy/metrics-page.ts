@@ -1,12 +1,12 @@
 /** `docs/reference/metrics.md`, written from the series that a node makes of a machine with one GPU and one ended task. */
 
 import { nodeId, unixMs } from '../../src/base/index.ts'
-import { dcgmFamilies } from '../../src/features/metrics/node/dcgm-series.ts'
-import { gpuFamilies } from '../../src/features/metrics/node/gpu-series.ts'
+import { buildDcgmMetrics } from '../../src/features/metrics/node/dcgm-series.ts'
+import { buildGpuMetrics } from '../../src/features/metrics/node/gpu-series.ts'
 import {
+  buildMeshMetrics,
   buildNodeInfoFamily,
-  meshFamilies,
-  problemFamilies,
+  buildProblemMetrics,
 } from '../../src/features/metrics/node/mesh-series.ts'
 import { buildOtlpMetricFamily } from '../../src/features/otel/node/index.ts'
 import { buildRuleMetrics } from '../../src/features/reactions/node/rule-series.ts'
@@ -24,7 +24,7 @@ function populiFamilies(): readonly MetricFamily[] {
   const gpu = { uuid: 'GPU-0', freeMib: 0, state: 'free', facts: played(0) } as never
   return [
     buildNodeInfoFamily({ nodename: '', version: '', role: '' }),
-    ...meshFamilies({
+    ...buildMeshMetrics({
       members: { alive: 1, suspect: 0, dead: 0, left: 0 },
       isLeader: true,
       leases: 0,
@@ -35,20 +35,20 @@ function populiFamilies(): readonly MetricFamily[] {
       changes: new Map([['task.cancel', { done: 1, failed: 0 }]]),
       traffic: { rpc: { messagesSent: 0, bytesSent: 0 } },
     }),
-    ...problemFamilies([{ code: '', node: undefined, subject: undefined, fault: '', remedy: undefined }]),
+    ...buildProblemMetrics([{ code: '', node: undefined, subject: undefined, fault: '', remedy: undefined }]),
     buildOtlpMetricFamily(new Map([['traces', { sent: 1 }]])),
     ...buildRuleMetrics({
       rules: [{ name: '', when: '', does: '', counts: { fired: 0 } }],
       channels: [{ name: '', type: '', waiting: 0, counts: { sent: 0 } }],
       mutedUntilUnixMs: undefined,
     }),
-    ...gpuFamilies([gpu], () => ['1']),
+    ...buildGpuMetrics([gpu], () => ['1']),
   ]
 }
 
 function nvidiaFamilies(): readonly MetricFamily[] {
   const sample = ready([played(0)]) as Extract<DriverSample, { state: 'ready' }>
-  return dcgmFamilies(sample, { hostname: '', hostLabel: 'Hostname', lastXidOf: () => 0 })
+  return buildDcgmMetrics(sample, { hostname: '', hostLabel: 'Hostname', lastXidOf: () => 0 })
 }
 
 const labelsOf = ({ samples }: MetricFamily): string =>

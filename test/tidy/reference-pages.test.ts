@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { errorEntries, LIMITS } from '../../src/base/index.ts'
+import { LIMITS, listRegisteredErrors } from '../../src/base/index.ts'
 import { FEATURES } from '../../src/features/index.ts'
 import { allSettings } from '../../src/node/config/settings.ts'
 import { WORK_TYPE_MATRIX } from '../../src/placement/index.ts'
@@ -93,7 +93,7 @@ test('every setting has a key, a flag and variables of its own', () => {
 
 describe('a page is another one', () => {
   test('when an error is missing, new or different', () => {
-    const [first, ...others] = errorEntries()
+    const [first, ...others] = listRegisteredErrors()
     expect(errorsPage(others)).not.toBe(errorsPage())
     if (first === undefined) expect.fail('the registry is empty')
     const [code, entry] = first

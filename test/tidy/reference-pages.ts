@@ -4,19 +4,26 @@
  */
 
 import { EVENT_KINDS, EVENT_TYPES } from '../../src/base/event-types.ts'
-import { type ErrorCode, errorEntries, LIMITS, REASONS, type Role, WORK_TYPES } from '../../src/base/index.ts'
+import {
+  type ErrorCode,
+  LIMITS,
+  listRegisteredErrors,
+  REASONS,
+  type Role,
+  WORK_TYPES,
+} from '../../src/base/index.ts'
 import type { Setting } from '../../src/base/values/setting.ts'
 import { FEATURES } from '../../src/features/index.ts'
-import { SECRETS } from '../../src/node/config/secrets.ts'
+import { SECRET_ENV_VARIABLES } from '../../src/node/config/secrets.ts'
 import { allSettings } from '../../src/node/config/settings.ts'
-import { REPLACED_VARIABLES } from '../../src/node/config/variables.ts'
+import { OBSOLETE_ENV_VARIABLES } from '../../src/node/config/variables.ts'
 import { CONNECTION_KINDS, WORK_TYPE_MATRIX, WORK_TYPE_RULES } from '../../src/placement/index.ts'
 import type { allRoles } from '../node/support/declarations.ts'
 import type { TextFile } from './repository.ts'
 
 const WRITTEN = 'This page is generated from the code. `npm run rewrite` renews it.'
 
-export function errorsPage(entries = errorEntries()): string {
+export function errorsPage(entries = listRegisteredErrors()): string {
   const groups = Map.groupBy(entries, ([code]) => code.split('.', 1).join())
   const sections = [...groups].map(([group, members]) =>
     [`## ${group}`, '', table(['code', 'message', 'HTTP', 'exit', 'what to do'], members.map(errorRow))].join(
@@ -33,7 +40,10 @@ export function errorsPage(entries = errorEntries()): string {
   ])
 }
 
-function errorRow([code, entry]: readonly [ErrorCode, ReturnType<typeof errorEntries>[number][1]]): string[] {
+function errorRow([code, entry]: readonly [
+  ErrorCode,
+  ReturnType<typeof listRegisteredErrors>[number][1],
+]): string[] {
   return [`\`${code}\``, entry.sentence, String(entry.httpStatus), String(entry.exitCode), entry.hint]
 }
 
@@ -202,7 +212,7 @@ export function configurationPage(
     '',
     table(
       ['variable', 'what it is for'],
-      Object.entries(SECRETS).map(([name, about]) => [`\`${name}\``, about]),
+      Object.entries(SECRET_ENV_VARIABLES).map(([name, about]) => [`\`${name}\``, about]),
     ),
     '',
     '## Variables without effect',
@@ -211,7 +221,7 @@ export function configurationPage(
     '',
     table(
       ['variable', 'replacement'],
-      Object.entries(REPLACED_VARIABLES).map(([name, instead]) => [`\`${name}\``, instead]),
+      Object.entries(OBSOLETE_ENV_VARIABLES).map(([name, instead]) => [`\`${name}\``, instead]),
     ),
     '',
   ])

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { EVENT_TYPES } from '../../src/base/event-types.ts'
-import { errorEntries, LIMITS } from '../../src/base/index.ts'
+import { LIMITS, listRegisteredErrors } from '../../src/base/index.ts'
 import {
   checkCodesUsed,
   checkDependencies,
@@ -15,7 +15,7 @@ import { ROOT, repositoryFiles, sample } from './repository.ts'
 const read = (path: string) => readFileSync(join(ROOT, path), 'utf8')
 
 test('every error code is used', () => {
-  const codes = errorEntries().map(([code]) => code)
+  const codes = listRegisteredErrors().map(([code]) => code)
   const files = repositoryFiles().filter(({ path }) => !path.startsWith('src/base/errors-of/'))
   expect(checkCodesUsed(codes, 'src/base/error-registry.ts', files)).toEqual([])
 })

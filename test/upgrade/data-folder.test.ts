@@ -20,44 +20,43 @@ describe.each(RELEASES)('a data folder of version $version', (release) => {
   afterAll(() => released?.end())
 
   for (const signal of ['SIGTERM', 'SIGKILL'] as const)
-    it(
-      `1 real node ended by ${signal} during a task: today’s version opens its folder without damage or loss, and the tasks go on`,
-      { timeout: 600_000, ...(signal === 'SIGTERM' && NIGHTLY) },
-      async () => {
-        const node = released.add(signal.toLowerCase())
-        await node.cli(['init', '--node-id', node.name])
-        await node.up()
-        await node.cli(['run', '-q', '--', 'seq', `${LINES}`])
-        const failed = await node.submit([], 'echo no >&2; exit 4')
-        await expect(node.cli(['wait', failed])).rejects.toThrow('ended with 4')
-        const legacy = await LegacyProgram.join(node, [node])
-        try {
-          const running = await PrintingTask.submit(node, [], join(released.folder, `${node.name}-running`))
-          await running.expectOn(node.name)
-          await node.cli(['admin', 'maintenance', node.name])
-          const queued = await node.submit([], 'echo at last')
-          await released.add(`${node.name}-new`, TODAY).join(node)
-          const past = await node.past()
-          expect(past.output.split('\n')).toHaveLength(LINES + 1)
-          await node.end(signal)
+    it(`1 real node ended by ${signal} during a task: today’s version opens its folder without damage or loss, and the tasks go on`, {
+      timeout: 600_000,
+      ...(signal === 'SIGTERM' && NIGHTLY),
+    }, async () => {
+      const node = released.add(signal.toLowerCase())
+      await node.cli(['init', '--node-id', node.name])
+      await node.up()
+      await node.cli(['run', '-q', '--', 'seq', `${LINES}`])
+      const failed = await node.submit([], 'echo no >&2; exit 4')
+      await expect(node.cli(['wait', failed])).rejects.toThrow('ended with 4')
+      const legacy = await LegacyProgram.join(node, [node])
+      try {
+        const running = await PrintingTask.submit(node, [], join(released.folder, `${node.name}-running`))
+        await running.expectOn(node.name)
+        await node.cli(['admin', 'maintenance', node.name])
+        const queued = await node.submit([], 'echo at last')
+        await released.add(`${node.name}-new`, TODAY).join(node)
+        const past = await node.past()
+        expect(past.output.split('\n')).toHaveLength(LINES + 1)
+        await node.end(signal)
 
-          node.install(TODAY)
-          expect(await node.json(checked, ['store', 'check'])).toMatchObject({ damage: [] })
-          await node.up()
-          await node.expectPast(past)
-          await legacy.expectKnown()
-          await released.add(`${node.name}-old`).join(node)
-          await node.expectWaits(queued)
-          await node.cli(['admin', 'maintenance', node.name, '--off'])
-          await node.cli(['wait', queued])
-          expect(await node.cli(['logs', queued])).toBe('at last\n')
-          await running.expectOn(node.name)
-          await running.end()
-          expect(await node.task(running.id)).toMatchObject({ exitCode: 3, starts: 2, finalResults: 1 })
-          expect(await node.cli(['logs', running.id])).toMatch(await running.printedLast())
-        } finally {
-          await legacy.end()
-        }
-      },
-    )
+        node.install(TODAY)
+        expect(await node.json(checked, ['store', 'check'])).toMatchObject({ damage: [] })
+        await node.up()
+        await node.expectPast(past)
+        await legacy.expectKnown()
+        await released.add(`${node.name}-old`).join(node)
+        await node.expectWaits(queued)
+        await node.cli(['admin', 'maintenance', node.name, '--off'])
+        await node.cli(['wait', queued])
+        expect(await node.cli(['logs', queued])).toBe('at last\n')
+        await running.expectOn(node.name)
+        await running.end()
+        expect(await node.task(running.id)).toMatchObject({ exitCode: 3, starts: 2, finalResults: 1 })
+        expect(await node.cli(['logs', running.id])).toMatch(await running.printedLast())
+      } finally {
+        await legacy.end()
+      }
+    })
 })

@@ -2,10 +2,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
-import { readWords, WordExchangeInitiator, WordExchangeResponder } from '../../src/words/index.ts'
+import { parseJoinWords, WordExchangeInitiator, WordExchangeResponder } from '../../src/words/index.ts'
 
-const WORDS = readWords('tiger maple canoe')
-const OTHERS = readWords('tiger maple canal')
+const WORDS = parseJoinWords('tiger maple canoe')
+const OTHERS = parseJoinWords('tiger maple canal')
 
 let count = 0
 /** Each call gives other bytes. */

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { ENGLISH } from '../../src/words/bip39-english.ts'
-import { looksLikeWords, randomWords, readWords } from '../../src/words/index.ts'
+import { generateJoinWords, looksLikeJoinWords, parseJoinWords } from '../../src/words/index.ts'
 
 test('the list is that of BIP-39', () => {
   const file = `${ENGLISH.join('\n')}\n`
@@ -12,7 +12,7 @@ test('the list is that of BIP-39', () => {
 
 test('three words are drawn from the whole list', () => {
   const drawn = [0, 2047, 5]
-  expect(randomWords((below) => (below === 2048 ? (drawn.shift() ?? 0) : 0))).toBe('abandon zoo absent')
+  expect(generateJoinWords((below) => (below === 2048 ? (drawn.shift() ?? 0) : 0))).toBe('abandon zoo absent')
 })
 
 test.each([
@@ -23,8 +23,8 @@ test.each([
   '"tiger maple canoe"',
   'tige mapl cano',
 ])('%j means tiger maple canoe', (typed) => {
-  expect(looksLikeWords(typed)).toBe(true)
-  expect(readWords(typed)).toBe('tiger maple canoe')
+  expect(looksLikeJoinWords(typed)).toBe(true)
+  expect(parseJoinWords(typed)).toBe('tiger maple canoe')
 })
 
 test.each([
@@ -35,10 +35,10 @@ test.each([
   ['tiger maple', 'invalid words "tiger maple": expected the three words that `populi invite` shows'],
   ['tiger maple canoe zoo', 'invalid words "tiger maple canoe zoo"'],
 ])('%j is refused, and the message names what is wrong', (typed, message) => {
-  expect(() => readWords(typed)).toThrow(message)
+  expect(() => parseJoinWords(typed)).toThrow(message)
 })
 
 test.each(['populi1.AAAA', '/tmp/my invite', 'invite', 'tiger', '-', '', 'a b c d e f g'])(
   '%j does not look like words',
-  (typed) => expect(looksLikeWords(typed)).toBe(false),
+  (typed) => expect(looksLikeJoinWords(typed)).toBe(false),
 )

@@ -16,7 +16,7 @@ const hook = (
 })
 
 /** A file that arrives, in a copy of the folder at the worker, or at home. */
-const arriving = hook('transfer/file-placer.ts', { class: 'FilePlacer', method: 'place' })
+const arriving = hook('transfer/file-placer.ts', { class: 'ReceivedFileWriter', method: 'place' })
 
 export const FILES_HOOKS = {
   // Everything was scanned, and nothing is recorded.
@@ -25,7 +25,7 @@ export const FILES_HOOKS = {
   // All results have left the copy, and no list of them is there.
   'results moved, not noted': hook(
     'kept-trees.ts',
-    { class: 'KeptTrees', method: 'keep' },
+    { class: 'TreeManifestStore', method: 'keep' },
     { isBlocking: true },
   ),
   'file arriving at home': arriving,

@@ -7,7 +7,7 @@ import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { assert } from '../../../src/base/index.ts'
-import { freePort } from '../../../src/features/models/http/index.ts'
+import { findFreeLoopbackPort } from '../../../src/features/models/http/index.ts'
 import { tinyModel } from './tiny-model.ts'
 
 export const TOOLS = fileURLToPath(new URL('../../../node_modules/.cache/models', import.meta.url))
@@ -51,7 +51,7 @@ export class ServerProcess {
 
   /** Resolves when the server is ready. */
   async start(): Promise<void> {
-    this.port = await freePort()
+    this.port = await findFreeLoopbackPort()
     const {
       argv: [program = '', ...args],
       env,

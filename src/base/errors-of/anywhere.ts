@@ -1,7 +1,7 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** Errors about tasks submitted on other machines, the task history, and handing a task over to a keeper. */
-export const SHARED_TASK_ERRORS = {
+export const CROSS_MACHINE_TASK_ERRORS = {
   'task.not_found': entry(
     'no task with the id or name {typed} was found{unasked}',
     404,

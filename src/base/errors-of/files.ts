@@ -1,7 +1,7 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about the files that tasks upload and download. */
-export const FILES_ERRORS = {
+export const FILE_TRANSFER_ERRORS = {
   'files.process_lost': entry(
     'the process that moves files has ended',
     503,

@@ -1,7 +1,7 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about forwarded ports. */
-export const FORWARD_ERRORS = {
+export const PORT_FORWARD_ERRORS = {
   'forward.port_taken': entry(
     'port {port} of this machine is used by {holder}',
     503,

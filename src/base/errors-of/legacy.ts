@@ -1,7 +1,7 @@
 import { entry } from '../error-entry.ts'
 
 /** The part of the error registry about requests of legacy clients. */
-export const LEGACY_ERRORS = {
+export const LEGACY_CLIENT_ERRORS = {
   'member.unknown': entry(
     'there is no node "{node}" in this mesh',
     404,

@@ -1,7 +1,7 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** Errors of the web page that `populi dashboard` serves. */
-export const PAGE_ERRORS = {
+export const DASHBOARD_ERRORS = {
   'page.signed_out': entry(
     'this browser is not signed in',
     401,

@@ -1,7 +1,7 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** Persistent health problems, shown by `doctor`, `status`, `top`, the dashboard and the metrics. */
-export const PROBLEM_ERRORS = {
+export const HEALTH_PROBLEM_ERRORS = {
   'problem.quarantine': entry(
     'it is in quarantine, so it gets no tasks',
     503,

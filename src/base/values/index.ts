@@ -1,5 +1,5 @@
 /** base/values: one reader for each kind of value that people write. */
-export { isLoopback, isWildcard, listenKind, splitHostPort } from './address.ts'
+export { isLoopback, isWildcardAddress, listenAddressKind, splitHostPort } from './address.ts'
 export { choiceKind } from './choice.ts'
 export { DURATION_UNITS, durationKind, durationMsKind, formatDuration } from './duration.ts'
 export { labelsKind, nameKind } from './labels.ts'
@@ -19,31 +19,31 @@ export { expandPlaceholders, hasPlaceholder } from './placeholders.ts'
 export {
   addToRanges,
   collapseToRanges,
+  countNumbersInRanges,
   expandRanges,
   formatRanges,
-  type Ranges,
-  rangesKind,
-  sizeOfRanges,
+  type IntegerRanges,
+  integerRangesKind,
 } from './ranges.ts'
 export {
+  defineSetting,
   parseLegacyNumber,
-  parseLegacyOff,
+  parseLegacyOffSwitch,
   parseLegacyText,
   parseLegacyTrimmedNumber,
   type Setting,
   type Settings,
-  type SettingsOwner,
+  type SettingsContributor,
   type SettingValues,
-  setting,
 } from './setting.ts'
-export { sizeKind } from './size.ts'
-export { switchKind } from './switch.ts'
-export { datedTimeKind, formatLocalIso, formatLocalTime, timeKind } from './time.ts'
+export { byteSizeKind } from './size.ts'
+export { onOffKind } from './switch.ts'
+export { absoluteTimeKind, formatLocalIso, formatLocalTime, timeKind } from './time.ts'
 export {
   describeAcceptedValues,
   eitherKind,
   formatValueForError,
-  mapKind,
+  mapValueKind,
   parseValueOrThrow,
   Refused,
   textKind,

@@ -1,15 +1,15 @@
 import { Refused, type ValueKind, wordKind } from './value.ts'
 
 /** Ascending integers, stored as inclusive ranges. */
-export type Ranges = readonly (readonly [first: number, last: number])[]
+export type IntegerRanges = readonly (readonly [first: number, last: number])[]
 
-export const sizeOfRanges = (ranges: Ranges): number =>
+export const countNumbersInRanges = (ranges: IntegerRanges): number =>
   ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0)
 
-export const expandRanges = (ranges: Ranges): readonly number[] =>
+export const expandRanges = (ranges: IntegerRanges): readonly number[] =>
   ranges.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, at) => first + at))
 
-export function collapseToRanges(numbers: readonly number[]): Ranges {
+export function collapseToRanges(numbers: readonly number[]): IntegerRanges {
   const ranges: [number, number][] = []
   for (const number of numbers.toSorted((a, b) => a - b)) {
     const open = ranges.at(-1)
@@ -20,7 +20,7 @@ export function collapseToRanges(numbers: readonly number[]): Ranges {
 }
 
 /** Adds a number and merges adjacent ranges, searching from the end. @param number must not be in the ranges yet. */
-export function addToRanges(ranges: Ranges, number: number): Ranges {
+export function addToRanges(ranges: IntegerRanges, number: number): IntegerRanges {
   const at = ranges.findLastIndex(([first]) => first < number)
   const [before, after] = [ranges[at], ranges[at + 1]]
   const joinsBefore = before?.[1] === number - 1
@@ -36,7 +36,7 @@ export const formatRanges = (numbers: readonly number[]): string =>
     .join(',')
 
 /** Reads `1-100`, `1..100`, `3,7-9`, and `1-9:2` for every second number. A number that is named twice counts once. */
-export function rangesKind(sizeMax: number): ValueKind<Ranges> {
+export function integerRangesKind(sizeMax: number): ValueKind<IntegerRanges> {
   return wordKind(`at most ${sizeMax} whole numbers, such as 1-100 or 3,7-9`, (text) => {
     const given: { first: number; step: number; count: number }[] = []
     for (const part of text.split(/ ?, ?/)) {

@@ -27,7 +27,7 @@ export type SettingValues<Table extends Settings> = {
 }
 
 /** A module that adds settings to `populi.toml`. */
-export interface SettingsOwner {
+export interface SettingsContributor {
   readonly settings?: Settings
   /** Tables of the file that the module parses itself. */
   readonly tables?: readonly string[]
@@ -35,7 +35,7 @@ export interface SettingsOwner {
   readonly variables?: readonly string[]
 }
 
-export const setting = <Value>(definition: Setting<Value>): Setting<Value> => definition
+export const defineSetting = <Value>(definition: Setting<Value>): Setting<Value> => definition
 
 /** Accepts only an unsigned 64-bit integer without surrounding spaces. Returns `undefined` for other text. */
 export const parseLegacyNumber = (raw: string): string | undefined =>
@@ -46,5 +46,5 @@ export const parseLegacyTrimmedNumber = (raw: string): string | undefined => par
 export const parseLegacyText = (raw: string): string => raw
 
 /** Maps `0` or `false` in a legacy variable to `off`. Other values are ignored, because some switches had other defaults in the legacy server. */
-export const parseLegacyOff = (raw: string): string | undefined =>
+export const parseLegacyOffSwitch = (raw: string): string | undefined =>
   /^(0|false)$/i.test(raw.trim()) ? 'off' : undefined

@@ -17,7 +17,7 @@ interface SizeBounds {
 }
 
 /** Reads `20GiB`, `20G`, `800 MB` or `2.5gib`. */
-export function sizeKind({
+export function byteSizeKind({
   min = 1,
   max = Number.MAX_SAFE_INTEGER,
   unitBytes,

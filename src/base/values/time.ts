@@ -36,7 +36,7 @@ export function timeKind(bounds: TimeBounds): ValueKind<number> {
 }
 
 /** Parses an absolute time: a date with an optional time of day, or milliseconds since 1970. */
-export const datedTimeKind: ValueKind<number> = eitherKind(
+export const absoluteTimeKind: ValueKind<number> = eitherKind(
   integerKind(0, LIMITS.orderTimeUnixMsMax, 'milliseconds since 1970'),
   timeKind({}),
 )

@@ -66,7 +66,10 @@ const notOneValue = (given: unknown): Refused =>
   new Refused(Array.isArray(given) ? 'it takes one value, not a list' : undefined)
 
 /** Converts the values of `kind` with `map`, which may also refuse them. */
-export function mapKind<From, To>(kind: ValueKind<From>, map: (value: From) => To | Refused): ValueKind<To> {
+export function mapValueKind<From, To>(
+  kind: ValueKind<From>,
+  map: (value: From) => To | Refused,
+): ValueKind<To> {
   return {
     accepts: kind.accepts,
     read: (given) => {

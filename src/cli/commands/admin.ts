@@ -2,8 +2,8 @@ import { type Command, Option } from 'commander'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { OrderRequest, OrderView } from '../../node/control/index.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
-import { durationOption, reasonOption, timeOption } from '../options.ts'
-import { orderText } from '../render/order.ts'
+import { durationOptionParser, futureTimeOptionParser, parseReasonOption } from '../options.ts'
+import { formatAdminOrder } from '../render/order.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { printable } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
@@ -19,7 +19,7 @@ interface MaintenanceOptions extends OrderOptions {
   readonly deadline?: number
 }
 
-export function addAdmin(cli: Cli, program: Command): void {
+export function addAdminCommand(cli: Cli, program: Command): void {
   const admin = addParentCommand(program, 'admin', 'machines', 'give orders to the nodes of the mesh')
   addQuarantine(cli, admin)
   addMaintenance(cli, admin)
@@ -68,18 +68,18 @@ function addMaintenance(cli: Cli, admin: Command): void {
   orderOptions(command)
     .addOption(
       new Option('--until <time>', 'end the maintenance at this time, such as 17:30 or 2026-11-22 08:00')
-        .argParser(timeOption('--until', cli.io))
+        .argParser(futureTimeOptionParser('--until', cli.io))
         .conflicts('for'),
     )
     .option(
       '--for <duration>',
       'end the maintenance after this time, such as 2h',
-      durationOption('--for', span),
+      durationOptionParser('--for', span),
     )
     .option(
       '--deadline <duration>',
       'end the tasks that still run after this time, such as 30m (default: let them finish)',
-      durationOption('--deadline', span),
+      durationOptionParser('--deadline', span),
     )
 }
 
@@ -94,7 +94,7 @@ function addFreeze(cli: Cli, admin: Command): void {
       const nodes = order.on ? [] : await cli.client.nodes()
       const text = nodes.some(({ nodeId, fleetRole }) => nodeId === order.node && fleetRole === 'legacy')
         ? `The order is lifted, but ${order.node} stays frozen while its setting \`node.role\` is legacy`
-        : orderText(order)
+        : formatAdminOrder(order)
       await cli.answer(order, () => `${text}.\n`)
     },
   })
@@ -137,7 +137,7 @@ function orderOptions(command: Command): Command {
   return command
     .argument('<node>', 'as `populi nodes` lists it')
     .option('--off', 'lift the order')
-    .option('--reason <text>', 'for the people who will ask why', reasonOption)
+    .option('--reason <text>', 'for the people who will ask why', parseReasonOption)
 }
 
 function orderOf(node: string, { off, reason }: OrderOptions): Omit<OrderRequest, 'field'> {
@@ -150,7 +150,7 @@ function endOf(until: number | undefined, inMs: number | undefined): OrderReques
 }
 
 async function sendOrder(cli: Cli, request: OrderRequest): Promise<void> {
-  await cli.answer(await cli.client.order(request), (order) => `${orderText(order)}.\n`)
+  await cli.answer(await cli.client.order(request), (order) => `${formatAdminOrder(order)}.\n`)
 }
 
 const columns = (now: number): readonly Column<OrderView>[] => [

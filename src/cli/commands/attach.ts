@@ -5,7 +5,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { renderTable } from '../render/table.ts'
 import { attachTerminal } from '../terminal-session.ts'
 
-export function addAttach(cli: Cli, program: Command): void {
+export function addAttachCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'attach', {
     group: 'tasks',
     summary: 'return to a shell that was left open',

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { moment } from '../render/time.ts'
-import { addPeriodOptions, buildEventQuery, type EventPeriodOptions } from './events.ts'
+import { addSinceAndLimitOptions, buildEventQuery, type EventPeriodOptions } from './events.ts'
 
 interface Entry {
   readonly atUnixMs: number
@@ -13,7 +13,7 @@ interface Entry {
   readonly outcome: string
 }
 
-export function addAudit(cli: Cli, program: Command): void {
+export function addAuditCommand(cli: Cli, program: Command): void {
   const command = addCommand<EventPeriodOptions>(cli, program, 'audit', {
     group: 'inspect',
     summary: 'show who changed what through this node',
@@ -34,7 +34,7 @@ export function addAudit(cli: Cli, program: Command): void {
       )
     },
   })
-  addPeriodOptions(cli, command, 'changes')
+  addSinceAndLimitOptions(cli, command, 'changes')
 }
 
 const COLUMNS: readonly Column<Entry>[] = [

@@ -11,7 +11,7 @@ function idsIn(args: readonly string[]): readonly string[] | undefined {
   return ids.length === 0 ? undefined : ids
 }
 
-export function addCancel(cli: Cli, program: Command): void {
+export function addCancelCommand(cli: Cli, program: Command): void {
   addCommand<{ force?: boolean }>(cli, program, 'cancel', {
     group: 'run',
     summary: 'cancel tasks and wait until they have ended',

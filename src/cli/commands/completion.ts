@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
-import { choiceOption } from '../options.ts'
+import { choiceOptionParser } from '../options.ts'
 
 /** The scripts get all candidates from `populi __complete`, so they stay valid after an update. They never evaluate a candidate as shell code. */
 export const COMPLETION_SCRIPTS = {
@@ -37,8 +37,8 @@ complete -c populi -n __populi_has_words -f -k -a '$__populi_words'
 
 type Shell = keyof typeof COMPLETION_SCRIPTS
 
-export function addCompletion(cli: Cli, program: Command): void {
-  const shellOf = choiceOption('shell', Object.keys(COMPLETION_SCRIPTS) as Shell[])
+export function addCompletionCommand(cli: Cli, program: Command): void {
+  const shellOf = choiceOptionParser('shell', Object.keys(COMPLETION_SCRIPTS) as Shell[])
   addCommand(cli, program, 'completion', {
     group: 'setup',
     summary: 'print the script with which your shell completes commands',

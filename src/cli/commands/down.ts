@@ -8,7 +8,7 @@ import { printable } from '../render/text.ts'
 const POLL_MS = 200
 const STOPS_NAMED_MAX = 5
 
-export function addDown(cli: Cli, program: Command): void {
+export function addDownCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'down', {
     group: 'mesh',
     summary: 'stop the node of this machine in good order',

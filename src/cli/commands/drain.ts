@@ -6,8 +6,8 @@ import type { Command } from 'commander'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { NodeView, OrderView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { durationOption, reasonOption } from '../options.ts'
-import { orderText } from '../render/order.ts'
+import { durationOptionParser, parseReasonOption } from '../options.ts'
+import { formatAdminOrder } from '../render/order.ts'
 import { duration } from '../render/time.ts'
 
 /** How often to poll the drain's progress. A task that finishes between the last poll and the deadline is reported as stopped by the deadline. */
@@ -19,7 +19,7 @@ interface DrainOptions {
   readonly reason?: string
 }
 
-export function addDrain(cli: Cli, program: Command): void {
+export function addDrainCommand(cli: Cli, program: Command): void {
   addCommand<DrainOptions>(cli, program, 'drain', {
     group: 'machines',
     summary: 'give a node no new tasks, and optionally wait until it is idle',
@@ -39,8 +39,8 @@ export function addDrain(cli: Cli, program: Command): void {
         drainMs: deadline,
       } as const
       const order = await cli.client.order(request)
-      if (wait !== true) return cli.answer(order, () => `${orderText(order)}.\n`)
-      await cli.say(`${orderText(order)}.\n`)
+      if (wait !== true) return cli.answer(order, () => `${formatAdminOrder(order)}.\n`)
+      await cli.say(`${formatAdminOrder(order)}.\n`)
       await untilDrained(cli, order)
       await cli.answer(order, () => `${order.node} is drained.\n`)
     },
@@ -49,9 +49,9 @@ export function addDrain(cli: Cli, program: Command): void {
     .option(
       '--deadline <duration>',
       'end the tasks that still run after this time, such as 30m (default: let them finish)',
-      durationOption('--deadline', LIMITS.orderSpanMsMax),
+      durationOptionParser('--deadline', LIMITS.orderSpanMsMax),
     )
-    .option('--reason <text>', 'reason for the order, which `populi admin orders` shows', reasonOption)
+    .option('--reason <text>', 'reason for the order, which `populi admin orders` shows', parseReasonOption)
     .option('--wait', 'wait until the node runs no tasks any more')
 }
 

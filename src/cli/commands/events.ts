@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import { EVENT_KINDS, type EventKind, LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
-import { type EventNotice, type EventQuery, toJson } from '../../node/control/index.ts'
+import { type EventQuery, type EventStreamItem, toJson } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { eventKindOption, numberOption, sinceOption } from '../options.ts'
+import { integerOptionParser, parseEventKindOption, sinceOptionParser } from '../options.ts'
 import { renderEvent } from '../render/event.ts'
 import { printable } from '../render/text.ts'
 
@@ -24,7 +24,7 @@ interface EventsOptions extends EventPeriodOptions {
   readonly node?: string
 }
 
-export function addEvents(cli: Cli, program: Command): void {
+export function addEventsCommand(cli: Cli, program: Command): void {
   const kinds = Object.keys(EVENT_KINDS).join(', ')
   const command = addCommand<EventsOptions>(cli, program, 'events', {
     group: 'inspect',
@@ -40,22 +40,26 @@ export function addEvents(cli: Cli, program: Command): void {
     },
   })
     .option('-f, --follow', 'also print new events as they happen')
-    .option('--kind <kind>', `print only events of this kind (${kinds}); can be repeated`, eventKindOption)
+    .option(
+      '--kind <kind>',
+      `print only events of this kind (${kinds}); can be repeated`,
+      parseEventKindOption,
+    )
     .option('--node <node>', 'print only events about this node')
-  addPeriodOptions(cli, command, 'events', `; with --follow ${LISTED_BEFORE_FOLLOWING}`)
+  addSinceAndLimitOptions(cli, command, 'events', `; with --follow ${LISTED_BEFORE_FOLLOWING}`)
 }
 
-export function addPeriodOptions(cli: Cli, command: Command, things: string, otherDefault = ''): void {
+export function addSinceAndLimitOptions(cli: Cli, command: Command, things: string, otherDefault = ''): void {
   command
     .option(
       '--since <when>',
       `print only ${things} since this time, or of this last period, such as 17:30 or 10m`,
-      sinceOption('--since', SINCE_MS_MAX, cli.io),
+      sinceOptionParser('--since', SINCE_MS_MAX, cli.io),
     )
     .option(
       '--limit <count>',
       `print only this number of the newest ${things} (default: ${LISTED}${otherDefault}; with --since all)`,
-      numberOption('--limit', KEPT_MAX),
+      integerOptionParser('--limit', KEPT_MAX),
     )
 }
 
@@ -83,7 +87,7 @@ async function tellAll(cli: Cli, query: EventQuery): Promise<void> {
   )
 }
 
-async function tell(cli: Cli, notice: EventNotice): Promise<void> {
+async function tell(cli: Cli, notice: EventStreamItem): Promise<void> {
   switch (notice.type) {
     case 'event': {
       const { event } = notice

@@ -2,18 +2,18 @@ import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsRequest } from '../older-node.ts'
-import { refuseGroup } from '../render/task.ts'
+import { throwIfGroupTask } from '../render/task.ts'
 import { addTaskFlags } from '../task-request.ts'
-import { runOnTerminal } from '../terminal-session.ts'
-import type { VariableOptions } from '../variable-options.ts'
+import { runWithRemoteTerminal } from '../terminal-session.ts'
+import type { EnvAndSecretOptions } from '../variable-options.ts'
 import { resolveTaskVariables } from '../variable-options.ts'
 import { RunSession } from './run-session.ts'
 
-interface ExecOptions extends VariableOptions {
+interface ExecOptions extends EnvAndSecretOptions {
   readonly tty?: boolean
 }
 
-export function addExec(cli: Cli, program: Command): void {
+export function addExecCommand(cli: Cli, program: Command): void {
   const command = addCommand<ExecOptions>(cli, program, 'exec', {
     group: 'tasks',
     summary: 'run a command inside a running task, to look at it',
@@ -28,12 +28,12 @@ export function addExec(cli: Cli, program: Command): void {
       const task = await cli.client.task(await cli.task(id))
       if (task.state !== 'running')
         throw new CodedError('task.not_running', { taskId: task.taskId, state: task.state })
-      refuseGroup(task)
+      throwIfGroupTask(task)
       // An older node does not report the execution id, so derive it from the task id and the lease id.
       const inside = task.execution ?? `${task.taskId}-${task.leaseId ?? 'local'}`
       const request = { argv, ...variables, on: task.node, inside }
       if (tty === true) {
-        cli.exitCode = await runOnTerminal(cli, request)
+        cli.exitCode = await runWithRemoteTerminal(cli, request)
         return
       }
       const session = new RunSession(cli, { quiet: true, input: await cli.io.passedInput(false) })

@@ -9,7 +9,7 @@ import { describeTakeoverOutcome, describeTakeoverPlan } from '../render/takeove
 import { joinWithAnd, printable } from '../render/text.ts'
 import { ago, duration } from '../render/time.ts'
 
-export function addExpel(cli: Cli, program: Command): void {
+export function addExpelCommand(cli: Cli, program: Command): void {
   addCommand<{ readonly yes?: boolean }>(cli, program, 'expel', {
     group: 'machines',
     summary: 'take a lost or stolen machine out of the mesh for good',

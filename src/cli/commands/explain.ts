@@ -4,7 +4,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { printableLines } from '../render/text.ts'
 
-export function addExplain(cli: Cli, program: Command): void {
+export function addExplainCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'explain', {
     group: 'tasks',
     summary: 'explain why a task waits, or why it runs where it does',

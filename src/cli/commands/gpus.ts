@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { REASONS } from '../../base/index.ts'
 import { CORE_CALLS, type GpuView, type NodeGpusView, toJson } from '../../node/control/index.ts'
-import { captureLocalGpus, writeNewJson } from '../bug-report.ts'
+import { captureLocalGpus, writeBugReportFile } from '../bug-report.ts'
 import { addCommand, type Cli } from '../command.ts'
 import type { Colour } from '../render/paint.ts'
 import { type Column, renderTable } from '../render/table.ts'
@@ -14,7 +14,7 @@ const WATCH_EVERY_MS = 1000
 /** Moves the cursor to the upper left corner and clears the screen. */
 const CLEAR = '\u001b[H\u001b[J'
 
-export function addGpus(cli: Cli, program: Command): void {
+export function addGpusCommand(cli: Cli, program: Command): void {
   const command = addCommand<{ readonly watch?: boolean; readonly capture?: string }>(cli, program, 'gpus', {
     group: 'mesh',
     summary: 'list the GPUs of the mesh, what uses them, and their errors',
@@ -67,7 +67,7 @@ async function describeWaitingTasks(cli: Cli): Promise<string> {
 
 async function writeCapture(cli: Cli, file: string): Promise<void> {
   const capture = await captureLocalGpus(cli)
-  const path = await writeNewJson(cli, '--capture', file, capture)
+  const path = await writeBugReportFile(cli, '--capture', file, capture)
   const [nvidia, amd] = [capture.nvidia, capture.amd].map((sample) =>
     'devices' in sample ? sample.devices.length : 0,
   )

@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
 import type { EnrolledNode } from '../deps.ts'
-import { roleText } from '../render/role.ts'
+import { formatRoleWithExpiry } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
 import { formatPopuliCommand } from '../setup/introduction.ts'
 
-export function addInit(cli: Cli, program: Command): void {
+export function addInitCommand(cli: Cli, program: Command): void {
   addCommand<{ nodeId?: string }>(cli, program, 'init', {
     group: 'setup',
     summary: 'found a new mesh with this machine as its first node',
@@ -23,7 +23,7 @@ export function renderEnrolledNode(cli: Cli, node: EnrolledNode): string {
   return renderFields(
     [
       ['node', node.nodeId, 'bold'],
-      ['role', roleText(node)],
+      ['role', formatRoleWithExpiry(node)],
       ['peer', node.peerId],
       ['scope', node.scopeId],
       ['data', node.dataDir],

@@ -3,14 +3,14 @@ import { isErrorWithCode, LIMITS, quoteForShell, ROLES, type Role } from '../../
 import type { InviteRequest, InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
-import { choiceOption, durationOption } from '../options.ts'
-import { formatRole } from '../render/role.ts'
+import { choiceOptionParser, durationOptionParser } from '../options.ts'
+import { formatAsRolePhrase } from '../render/role.ts'
 import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'
 import { isLoopbackUrl } from '../setup/introduction.ts'
 import { showWordsUntilJoined } from '../setup/shown-words.ts'
 
-export function addInvite(cli: Cli, program: Command): void {
+export function addInviteCommand(cli: Cli, program: Command): void {
   addCommand<{ ttl?: number; role?: Role; for?: number; like?: string }>(cli, program, 'invite', {
     group: 'mesh',
     summary: 'print an invite that lets one more machine join',
@@ -44,18 +44,18 @@ export function addInvite(cli: Cli, program: Command): void {
     .option(
       '--ttl <duration>',
       'how long it is valid (default: 15m)',
-      durationOption('--ttl', LIMITS.inviteTtlMsMax),
+      durationOptionParser('--ttl', LIMITS.inviteTtlMsMax),
     )
     .option(
       '--role <role>',
       `what the machine may do: ${ROLES.join(', ')} (default: admin)`,
-      choiceOption('--role', ROLES),
+      choiceOptionParser('--role', ROLES),
     )
     .option('--like <node>', 'hand on the role, fleet role and labels of a present or former machine')
     .option(
       '--for <duration>',
       'how long the machine belongs to the mesh (default: until it leaves or is expelled)',
-      durationOption('--for', LIMITS.credentialValidityMs),
+      durationOptionParser('--for', LIMITS.credentialValidityMs),
     )
 }
 
@@ -78,7 +78,7 @@ const SUBMITTER_RISK =
 
 /** Describes the role and duration that the invite grants, such as `, as a worker and for 7 d`. */
 function membership(role: Role | undefined, forMs: number | undefined): string {
-  const parts = [...(role ? [formatRole(role)] : []), ...(forMs ? [`for ${duration(forMs)}`] : [])]
+  const parts = [...(role ? [formatAsRolePhrase(role)] : []), ...(forMs ? [`for ${duration(forMs)}`] : [])]
   return parts.length === 0 ? '' : `, ${parts.join(' and ')}`
 }
 

@@ -4,13 +4,13 @@ import { addCommand, type Cli } from '../command.ts'
 import { nodeLogPath } from '../detached-node.ts'
 import type { CliIo } from '../io.ts'
 import { printable } from '../render/text.ts'
-import { formatPopuliCommand, sayOwnerAdvice } from '../setup/introduction.ts'
-import { type Readiness, waitUntilReady } from '../setup/readiness.ts'
+import { formatPopuliCommand, printPermissionAdvice } from '../setup/introduction.ts'
+import { type NodeReadinessReport, waitUntilReady } from '../setup/readiness.ts'
 import { resolveInviteOrWords } from '../setup/typed-words.ts'
 import { renderEnrolledNode } from './init.ts'
 
 /** The description of `--at`, also for `populi up`. */
-export const AT_OPTION_HELP =
+export const INVITER_ADDRESS_HELP =
   'address of the machine that shows the three words, if it is not on the same network: HOST or HOST:PORT'
 
 /** The timeout of `--wait-ready`. It allows for catching up with a large Raft log over a slow link. */
@@ -25,7 +25,7 @@ interface JoinOptions {
   readonly waitReady?: true
 }
 
-export function addJoin(cli: Cli, program: Command): void {
+export function addJoinCommand(cli: Cli, program: Command): void {
   addCommand<JoinOptions>(cli, program, 'join', {
     group: 'mesh',
     summary: 'join a mesh with an invite or three words',
@@ -43,7 +43,7 @@ export function addJoin(cli: Cli, program: Command): void {
       '<invite...>',
       'text or three words that `populi invite` printed, or - to read them from standard input',
     )
-    .option('--at <address>', AT_OPTION_HELP)
+    .option('--at <address>', INVITER_ADDRESS_HELP)
     .option('--node-id <name>', 'name of this machine in the mesh (default: its host name)')
     .option(
       '--on <interface>',
@@ -64,7 +64,9 @@ async function join(cli: Cli, options: JoinOptions, given: string): Promise<void
   // Check that a service can be installed before the single-use invite is consumed.
   const blocker = service && deps.service.blocker()
   if (blocker) throw blocker
-  const invite = await resolveInviteOrWords(cli, given === '-' ? await readInvite(cli.io) : given, { at })
+  const invite = await resolveInviteOrWords(cli, given === '-' ? await readInviteFromStdin(cli.io) : given, {
+    at,
+  })
   // `--on` disables the legacy HTTP routes, as in `populi up`, because they need a secret on non-loopback addresses.
   const settings = { ...(on && { peerOn: on.join(), facadeLegacy: false }), ...(lend && { lend }) }
   const joined = await deps.join({
@@ -82,7 +84,7 @@ async function join(cli: Cli, options: JoinOptions, given: string): Promise<void
     { ...joined, ...(ready && { ready }) },
     () => renderEnrolledNode(cli, joined) + (ready ? readyText(ready) : ''),
   )
-  if (service || lend) await sayOwnerAdvice(cli, lend === true)
+  if (service || lend) await printPermissionAdvice(cli, lend === true)
   if (cli.json || service) return
   await cli.say(
     waitReady
@@ -91,7 +93,7 @@ async function join(cli: Cli, options: JoinOptions, given: string): Promise<void
   )
 }
 
-function readyText({ leader, gpus, lends, hasRunTrial }: Readiness): string {
+function readyText({ leader, gpus, lends, hasRunTrial }: NodeReadinessReport): string {
   const trial = hasRunTrial ? 'A trial task has run.' : 'Its role allows no trial task.'
   const lending = lends ? '' : ' It does not lend itself to the others.'
   return `The node is ready (leader: ${leader}, GPUs: ${gpus}). ${trial}${lending}\n`
@@ -109,7 +111,7 @@ export const createJoinRetryReporter =
  * Reads standard input up to the end of the first invite. A terminal does not report the end of its input, so the
  * function waits only briefly for more after a complete line.
  */
-export async function readInvite(io: CliIo): Promise<string> {
+export async function readInviteFromStdin(io: CliIo): Promise<string> {
   const { findInvitesInText } = await import('../../contract/index.ts')
   let text = ''
   const decoder = new TextDecoder()

@@ -4,7 +4,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { ago, duration } from '../render/time.ts'
 
-export function addLeases(cli: Cli, program: Command): void {
+export function addLeasesCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'leases', {
     group: 'inspect',
     summary: 'list the live leases of the mesh',

@@ -1,19 +1,19 @@
 import type { Command } from 'commander'
 import { isErrorWithCode } from '../../base/index.ts'
-import { parseValueOrThrow, switchKind } from '../../base/values/index.ts'
-import type { LendView } from '../../node/control/index.ts'
+import { onOffKind, parseValueOrThrow } from '../../base/values/index.ts'
+import type { LendingStatusView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { sayOwnerAdvice } from '../setup/introduction.ts'
+import { printPermissionAdvice } from '../setup/introduction.ts'
 
 /** The exit code when another setting overrides the requested change. */
 const EXIT_WITHOUT_EFFECT = 1
 
-interface Answer extends LendView {
+interface Answer extends LendingStatusView {
   readonly nodeRuns: boolean
 }
 
-export function addLend(cli: Cli, program: Command): void {
+export function addLendCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'lend', {
     group: 'machines',
     summary: 'let your other machines run tasks on this one, or end that',
@@ -21,11 +21,11 @@ export function addLend(cli: Cli, program: Command): void {
       'Without on or off, the command tells how it stands. Off is the default. Tasks of admins can do everything that the account of the node can do, and those of submitters run in a sandbox. The choice is kept as one line in populi.toml, and a running node follows at once: after `off`, it takes no new tasks, and running ones may finish. Using other machines needs no permission here. The exit code is 1 if another setting keeps the command from having an effect.',
     examples: ['populi lend on', 'populi lend'],
     run: async (_, [word]) => {
-      const on = word === undefined ? undefined : parseValueOrThrow(switchKind, 'argument', word)
+      const on = word === undefined ? undefined : parseValueOrThrow(onOffKind, 'argument', word)
       const answer = await requestLend(cli, on)
       if (on !== undefined && answer.lends !== on) cli.exitCode = EXIT_WITHOUT_EFFECT
       await cli.answer(answer, textOf)
-      if (on === true && answer.lends) await sayOwnerAdvice(cli, true)
+      if (on === true && answer.lends) await printPermissionAdvice(cli, true)
     },
   }).argument('[on|off]', 'whether this machine runs tasks of the others')
 }

@@ -4,7 +4,7 @@ import { type LogEvent, type LogRequest, toJson } from '../../node/control/index
 import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
-import { attemptOption, tailOption } from '../options.ts'
+import { parseAttemptOption, parseTailOption } from '../options.ts'
 import { printable } from '../render/text.ts'
 import { encodeOutputEvent } from './run-session.ts'
 import { warnIfUnreachable } from './wait.ts'
@@ -17,7 +17,7 @@ interface LogsOptions {
   readonly tail?: LogRequest['tail']
 }
 
-export function addLogs(cli: Cli, program: Command): void {
+export function addLogsCommand(cli: Cli, program: Command): void {
   addCommand<LogsOptions>(cli, program, 'logs', {
     group: 'run',
     summary: 'print or follow the output of a task',
@@ -35,7 +35,12 @@ export function addLogs(cli: Cli, program: Command): void {
         ...(members && { members, labels }),
       }
       if (follow) await warnIfUnreachable(cli, task)
-      await cli.client.logs(task, request, (event) => printLog(cli, `task ${task}`, event), cli.untilEnd)
+      await cli.client.logs(
+        task,
+        request,
+        (event) => printTaskLogEvent(cli, `task ${task}`, event),
+        cli.untilEnd,
+      )
     },
   })
     .argument('<id>', 'id or name of the task, or `last`')
@@ -48,16 +53,16 @@ export function addLogs(cli: Cli, program: Command): void {
     .option(
       '--tail <amount>',
       'print only the end of the output: 100 means lines, 64KiB means bytes',
-      tailOption,
+      parseTailOption,
     )
     .option(
       '--attempt <n>',
       'print the output of this earlier attempt, with what arrived after it was given up',
-      attemptOption,
+      parseAttemptOption,
     )
 }
 
-export async function printLog(cli: Cli, of: string, event: LogEvent): Promise<void> {
+export async function printTaskLogEvent(cli: Cli, of: string, event: LogEvent): Promise<void> {
   switch (event.type) {
     case 'output':
       if (cli.json) return cli.io.stdout.write(`${toJson(encodeOutputEvent(event))}\n`)

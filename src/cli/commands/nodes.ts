@@ -2,15 +2,15 @@ import type { Command } from 'commander'
 import { formatMemory, MiB } from '../../base/index.ts'
 import type { NodeGpusView, NodeView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { formatActiveOrders, hasLinkProblem, linkText, shortenGpuName } from '../render/node.ts'
+import { formatActiveOrders, formatLinkStatus, hasLinkProblem, shortenGpuName } from '../render/node.ts'
 import type { Colour } from '../render/paint.ts'
-import { isPermanentAdmin, roleText } from '../render/role.ts'
+import { formatRoleWithExpiry, isPermanentAdmin } from '../render/role.ts'
 import { type Column, renderTable } from '../render/table.ts'
-import { cutText } from '../render/text.ts'
+import { truncateToWidth } from '../render/text.ts'
 import { ago, formatClockSkew } from '../render/time.ts'
 import { awaitBestEffort } from '../unless-slow.ts'
 
-export function addNodes(cli: Cli, program: Command): void {
+export function addNodesCommand(cli: Cli, program: Command): void {
   addCommand<{ readonly wide?: boolean }>(cli, program, 'nodes', {
     group: 'mesh',
     summary: 'list your machines: state, cores, memory, GPUs and what runs',
@@ -100,7 +100,7 @@ function gpusOf(node: Row): string | undefined {
 /** Such as `worker until 2026-12-27 08:00 UTC`. */
 function roleOf({ role, untilUnixMs }: NodeView): string | undefined {
   const membership = { role: role ?? 'admin', untilUnixMs } as const
-  return isPermanentAdmin(membership) ? undefined : roleText(membership)
+  return isPermanentAdmin(membership) ? undefined : formatRoleWithExpiry(membership)
 }
 
 /** Summarizes the GPUs that get no tasks, such as `1 withheld (gpu_not_quiet)`. `populi status` on that node names them. */
@@ -169,13 +169,13 @@ const COLUMNS: readonly NodeColumn[] = [
   { title: 'RUNNING', align: 'right', cell: (node) => node.runningTasks },
   {
     title: 'LINK',
-    cell: linkText,
+    cell: formatLinkStatus,
     colour: (node) => (hasLinkProblem(node) ? 'yellow' : undefined),
     isNeeded: hasLinkProblem,
   },
   {
     title: 'TASKS',
-    cell: ({ taskNames }) => cutText(taskNames.join(', '), TASKS_WIDTH) || undefined,
+    cell: ({ taskNames }) => truncateToWidth(taskNames.join(', '), TASKS_WIDTH) || undefined,
     isNeeded: ({ taskNames }) => taskNames.length > 0,
   },
   { title: 'VERSION', cell: (node) => node.version, isNeeded: never },

@@ -17,7 +17,7 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: 'DATA', cell: ({ dataDir }) => dataDir },
 ]
 
-export function addProfiles(cli: Cli, program: Command): void {
+export function addProfilesCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'profiles', {
     group: 'setup',
     summary: 'list the meshes of this account that --profile can choose',

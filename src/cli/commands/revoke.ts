@@ -3,7 +3,7 @@ import { CodedError, type LeaseId } from '../../base/index.ts'
 import { CORE_CALLS } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 
-export function addRevoke(cli: Cli, program: Command): void {
+export function addRevokeCommand(cli: Cli, program: Command): void {
   addCommand<{ force?: boolean }>(cli, program, 'revoke', {
     group: 'machines',
     summary: 'revoke a lease',

@@ -10,21 +10,21 @@ import type { Cli } from '../command.ts'
 import { EXIT_FAILED, exitCodeOfSignal, exitCodeOfTask } from '../exit-code.ts'
 import { TransferProgressLine } from '../files-line.ts'
 import type { LocalTerminal } from '../home-terminal.ts'
-import type { EndingSignal } from '../io.ts'
-import type { PassedInput } from '../passed-input.ts'
+import type { TerminationSignal } from '../io.ts'
+import type { ForwardedStdin } from '../passed-input.ts'
 import {
   formatDownloadRemarks,
   formatDownloadSummary,
   formatPathsKeptOnWorker,
-  formatUpload,
+  formatUploadSummary,
 } from '../render/files.ts'
 import { formatUploadWarnings } from '../render/index.ts'
-import { type Colour, createPainter } from '../render/paint.ts'
+import { type Colour, createColourizer } from '../render/paint.ts'
 import {
-  findTaskHint,
+  findTaskFailureHint,
   formatLeftoverProcesses,
+  formatReasonWithCode,
   formatTaskEndClause,
-  reasonText,
   stateColour,
 } from '../render/task.ts'
 import { printable, printableLines } from '../render/text.ts'
@@ -44,7 +44,7 @@ const USUAL_REASONS: ReadonlySet<string> = new Set<Reason>([
 
 interface SessionOptions {
   readonly quiet: boolean
-  readonly input: PassedInput | undefined
+  readonly input: ForwardedStdin | undefined
   /** Keystrokes from the local terminal, for a command that has a remote terminal. */
   readonly keys?: AsyncIterable<Uint8Array> | undefined
   readonly terminal?: LocalTerminal | undefined
@@ -59,7 +59,7 @@ export class RunSession {
   /** Bytes of the task's output printed so far. */
   shownBytes = 0
   /** The last signal that interrupted this program. */
-  private interruptedBy: EndingSignal | undefined
+  private interruptedBy: TerminationSignal | undefined
   private lastWhy: string | undefined
   private readonly filesLine: TransferProgressLine
   private readonly progress: ArrayProgress
@@ -115,7 +115,7 @@ export class RunSession {
     return result === undefined ? EXIT_FAILED : exitCodeOfTask(result)
   }
 
-  private interrupt(signal: EndingSignal): void {
+  private interrupt(signal: TerminationSignal): void {
     const { task } = this
     const isFirst = this.interruptedBy === undefined
     this.interruptedBy = signal
@@ -173,7 +173,7 @@ export class RunSession {
       case 'folder':
         for (const warning of formatUploadWarnings(event, this.request))
           await this.tell(warning, 'yellow', true)
-        return this.tell(formatUpload(event, this.request?.folder?.inside), 'cyan')
+        return this.tell(formatUploadSummary(event, this.request?.folder?.inside), 'cyan')
       case 'output':
         this.shownBytes += event.chunk.length
         return this.cli.pass(event)
@@ -237,7 +237,8 @@ export class RunSession {
     this.isRunning = event.state === 'running'
     const { reason } = event
     const why =
-      event.detail ?? (reason === undefined || USUAL_REASONS.has(reason) ? undefined : reasonText(reason))
+      event.detail ??
+      (reason === undefined || USUAL_REASONS.has(reason) ? undefined : formatReasonWithCode(reason))
     if (BEFORE_START.has(event.state) && (why === undefined || why === this.lastWhy)) return
     const where = event.node === undefined ? '' : ` on ${event.node}`
     const lease = event.leaseId === undefined ? '' : `, lease ${event.leaseId}`
@@ -257,7 +258,7 @@ export class RunSession {
 
   private async tellRisk(id: TaskId): Promise<void> {
     const { cli, request } = this
-    const risk = request && (await describeTrainingRisk(cli, request, id))
+    const risk = request && (await buildNoCheckpointWarning(cli, request, id))
     if (risk !== undefined) await this.tell(risk, 'yellow')
   }
 
@@ -276,7 +277,7 @@ export class RunSession {
     const task = this.result
     if (task === undefined) return
     const ran = task.exitCode !== undefined || task.signal !== undefined
-    const hint = findTaskHint(task)
+    const hint = findTaskFailureHint(task)
     const { project } = this.cli
     const lines = [
       ...(hint === undefined ? [] : [`hint: ${printable(hint)}`]),
@@ -314,7 +315,7 @@ export class RunSession {
   private async tell(text: string, colour: Colour, evenQuiet = false): Promise<void> {
     if (this.cli.json || (this.options.quiet && !evenQuiet)) return
     const { io } = this.cli
-    await this.cli.say(`${createPainter(io, io.stderr)(colour, 'populi:')} ${text}\n`)
+    await this.cli.say(`${createColourizer(io, io.stderr)(colour, 'populi:')} ${text}\n`)
   }
 }
 
@@ -324,7 +325,7 @@ export function encodeOutputEvent({ type, stream, chunk }: Extract<RunEvent, { t
 }
 
 /** Returns a warning if a training task runs without checkpoints over an overlay network or in the cloud, where a failure loses all its work. */
-export async function describeTrainingRisk(
+export async function buildNoCheckpointWarning(
   cli: Cli,
   request: RunRequest,
   id: TaskId,

@@ -8,7 +8,7 @@ import { applyProjectOptions } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { printable } from '../render/text.ts'
 import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
-import { runOnTerminal } from '../terminal-session.ts'
+import { runWithRemoteTerminal } from '../terminal-session.ts'
 import { addTaskVariables } from '../variable-options.ts'
 import { RunSession } from './run-session.ts'
 
@@ -19,7 +19,7 @@ interface RunOptions extends TaskFlags {
   readonly tty?: boolean
 }
 
-export function addRun(cli: Cli, program: Command): void {
+export function addRunCommand(cli: Cli, program: Command): void {
   const command: Command = addCommand<RunOptions>(cli, program, 'run', {
     group: 'run',
     summary: 'run a command on a node of the mesh and stream its output',
@@ -52,7 +52,7 @@ export function addRun(cli: Cli, program: Command): void {
       if (options.quiet !== true) await warnAboutUnreplacedPaths(cli, request)
       if (options.dryRun === true) return dryRun(cli, request)
       if (options.tty === true) {
-        cli.exitCode = await runOnTerminal(cli, request, options.quiet)
+        cli.exitCode = await runWithRemoteTerminal(cli, request, options.quiet)
         return
       }
       // Groups and arrays get no standard input. An explicit `--interactive` is passed on so that the node refuses it.

@@ -15,7 +15,7 @@ import { formatErrorSentences } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
 import type { ServiceView } from '../service/service-manager.ts'
 
-export function addService(cli: Cli, program: Command): void {
+export function addServiceCommand(cli: Cli, program: Command): void {
   const service = addParentCommand(
     program,
     'service',

@@ -6,7 +6,7 @@ import { checkNodeSupportsRequest } from '../older-node.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { printable } from '../render/text.ts'
 import { addTaskFlags, buildRunRequest, type TaskFlags } from '../task-request.ts'
-import { runOnTerminal } from '../terminal-session.ts'
+import { runWithRemoteTerminal } from '../terminal-session.ts'
 import { addTaskVariables } from '../variable-options.ts'
 
 /** Starts the login shell of the worker's account. The worker sets `$SHELL` for every command. */
@@ -15,7 +15,7 @@ const LOGIN_SHELL = ['sh', '-c', 'exec "$SHELL" -l'] as const
 /** A container image does not define a login shell, so try bash and then sh. */
 const IMAGE_SHELL = ['sh', '-c', 'exec "$(command -v bash || echo sh)" -l'] as const
 
-export function addShell(cli: Cli, program: Command): void {
+export function addShellCommand(cli: Cli, program: Command): void {
   const command: Command = addCommand<TaskFlags>(cli, program, 'shell', {
     group: 'run',
     summary: 'open a shell on another machine',
@@ -46,7 +46,7 @@ export function addShell(cli: Cli, program: Command): void {
       )
       await checkNodeSupportsRequest(cli, request)
       if (!cli.json) await printHints(cli, request)
-      cli.exitCode = await runOnTerminal(cli, request)
+      cli.exitCode = await runWithRemoteTerminal(cli, request)
     },
   }).argument('[node]', 'the machine; without it, the mesh chooses one')
   addTaskFlags(cli, command, 'shell')

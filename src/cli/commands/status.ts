@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
-import type { AuthorityView, BannerView, StatusView } from '../../node/control/index.ts'
+import type { AuthorityView, ProblemBannerView, StatusView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { describeRemoteExecution } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
-import { reasonText } from '../render/task.ts'
+import { formatReasonWithCode } from '../render/task.ts'
 import { duration, formatNodeClockSkews } from '../render/time.ts'
 
-export function addStatus(cli: Cli, program: Command): void {
+export function addStatusCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'status', {
     group: 'mesh',
     summary: 'show the state of this node and of the mesh',
@@ -51,11 +51,11 @@ function renderStatus(cli: Cli, status: StatusView): string {
   )
 }
 
-const hasOwnLine = ({ code, node }: BannerView, { nodeId, gpusWithheld }: StatusView): boolean =>
+const hasOwnLine = ({ code, node }: ProblemBannerView, { nodeId, gpusWithheld }: StatusView): boolean =>
   ['warning', 'clock.apart', 'authority.no_leader'].includes(code) ||
   (node === nodeId && gpusWithheld.some(({ reason }) => reason === code))
 
-function problemText({ node, subject, fault, remedy }: BannerView): string {
+function problemText({ node, subject, fault, remedy }: ProblemBannerView): string {
   const about = [node, subject].filter((part) => part !== undefined).join(', ')
   return `${about === '' ? '' : `${about}: `}${fault}${remedy === undefined ? '' : `; ${remedy}`}`
 }
@@ -69,8 +69,8 @@ function withheldText({ gpusWithheld }: StatusView): string | undefined {
   return gpusWithheld
     .map(({ uuid, reason, detail = '' }) =>
       reason === 'gpu_driver_updated'
-        ? reasonText(reason)
-        : `${uuid} is withheld: ${reasonText(reason)} ${detail}`.trim(),
+        ? formatReasonWithCode(reason)
+        : `${uuid} is withheld: ${formatReasonWithCode(reason)} ${detail}`.trim(),
     )
     .join('; ')
 }

@@ -9,7 +9,7 @@ const DAMAGED = 6
 
 import { formatPopuliCommand } from '../setup/introduction.ts'
 
-export function addStore(cli: Cli, program: Command): void {
+export function addStoreCommand(cli: Cli, program: Command): void {
   const store = addParentCommand(program, 'store', 'data', 'check or repair the data of a stopped node')
   addCommand(cli, store, 'check', {
     summary: 'read the whole store of a stopped node and list all damage',

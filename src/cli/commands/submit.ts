@@ -9,14 +9,14 @@ import { TransferProgressLine } from '../files-line.ts'
 import { checkNodeSupportsOptions, checkNodeSupportsRequest, isOlderNode } from '../older-node.ts'
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
-import { formatSnapshotSpaceWarning, formatUpload } from '../render/files.ts'
+import { formatSnapshotSpaceWarning, formatUploadSummary } from '../render/files.ts'
 import { formatUploadWarnings } from '../render/index.ts'
 import { formatTaskEndClause } from '../render/task.ts'
 import { duration } from '../render/time.ts'
 import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
-import type { VariableOptions } from '../variable-options.ts'
+import type { EnvAndSecretOptions } from '../variable-options.ts'
 import { addRetryVariableOptions, addTaskVariables, collectRetrySecrets } from '../variable-options.ts'
-import { describeTrainingRisk } from './run-session.ts'
+import { buildNoCheckpointWarning } from './run-session.ts'
 
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
   const { submitter, needsThisNode, noKeeper, endedUnixMs } = task
@@ -104,7 +104,7 @@ async function buildSubmission(
     : { ...request, after: Array.from(after, ([taskId, anyEnd]) => ({ taskId, anyEnd })) }
 }
 
-export function addRequest(cli: Cli, program: Command): void {
+export function addRequestCommand(cli: Cli, program: Command): void {
   const command: Command = addCommand<SubmitOptions>(cli, program, 'request', {
     group: 'setup',
     summary: 'print the request of a task, for a program that sends it',
@@ -124,7 +124,7 @@ export function addRequest(cli: Cli, program: Command): void {
   addTaskArguments(cli, command, 'submit')
 }
 
-export function addSubmit(cli: Cli, program: Command): void {
+export function addSubmitCommand(cli: Cli, program: Command): void {
   const command: Command = addCommand<SubmitOptions>(cli, program, 'submit', {
     group: 'run',
     summary: 'run a command in the background and print the id of its task',
@@ -160,12 +160,12 @@ export function addSubmit(cli: Cli, program: Command): void {
       if (task.state === 'failed') return cli.say(`populi: task ${formatTaskEndClause(task)}\n`)
       const { sent } = task.folder ?? {}
       const remarks = [
-        sent && formatUpload(sent, request.folder?.inside),
+        sent && formatUploadSummary(sent, request.folder?.inside),
         sent && formatSnapshotSpaceWarning(sent),
         ...(sent ? formatUploadWarnings(sent, request) : []),
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
         (await failedDependencyText(cli, request)) ?? keeperText(task, request),
-        await describeTrainingRisk(cli, request, task.taskId),
+        await buildNoCheckpointWarning(cli, request, task.taskId),
         // Suggest how to follow the task only on a terminal. Scripts need just the id.
         cli.io.stdout.isTerminal ? watchText(task.taskId, request) : undefined,
       ]
@@ -178,31 +178,36 @@ export function addSubmit(cli: Cli, program: Command): void {
   addTaskArguments(cli, command, 'submit')
 }
 
-export function addRetry(cli: Cli, program: Command): void {
-  const command = addCommand<VariableOptions & { failed?: boolean; force?: boolean }>(cli, program, 'retry', {
-    group: 'tasks',
-    summary: 'submit a task again, or the failed members of an array',
-    description:
-      'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. Secrets are read again from this shell, their env file or the store.',
-    examples: ['populi retry 4711', 'populi retry --failed 4711'],
-    run: async (options, [id = '']) => {
-      const { failed: onlyFailed = false, force } = options
-      await checkNodeSupportsOptions(
-        cli,
-        { '--force': force, '--env': options.env, '--env-file': options.envFile },
-        '0.3',
-      )
-      const task = await cli.task(id, force)
-      const secrets = await collectRetrySecrets(cli, task, options)
-      if (force === true) await giveUp(cli, task)
-      const again = await cli.client.retry(task, { onlyFailed, ...secrets })
-      await cli.answer(again, idLine)
-      for (const remark of cli.json
-        ? []
-        : [...formatUploadWarnings(again.folder?.sent ?? {}, undefined), retryText(again)])
-        if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
+export function addRetryCommand(cli: Cli, program: Command): void {
+  const command = addCommand<EnvAndSecretOptions & { failed?: boolean; force?: boolean }>(
+    cli,
+    program,
+    'retry',
+    {
+      group: 'tasks',
+      summary: 'submit a task again, or the failed members of an array',
+      description:
+        'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. Secrets are read again from this shell, their env file or the store.',
+      examples: ['populi retry 4711', 'populi retry --failed 4711'],
+      run: async (options, [id = '']) => {
+        const { failed: onlyFailed = false, force } = options
+        await checkNodeSupportsOptions(
+          cli,
+          { '--force': force, '--env': options.env, '--env-file': options.envFile },
+          '0.3',
+        )
+        const task = await cli.task(id, force)
+        const secrets = await collectRetrySecrets(cli, task, options)
+        if (force === true) await giveUp(cli, task)
+        const again = await cli.client.retry(task, { onlyFailed, ...secrets })
+        await cli.answer(again, idLine)
+        for (const remark of cli.json
+          ? []
+          : [...formatUploadWarnings(again.folder?.sent ?? {}, undefined), retryText(again)])
+          if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
+      },
     },
-  })
+  )
     .argument('<id>', 'id or name of a task or array that has ended, or `last`')
     .option('--failed', 'repeat only what failed, was cancelled or never started')
     .option(

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { CodedError, isErrorWithCode } from '../../base/index.ts'
-import { choiceKind, parseValueOrThrow, switchKind } from '../../base/values/index.ts'
+import { choiceKind, onOffKind, parseValueOrThrow } from '../../base/values/index.ts'
 import { SWITCH_NAMES, type SwitchChange, type SwitchesView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { describeSwitchChange, renderSwitchesTable } from '../render/switches.ts'
@@ -10,7 +10,7 @@ const EXIT_WITHOUT_EFFECT = 1
 
 export type SwitchScopeOptions = Pick<SwitchChange, 'everywhere' | 'now'>
 
-export function addSwitch(cli: Cli, program: Command): void {
+export function addSwitchCommand(cli: Cli, program: Command): void {
   const command = addCommand<SwitchScopeOptions>(cli, program, 'switch', {
     group: 'machines',
     summary: 'show or set the kill switches of this machine',
@@ -21,8 +21,7 @@ export function addSwitch(cli: Cli, program: Command): void {
     run: async ({ everywhere, now }, [named, word]) => {
       const name =
         named === undefined ? undefined : parseValueOrThrow(choiceKind(SWITCH_NAMES), 'switch', named)
-      const on =
-        word === undefined ? undefined : parseValueOrThrow(switchKind, 'position of the switch', word)
+      const on = word === undefined ? undefined : parseValueOrThrow(onOffKind, 'position of the switch', word)
       if (everywhere && (name !== 'remote' || on === undefined))
         throw misplaced('--everywhere', '`remote off` or `remote on`')
       if (now && (name !== 'remote' || on !== false)) throw misplaced('--now', '`remote off`')

@@ -5,15 +5,15 @@ import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { formatDownloadRemarks } from '../render/files.ts'
-import { formatTaskRequirements, limitsText } from '../render/requirements.ts'
+import { formatResourceLimits, formatTaskRequirements } from '../render/requirements.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
 import {
   describeEarlierAttempt,
   formatGroupMembers,
   formatLeftoverProcesses,
+  formatReasonWithCode,
   formatTaskOutcome,
   formatTimeSinceCreation,
-  reasonText,
   stateColour,
 } from '../render/task.ts'
 import { ago, duration } from '../render/time.ts'
@@ -21,7 +21,7 @@ import { ago, duration } from '../render/time.ts'
 /** The shortest run for which average core usage is shown. For shorter runs, the start and end times are too imprecise. */
 const MEAN_MS_MIN = 1000
 
-export function addTask(cli: Cli, program: Command): void {
+export function addTaskCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'task', {
     group: 'tasks',
     summary: 'show where a task ran, why, and what happened to it',
@@ -52,7 +52,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['source', task.source && sourceText(task)],
       ['members', formatGroupMembers(task)],
       ['lease', task.leaseId],
-      ['reason', task.reason === undefined ? undefined : reasonText(task.reason)],
+      ['reason', task.reason === undefined ? undefined : formatReasonWithCode(task.reason)],
       ['kind', whole && kindText(whole)],
       ['needs', formatTaskRequirements(task.demand)],
       [
@@ -62,7 +62,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ],
       ['Ray', task.ray ? 'on every machine; the first one is the head, and runs the command' : undefined],
       ['secrets', task.secrets && Object.keys(task.secrets).join(', ')],
-      ['limits', limitsText(task.demand)],
+      ['limits', formatResourceLimits(task.demand)],
       ['used', usageText(task)],
       ['work type', task.demand.workType],
       ['priority', task.demand.priority],
@@ -109,7 +109,7 @@ function kindText({ attached, fallback, demand, members, bound, node }: TaskDeta
   if (fallback === 'wait') return `${kind}; if its node is lost, it waits for that node`
   // A task with requirements or limits falls back to any suitable node, because this node may not meet them.
   const otherwise =
-    (formatTaskRequirements(demand) ?? limitsText(demand)) === undefined && !isMacos()
+    (formatTaskRequirements(demand) ?? formatResourceLimits(demand)) === undefined && !isMacos()
       ? 'if no other node can run it, it runs here'
       : 'if its node is lost, it starts again on another suitable node'
   return `${kind}; ${fallback === 'local' ? otherwise : 'if no other node can run it to its end, it fails'}`

@@ -1,15 +1,15 @@
 import { type Command, Option } from 'commander'
 import { quoteForShell } from '../../base/index.ts'
-import { switchKind } from '../../base/values/index.ts'
+import { onOffKind } from '../../base/values/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { nodeLogPath } from '../detached-node.ts'
 import { describeRemoteExecution } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
-import { allowOnRunningNode } from '../setup/allow.ts'
+import { applyPeerAccessToNode } from '../setup/allow.ts'
 import { type SetupOptions, startOrSetUp } from '../setup/first-start.ts'
-import { AT_OPTION_HELP } from './join.ts'
+import { INVITER_ADDRESS_HELP } from './join.ts'
 
 const EXIT_INTERRUPTED = 130
 
@@ -18,7 +18,7 @@ interface Flag {
   readonly option: Option
 }
 
-export function addUp(cli: Cli, program: Command): void {
+export function addUpCommand(cli: Cli, program: Command): void {
   let flags: readonly Flag[] = []
   const command: Command = addCommand<UpOptions>(cli, program, 'up', {
     group: 'mesh',
@@ -45,7 +45,7 @@ export function addUp(cli: Cli, program: Command): void {
       '--join <invite>',
       'set this machine up with three words, the invite in a file, or - for standard input',
     )
-    .option('--at <address>', AT_OPTION_HELP)
+    .option('--at <address>', INVITER_ADDRESS_HELP)
     .option('--new', 'set this machine up as the first one of a new mesh')
     .option(
       '--new-key',
@@ -71,7 +71,7 @@ async function settingFlags({ features }: Cli): Promise<readonly Flag[]> {
   const { allSettings } = await import('../../node/config/index.ts')
   return Object.entries(allSettings(features)).map(([name, setting]) => {
     // `--lend` alone means `--lend true`.
-    const value = setting.kind === switchKind ? '[true|false]' : '<value>'
+    const value = setting.kind === onOffKind ? '[true|false]' : '<value>'
     const usual = setting.defaultText ?? String(setting.default)
     const option = new Option(`--${setting.flag} ${value}`, `${withoutLinks(setting.doc)} Default: ${usual}.`)
     // Options for list and table settings can be repeated; their values are concatenated.
@@ -98,7 +98,7 @@ function flagsOf(options: UpOptions, known: readonly Flag[]): ConfigFlags {
 async function start(cli: Cli, options: UpOptions, known: readonly Flag[]): Promise<void> {
   const settings = flagsOf(options, known)
   const isSetUp = (options.join ?? options.new ?? options.newKey) !== undefined
-  if (!isSetUp && (await allowOnRunningNode(cli, settings))) return
+  if (!isSetUp && (await applyPeerAccessToNode(cli, settings))) return
   if (options['detach'] !== true) return startOrSetUp(cli, options, settings, (...all) => up(cli, ...all))
   return startOrSetUp(cli, options, settings, (all, onReady) => upDetached(cli, wordsOf(all, known), onReady))
 }

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
 
-export function addVersion(cli: Cli, program: Command): void {
+export function addVersionCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'version', {
     group: 'setup',
     summary: 'print the version of this program',

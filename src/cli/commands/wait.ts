@@ -6,7 +6,7 @@ import { exitCodeOfTask } from '../exit-code.ts'
 import { formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
 import { formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
 
-export function addWait(cli: Cli, program: Command): void {
+export function addWaitCommand(cli: Cli, program: Command): void {
   addCommand<{ quiet?: boolean }>(cli, program, 'wait', {
     group: 'run',
     summary: 'wait until tasks have ended, and return their exit code',

@@ -3,14 +3,14 @@
 import { Argument, type Command, type Option } from 'commander'
 import { CORE_CALLS } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
-import { listProfiles, resolveMeshOptions } from '../profiles.ts'
-import { cutText, printable } from '../render/text.ts'
+import { listProfiles, resolveDataDirOptions } from '../profiles.ts'
+import { printable, truncateToWidth } from '../render/text.ts'
 import { awaitBestEffort } from '../unless-slow.ts'
 import {
   type CompletionCandidate,
   type CompletionSource,
-  commandTexts,
   completeTaskIds,
+  metadataByCommand,
   subcommandsOf,
 } from './command-text.ts'
 
@@ -24,7 +24,7 @@ const profiles: CompletionSource = async (_, io) => listProfiles(io).map(({ prof
 /** Finds the completions for an argument or option. Tries the command's `values`, the parser's choices, then the placeholder, such as `<node>`. */
 function valuesOf(command: Command, taker: Argument | Option): CompletionSource {
   const key = taker instanceof Argument ? taker.name() : (taker.long ?? '')
-  const declared = commandTexts.get(command)?.values?.[key]
+  const declared = metadataByCommand.get(command)?.values?.[key]
   if (declared !== undefined) return declared
   if (key === '--profile') return profiles
   if (taker.parseArg !== undefined && 'choices' in taker.parseArg)
@@ -61,7 +61,7 @@ async function placeAfter(program: Command, words: readonly string[]): Promise<P
       )
     else if (inner !== undefined) {
       place.command = inner
-      await commandTexts.get(inner)?.loadOptions?.()
+      await metadataByCommand.get(inner)?.loadOptions?.()
     } else if (command !== program || word !== 'help') {
       // Options after the program name belong to that program, not to populi.
       if (command.registeredArguments[place.operands]?.name() === 'command') place.takesOptions = false
@@ -119,13 +119,13 @@ export async function listCompletions({ io, deps }: Cli, program: Command, line:
     if (source === 'files') return 'files\n'
     const ask = async (): Promise<readonly CompletionCandidate[]> =>
       typeof source === 'function'
-        ? source((calls) => deps.connect(resolveMeshOptions(place.given, io).dataDir, calls), io)
+        ? source((calls) => deps.connect(resolveDataDirOptions(place.given, io).dataDir, calls), io)
         : source
     for (const candidate of (await awaitBestEffort(ask())) ?? []) {
       const [value, about] = typeof candidate === 'string' ? [candidate, ''] : candidate
       // Bash inserts a candidate without quotes, so candidates with shell metacharacters are dropped: they could run as code.
       if (value.startsWith(typed) && /^[\w@%+:,./-]+$/.test(value))
-        lines.push(`${value}\t${cutText(printable(about), DESCRIPTION_WIDTH)}`)
+        lines.push(`${value}\t${truncateToWidth(printable(about), DESCRIPTION_WIDTH)}`)
     }
   }
   return `${lines.join('\n')}\n`

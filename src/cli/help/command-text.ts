@@ -42,7 +42,7 @@ export const completeTaskIds =
       )
       .reverse()
 
-export interface CommandText {
+export interface CommandMetadata {
   /** The heading in `populi --help`. Required for top-level commands. */
   readonly group?: keyof typeof HELP_GROUPS
   /** At most 65 characters, so that lists of commands fit into 80 columns. */
@@ -66,7 +66,7 @@ export interface CommandText {
   readonly hasOwnMesh?: boolean
 }
 
-export const commandTexts = new WeakMap<Command, CommandText>()
+export const metadataByCommand = new WeakMap<Command, CommandMetadata>()
 
 /** The options of nearly every command. Help lists them last. */
 export const COMMON_OPTIONS: readonly (string | undefined)[] = ['--json', '--data-dir', '--profile', '--help']

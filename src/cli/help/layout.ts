@@ -1,11 +1,17 @@
 /** The layout of `--help`: commands in groups and before the options, and rare options only with `--all`. */
 import type { Command, Help, Option } from 'commander'
-import { COMMON_OPTIONS, commandTexts, commandWordsOf, HELP_GROUPS, subcommandsOf } from './command-text.ts'
+import {
+  COMMON_OPTIONS,
+  commandWordsOf,
+  HELP_GROUPS,
+  metadataByCommand,
+  subcommandsOf,
+} from './command-text.ts'
 
 type Item = readonly [term: string, text: string]
 
 /** The subcommands under their headings, in the order of the help. */
-export function groupedCommands(command: Command): readonly (readonly [string, readonly Command[]])[] {
+export function groupCommandsByHeading(command: Command): readonly (readonly [string, readonly Command[]])[] {
   const groups = Map.groupBy(subcommandsOf(command), (one) => one.helpGroup() || 'Commands')
   return [...Object.values(HELP_GROUPS), 'Commands'].flatMap((title) => {
     const members = groups.get(title)
@@ -21,7 +27,7 @@ export function formatHelp(command: Command, help: Help, showsAll: boolean): str
     return items.length === 0 ? '' : [`${title}:`, ...lines].join('\n')
   }
   const all = help.visibleOptions(command)
-  const usual = showsAll ? undefined : commandTexts.get(command)?.usualOptions
+  const usual = showsAll ? undefined : metadataByCommand.get(command)?.usualOptions
   const isCommon = ({ long }: Option): boolean => COMMON_OPTIONS.includes(long)
   const own = all.filter((option) => !isCommon(option) && (usual?.includes(option.long ?? '') ?? true))
   const shown = [...own, ...all.filter(isCommon)]
@@ -34,7 +40,7 @@ export function formatHelp(command: Command, help: Help, showsAll: boolean): str
       'Arguments',
       help.visibleArguments(command).map((one) => [one.name(), help.argumentDescription(one)]),
     ),
-    ...groupedCommands(command).map(([title, members]) =>
+    ...groupCommandsByHeading(command).map(([title, members]) =>
       list(
         title,
         members.map((one) => [one.name(), one.summary()]),

@@ -1,7 +1,7 @@
 /** Parses TOML values with the parsers of the CLI options, so that the file and the command line accept the same values. */
 import type { Option } from 'commander'
 import { type CodedError, toCodedError } from '../../base/index.ts'
-import { formatValueForError, parseValueOrThrow, switchKind } from '../../base/values/index.ts'
+import { formatValueForError, onOffKind, parseValueOrThrow } from '../../base/values/index.ts'
 
 export class TomlOptionParser {
   private readonly invalid: (key: string, got: string, accepts: string) => CodedError
@@ -16,7 +16,7 @@ export class TomlOptionParser {
   value(option: Option, key: string, given: unknown): unknown {
     if (key === 'env') return this.variables(option, given)
     if (!option.required) {
-      const isOn = this.accepted(key, () => parseValueOrThrow(switchKind, key, given))
+      const isOn = this.accepted(key, () => parseValueOrThrow(onOffKind, key, given))
       return option.negate ? !isOn : isOn
     }
     const texts = 'isList' in option && option.isList ? this.texts(key, given) : [this.text(key, given)]

@@ -6,10 +6,10 @@
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { formatValueForError } from '../../base/values/index.ts'
-import { entryAcceptsOption, optionName, type TaskEntry } from '../../node/task-options/index.ts'
+import { entryAcceptsOption, optionName, type TaskEntryPoint } from '../../node/task-options/index.ts'
 import type { Cli } from '../command.ts'
 import type { TaskFlags } from '../task-request.ts'
-import { buildFlag, parsedFlagKey } from '../task-request.ts'
+import { buildCommanderOption, parsedFlagKey } from '../task-request.ts'
 import { findProject } from './find-project.ts'
 import { ProjectReader, type ProjectSetup } from './read-project.ts'
 
@@ -26,7 +26,7 @@ const ADDED_TO = ['env', 'envFile', 'secret', 'with', 'keep']
 export async function applyProjectOptions<Options extends TaskFlags>(
   cli: Cli,
   command: Command,
-  entry: TaskEntry,
+  entry: TaskEntryPoint,
   options: Options & { readonly project?: boolean },
 ): Promise<Options> {
   const found = options.project === false ? undefined : findProject(cli.io)
@@ -36,7 +36,7 @@ export async function applyProjectOptions<Options extends TaskFlags>(
     await cli.say(`populi: ${path} is not used, because it or its folder belongs to another account\n`)
     return options
   }
-  const known = [...cli.taskOptions.map(buildFlag), ...RUN_FLAGS.map((flag) => new Option(flag))]
+  const known = [...cli.taskOptions.map(buildCommanderOption), ...RUN_FLAGS.map((flag) => new Option(flag))]
   const reader = new ProjectReader(path, root, new Map(known.map((flag) => [flag.name(), flag])))
   const { options: all, shown, setup } = await reader.read()
   const typed = Object.fromEntries(

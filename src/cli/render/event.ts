@@ -2,7 +2,7 @@
 import { EVENT_TYPES } from '../../base/index.ts'
 import { formatLocalIso } from '../../base/values/index.ts'
 import type { NodeEvent } from '../../node/control/index.ts'
-import type { Colour, Paint } from './paint.ts'
+import type { Colour, TextColourizer } from './paint.ts'
 import { printable } from './text.ts'
 
 /** Widths that fit most types and names. A longer one moves the rest of its line to the right. */
@@ -24,7 +24,7 @@ const COLOURS: Readonly<Record<string, Colour>> = {
   'task:completed': 'green',
 }
 
-export function renderEvent(event: NodeEvent, paint: Paint): string {
+export function renderEvent(event: NodeEvent, paint: TextColourizer): string {
   const { atUnixMs, type, node, reason, detail } = event
   const colour = COLOURS[type]
   const name = printable(type).padEnd(TYPE_WIDTH)
@@ -37,12 +37,12 @@ export function renderEvent(event: NodeEvent, paint: Paint): string {
     paint('dim', formatLocalIso(atUnixMs)),
     colour === undefined ? name : paint(colour, name),
     printable(node ?? '-').padEnd(NODE_WIDTH),
-    printable(`${eventSentence(type)}${why}`),
+    printable(`${describeEventType(type)}${why}`),
     ...(facts.length === 0 ? [] : [paint('dim', printable(facts.join(' ')))]),
   ].join('  ')
 }
 
 /** The description of an event type; empty for an unknown type from a newer version of populi. */
-export function eventSentence(type: string): string {
+export function describeEventType(type: string): string {
   return Object.hasOwn(EVENT_TYPES, type) ? EVENT_TYPES[type as keyof typeof EVENT_TYPES] : ''
 }

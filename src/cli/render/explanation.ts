@@ -1,11 +1,11 @@
 /** Renders a placement decision: the outcome, the reasons for each node, and what must change on the rejected nodes. */
-import type { ExplanationView, NodeVerdictView } from '../../node/control/index.ts'
+import type { NodeVerdictView, PlacementExplanationView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { type Column, renderTable } from './table.ts'
-import { reasonText } from './task.ts'
+import { formatReasonWithCode } from './task.ts'
 import { printable } from './text.ts'
 
-export function renderExplanation(cli: Cli, view: ExplanationView): string {
+export function renderExplanation(cli: Cli, view: PlacementExplanationView): string {
   const rejected = view.nodes.filter(({ eligible }) => !eligible)
   // List first the node that needs the fewest changes to run the task.
   const changes = rejected
@@ -16,10 +16,10 @@ export function renderExplanation(cli: Cli, view: ExplanationView): string {
   return `${decisionText(view)}\n\n${table}${changes.length === 0 ? '' : `\n${title}\n${changes.join('')}`}`
 }
 
-function decisionText({ surface, node, machines, reason, mayWait }: ExplanationView): string {
+function decisionText({ surface, node, machines, reason, mayWait }: PlacementExplanationView): string {
   if (surface !== 'none')
-    return `If it were placed now, it would run on ${machines?.join(', ') ?? node} (${surface}): ${reasonText(reason)}.`
-  return `If it were placed now, it would ${mayWait ? 'wait' : 'fail'}: ${reasonText(reason)}.`
+    return `If it were placed now, it would run on ${machines?.join(', ') ?? node} (${surface}): ${formatReasonWithCode(reason)}.`
+  return `If it were placed now, it would ${mayWait ? 'wait' : 'fail'}: ${formatReasonWithCode(reason)}.`
 }
 
 const COLUMNS: readonly Column<NodeVerdictView>[] = [
@@ -30,7 +30,7 @@ const COLUMNS: readonly Column<NodeVerdictView>[] = [
     colour: ({ eligible }) => (eligible ? 'green' : 'yellow'),
   },
   { title: 'POINTS', align: 'right', cell: pointsText },
-  { title: 'WHY', cell: ({ reasons }) => reasons.map(reasonText).join('; ') },
+  { title: 'WHY', cell: ({ reasons }) => reasons.map(formatReasonWithCode).join('; ') },
 ]
 
 /** Formats a node's placement score, such as `3 (load 1, link 2)`. The lowest score wins. */

@@ -39,7 +39,10 @@ export const formatFileCountAndSize = ({ files, bytes }: Size): string =>
  * Describes the uploaded and the excluded files, so that nobody has to guess why a file is missing on the worker.
  * @param start the user's current subfolder, to which `--with` is relative.
  */
-export function formatUpload(folder: Size & { leftOut: readonly ExcludedPathView[] }, start = ''): string {
+export function formatUploadSummary(
+  folder: Size & { leftOut: readonly ExcludedPathView[] },
+  start = '',
+): string {
   const { files, leftOut } = folder
   const uploaded = `${formatFileCountAndSize(folder)} ${files === 1 ? 'goes' : 'go'} along`
   if (leftOut.length === 0) return uploaded

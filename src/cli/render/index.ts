@@ -1,19 +1,19 @@
 /** cli/render: text formatting shared by the web page and the CLI. It also runs in a browser, so it uses no Node.js APIs. */
 
-export { eventSentence } from './event.ts'
+export { describeEventType } from './event.ts'
 export {
   formatCopySummary,
   formatDownloadRemarks,
   formatDownloadSummary,
   formatPathsKeptOnWorker,
   formatTruncatedList,
-  formatUpload,
+  formatUploadSummary,
   formatUploadWarnings,
 } from './files.ts'
-export { formatActiveOrders, hasLinkProblem, linkText, shortenGpuName } from './node.ts'
-export { orderText } from './order.ts'
-export { type Colour, createPainter, type Paint, type Span } from './paint.ts'
-export { formatTaskRequirements, limitsText } from './requirements.ts'
+export { formatActiveOrders, formatLinkStatus, hasLinkProblem, shortenGpuName } from './node.ts'
+export { formatAdminOrder } from './order.ts'
+export { type Colour, type ColouredSpan, createColourizer, type TextColourizer } from './paint.ts'
+export { formatResourceLimits, formatTaskRequirements } from './requirements.ts'
 export { joinPrintableLines } from './switches.ts'
 export { type Column, renderFields, renderTable } from './table.ts'
 export {
@@ -21,11 +21,18 @@ export {
   type EarlierAttemptView,
   formatLeftoverProcesses,
   formatReasonSentence,
+  formatReasonWithCode,
   formatTaskOutcome,
   formatUnreachableWorker,
-  reasonText,
-  refuseGroup,
   stateColour,
+  throwIfGroupTask,
 } from './task.ts'
-export { capitalizeFirst, cutText, formatErrorSentences, joinWithAnd, printable, textWidth } from './text.ts'
+export {
+  capitalizeFirst,
+  formatErrorSentences,
+  joinWithAnd,
+  printable,
+  textWidth,
+  truncateToWidth,
+} from './text.ts'
 export { ago, formatNodeClockSkews } from './time.ts'

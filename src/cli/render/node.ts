@@ -17,7 +17,7 @@ export function formatActiveOrders({ orders }: NodeView): string | undefined {
 }
 
 /** Formats the network path and round-trip time to a node, such as `lan 0.4 ms`. A `!`, as in `overlay! 30 ms`, marks a problem. */
-export function linkText(node: NodeView): string | undefined {
+export function formatLinkStatus(node: NodeView): string | undefined {
   const { link } = node
   if (link === undefined) return undefined
   const path = `${link.path ?? 'none'}${hasLinkProblem(node) ? '!' : ''}`

@@ -3,7 +3,7 @@ import { joinWithAnd } from './text.ts'
 import { moment } from './time.ts'
 
 /** Describes the effect of an admin order, and which machines have confirmed it. */
-export function orderText(order: OrderView): string {
+export function formatAdminOrder(order: OrderView): string {
   const { confirmed = [], unconfirmed = [] } = order
   const have = (names: readonly string[]): string =>
     `${joinWithAnd(names)} ${names.length === 1 ? 'has' : 'have'}`

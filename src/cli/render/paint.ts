@@ -3,10 +3,10 @@ import type { CliIo, OutputSink } from '../io.ts'
 export type Colour = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan'
 
 /** A piece of a line: plain text, or text with a colour. */
-export type Span = string | readonly [colour: Colour, text: string]
+export type ColouredSpan = string | readonly [colour: Colour, text: string]
 
 /** Colours a text, or returns it unchanged when colours are off. */
-export type Paint = (colour: Colour, text: string) => string
+export type TextColourizer = (colour: Colour, text: string) => string
 
 /** SGR codes (ECMA-48) that switch a colour on and off. */
 const CODES: Readonly<Record<Colour, readonly [on: number, off: number]>> = {
@@ -19,7 +19,7 @@ const CODES: Readonly<Record<Colour, readonly [on: number, off: number]>> = {
 }
 
 /** Uses colours only on a terminal that supports them, and never when `NO_COLOR` is set (no-color.org). */
-export function createPainter(io: CliIo, sink: OutputSink): Paint {
+export function createColourizer(io: CliIo, sink: OutputSink): TextColourizer {
   const colourless = (io.env['NO_COLOR'] ?? '') !== '' || io.env['TERM'] === 'dumb'
   if (!sink.isTerminal || colourless) return (_, text) => text
   return (colour, text) => `\u001b[${CODES[colour][0]}m${text}\u001b[${CODES[colour][1]}m`

@@ -30,7 +30,7 @@ function gpusText(resources: Resources): string | undefined {
 }
 
 /** Such as `8 GiB of memory, 4 cores`; `undefined` when the task has no limits. */
-export function limitsText({ resources = {} }: Demand): string | undefined {
+export function formatResourceLimits({ resources = {} }: Demand): string | undefined {
   const { max_memory_mib: mib, max_cores: cores } = resources
   const limits = [mib && `${formatMemory(mib)} of memory`, cores && coresText(cores)]
   return limits.filter((limit) => limit !== undefined).join(', ') || undefined

@@ -9,7 +9,7 @@ export interface RoleWithExpiry {
 }
 
 /** Such as `worker until 2026-12-27 08:00 UTC`. */
-export const roleText = ({ role, untilUnixMs }: RoleWithExpiry): string =>
+export const formatRoleWithExpiry = ({ role, untilUnixMs }: RoleWithExpiry): string =>
   `${role}${formatExpirySuffix(untilUnixMs)}`
 
 /** Such as ` until 2026-12-27 08:00 UTC`; empty if there is no expiry. */
@@ -17,7 +17,7 @@ export const formatExpirySuffix = (untilUnixMs: number | undefined): string =>
   untilUnixMs === undefined ? '' : ` until ${moment(untilUnixMs)}`
 
 /** Such as `as a worker`. */
-export const formatRole = (role: Role): string => `as ${role === 'admin' ? 'an' : 'a'} ${role}`
+export const formatAsRolePhrase = (role: Role): string => `as ${role === 'admin' ? 'an' : 'a'} ${role}`
 
 /** Whether the machine has the default membership: the admin role with no expiry. */
 export const isPermanentAdmin = ({ role, untilUnixMs }: RoleWithExpiry): boolean =>

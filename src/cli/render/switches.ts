@@ -1,5 +1,5 @@
 import type { SwitchChange, SwitchesView, SwitchName } from '../../node/control/index.ts'
-import type { Paint } from './paint.ts'
+import type { TextColourizer } from './paint.ts'
 import { type Column, renderTable } from './table.ts'
 import { joinWithAnd, printable } from './text.ts'
 import { formatMilliseconds } from './time.ts'
@@ -24,7 +24,7 @@ const WHILE_ON: Readonly<Record<SwitchName, string>> = {
 export const joinPrintableLines = (...texts: readonly (string | false | undefined)[]): string =>
   texts.map((text) => (text ? `${printable(text)}\n` : '')).join('')
 
-export function renderSwitchesTable(switches: SwitchesView['switches'], paint: Paint): string {
+export function renderSwitchesTable(switches: SwitchesView['switches'], paint: TextColourizer): string {
   const columns: readonly Column<(typeof switches)[number]>[] = [
     { title: 'SWITCH', cell: ({ name }) => name },
     { title: 'STATE', cell: ({ on }) => (on ? 'on' : 'off'), colour: ({ on }) => (on ? 'green' : 'yellow') },

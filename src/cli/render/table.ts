@@ -1,5 +1,5 @@
-import type { Colour, Paint } from './paint.ts'
-import { cutText, printable, textWidth } from './text.ts'
+import type { Colour, TextColourizer } from './paint.ts'
+import { printable, textWidth, truncateToWidth } from './text.ts'
 
 export interface Column<Row> {
   readonly title: string
@@ -19,7 +19,7 @@ const CUT_WIDTH_MIN = 12
 export function renderTable<Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
-  { paint, width }: { readonly paint: Paint; readonly width: number | undefined },
+  { paint, width }: { readonly paint: TextColourizer; readonly width: number | undefined },
 ): string {
   const lines = [
     columns.map(({ title }) => ({ text: title, colour: 'bold' as Colour | undefined })),
@@ -45,7 +45,7 @@ export function renderTable<Row>(
   const rendered = lines.map((line) =>
     line
       .map(({ text, colour }, at) => {
-        const shown = at === last || at === shrinking ? cutText(text, widths[at] ?? 0) : text
+        const shown = at === last || at === shrinking ? truncateToWidth(text, widths[at] ?? 0) : text
         const painted = colour === undefined ? shown : paint(colour, shown)
         const padding = ' '.repeat(Math.max(0, (widths[at] ?? 0) - textWidth(shown)))
         if (columns[at]?.align === 'right') return padding + painted
@@ -59,7 +59,7 @@ export function renderTable<Row>(
 /** Names and values in two columns. Fields without a value are left out. */
 export function renderFields(
   fields: readonly (readonly [name: string, value: string | number | undefined, colour?: Colour])[],
-  { paint }: { readonly paint: Paint },
+  { paint }: { readonly paint: TextColourizer },
 ): string {
   const shown = fields.filter(([, value]) => value !== undefined)
   const width = Math.max(...shown.map(([name]) => name.length))

@@ -49,13 +49,13 @@ export const formatGroupMembers = ({ members = [] }: TaskView): string | undefin
   members.map(({ taskId, node }) => `${taskId} on ${node}`).join(', ') || undefined
 
 /** @throws CodedError `task.is_group` if the task is a group. The error lists the tasks in the group. */
-export function refuseGroup(task: TaskView): void {
+export function throwIfGroupTask(task: TaskView): void {
   const members = formatGroupMembers(task)
   if (members !== undefined) throw new CodedError('task.is_group', { taskId: task.taskId, members })
 }
 
 /** Suggests a fix if the task failed for a common reason, such as a missing program; otherwise `undefined`. */
-export function findTaskHint(task: TaskView): string | undefined {
+export function findTaskFailureHint(task: TaskView): string | undefined {
   const { taskId, reason, argv } = task
   if (reason === 'no_eligible_node' || reason === 'too_few_machines')
     return `\`populi explain ${taskId}\` shows what must change`
@@ -113,7 +113,7 @@ export function describeEarlierAttempt(
 }
 
 /** Formats a reason as `sentence (code)`. An unknown code from a newer version is returned as is. */
-export const reasonText = (reason: string): string =>
+export const formatReasonWithCode = (reason: string): string =>
   Object.hasOwn(REASONS, reason) ? `${formatReasonSentence(reason)} (${reason})` : reason
 
 /** The sentence of a reason without its code, or the code itself if the reason is unknown. */

@@ -38,7 +38,7 @@ export function textWidth(text: string): number {
 }
 
 /** `text`, cut with an ellipsis if it is wider than `width` columns. */
-export function cutText(text: string, width: number): string {
+export function truncateToWidth(text: string, width: number): string {
   if (textWidth(text) <= width) return text
   let kept = ''
   let used = 1

@@ -1,12 +1,12 @@
 /** Writes the property list of a node's launch daemon (launchd.plist(5)), and reads what `launchctl print` says about it. */
 import { nodeLogPath } from '../detached-node.ts'
-import type { ProgramCommand } from './program.ts'
+import type { RelaunchCommand } from './program.ts'
 
 interface DaemonSpec {
   readonly label: string
   readonly user: string
   readonly home: string
-  readonly program: ProgramCommand
+  readonly program: RelaunchCommand
   readonly dataDir: string
   /** The `PATH` in which the node looks for programs, such as git. */
   readonly searchPath: string
@@ -15,7 +15,7 @@ interface DaemonSpec {
 type Value = string | number | boolean | readonly string[] | { readonly [key: string]: Value }
 
 /** Seconds that launchd waits before killing a stopping node. A Mac runs no tasks, so the node only has to release its leases. */
-export const STOP_TIMEOUT_S = 60
+export const LAUNCHD_STOP_TIMEOUT_S = 60
 
 export function renderLaunchdPlist({ label, user, home, program, dataDir, searchPath }: DaemonSpec): string {
   const daemon: Value = {
@@ -27,7 +27,7 @@ export function renderLaunchdPlist({ label, user, home, program, dataDir, search
     RunAtLoad: true,
     // Restart only after a failure. `populi down` can then stop the node with a clean exit, which needs no sudo password.
     KeepAlive: { SuccessfulExit: false },
-    ExitTimeOut: STOP_TIMEOUT_S,
+    ExitTimeOut: LAUNCHD_STOP_TIMEOUT_S,
     // With the default process type, macOS throttles the node's CPU and disk use, which delays heartbeats.
     ProcessType: 'Interactive',
     // Without this key, reading a file that iCloud has evicted fails with EDEADLK.

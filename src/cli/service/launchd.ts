@@ -10,18 +10,18 @@ import type { CoreClient } from '../../node/control/index.ts'
 import { nodeLogPath } from '../detached-node.ts'
 import {
   dataDirOfPlist,
+  LAUNCHD_STOP_TIMEOUT_S,
   type LaunchdJob,
   parseLaunchdJob,
   renderLaunchdPlist,
-  STOP_TIMEOUT_S,
 } from './launch-daemon.ts'
 import {
+  errorIfUnderSudo,
   readNodePid,
   readServiceFile,
   runServiceCommand,
   type ServiceFile,
   type ServiceHost,
-  sudoBlocker,
 } from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 
@@ -29,7 +29,7 @@ const POLL_MS = 200
 /** How long to wait for the node to become ready, as under systemd. It is long because the node first checks its whole database. */
 const START_MS = 900_000
 /** How long to wait for the node to stop: slightly longer than launchd waits before killing it. */
-const STOP_MS = (STOP_TIMEOUT_S + 10) * 1000
+const STOP_MS = (LAUNCHD_STOP_TIMEOUT_S + 10) * 1000
 const SUDO = ['sudo', '-p', 'Password of %p, to change the service of populi: ']
 
 export interface LaunchdHost extends ServiceHost {
@@ -53,7 +53,7 @@ export class LaunchdService implements ServiceManager {
   }
 
   blocker(): CodedError | undefined {
-    return sudoBlocker(this.host)
+    return errorIfUnderSudo(this.host)
   }
 
   async install(dataDir: string): Promise<InstalledService> {

@@ -5,7 +5,7 @@ import { findPackageJSON } from 'node:module'
 import { delimiter, dirname, isAbsolute, join, resolve, sep } from 'node:path'
 import { tryOrUndefined } from '../../base/index.ts'
 
-export interface ProgramCommand {
+export interface RelaunchCommand {
   /** The absolute path of a program, and its first arguments. */
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string>>
@@ -23,7 +23,7 @@ const USUAL_FOLDERS = ['.local/bin', 'bin', '/usr/local/bin', '/usr/bin']
  * Prefers a `populi` symlink to this package in a bin directory, because an upgrade updates the link and may remove this version. Falls
  * back to Node.js with the flags and settings of this process.
  */
-export function findRelaunchCommand(current: Process = process, folder = PACKAGE): ProgramCommand {
+export function findRelaunchCommand(current: Process = process, folder = PACKAGE): RelaunchCommand {
   const link = linkTo(folder, current.env)
   if (link !== undefined) return { argv: [link], env: {} }
   const allocator = Object.entries(current.env).filter(([name]) => name.startsWith('MALLOC_'))

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import { CodedError, isErrorWithCode, quoteForShell } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
-import type { ProgramCommand } from './program.ts'
+import type { RelaunchCommand } from './program.ts'
 
 interface Ended {
   readonly code: number
@@ -19,12 +19,12 @@ export interface ServiceHost {
   call(argv: readonly string[]): Promise<Ended>
   pause(ms: number): Promise<void>
   connect(dataDir: string): Pick<CoreClient, 'status'>
-  program(): ProgramCommand
+  program(): RelaunchCommand
   /** Reads the settings that the unit depends on. @throws CodedError `store.absent`, `config.…` */
   settings(dataDir: string): Promise<{ readonly witness: boolean; readonly stopGraceMs: number }>
 }
 
-export function sudoBlocker({ uid, env }: ServiceHost): CodedError | undefined {
+export function errorIfUnderSudo({ uid, env }: ServiceHost): CodedError | undefined {
   const user = env['SUDO_USER'] || 'root'
   if (uid !== 0 || user === 'root') return undefined
   return new CodedError('service.under_sudo', { user, command: 'populi service install' })

@@ -1,6 +1,6 @@
 /** Notifies the service manager of the node's state (ready, stopping, failed) and sends watchdog pings. Does nothing without `NOTIFY_SOCKET`. */
 import { LIMITS, toCodedError } from '../../base/index.ts'
-import type { CliNode } from '../deps.ts'
+import type { StartedNodeHandle } from '../deps.ts'
 
 /** Pings per watchdog timeout. There are several, so that one late ping does not get the node killed. */
 const PINGS_PER_SPAN = 3
@@ -15,10 +15,10 @@ interface Manager {
  * @param open connects to the address in `NOTIFY_SOCKET`.
  */
 export async function startSupervisedNode(
-  start: () => Promise<CliNode>,
+  start: () => Promise<StartedNodeHandle>,
   env: Record<string, string | undefined>,
   open: (path: string) => Promise<Manager> = openSocket,
-): Promise<CliNode> {
+): Promise<StartedNodeHandle> {
   const { NOTIFY_SOCKET: path = '', WATCHDOG_USEC: span, WATCHDOG_PID: watched } = env
   for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID']) delete env[name]
   if (!/^[/@]/.test(path)) return start()
@@ -47,6 +47,6 @@ export async function startSupervisedNode(
 }
 
 async function openSocket(path: string): Promise<Manager> {
-  const { NotifySocket } = await import('../../os/native/index.ts')
-  return new NotifySocket(path)
+  const { SystemdNotifySocket } = await import('../../os/native/index.ts')
+  return new SystemdNotifySocket(path)
 }

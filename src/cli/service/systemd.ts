@@ -8,15 +8,15 @@ import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, quoteForShell } from '../../base/index.ts'
 import {
+  errorIfUnderSudo,
   readNodePid,
   readServiceFile,
   runServiceCommand,
   type ServiceFile,
   type ServiceHost,
-  sudoBlocker,
 } from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
-import { dataDirOfUnit, renderSystemdUnit, type UnitSpec } from './unit.ts'
+import { dataDirOfUnit, renderSystemdUnit, type SystemdUnitSpec } from './unit.ts'
 import { parseUnitState, SYSTEMCTL_SHOW_ARGS } from './unit-state.ts'
 
 const UNIT = 'populi.service'
@@ -32,7 +32,7 @@ export interface SystemdHost extends ServiceHost {
 
 export class SystemdService implements ServiceManager {
   private readonly host: SystemdHost
-  private readonly kind: UnitSpec['kind']
+  private readonly kind: SystemdUnitSpec['kind']
   private readonly unitPath: string
   private readonly log: string
 
@@ -44,7 +44,7 @@ export class SystemdService implements ServiceManager {
   }
 
   blocker(): CodedError | undefined {
-    const underSudo = sudoBlocker(this.host)
+    const underSudo = errorIfUnderSudo(this.host)
     if (underSudo !== undefined || existsSync(this.host.bootedPath)) return underSudo
     return new CodedError('service.impossible', { reason: 'systemd does not run here' })
   }
@@ -160,7 +160,7 @@ export class SystemdService implements ServiceManager {
   }
 
   /** Probes whether file system isolation works, because some systems forbid unprivileged user namespaces. */
-  private async possibleHardening(): Promise<UnitSpec['hardening']> {
+  private async possibleHardening(): Promise<SystemdUnitSpec['hardening']> {
     const properties = ['--property=PrivateUsers=yes', '--property=ProtectSystem=strict']
     const probe = ['systemd-run', ...this.scope, '--wait', '--quiet', ...properties, 'true']
     return (await this.host.call(probe)).code === 0 ? 'full' : 'calls'

@@ -4,8 +4,8 @@ import { execFile } from 'node:child_process'
 import { homedir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import type { SettingsOwner } from '../../base/values/index.ts'
-import { CORE_CALLS, connect } from '../../node/control/index.ts'
+import type { SettingsContributor } from '../../base/values/index.ts'
+import { CORE_CALLS, createControlClient } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { LaunchdService } from './launchd.ts'
 import { findRelaunchCommand } from './program.ts'
@@ -13,7 +13,7 @@ import type { ServiceHost } from './service-host.ts'
 import type { ServiceManager } from './service-manager.ts'
 import { SystemdService } from './systemd.ts'
 
-export function createServiceManager(features: readonly SettingsOwner[]): ServiceManager {
+export function createServiceManager(features: readonly SettingsContributor[]): ServiceManager {
   const { env } = process
   const uid = process.getuid?.() ?? 0
   const host = {
@@ -21,7 +21,7 @@ export function createServiceManager(features: readonly SettingsOwner[]): Servic
     env,
     call: (argv) => call(argv, { XDG_RUNTIME_DIR: `/run/user/${uid}`, ...env, LC_ALL: 'C', TZ: 'UTC' }),
     pause: (ms) => setTimeout(ms),
-    connect: (dataDir) => connect(dataDir, CORE_CALLS),
+    connect: (dataDir) => createControlClient(dataDir, CORE_CALLS),
     program: findRelaunchCommand,
     settings: (dataDir) => readSettings(dataDir, features),
   } satisfies Omit<ServiceHost, 'unitFolder'>
@@ -51,7 +51,7 @@ function call(
 /** Reads only `populi.toml`, because the service does not inherit this shell's environment. */
 async function readSettings(
   dataDir: string,
-  features: readonly SettingsOwner[],
+  features: readonly SettingsContributor[],
 ): ReturnType<ServiceHost['settings']> {
   const [{ loadConfig }, { loadIdentity }] = await Promise.all([
     import('../../node/config/index.ts'),

@@ -1,10 +1,10 @@
 /** Writes the systemd unit of a node: systemd.unit(5), systemd.service(5), systemd.exec(5). */
-import type { ProgramCommand } from './program.ts'
+import type { RelaunchCommand } from './program.ts'
 
-export interface UnitSpec {
+export interface SystemdUnitSpec {
   /** `user` for an ordinary account, `system` for root. */
   readonly kind: 'user' | 'system'
-  readonly program: ProgramCommand
+  readonly program: RelaunchCommand
   readonly dataDir: string
   /** The `PATH` in which the node and its commands look for programs. */
   readonly searchPath: string
@@ -32,7 +32,7 @@ const DISABLE_CONTROLLERS = [
   'if [ -f "$file" ]; then echo -cpu -memory >"$file"; fi',
 ].join('; ')
 
-export function renderSystemdUnit(spec: UnitSpec): string {
+export function renderSystemdUnit(spec: SystemdUnitSpec): string {
   const isSystem = spec.kind === 'system'
   const change = isSystem ? 'systemctl edit populi' : 'systemctl --user edit populi'
   return [
@@ -58,7 +58,7 @@ export function dataDirOfUnit(text: string): string | undefined {
   return json === undefined ? undefined : String(JSON.parse(json))
 }
 
-function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }: UnitSpec): Settings {
+function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }: SystemdUnitSpec): Settings {
   const [file = '', ...args] = [...program.argv, 'up', '--data-dir', dataDir]
   const variables = Object.entries({ ...program.env, PATH: searchPath })
   return {
@@ -89,7 +89,7 @@ function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }:
 }
 
 /** The unit's sandboxing directives. `MemoryDenyWriteExecute` is omitted, because V8 generates machine code at run time. */
-function hardening({ kind, hardening, dataDir }: UnitSpec): Settings {
+function hardening({ kind, hardening, dataDir }: SystemdUnitSpec): Settings {
   if (hardening === 'none') return {}
   const calls: Settings = {
     NoNewPrivileges: 'yes',

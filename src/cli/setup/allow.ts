@@ -1,7 +1,7 @@
 /** Applies the network flags of `populi up` (`--on`, `--peer-address`) on a machine that is already set up. */
 import { CodedError, isErrorWithCode } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
-import type { AllowView } from '../../node/control/index.ts'
+import type { PeerAccessView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { joinWithAnd, printable } from '../render/text.ts'
 import { isInteractiveSession } from './installed-service.ts'
@@ -43,7 +43,7 @@ export async function persistNetworkFlags(
  * @returns false if no node is running or other flags were given too.
  * @throws CodedError `input.invalid`, `config.*`, `control.older_node`
  */
-export async function allowOnRunningNode(cli: Cli, flags: ConfigFlags): Promise<boolean> {
+export async function applyPeerAccessToNode(cli: Cli, flags: ConfigFlags): Promise<boolean> {
   const { peerOn, memberAddresses, ...others } = flags
   if ((peerOn ?? memberAddresses) === undefined || Object.keys(others).length > 0) return false
   const status = await cli.client.status().catch(() => undefined)
@@ -62,7 +62,7 @@ export async function allowOnRunningNode(cli: Cli, flags: ConfigFlags): Promise<
   return true
 }
 
-function textOf(node: string, hasInterfaces: boolean, { on, addresses, isKept }: AllowView): string {
+function textOf(node: string, hasInterfaces: boolean, { on, addresses, isKept }: PeerAccessView): string {
   const where = on.length === 0 ? 'all its interfaces' : joinWithAnd(on)
   return [
     ...(hasInterfaces ? [`Your other machines may reach ${node} on ${where}.`] : []),

@@ -7,17 +7,17 @@ import { CodedError, describeFileError, isErrorWithCode, LIMITS } from '../../ba
 import type { ConfigFlags } from '../../node/config/index.ts'
 import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
-import { createJoinRetryReporter, readInvite } from '../commands/join.ts'
+import { createJoinRetryReporter, readInviteFromStdin } from '../commands/join.ts'
 import { canPromptUser } from '../confirm.ts'
-import type { MeshMachine } from '../deps.ts'
+import type { LocalMembership } from '../deps.ts'
 import { absolutePath } from '../io.ts'
 import { NETWORK_FLAGS, persistNetworkFlags } from './allow.ts'
 import { isInteractiveSession, startInstalledService, warnAboutForegroundNode } from './installed-service.ts'
 import { buildJoinInstructions, formatPopuliCommand, printSetupSummary } from './introduction.ts'
-import { findMembership, refuseOtherName, repeatSetUp } from './membership.ts'
-import { proposedInterfaces } from './proposed-interfaces.ts'
-import type { InviteForWords, UserPrompter } from './questions.ts'
-import { exchangeWordsInteractively, resolveInviteOrWords } from './typed-words.ts'
+import { findMembership, reuseExistingSetup, throwIfNodeIdDiffers } from './membership.ts'
+import { proposeListenInterfaces } from './proposed-interfaces.ts'
+import type { InviteWordsResolver, UserPrompter } from './questions.ts'
+import { redeemWordsWithPrompts, resolveInviteOrWords } from './typed-words.ts'
 
 export interface SetupOptions {
   /** The invite: its three-word code, the path of a file that contains it, or `-` for standard input. */
@@ -62,7 +62,7 @@ export async function startOrSetUp(
   if (isInteractive && !newKey && options.nodeId !== undefined) {
     const { readMeshNodeIds } = await import('./new-key.ts')
     // Errors in reading the name are ignored here, because starting the node reports them.
-    refuseOtherName((await readMeshNodeIds(cli).catch(() => undefined))?.nodeId, options.nodeId)
+    throwIfNodeIdDiffers((await readMeshNodeIds(cli).catch(() => undefined))?.nodeId, options.nodeId)
   }
   const readGiven = join === undefined ? undefined : await readerOf(cli, join)
   const run = (): Promise<void> =>
@@ -70,8 +70,8 @@ export async function startOrSetUp(
       throw (await alreadyUp(cli, thrown, flags)) ?? thrown
     })
   if (!newKey && !canPromptUser(cli)) return run()
-  const { wantsNewKey, setUpWithNewKey } = await import('./new-key.ts')
-  return newKey || (await wantsNewKey(cli, join !== undefined)) ? setUpWithNewKey(cli, run) : run()
+  const { offerSetupWithNewKey, setUpWithNewKey } = await import('./new-key.ts')
+  return newKey || (await offerSetupWithNewKey(cli, join !== undefined)) ? setUpWithNewKey(cli, run) : run()
 }
 
 /** Rewords `store.in_use` for its usual cause: the node is already running. */
@@ -154,7 +154,7 @@ const NO_SERVICE: ReadonlySet<string> = new Set([
   'service.command_failed',
 ])
 
-interface NewMachine extends MeshMachine {
+interface NewMachine extends LocalMembership {
   readonly settings: ConfigFlags
 }
 
@@ -172,7 +172,7 @@ async function setUp(
       nodeId,
       settings,
     })
-  await repeatSetUp(cli, machine, { readGiven, at, nodeId, settings })
+  await reuseExistingSetup(cli, machine, { readGiven, at, nodeId, settings })
   return { ...machine, settings }
 }
 
@@ -197,11 +197,12 @@ async function askAndEnrol(
     import('./terminal.ts'),
   ])
   const person = new TerminalPrompter(cli)
-  const forWords: InviteForWords = (words) => exchangeWordsInteractively(cli, person, words, { at, settings })
+  const forWords: InviteWordsResolver = (words) =>
+    redeemWordsWithPrompts(cli, person, words, { at, settings })
   try {
     const { invite, on, lend } = await askSetupQuestions(person, {
       forWords,
-      interfaces: proposedInterfaces(cli.io.interfaces()),
+      interfaces: proposeListenInterfaces(cli.io.interfaces()),
       hasBattery: cli.io.hasBattery(),
       runsNoCommands: isMacos(),
       isListenSet: settings.peerHost !== undefined || settings.peerOn !== undefined,
@@ -224,7 +225,7 @@ async function askAndEnrol(
 /** Prompts for another name or invite whenever the mesh rejects one. */
 async function enrolWithRetries(
   cli: Cli,
-  { person, forWords }: { readonly person: UserPrompter; readonly forWords: InviteForWords },
+  { person, forWords }: { readonly person: UserPrompter; readonly forWords: InviteWordsResolver },
   first: Plan,
 ): Promise<NewMachine> {
   const { askForInvite } = await import('./questions.ts')
@@ -253,7 +254,7 @@ const NAME_ERRORS: ReadonlySet<string> = new Set(['enrol.node_id_taken', 'enrol.
 
 /** Returns a getter for the `--join` invite. A file is read now, because `--new-key` may move its folder, but errors surface only in the getter. */
 async function readerOf(cli: Cli, source: string): Promise<() => Promise<string>> {
-  if (source === '-') return () => readInvite(cli.io)
+  if (source === '-') return () => readInviteFromStdin(cli.io)
   const given = readFileOrWords(cli, source)
   await given.catch(() => undefined)
   return () => given
@@ -266,7 +267,7 @@ async function readFileOrWords(cli: Cli, source: string): Promise<string> {
     return (await import('../../node/text-files/index.ts')).readTextFile(path, LIMITS.writtenFileBytesMax)
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
-    if ((await import('../../words/index.ts')).looksLikeWords(source)) return source
+    if ((await import('../../words/index.ts')).looksLikeJoinWords(source)) return source
     const accepts = `three words, a file with an invite, or - for standard input (${describeFileError(cause)})`
     throw new CodedError('input.invalid', { field: '--join', got: path, accepts }, { cause })
   }

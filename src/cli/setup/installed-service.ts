@@ -1,12 +1,12 @@
 /** `populi up` on a machine that is set up starts the service, so that the node outlives the terminal (ADR 0035). */
-import { isErrorWithCode, isSecretVariable } from '../../base/index.ts'
+import { isErrorWithCode, isNodeSecretVariable } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
 import { formatLingerAdvice } from '../commands/service.ts'
 import { canPromptUser } from '../confirm.ts'
 import { joinWithAnd } from '../render/text.ts'
 import type { ServiceView } from '../service/service-manager.ts'
-import { formatNodeUpMessage, formatPopuliCommand, sayOwnerAdvice } from './introduction.ts'
+import { formatNodeUpMessage, formatPopuliCommand, printPermissionAdvice } from './introduction.ts'
 import { findMembership } from './membership.ts'
 
 /** Flags that are saved to `populi.toml`, because hints present them as permanent. Any other flag is for one run, so the service is not used. */
@@ -42,7 +42,7 @@ export async function startInstalledService(
     const started = await deps.service.restart()
     const { nodeId, remoteExecute } = await cli.client.status()
     await cli.io.stdout.write(formatNodeUpMessage(nodeId, started) + formatLingerAdvice(cli, started))
-    await sayOwnerAdvice(cli, remoteExecute.enabled)
+    await printPermissionAdvice(cli, remoteExecute.enabled)
   } catch (thrown) {
     // If a service command fails, run without the service. On macOS this happens when the account has lost its sudo rights.
     if (!isErrorWithCode(thrown, 'service.command_failed')) throw thrown
@@ -69,7 +69,7 @@ async function findOwnService({ deps, dataDir }: Cli): Promise<ServiceView | und
 async function settingVariables({ features, io }: Cli): Promise<readonly string[]> {
   const { allSettings } = await import('../../node/config/index.ts')
   const known = new Set(Object.values(allSettings(features)).flatMap(({ env }) => env))
-  return Object.keys(io.env).filter((name) => io.env[name] && (known.has(name) || isSecretVariable(name)))
+  return Object.keys(io.env).filter((name) => io.env[name] && (known.has(name) || isNodeSecretVariable(name)))
 }
 
 /** Warns that a foreground node ends with the terminal, and explains how to run it in the background. */

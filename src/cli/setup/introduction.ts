@@ -2,8 +2,8 @@ import { quoteForShell } from '../../base/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { formatLingerAdvice } from '../commands/service.ts'
-import type { MeshMachine } from '../deps.ts'
-import { formatExpirySuffix, formatRole, isPermanentAdmin } from '../render/role.ts'
+import type { LocalMembership } from '../deps.ts'
+import { formatAsRolePhrase, formatExpirySuffix, isPermanentAdmin } from '../render/role.ts'
 import type { InstalledService, ServiceView } from '../service/service-manager.ts'
 import { formatInviteWords, requestInviteWords } from './shown-words.ts'
 
@@ -17,20 +17,20 @@ export const isLoopbackUrl = (url: string): boolean => /^https?:\/\/(127\.|\[::1
  */
 export async function printSetupSummary(
   cli: Cli,
-  machine: MeshMachine,
+  machine: LocalMembership,
   service: InstalledService,
   isInteractive: boolean,
 ): Promise<void> {
   const { nodeId, isFounder } = machine
   const { remoteExecute } = await cli.client.status()
   const next = isFounder ? await buildJoinInstructions(cli, isInteractive) : ''
-  await sayOwnerAdvice(cli, remoteExecute.enabled)
+  await printPermissionAdvice(cli, remoteExecute.enabled)
   await cli.answer({ event: 'installed', ...machine, service }, () =>
     [
       formatNodeUpMessage(nodeId, service),
       isPermanentAdmin(machine)
         ? ''
-        : `It belongs to the mesh ${formatRole(machine.role)}${formatExpirySuffix(machine.untilUnixMs)}.\n`,
+        : `It belongs to the mesh ${formatAsRolePhrase(machine.role)}${formatExpirySuffix(machine.untilUnixMs)}.\n`,
       formatLingerAdvice(cli, service),
       lendingText(cli, remoteExecute),
       next,
@@ -38,7 +38,7 @@ export async function printSetupSummary(
   )
 }
 
-export async function sayOwnerAdvice(cli: Cli, lends: boolean): Promise<void> {
+export async function printPermissionAdvice(cli: Cli, lends: boolean): Promise<void> {
   if (cli.json) return
   for (const feature of cli.features)
     for (const line of (await feature.adviseOwner?.(cli, lends)) ?? []) await cli.say(`${line}\n`)

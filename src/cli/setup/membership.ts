@@ -3,29 +3,29 @@
 import { CodedError, isErrorWithCode, toCodedError } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
-import type { MeshMachine } from '../deps.ts'
+import type { LocalMembership } from '../deps.ts'
 import { printable } from '../render/text.ts'
 import { formatPopuliCommand } from './introduction.ts'
 
 /** Whether the error means that this machine has left its mesh or its membership has expired. It then needs a new key to join. */
-export const isOutOfMesh = (thrown: unknown): thrown is CodedError =>
+export const isMembershipEndedError = (thrown: unknown): thrown is CodedError =>
   isErrorWithCode(thrown, 'node.left', 'node.ended')
 
 /**
  * Reads this machine's membership; `undefined` if it is not set up or its data is unreadable (reported later).
  * @throws CodedError `node.left`, `node.ended`
  */
-export async function findMembership({ deps, dataDir }: Cli): Promise<MeshMachine | undefined> {
+export async function findMembership({ deps, dataDir }: Cli): Promise<LocalMembership | undefined> {
   try {
     return await deps.readMembership(dataDir)
   } catch (thrown) {
-    if (isOutOfMesh(thrown) || !(thrown instanceof CodedError)) throw thrown
+    if (isMembershipEndedError(thrown) || !(thrown instanceof CodedError)) throw thrown
     return undefined
   }
 }
 
 /** @throws CodedError `node.named` if the machine already has a node id and `wanted` differs from it. */
-export function refuseOtherName(name: string | undefined, wanted: string | undefined): void {
+export function throwIfNodeIdDiffers(name: string | undefined, wanted: string | undefined): void {
   if (name !== undefined && wanted !== undefined && name !== wanted.trim().toLowerCase())
     throw new CodedError('node.named', { name, wanted })
 }
@@ -42,13 +42,13 @@ interface Repeated {
  * Handles `--join` or `--new` on a machine that is already set up: checks that they match its mesh, and saves the settings.
  * @throws CodedError `store.exists`, `enrol.expelled`, `node.named`, `config.…`
  */
-export async function repeatSetUp(cli: Cli, machine: MeshMachine, asked: Repeated): Promise<void> {
+export async function reuseExistingSetup(cli: Cli, machine: LocalMembership, asked: Repeated): Promise<void> {
   const { deps, dataDir: path } = cli
   const { nodeId: node, scopeId: scope } = machine
   if (asked.readGiven === undefined && !machine.isFounder)
     throw new CodedError('store.exists', { path, node, scope })
   const doubt = asked.readGiven && (await checkGiven(cli, asked.readGiven, asked))
-  refuseOtherName(node, asked.nodeId)
+  throwIfNodeIdDiffers(node, asked.nodeId)
   if (await deps.isInUse(path))
     throw CodedError.fromShape({
       code: 'store.exists',
@@ -73,8 +73,8 @@ async function checkGiven(
 ): Promise<string | undefined> {
   try {
     const given = await readGiven()
-    const { looksLikeWords } = await import('../../words/index.ts')
-    const invite = looksLikeWords(given)
+    const { looksLikeJoinWords } = await import('../../words/index.ts')
+    const invite = looksLikeJoinWords(given)
       ? await deps.inviteForWords({ dataDir, words: given, at, settings, isMember: true })
       : given
     await deps.checkOwnInvite(dataDir, invite)

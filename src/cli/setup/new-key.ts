@@ -4,12 +4,12 @@ import { isErrorWithCode, toCodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
 import { stopNode } from '../commands/down.ts'
 import { printable } from '../render/text.ts'
-import { findMembership, isOutOfMesh } from './membership.ts'
+import { findMembership, isMembershipEndedError } from './membership.ts'
 
 /** Offers to set the machine up again with a new key. Asks only if it is no longer in its mesh, or is the sole node there and joins another. */
-export async function wantsNewKey(cli: Cli, isJoining: boolean): Promise<boolean> {
+export async function offerSetupWithNewKey(cli: Cli, isJoining: boolean): Promise<boolean> {
   const found = await findMembership(cli).catch((thrown: unknown) => {
-    if (!isOutOfMesh(thrown)) throw thrown
+    if (!isMembershipEndedError(thrown)) throw thrown
     return 'out' as const
   })
   if (found === 'out')

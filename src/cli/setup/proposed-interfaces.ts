@@ -24,7 +24,7 @@ PRIVATE.addSubnet('100.64.0.0', 10)
 PRIVATE.addSubnet('fc00::', 7, 'ipv6')
 
 /** Selects network cards, overlay tunnels and the default route's interface, but not container bridges. */
-export function proposedInterfaces(own: readonly OwnInterface[]): readonly ProposedInterface[] {
+export function proposeListenInterfaces(own: readonly OwnInterface[]): readonly ProposedInterface[] {
   return own
     .filter(
       ({ kind, isDefault }) => kind === 'hardware' || kind === 'overlay' || (kind === 'other' && isDefault),

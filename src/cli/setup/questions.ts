@@ -1,7 +1,7 @@
 /** The prompts of `populi up` on a new machine, in order. Nothing is created until all are answered. */
 
 import { CodedError } from '../../base/index.ts'
-import { Refused, switchKind } from '../../base/values/index.ts'
+import { onOffKind, Refused } from '../../base/values/index.ts'
 import { findInvitesInText } from '../../contract/index.ts'
 import type { ProposedInterface } from './proposed-interfaces.ts'
 
@@ -15,11 +15,11 @@ export interface UserPrompter {
 }
 
 /** Exchanges a three-word code for the full invite at the inviting machine. @throws CodedError `enrol.*`, `input.invalid` */
-export type InviteForWords = (words: string) => Promise<string>
+export type InviteWordsResolver = (words: string) => Promise<string>
 
 /** Facts about the machine and the given flags, which determine the questions and their defaults. */
 interface Known {
-  readonly forWords: InviteForWords
+  readonly forWords: InviteWordsResolver
   readonly interfaces: readonly ProposedInterface[]
   /** A battery suggests a laptop, which may be used on untrusted networks. */
   readonly hasBattery: boolean
@@ -52,7 +52,7 @@ const WORDS_OR_ENTER = 'Three words from another machine of yours, or Enter to b
 export async function askForInvite(
   person: UserPrompter,
   question: string,
-  forWords: InviteForWords,
+  forWords: InviteWordsResolver,
 ): Promise<string | undefined> {
   for (;;) {
     const text = await person.askInvite(question)
@@ -99,7 +99,7 @@ export async function askYesOrNo(person: UserPrompter, question: string, usual: 
   for (;;) {
     const text = await person.ask(`${question} ${usual ? '[Y/n]' : '[y/N]'} `)
     if (text === '') return usual
-    const value = switchKind.read({ y: 'yes', n: 'no' }[text.toLowerCase()] ?? text)
+    const value = onOffKind.read({ y: 'yes', n: 'no' }[text.toLowerCase()] ?? text)
     if (!(value instanceof Refused)) return value
     await person.tell(`Type y for yes or n for no, or press Enter for ${usual ? 'yes' : 'no'}.\n`)
   }

@@ -6,7 +6,7 @@ import type { Cli } from '../command.ts'
 import { duration } from '../render/time.ts'
 
 const POLL_EVERY_MS = 250
-export interface Readiness {
+export interface NodeReadinessReport {
   readonly leader: string
   readonly gpus: number
   readonly lends: boolean
@@ -15,7 +15,7 @@ export interface Readiness {
 }
 
 /** @throws CodedError `enrol.not_ready` */
-export async function waitUntilReady(cli: Cli, withinMs: number): Promise<Readiness> {
+export async function waitUntilReady(cli: Cli, withinMs: number): Promise<NodeReadinessReport> {
   const until = cli.io.now() + withinMs
   const notReady = (why: string): CodedError => new CodedError('enrol.not_ready', { why })
   for (;;) {

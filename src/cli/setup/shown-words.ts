@@ -1,6 +1,6 @@
 /** Displays an invite's three-word code on the inviting machine. */
 import { isErrorWithCode, LIMITS } from '../../base/index.ts'
-import type { WordsView } from '../../node/control/index.ts'
+import type { JoinCodeView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'
@@ -12,7 +12,7 @@ const POLL_MS = 1000
 export async function requestInviteWords(
   cli: Cli,
   request: { readonly invite: string; readonly isNew: boolean },
-): Promise<WordsView | undefined> {
+): Promise<JoinCodeView | undefined> {
   try {
     return await cli.client.words(request)
   } catch (thrown) {
@@ -22,7 +22,7 @@ export async function requestInviteWords(
 }
 
 /** Shows the words on a line of their own, followed by the address to enter if the other machine cannot discover this one. */
-export function formatInviteWords(cli: Cli, { words = '', addresses }: WordsView): string {
+export function formatInviteWords(cli: Cli, { words = '', addresses }: JoinCodeView): string {
   const overlays = cli.io.interfaces().filter(({ kind }) => kind === 'overlay')
   const hostOf = (address: string): string =>
     new URL(address.includes('://') ? address : `http://${address}`).hostname
@@ -63,7 +63,7 @@ export async function showWordsUntilJoined(cli: Cli, invite: string): Promise<vo
   }
 }
 
-function endText({ ended, joined = '' }: WordsView): string {
+function endText({ ended, joined = '' }: JoinCodeView): string {
   switch (ended) {
     case 'joined':
       return `${printable(joined)} has joined.\n`

@@ -1,6 +1,6 @@
 import { CodedError, LIMITS } from '../../base/index.ts'
 import { findInvitesInText } from '../../contract/index.ts'
-import { looksLikeWords } from '../../words/index.ts'
+import { looksLikeJoinWords } from '../../words/index.ts'
 import type { Cli } from '../command.ts'
 import type { UserPrompter } from './questions.ts'
 
@@ -38,7 +38,7 @@ export class TerminalPrompter implements UserPrompter {
 
   async askInvite(question: string): Promise<string> {
     let text = await this.ask(question)
-    if (text === '' || looksLikeWords(text)) return text
+    if (text === '' || looksLikeJoinWords(text)) return text
     while (!findInvitesInText(text).some(({ isWhole }) => isWhole)) {
       const more = await this.lineWithin(LIMITS.inviteRestMsMax)
       if (more === undefined || text.length > LIMITS.inviteTextCharsMax) return text

@@ -16,20 +16,20 @@ const ADDRESS = 'Address of the machine that shows the words, such as 192.168.1.
  */
 export async function resolveInviteOrWords(cli: Cli, given: string, where: Where): Promise<string> {
   // Loaded lazily, because the module is large and rarely needed.
-  const { looksLikeWords } = await import('../../words/index.ts')
-  if (!looksLikeWords(given)) return given
+  const { looksLikeJoinWords } = await import('../../words/index.ts')
+  if (!looksLikeJoinWords(given)) return given
   if (!canPromptUser(cli)) return exchange(cli, given, where)
   const { TerminalPrompter } = await import('./terminal.ts')
   const person = new TerminalPrompter(cli, 'joining')
   try {
-    return await exchangeWordsInteractively(cli, person, given, where)
+    return await redeemWordsWithPrompts(cli, person, given, where)
   } finally {
     await person.close()
   }
 }
 
 /** Exchanges the words for an invite, and prompts for the other machine's address if discovery fails. */
-export async function exchangeWordsInteractively(
+export async function redeemWordsWithPrompts(
   cli: Cli,
   person: UserPrompter,
   words: string,

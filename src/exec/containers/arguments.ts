@@ -2,7 +2,7 @@
 import { LIMITS } from '../../base/index.ts'
 import type { ContainerSpec, ExecutionSpec } from '../execution.ts'
 import type { EngineName } from './engine.ts'
-import { GATE_MOUNT_PATH, NODE_LABEL } from './places.ts'
+import { GATE_MOUNT_PATH, NODE_CONTAINER_LABEL } from './places.ts'
 
 type Variables = Readonly<Record<string, string>>
 
@@ -38,7 +38,7 @@ export function buildCreateArguments(plan: CreatePlan): readonly string[] {
   const isConfined = container.isConfined === true
   const [program, ...rest] = buildContainerCommand(plan)
   return [
-    ...['create', `--name=${name}`, `--label=${NODE_LABEL}=${plan.owner}`, '--pull=never'],
+    ...['create', `--name=${name}`, `--label=${NODE_CONTAINER_LABEL}=${plan.owner}`, '--pull=never'],
     // With `--init`, killing PID 1 ends all processes in the container. The engine's logging is off, because the node stores the output.
     ...(engine === 'podman' && isShellOnTerminal(spec) ? [] : ['--init']),
     ...['--log-driver=none', '--no-healthcheck', '--network=host'],
@@ -94,7 +94,7 @@ export function buildExecArguments(plan: ContainerPlan): readonly string[] {
  * Splits variables into an env file (`plain`) and a shell script sent through a FIFO (`piped`). Secrets are piped because the engine
  * stores variables on disk, and multi-line values because an env file cannot hold them.
  */
-export function splitVariables(
+export function splitEnvForFileAndPipe(
   env: Variables,
   secretNames: readonly string[] = [],
 ): { readonly plain: string; readonly piped: string } {

@@ -22,9 +22,9 @@ import {
   buildExecArguments,
   buildStartArguments,
   type ContainerPlan,
-  splitVariables,
+  splitEnvForFileAndPipe,
 } from './arguments.ts'
-import type { ContainerEngine, EngineCall } from './engine.ts'
+import type { ContainerEngine, EngineCliRunner } from './engine.ts'
 import {
   extractEngineError,
   findIgnoredLimitWarning,
@@ -41,7 +41,7 @@ const HEAD_CHARS_MAX = 4096
 
 export interface ContainerContext {
   readonly engine: ContainerEngine
-  readonly call: EngineCall
+  readonly call: EngineCliRunner
   readonly run: (spec: ExecutionSpec, reader: OutputReader) => Execution
   readonly removal: ContainerCleanup
   readonly directory: string
@@ -121,7 +121,7 @@ export class ContainerExecution implements Execution {
     // Stop tar from restoring file owners, as it does when run as root. A guest's container is not allowed to change owners.
     const forGuest = container.isConfined === true && { TAR_OPTIONS: '--no-same-owner' }
     const all = { PYTHONUNBUFFERED: '1', ...forGuest, ...env, ...spec.defaultEnv, ...spec.env }
-    const { plain, piped } = splitVariables(all, container.secretNames)
+    const { plain, piped } = splitEnvForFileAndPipe(all, container.secretNames)
     const own = buildContainerName(owner, executionId)
     const gate = containerGatePath(directory, name)
     const envFile = join(containerStateFolder(directory, name), `${own}.env`)

@@ -3,21 +3,21 @@ import { CodedError, type ExecutionId, LIMITS, type Logger, present } from '../.
 import type { Execution, ExecutionSpec, OutputReader } from '../execution.ts'
 import type { GuardianClient } from '../guardian-client.ts'
 import type { LeftoverExecution } from '../leftovers.ts'
-import { guardianEnvironment, MARK_PREFIX } from '../markers.ts'
+import { guardianEnvironment, MARKER_VARIABLE_PREFIX } from '../markers.ts'
 import { type ContainerContext, ContainerExecution } from './container-execution.ts'
 import {
   type ContainerEngine,
-  createEngineCall,
-  type EngineCall,
+  createEngineCliRunner,
+  type EngineCliRunner,
   type EngineName,
-  findEngine,
+  findContainerEngine,
 } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
-import { Images } from './images.ts'
+import { ContainerImagePuller } from './images.ts'
 import { buildContainerName } from './places.ts'
 import { ContainerCleanup } from './removal.ts'
 import { removeNamedVolumes } from './volumes.ts'
-import { StartedContainers, writeWrappers } from './wrappers.ts'
+import { TaskStartedContainers, writeEngineWrapperScripts } from './wrappers.ts'
 
 /** How long the engine lookup is cached, and so how soon a newly installed engine is found. */
 const SEARCH_EVERY_MS = 2000
@@ -32,17 +32,17 @@ interface ContainersInit {
   readonly logger: Logger
 }
 
-export class Containers {
-  readonly images: Images
+export class ContainerRunner {
+  readonly images: ContainerImagePuller
   private readonly init: ContainersInit
   private readonly env: NodeJS.ProcessEnv
   private readonly stopped = new AbortController()
-  private readonly call: EngineCall
+  private readonly call: EngineCliRunner
   private readonly running = new Map<ExecutionId, Execution>()
   private found:
     | { readonly at: number; readonly engine: ContainerEngine | undefined; readonly hasWrappers: boolean }
     | undefined
-  private parts: { readonly removal: ContainerCleanup; readonly started: StartedContainers } | undefined
+  private parts: { readonly removal: ContainerCleanup; readonly started: TaskStartedContainers } | undefined
   private retry: NodeJS.Timeout | undefined
   private isDockerRootless: boolean | undefined
 
@@ -50,12 +50,12 @@ export class Containers {
     this.init = init
     // Drop the marker variables, so that podman's long-lived per-user process is not mistaken for a leftover.
     const inherited = Object.entries(guardianEnvironment(process.env, '')).filter(
-      ([name]) => !name.startsWith(MARK_PREFIX),
+      ([name]) => !name.startsWith(MARKER_VARIABLE_PREFIX),
     )
     this.env = { ...Object.fromEntries(inherited), ...init.env }
-    this.call = createEngineCall(this.env, this.stopped.signal)
+    this.call = createEngineCliRunner(this.env, this.stopped.signal)
     const run: ContainerContext['run'] = (spec, reader) => init.guardian.run(spec, reader)
-    this.images = new Images({ engine: () => this.engine, call: this.call, run })
+    this.images = new ContainerImagePuller({ engine: () => this.engine, call: this.call, run })
   }
 
   get engine(): ContainerEngine | undefined {
@@ -78,7 +78,7 @@ export class Containers {
       call: this.call,
       onLeft: () => this.sweepLater(),
     })
-    const started = new StartedContainers(directory, owner, this.call)
+    const started = new TaskStartedContainers(directory, owner, this.call)
     this.parts = { removal, started }
     for (const id of this.init.guardian.inheritedExecutions) removal.keep(buildContainerName(owner, id))
     this.found = undefined
@@ -166,17 +166,23 @@ export class Containers {
     return execution
   }
 
-  private search(): NonNullable<Containers['found']> {
+  private search(): NonNullable<ContainerRunner['found']> {
     const at = performance.now()
     if (this.found === undefined || at - this.found.at > SEARCH_EVERY_MS)
-      this.found = { at, engine: findEngine(this.init.setting, this.env), hasWrappers: this.writeWrappers() }
+      this.found = {
+        at,
+        engine: findContainerEngine(this.init.setting, this.env),
+        hasWrappers: this.writeWrappers(),
+      }
     return this.found
   }
 
   private writeWrappers(): boolean {
     const { guardian, logger } = this.init
     try {
-      return this.parts !== undefined && writeWrappers(guardian.directory, guardian.owner, this.env)
+      return (
+        this.parts !== undefined && writeEngineWrapperScripts(guardian.directory, guardian.owner, this.env)
+      )
     } catch (err) {
       logger.warn({ err }, 'containers that tasks start themselves may outlive them')
       return this.found?.hasWrappers === true
@@ -203,7 +209,7 @@ export class Containers {
     return { user: `${uid}:${gid}`, env: { HOME: '/tmp', USER: 'populi', LOGNAME: 'populi' } }
   }
 
-  private endedAmong({ executions }: StartedContainers): readonly string[] {
+  private endedAmong({ executions }: TaskStartedContainers): readonly string[] {
     const running = new Set<string>([...this.running.keys(), ...this.init.guardian.inheritedExecutions])
     return executions.filter((id) => !running.has(id))
   }

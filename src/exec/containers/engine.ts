@@ -20,14 +20,14 @@ interface Answer {
 }
 
 /** Runs an engine's CLI or a helper program. Never rejects. */
-export type EngineCall = (
+export type EngineCliRunner = (
   argv: readonly [string, ...string[]],
   timeoutMs: number,
   signal?: AbortSignal,
 ) => Promise<Answer>
 
 /** Finds podman or Docker on `PATH`. It contacts no daemon, so it is fast and does not trigger socket activation. */
-export function findEngine(
+export function findContainerEngine(
   setting: EngineName | 'auto' | 'off',
   env: NodeJS.ProcessEnv,
 ): ContainerEngine | undefined {
@@ -57,7 +57,7 @@ function mayReachDocker(env: NodeJS.ProcessEnv): boolean {
 }
 
 /** Creates the function with which the node runs engine commands. The guardian needs its own version, because it reaps its children itself. */
-export function createEngineCall(env: NodeJS.ProcessEnv, stopped: AbortSignal): EngineCall {
+export function createEngineCliRunner(env: NodeJS.ProcessEnv, stopped: AbortSignal): EngineCliRunner {
   return ([program, ...args], timeout, signal) =>
     new Promise((resolve) => {
       const options = {

@@ -4,9 +4,9 @@ import { type ProcessInfo, readPidInContainer, readProcessStatus, sendSignal } f
 import type { CommandStarter } from '../command-starter.ts'
 import { findProgram } from '../find-program.ts'
 import type { RunCommand } from '../protocol.ts'
-import type { EngineCall } from './engine.ts'
+import type { EngineCliRunner } from './engine.ts'
 import { gateMountSuffix, removeContainerGate } from './places.ts'
-import type { StartedContainers } from './wrappers.ts'
+import type { TaskStartedContainers } from './wrappers.ts'
 
 /** The containers of one command: the container it runs in, or those that it starts itself. */
 export class CommandContainers {
@@ -14,10 +14,10 @@ export class CommandContainers {
   wasSeen = false
   private readonly command: RunCommand
   private readonly directory: string
-  private readonly started: StartedContainers
+  private readonly started: TaskStartedContainers
   private isStopping = false
 
-  constructor(command: RunCommand, directory: string, started: StartedContainers) {
+  constructor(command: RunCommand, directory: string, started: TaskStartedContainers) {
     this.command = command
     this.directory = directory
     this.started = started
@@ -73,8 +73,8 @@ function innerGroupsOf(found: readonly ProcessInfo[]): readonly number[] {
 /** Detects conmon, podman's container monitor. It detaches from its parent, drops its environment, and exits after the container. */
 export const isConmonProcess = ({ pid }: ProcessInfo): boolean => readProcessStatus(pid)?.name === 'conmon'
 
-/** Creates the guardian's `EngineCall`. @param env must contain a marker variable, so that the engine's client is not taken for a task's orphan. */
-export function createGuardianEngineCall(start: CommandStarter, env: NodeJS.ProcessEnv): EngineCall {
+/** Creates the guardian's `EngineCliRunner`. @param env must contain a marker variable, so that the engine's client is not taken for a task's orphan. */
+export function createGuardianEngineRunner(start: CommandStarter, env: NodeJS.ProcessEnv): EngineCliRunner {
   return async (argv, timeoutMs) => {
     try {
       const path = findProgram(argv[0], env['PATH'])

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { CodedError, type ExecutionId, LIMITS } from '../../base/index.ts'
 import { type Execution, type ExecutionSpec, NO_DEADLINE, type OutputReader } from '../execution.ts'
 import { qualifyImageName } from './arguments.ts'
-import type { ContainerEngine, EngineCall } from './engine.ts'
+import type { ContainerEngine, EngineCliRunner } from './engine.ts'
 import { extractEngineError, isUnknownImage, PullProgress, parsePullError } from './engine-output.ts'
 
 const REPORT_MS = 500
@@ -14,7 +14,7 @@ type Report = (pull: { image: string; engine: string; line: string }) => void
 
 interface ImagesInit {
   readonly engine: () => ContainerEngine | undefined
-  readonly call: EngineCall
+  readonly call: EngineCliRunner
   /** Runs a pull under the guardian, so that the pull cannot outlive the node. */
   readonly run: (spec: ExecutionSpec, reader: OutputReader) => Execution
 }
@@ -25,7 +25,7 @@ interface SharedPull {
   readonly listeners: Set<(line: string) => void>
 }
 
-export class Images {
+export class ContainerImagePuller {
   /** The engine's current failure, if any. The engine is rechecked until it recovers. */
   problem: CodedError | undefined
   onProblem: (() => void) | undefined

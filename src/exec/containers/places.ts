@@ -12,9 +12,9 @@ import { join } from 'node:path'
 export const GATE_MOUNT_PATH = '/.populi'
 
 /** The label of containers created for `--image`. Its value identifies the node that created them. */
-export const NODE_LABEL = 'populi.node'
+export const NODE_CONTAINER_LABEL = 'populi.node'
 /** The label of containers that a command starts itself, as with `docker run`. Its value identifies the node and the execution. */
-export const EXECUTION_LABEL = 'populi.execution'
+export const EXECUTION_CONTAINER_LABEL = 'populi.execution'
 
 /** Builds a container name that is unique across nodes sharing an engine. It includes the task id, to be recognizable in `docker ps`. */
 export function buildContainerName(owner: string, executionId: string): string {

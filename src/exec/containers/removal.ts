@@ -4,14 +4,14 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { LIMITS, type Logger, tryOrUndefined } from '../../base/index.ts'
-import type { TaskFolder } from '../execution.ts'
-import { type ContainerEngine, ENGINE_NAMES, type EngineCall } from './engine.ts'
+import type { TaskMountPath } from '../execution.ts'
+import { type ContainerEngine, ENGINE_NAMES, type EngineCliRunner } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
 import {
   containerStateFolder,
   containersFolder,
   listFolderOrEmpty,
-  NODE_LABEL,
+  NODE_CONTAINER_LABEL,
   removeContainerGate,
 } from './places.ts'
 
@@ -23,7 +23,7 @@ const recordSchema = z.object({
 interface RemovalInit {
   readonly directory: string
   readonly owner: string
-  readonly call: EngineCall
+  readonly call: EngineCliRunner
   readonly logger: Logger
   /** Called when a removal has failed and `sweep` must retry it. */
   readonly onLeft: () => void
@@ -48,7 +48,7 @@ export class ContainerCleanup {
   }
 
   /** Records a container on disk, so that it can be cleaned up after a crash. Call before creating the container. */
-  track(name: string, engine: ContainerEngine, folders: readonly TaskFolder[]): void {
+  track(name: string, engine: ContainerEngine, folders: readonly TaskMountPath[]): void {
     const own = folders.flatMap(({ path, isNamedPath }) => (isNamedPath ? [] : path))
     writeFileSync(this.recordPath(name), JSON.stringify({ engine, folders: own }))
   }
@@ -109,7 +109,7 @@ export class ContainerCleanup {
     for (const [, names] of Map.groupBy(this.left, (name) => this.read(name)?.engine.path)) {
       const engine = this.read(names[0] ?? '')?.engine
       if (engine !== undefined && existsSync(engine.path)) {
-        const filter = `--filter=label=${NODE_LABEL}=${owner}`
+        const filter = `--filter=label=${NODE_CONTAINER_LABEL}=${owner}`
         const listed = await call(
           [engine.path, 'ps', '--all', filter, '--format={{.Names}}'],
           LIMITS.engineEndMsMax,

@@ -3,13 +3,13 @@ import { createHash } from 'node:crypto'
 import { resolve } from 'node:path'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { ContainerPlan, NamedVolume } from './arguments.ts'
-import type { ContainerEngine, EngineCall } from './engine.ts'
+import type { ContainerEngine, EngineCliRunner } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
 import { buildContainerName, GATE_MOUNT_PATH } from './places.ts'
 
 interface VolumeContext {
   readonly engine: ContainerEngine
-  readonly call: EngineCall
+  readonly call: EngineCliRunner
   readonly owner: string
 }
 

@@ -5,10 +5,10 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
-import { ENGINE_NAMES, type EngineCall, findProgramOnPath } from './engine.ts'
-import { EXECUTION_LABEL, listFolderOrEmpty } from './places.ts'
+import { ENGINE_NAMES, type EngineCliRunner, findProgramOnPath } from './engine.ts'
+import { EXECUTION_CONTAINER_LABEL, listFolderOrEmpty } from './places.ts'
 
-export const wrappersFolder = (directory: string): string => join(directory, 'bin')
+export const engineWrappersFolder = (directory: string): string => join(directory, 'bin')
 const stateFolder = (directory: string): string => join(directory, 'started')
 
 /** A container label that records which subcommand made the container: `run` or `create`. */
@@ -74,15 +74,15 @@ for word do
   shift
   n=$((n + 1))
   set -- "$@" "$word"
-  [ $n -ne $at ] || set -- "$@" "--label=${EXECUTION_LABEL}=${owner}-$POPULI_EXECUTION_ID" "--label=${VERB_LABEL}=$verb" \\
+  [ $n -ne $at ] || set -- "$@" "--label=${EXECUTION_CONTAINER_LABEL}=${owner}-$POPULI_EXECUTION_ID" "--label=${VERB_LABEL}=$verb" \\
     --env=POPULI_EXECUTION_ID --env=POPULI_EXECUTION_OWNER
 done
 exec "$real" "$@"
 `
 
 /** Writes wrappers only for installed engines, so that `command -v docker` stays accurate. @returns whether any is installed. */
-export function writeWrappers(directory: string, owner: string, env: NodeJS.ProcessEnv): boolean {
-  const folder = wrappersFolder(directory)
+export function writeEngineWrapperScripts(directory: string, owner: string, env: NodeJS.ProcessEnv): boolean {
+  const folder = engineWrappersFolder(directory)
   // Write no wrappers if their folder's path contains a colon, because such a folder cannot be put on `PATH`.
   const installed = ENGINE_NAMES.filter(
     (name) => !folder.includes(':') && findProgramOnPath(env, name) !== undefined,
@@ -100,12 +100,12 @@ export function writeWrappers(directory: string, owner: string, env: NodeJS.Proc
 }
 
 /** Tracks and stops the containers that this node's commands start with `docker run` or `podman run`. */
-export class StartedContainers {
+export class TaskStartedContainers {
   private readonly folder: string
   private readonly owner: string
-  private readonly call: EngineCall
+  private readonly call: EngineCliRunner
 
-  constructor(directory: string, owner: string, call: EngineCall) {
+  constructor(directory: string, owner: string, call: EngineCliRunner) {
     this.folder = stateFolder(directory)
     this.owner = owner
     this.call = call
@@ -148,7 +148,7 @@ export class StartedContainers {
     executionId: string,
     isDocker: boolean,
   ): Promise<boolean> {
-    const ask = (...words: readonly string[]): ReturnType<EngineCall> =>
+    const ask = (...words: readonly string[]): ReturnType<EngineCliRunner> =>
       this.call([...engine, ...words], LIMITS.engineEndMsMax)
     const format = `--format={{.Id}} {{.State.Status}} {{.HostConfig.AutoRemove}} {{index .Config.Labels "${VERB_LABEL}"}} {{.HostConfig.RestartPolicy.Name}}`
     for (let round = 0; round < ROUNDS_MAX; round++) {
@@ -156,7 +156,7 @@ export class StartedContainers {
         'ps',
         '--all',
         '--quiet',
-        `--filter=label=${EXECUTION_LABEL}=${this.owner}-${executionId}`,
+        `--filter=label=${EXECUTION_CONTAINER_LABEL}=${this.owner}-${executionId}`,
       )
       if (!listed.isOk) return false
       const ids = listed.stdout.split('\n').filter(Boolean)

@@ -7,10 +7,10 @@
 
 import { Socket } from 'node:net'
 import { CodedError, present, toCodedError } from '../../base/index.ts'
-import { hasChildren } from '../../os/index.ts'
+import { hasChildProcesses } from '../../os/index.ts'
 import { encodePipeFrame, readFrames } from '../frames.ts'
 import type { FunctionHandler } from './handler.ts'
-import { type CallMessage, type CallResult, callSchema } from './host-protocol.ts'
+import { type CallResult, type FunctionCallMessage, functionCallMessageSchema } from './host-protocol.ts'
 import { invokeFunctionHandler } from './invoke.ts'
 
 const moduleUrl = present(process.argv[2], 'the URL of a module')
@@ -36,7 +36,7 @@ function notLoaded(reason: string, cause?: unknown): CodedError {
   return new CodedError('function.not_loaded', { function: name, reason: reason.slice(0, 1000) }, { cause })
 }
 
-async function answer(call: CallMessage): Promise<void> {
+async function answer(call: FunctionCallMessage): Promise<void> {
   if (isLeaving) return
   const abort = new AbortController()
   underWay = abort
@@ -49,7 +49,7 @@ async function answer(call: CallMessage): Promise<void> {
   process.stdout.write(Buffer.concat([mark, encodePipeFrame(result)]))
 }
 
-async function resultOf(call: CallMessage, signal: AbortSignal): Promise<CallResult> {
+async function resultOf(call: FunctionCallMessage, signal: AbortSignal): Promise<CallResult> {
   const handler = await loading
   if (handler instanceof CodedError) return { error: handler.toShape(), isSpent: true }
   const result = await invokeFunctionHandler(
@@ -63,7 +63,7 @@ async function resultOf(call: CallMessage, signal: AbortSignal): Promise<CallRes
       log: (line) => void process.stdout.write(`${line}\n`),
     },
   )
-  return { ...result, isSpent: hasChildren() }
+  return { ...result, isSpent: hasChildProcesses() }
 }
 
 /** Exits after flushing stdout and stderr. */
@@ -79,7 +79,7 @@ process.on('SIGTERM', () => {
 
 readFrames(
   callPipe,
-  callSchema,
+  functionCallMessageSchema,
   (call) => void answer(call),
   (error) => {
     process.stderr.write(`${error.message}\n`)

@@ -1,27 +1,27 @@
 import { assert, type Clock, CodedError, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import type { Execution, OutputReader } from '../execution.ts'
 import type { FunctionSpec } from './handler.ts'
-import { type FunctionModule, HostProcess, type HostRunner } from './host-process.ts'
-import { ModuleCall } from './module-call.ts'
+import { type FunctionHostLauncher, FunctionHostProcess, type FunctionModule } from './host-process.ts'
+import { HostedFunctionCall } from './module-call.ts'
 
 interface HostPoolInit {
-  readonly runner: HostRunner
+  readonly runner: FunctionHostLauncher
   readonly clock: Clock
   readonly logger: Logger
 }
 
 interface Waiting {
   readonly module: FunctionModule
-  readonly call: ModuleCall
+  readonly call: HostedFunctionCall
 }
 
 /**
  * A node's function hosts: one per concurrent call, at most `LIMITS.functionHostsMax`. Further calls queue in FIFO order. An idle host of
  * another function is stopped to free a slot.
  */
-export class HostPool {
+export class FunctionHostPool {
   private readonly init: HostPoolInit
-  private readonly hosts = new Set<HostProcess>()
+  private readonly hosts = new Set<FunctionHostProcess>()
   private waiting: Waiting[] = []
 
   constructor(init: HostPoolInit) {
@@ -36,7 +36,7 @@ export class HostPool {
         got: this.waiting.length + 1,
         max: LIMITS.executionsMax,
       })
-    const call = new ModuleCall(spec, reader, this.init.logger)
+    const call = new HostedFunctionCall(spec, reader, this.init.logger)
     this.waiting.push({ module, call })
     this.serve()
     return call
@@ -47,7 +47,7 @@ export class HostPool {
     this.waiting = this.waiting.filter(({ module, call }) => !call.isOver && !this.place(module, call))
   }
 
-  private place(module: FunctionModule, call: ModuleCall): boolean {
+  private place(module: FunctionModule, call: HostedFunctionCall): boolean {
     const idle = [...this.hosts].filter((host) => host.isIdle)
     const own = call.spec.hasDevices ? undefined : idle.find((host) => host.module === module)
     if (own !== undefined) own.begin(call)
@@ -59,18 +59,18 @@ export class HostPool {
     return true
   }
 
-  private launch(module: FunctionModule, call: ModuleCall): void {
+  private launch(module: FunctionModule, call: HostedFunctionCall): void {
     const { runner, clock, logger } = this.init
     try {
-      const onFree = (host: HostProcess): void => {
+      const onFree = (host: FunctionHostProcess): void => {
         this.serve()
         if (host.isIdle) host.becomeIdle()
       }
-      const onEnded = (host: HostProcess): void => {
+      const onEnded = (host: FunctionHostProcess): void => {
         assert(this.hosts.delete(host), 'a host ends once')
         this.serve()
       }
-      this.hosts.add(new HostProcess({ runner, module, clock, logger, onFree, onEnded }, call))
+      this.hosts.add(new FunctionHostProcess({ runner, module, clock, logger, onFree, onEnded }, call))
     } catch (thrown) {
       const error = toCodedError(thrown).toShape()
       void call.hostEnded({

@@ -9,7 +9,7 @@ import {
   type OutputReader,
   type OutputStream,
 } from '../execution.ts'
-import type { CallHost, ModuleCall } from './module-call.ts'
+import type { FunctionHostControl, HostedFunctionCall } from './module-call.ts'
 
 /** The path of the function host's entry script: `.ts` in the repository, `.js` in the package. */
 const PROGRAM = fileURLToPath(new URL(`./host-main${import.meta.url.slice(-3)}`, import.meta.url))
@@ -22,7 +22,7 @@ export function isFunctionHost(executionId: ExecutionId): boolean {
 }
 
 /** The part of `GuardianClient` that hosts need. */
-export interface HostRunner {
+export interface FunctionHostLauncher {
   runFed(spec: ExecutionSpec, reader: OutputReader): ExecutionWithInput
 }
 
@@ -33,13 +33,13 @@ export interface FunctionModule {
 }
 
 interface HostProcessInit {
-  readonly runner: HostRunner
+  readonly runner: FunctionHostLauncher
   readonly module: FunctionModule
   readonly clock: Clock
   readonly logger: Logger
   /** Called when the host process has finished a call and can take another. */
-  readonly onFree: (host: HostProcess) => void
-  readonly onEnded: (host: HostProcess) => void
+  readonly onFree: (host: FunctionHostProcess) => void
+  readonly onEnded: (host: FunctionHostProcess) => void
 }
 
 /**
@@ -48,16 +48,16 @@ interface HostProcessInit {
  *
  *   started ── call ⇄ idle ── told to end, or crashed ── ended
  */
-export class HostProcess implements CallHost {
+export class FunctionHostProcess implements FunctionHostControl {
   readonly module: FunctionModule
   private readonly init: HostProcessInit
   private readonly execution: ExecutionWithInput
-  private call: ModuleCall | undefined
+  private call: HostedFunctionCall | undefined
   private isEnding = false
   private idleTimer: NodeJS.Timeout | undefined
 
   /** Starts the process for its first call. @throws CodedError `node.stopping`, `limit.exceeded` */
-  constructor(init: HostProcessInit, first: ModuleCall) {
+  constructor(init: HostProcessInit, first: HostedFunctionCall) {
     this.init = init
     this.module = init.module
     const { name, url } = init.module
@@ -86,7 +86,7 @@ export class HostProcess implements CallHost {
     return this.call === undefined && !this.isEnding
   }
 
-  begin(call: ModuleCall): void {
+  begin(call: HostedFunctionCall): void {
     clearTimeout(this.idleTimer)
     this.call = call
     call.assignTo(this)

@@ -10,25 +10,25 @@
  */
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
-import { errorShapeSchema } from '../protocol.ts'
+import { serializedErrorSchema } from '../protocol.ts'
 
 /** The length of the random delimiter that ends a call's output. It is long enough that no program prints it by chance. */
-export const MARK_BYTES = 16
+export const OUTPUT_DELIMITER_BYTES = 16
 
-export const callSchema = z.strictObject({
+export const functionCallMessageSchema = z.strictObject({
   /** The random delimiter that the host prints after this call's output, in hex. */
-  mark: z.string().length(2 * MARK_BYTES),
+  mark: z.string().length(2 * OUTPUT_DELIMITER_BYTES),
   inputJson: z.string(),
   taskId: z.string(),
   fencingToken: z.number().optional(),
   traceparent: z.string().optional(),
 })
-export type CallMessage = z.output<typeof callSchema>
+export type FunctionCallMessage = z.output<typeof functionCallMessageSchema>
 
 export const callResultSchema = z.strictObject({
   /** The return value of a call that succeeded. */
   valueJson: z.string().max(LIMITS.envelopeBytesMax).optional(),
-  error: errorShapeSchema.optional(),
+  error: serializedErrorSchema.optional(),
   /** The error's stack trace. It goes to the node's log only, never to the submitter. */
   stack: z.string().optional(),
   /** Whether the host process must not be reused: its module failed to load, or the handler left child processes, which are killed with the host. */

@@ -14,19 +14,19 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader } from '../execution.ts'
-import type { NodeGuard } from '../node-guard.ts'
+import type { NodeKillDeadline } from '../node-guard.ts'
 import type { FunctionHandler, FunctionSpec } from './handler.ts'
 import { invokeFunctionHandler } from './invoke.ts'
-import { LoggedLines } from './logged-lines.ts'
+import { FunctionLogQueue } from './logged-lines.ts'
 
 interface InlineCallInit {
   readonly handler: FunctionHandler
-  readonly guard: Pick<NodeGuard, 'hold' | 'release'>
+  readonly guard: Pick<NodeKillDeadline, 'hold' | 'release'>
   readonly clock: Clock
   readonly logger: Logger
 }
 
-export class InlineCall implements Execution {
+export class InProcessFunctionCall implements Execution {
   readonly executionId: ExecutionId
   readonly started: Promise<{ readonly pid: number }>
   readonly ended: Promise<ExecutionEnd>
@@ -34,7 +34,7 @@ export class InlineCall implements Execution {
   private readonly init: InlineCallInit
   private readonly abort = new AbortController()
   private readonly start = Promise.withResolvers<{ readonly pid: number }>()
-  private readonly lines: LoggedLines
+  private readonly lines: FunctionLogQueue
   private deadline: ExecutionDeadline
   private cause: 'exited' | 'killed-on-order' | 'deadline' = 'exited'
   private isOver = false
@@ -45,7 +45,7 @@ export class InlineCall implements Execution {
     this.init = init
     this.executionId = spec.executionId
     this.deadline = spec.deadline
-    this.lines = new LoggedLines(reader, (reason) => this.end(reason))
+    this.lines = new FunctionLogQueue(reader, (reason) => this.end(reason))
     this.started = this.start.promise
     this.started.catch(() => undefined)
     this.ended = this.run()

@@ -5,7 +5,7 @@ import type { OutputReader } from '../execution.ts'
  * Lines that a function in this process logs, queued for a reader that may be slow. The handler does not wait for the
  * reader.
  */
-export class LoggedLines {
+export class FunctionLogQueue {
   private readonly reader: OutputReader
   private readonly onFailed: (reason: string) => void
   private chain: Promise<void> = Promise.resolve()

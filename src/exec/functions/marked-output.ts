@@ -4,7 +4,7 @@ import { createFrameSplitter } from '../frames.ts'
  * Splits a function host's output stream at the call's random delimiter (`mark`). The handler's output comes before it. On `stdout`, the
  * result frame follows; anything later is ignored.
  */
-export class MarkedOutput {
+export class CallOutputSplitter {
   private readonly mark: Buffer
   /** Trailing bytes that are held back, because they may be the start of the delimiter. */
   private held: Buffer = Buffer.alloc(0)

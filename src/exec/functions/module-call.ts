@@ -4,11 +4,11 @@ import { type BootMs, CodedError, decode, type ExecutionId, type Logger, present
 import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader, OutputStream } from '../execution.ts'
 import { encodePipeFrame } from '../frames.ts'
 import type { FunctionSpec } from './handler.ts'
-import { type CallResult, callResultSchema, MARK_BYTES } from './host-protocol.ts'
-import { MarkedOutput } from './marked-output.ts'
+import { type CallResult, callResultSchema, OUTPUT_DELIMITER_BYTES } from './host-protocol.ts'
+import { CallOutputSplitter } from './marked-output.ts'
 
 /** The methods through which a function call controls its host process. */
-export interface CallHost {
+export interface FunctionHostControl {
   extend(deadline: ExecutionDeadline): void
   /** Ends the host, and the call with it. */
   end(reason: string): void
@@ -17,7 +17,7 @@ export interface CallHost {
 /** A host is reused only if at least this much time remains until its deadline. With less, the guardian may already be stopping the host. */
 const REUSE_MARGIN_MS = 100
 
-export class ModuleCall implements Execution {
+export class HostedFunctionCall implements Execution {
   readonly executionId: ExecutionId
   readonly started: Promise<{ readonly pid: number }>
   readonly ended: Promise<ExecutionEnd>
@@ -26,11 +26,14 @@ export class ModuleCall implements Execution {
   private readonly reader: OutputReader
   private readonly logger: Logger
   /** The random delimiter that ends this call's output. It starts with 0xff, invalid in UTF-8, so text is never held back as a partial match. */
-  private readonly mark = randomBytes(MARK_BYTES).fill(0xff, 0, 1)
-  private readonly outputs = { stdout: new MarkedOutput(this.mark), stderr: new MarkedOutput(this.mark) }
+  private readonly mark = randomBytes(OUTPUT_DELIMITER_BYTES).fill(0xff, 0, 1)
+  private readonly outputs = {
+    stdout: new CallOutputSplitter(this.mark),
+    stderr: new CallOutputSplitter(this.mark),
+  }
   private readonly start = Promise.withResolvers<{ readonly pid: number }>()
   private readonly settled = Promise.withResolvers<ExecutionEnd>()
-  private host: CallHost | undefined
+  private host: FunctionHostControl | undefined
   private wasToldToEnd = false
   /** Whether the call has ended, so that it needs no host. */
   isOver = false
@@ -58,7 +61,7 @@ export class ModuleCall implements Execution {
   }
 
   /** Assigns the call to a host process. From then on, `extend` and `end` are forwarded to that host. */
-  assignTo(host: CallHost): void {
+  assignTo(host: FunctionHostControl): void {
     this.host = host
   }
 

@@ -1,13 +1,13 @@
 import { type Clock, CodedError, LIMITS, type Logger, present } from '../../base/index.ts'
 import type { Execution, OutputReader } from '../execution.ts'
-import type { NodeGuard } from '../node-guard.ts'
+import type { NodeKillDeadline } from '../node-guard.ts'
 import type { FunctionHandler, FunctionSpec } from './handler.ts'
-import { HostPool } from './host-pool.ts'
-import type { FunctionModule, HostRunner } from './host-process.ts'
-import { InlineCall } from './inline-call.ts'
+import { FunctionHostPool } from './host-pool.ts'
+import type { FunctionHostLauncher, FunctionModule } from './host-process.ts'
+import { InProcessFunctionCall } from './inline-call.ts'
 
 interface FunctionRegistryInit {
-  readonly guardian: HostRunner & { readonly nodeGuard: Pick<NodeGuard, 'hold' | 'release'> }
+  readonly guardian: FunctionHostLauncher & { readonly nodeGuard: Pick<NodeKillDeadline, 'hold' | 'release'> }
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -20,12 +20,12 @@ const NAME = new RegExp(`^[A-Za-z0-9][A-Za-z0-9._-]{0,${LIMITS.functionNameChars
 /** The functions that a program registered at its node. */
 export class FunctionRegistry {
   private readonly init: FunctionRegistryInit
-  private readonly pool: HostPool
+  private readonly pool: FunctionHostPool
   private readonly functions = new Map<string, Registered>()
 
   constructor(init: FunctionRegistryInit) {
     this.init = init
-    this.pool = new HostPool({ ...init, runner: init.guardian })
+    this.pool = new FunctionHostPool({ ...init, runner: init.guardian })
   }
 
   /** @throws CodedError `input.invalid`, `limit.exceeded` */
@@ -63,7 +63,7 @@ export class FunctionRegistry {
     const registered = present(this.functions.get(spec.name), 'a registered function')
     if ('module' in registered) return this.pool.run(registered.module, spec, reader)
     const { clock, logger, guardian } = this.init
-    return new InlineCall(spec, reader, {
+    return new InProcessFunctionCall(spec, reader, {
       handler: registered.handler,
       guard: guardian.nodeGuard,
       clock,

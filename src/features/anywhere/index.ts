@@ -2,14 +2,14 @@
 
 import { defineFeature } from '../feature.ts'
 import { findTask, listRunningMeshTasks } from './cli/find-task.ts'
-import { addTasks } from './cli/tasks.ts'
+import { addTasksCommand } from './cli/tasks.ts'
 import { ANYWHERE_CALLS } from './spec.ts'
 
 export const anywhereFeature = defineFeature({
   name: 'anywhere',
   calls: ANYWHERE_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addTasks],
+  commands: [addTasksCommand],
   findTask,
   tasksOfMesh: listRunningMeshTasks,
 })

@@ -12,7 +12,7 @@ import type {
 
 export type TaskPageSlice = Pick<TaskPage, 'tasks' | 'next'>
 
-export const newestFirst = (one: TaskCursor, other: TaskCursor): number =>
+export const compareTasksNewestFirst = (one: TaskCursor, other: TaskCursor): number =>
   other.createdUnixMs - one.createdUnixMs || Number(other.taskId) - Number(one.taskId)
 
 const cursorOf = ({ createdUnixMs, taskId }: TaskCursor): TaskCursor => ({ createdUnixMs, taskId })
@@ -42,7 +42,7 @@ export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
   const state = task.reason === 'array_at_work' && members !== 'all' ? [task.state, 'running'] : [task.state]
   if (states?.some((one) => state.includes(one)) === false || endedUnixMs < sinceUnixMs) return false
   if (!taskId.startsWith(idPrefix) || (name !== undefined && nameOfTask(task) !== name)) return false
-  if (before !== undefined && newestFirst(before, task) >= 0) return false
+  if (before !== undefined && compareTasksNewestFirst(before, task) >= 0) return false
   if (node !== undefined && task.node !== node && !task.members?.some((one) => one.node === node))
     return false
   return splitSearchWords(query).every((word) => taskId.startsWith(word) || searchTextOf(task).includes(word))
@@ -59,8 +59,10 @@ export function mergeTaskPages(pages: readonly TaskPageSlice[], limit: number): 
     .flatMap(({ tasks }) => tasks)
     .toSorted((one, other) => rankTaskSource(one) - rankTaskSource(other)))
     if (!best.has(task.taskId)) best.set(task.taskId, task)
-  const [end] = pages.flatMap(({ next }) => next ?? []).toSorted(newestFirst)
-  const all = [...best.values()].filter((task) => !end || newestFirst(task, end) <= 0).sort(newestFirst)
+  const [end] = pages.flatMap(({ next }) => next ?? []).toSorted(compareTasksNewestFirst)
+  const all = [...best.values()]
+    .filter((task) => !end || compareTasksNewestFirst(task, end) <= 0)
+    .sort(compareTasksNewestFirst)
   const last = all.length > limit ? all[limit - 1] : end
   return { tasks: all.slice(0, limit), next: last && cursorOf(last) }
 }
@@ -84,7 +86,7 @@ export function abridgeTaskView({ secrets: _, ...task }: TaskView): TaskView {
 }
 
 /** Formats a sentence suffix that names each machine whose tasks could not be listed, and why. */
-export const formatUnaskedNodes = (unasked: readonly UnqueriedNode[]): string =>
+export const formatUnqueriedNodes = (unasked: readonly UnqueriedNode[]): string =>
   unasked.map(({ node, why }) => `; the tasks of ${node} are missing, because ${why}`).join('')
 
 /** Builds a detail view with empty fields for a task of which only the summary is known. */

@@ -2,10 +2,10 @@
 
 import { type TaskId, toCodedError } from '../../base/index.ts'
 import {
-  type Control,
-  call,
+  type ControlDispatcher,
+  defineCall,
   NO_AUDIT,
-  taskNameRequestSchema,
+  taskLookupRequestSchema,
   taskPageSchema,
   taskQuerySchema,
   taskSchema,
@@ -14,7 +14,7 @@ import { ALL } from '../../node/roles/index.ts'
 
 export const ANYWHERE_CALLS = {
   /** One page of tasks, including the history. Only an admin can query other machines. */
-  searchTasks: call({
+  searchTasks: defineCall({
     route: 'POST /v1/task-search',
     roles: ALL,
     input: taskQuerySchema,
@@ -22,10 +22,10 @@ export const ANYWHERE_CALLS = {
     audit: NO_AUDIT,
   }),
   /** Resolves a name or id prefix to a task. Also returns the machines that could not be asked and may have a better match. */
-  findTask: call({
+  findTask: defineCall({
     route: 'POST /v1/task-name',
     roles: ALL,
-    input: taskNameRequestSchema,
+    input: taskLookupRequestSchema,
     output: taskPageSchema.pick({ unasked: true }).extend({ task: taskSchema }),
     audit: NO_AUDIT,
   }),
@@ -36,7 +36,7 @@ export const isFullTaskId = (typed: string): boolean => /^[1-9]\d{12,15}$/.test(
 
 /** Resolves an argument that may name either a task or a machine. @returns `undefined` if no task matches. @throws CodedError `task.ambiguous` */
 export async function findTaskIdByName(
-  control: Pick<Control, 'as'>,
+  control: Pick<ControlDispatcher, 'as'>,
   typed: string,
 ): Promise<TaskId | undefined> {
   if (isFullTaskId(typed)) return typed as TaskId

@@ -3,14 +3,14 @@
 import { z } from 'zod'
 import {
   absent,
-  call,
   count,
+  defineCall,
+  defineStreamCall,
   type LogEvent,
   list,
   logEventSchema,
   NO_AUDIT,
   optional,
-  streamCall,
   text,
   unixMsField,
 } from '../../node/control/index.ts'
@@ -45,7 +45,7 @@ const artifactsSchema = z.object({
 export type ArtifactsView = z.infer<typeof artifactsSchema>
 
 export const ARTIFACT_CALLS = {
-  artifacts: call({
+  artifacts: defineCall({
     route: 'POST /v1/tasks/:id/artifacts',
     roles: SUBMITTING_ROLES,
     input: artifactsRequestSchema,
@@ -57,7 +57,7 @@ export const ARTIFACT_CALLS = {
       (add ?? piece?.offset === 0) ? { action: 'artifact.add', subject: id } : undefined,
   }),
   /** The content of one artifact. */
-  artifact: streamCall({
+  artifact: defineStreamCall({
     route: 'POST /v1/tasks/:id/artifact',
     roles: SUBMITTING_ROLES,
     input: z.object({ name: text }),

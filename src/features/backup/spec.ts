@@ -1,15 +1,15 @@
 import { z } from 'zod'
 import {
+  defineStreamCall,
   interruptionWithStatusHint,
   type LogEvent,
   logEventSchema,
-  streamCall,
 } from '../../node/control/index.ts'
 import { ADMIN } from '../../node/roles/index.ts'
 
 export const BACKUP_CALLS = {
   /** Streams the encoded mesh state. It includes every write that was acknowledged before the call. */
-  backup: streamCall({
+  backup: defineStreamCall({
     route: 'POST /v1/backup',
     roles: ADMIN,
     input: z.object({}),

@@ -4,13 +4,13 @@ import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import {
   absent,
-  call,
   count,
-  type ExplanationView,
+  defineCall,
   list,
   type NodeEvent,
   type OrderView,
   optional,
+  type PlacementExplanationView,
   type TaskDetailView,
   type TaskPage,
   type TaskQuery,
@@ -26,9 +26,9 @@ import type { OverviewView } from '../overview/spec.ts'
  * The rights that a browser can have. All may `see` the overview. `output` includes a task's command and history, `stop` includes
  * rerunning a task, and `drain` includes making this machine refuse other machines' tasks.
  */
-export const PAGE_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain'] as const
-export type PageRight = (typeof PAGE_RIGHTS)[number]
-const rights = list(z.enum(PAGE_RIGHTS))
+export const DASHBOARD_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain'] as const
+export type DashboardRight = (typeof DASHBOARD_RIGHTS)[number]
+const rights = list(z.enum(DASHBOARD_RIGHTS))
 
 /** How a browser reaches the dashboard. If neither field is set, it uses loopback. */
 const accessRouteSchema = z.object({
@@ -47,7 +47,7 @@ const pageLinkRequestSchema = accessRouteSchema.extend({
   /** If set, the link works only in a local browser that runs under this uid, so other users who see the link cannot use it. */
   account: optional(count),
 })
-export type PageLinkRequest = z.infer<typeof pageLinkRequestSchema>
+export type SignInLinkRequest = z.infer<typeof pageLinkRequestSchema>
 
 const pageLinkSchema = z.object({
   url: text,
@@ -56,7 +56,7 @@ const pageLinkSchema = z.object({
   /** The port on which the node listens. */
   port: count,
 })
-export type PageLinkView = z.infer<typeof pageLinkSchema>
+export type SignInLinkView = z.infer<typeof pageLinkSchema>
 
 export const browserSchema = accessRouteSchema.extend({
   id: count,
@@ -66,7 +66,7 @@ export const browserSchema = accessRouteSchema.extend({
   signedInUnixMs: unixMsField,
   usedUnixMs: unixMsField,
 })
-export type BrowserView = z.infer<typeof browserSchema>
+export type BrowserSessionView = z.infer<typeof browserSchema>
 const browsersSchema = list(browserSchema)
 
 const browsersRequestSchema = z.object({ signOut: absent(z.union([count, z.literal('all')])) })
@@ -74,14 +74,14 @@ export type BrowsersRequest = z.infer<typeof browsersRequestSchema>
 
 export interface TaskContent {
   readonly detail: TaskDetailView
-  readonly explanation: ExplanationView | undefined
+  readonly explanation: PlacementExplanationView | undefined
   /** The last lines of output, or the reason why there are none. */
   readonly output: { readonly lines: readonly string[] } | { readonly missing: string }
   /** Sentences about the uploaded folder and the results. */
   readonly files: readonly string[]
 }
 
-export interface Curve {
+export interface MetricCurve {
   /** The label of the x axis, such as `step`. */
   readonly axis: string
   readonly points: readonly (readonly [x: number, y: number])[]
@@ -94,13 +94,13 @@ export interface Curve {
 export interface TaskCurve {
   readonly taskId: string
   readonly name: string
-  readonly curve: Curve | undefined
+  readonly curve: MetricCurve | undefined
   /** Why the curve is incomplete or missing. */
   readonly notice: string | undefined
 }
 
 /** The calls of the page. Each is a POST to `api/NAME`. */
-export interface PageCalls {
+export interface DashboardApi {
   'sign-in': { asks: { code: string }; gets: { key: string } }
   'sign-out': { asks: object; gets: object }
   look: {
@@ -108,7 +108,7 @@ export interface PageCalls {
     asks: { backAfterMs?: number }
     gets: {
       view: OverviewView
-      may: Record<Exclude<PageRight, 'see'> | 'stopAny' | 'runAgain' | 'stopLending', boolean>
+      may: Record<Exclude<DashboardRight, 'see'> | 'stopAny' | 'runAgain' | 'stopLending', boolean>
     }
   }
   artifacts: { asks: { taskId: string }; gets: ArtifactsView }
@@ -147,7 +147,7 @@ export interface PageCalls {
 
 export const DASHBOARD_CALLS = {
   /** Starts serving the dashboard, and creates a one-time sign-in link. Open to all roles, because each dashboard call checks the role itself. */
-  pageLink: call({
+  pageLink: defineCall({
     route: 'POST /v1/page/links',
     roles: ALL,
     input: pageLinkRequestSchema,
@@ -155,7 +155,7 @@ export const DASHBOARD_CALLS = {
     audit: ({ on, via }) => ({ action: 'page.link', subject: on ?? via ?? '' }),
   }),
   /** Signs out the requested browsers, if any, and lists those still signed in. */
-  browsers: call({
+  browsers: defineCall({
     route: 'POST /v1/page/browsers',
     roles: ALL,
     input: browsersRequestSchema,

@@ -2,7 +2,16 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
-import { call, count, list, NO_AUDIT, nodeIdField, number, optional, text } from '../../node/control/index.ts'
+import {
+  count,
+  defineCall,
+  list,
+  NO_AUDIT,
+  nodeIdField,
+  number,
+  optional,
+  text,
+} from '../../node/control/index.ts'
 import { ALL } from '../../node/roles/index.ts'
 import { wakeCheckSchema } from '../wake/spec.ts'
 
@@ -44,14 +53,14 @@ const tailscaleOptions = z.object({ shieldsUp: z.boolean(), acceptsRoutes: z.boo
 export type TailscaleOptions = z.infer<typeof tailscaleOptions>
 
 /** A peer's results from probing the requester's addresses. Kept to one small packet, because the network may drop large ones. */
-export const callBackSchema = z.object({
+export const reverseProbeSchema = z.object({
   trials: boundedList(addressTrial, LIMITS.addressesMax),
   firewall: optional(firewall),
   tailscale: optional(tailscaleOptions),
   /** The MAC addresses of the node's machine. Only sent between nodes. */
   macs: optional(boundedList(short, LIMITS.interfacesMax)),
 })
-export type CallBackView = z.infer<typeof callBackSchema>
+export type ReverseProbeView = z.infer<typeof reverseProbeSchema>
 
 const tailscale = z.object({
   /** Tailscale's state while it waits for a login or an approval. Absent if it is connected or switched off. */
@@ -78,7 +87,7 @@ export type WslView = z.infer<typeof wsl>
 const account = short.regex(/^[\w.@-]+$/)
 
 /** The diagnostics that a node can collect only about its own machine. */
-export const machineSchema = z.object({
+export const machineDiagnosticsSchema = z.object({
   dataDir: text.max(LIMITS.folderPathCharsMax),
   isDiskFull: z.boolean(),
   /** Absent where Tailscale does not run. */
@@ -94,22 +103,22 @@ export const machineSchema = z.object({
   /** Absent unless the node runs under WSL2. */
   wsl: optional(wsl),
 })
-export type MachineView = z.infer<typeof machineSchema>
+export type MachineDiagnostics = z.infer<typeof machineDiagnosticsSchema>
 
 const member = z.object({
   node: nodeIdField,
   /** Probes from this node to the peer's addresses. */
   there: list(addressTrial),
   /** Probes from the peer to this node's addresses. Absent unless the peer has answered. */
-  back: optional(callBackSchema),
+  back: optional(reverseProbeSchema),
   /** The peer's version is too old to probe this node's addresses in return. */
   isTooOld: z.boolean(),
   /** The peer's state according to the local Tailscale, if the peer's machine can be identified in the tailnet. */
   tailnet: optional(z.object({ host: short, isOnline: z.boolean(), keyExpiresUnixMs: optional(number) })),
   /** The peer's diagnostics about its own machine. Set only when that peer is examined in detail. */
-  machine: optional(machineSchema),
+  machine: optional(machineDiagnosticsSchema),
 })
-export type ExaminedMember = z.infer<typeof member>
+export type PeerDiagnostics = z.infer<typeof member>
 
 /** Without `node`, all nodes are examined. */
 const doctorRequestSchema = z.object({ node: optional(text) })
@@ -117,7 +126,7 @@ export type DoctorRequest = z.infer<typeof doctorRequestSchema>
 
 const doctorSchema = z.object({
   members: list(member),
-  machine: machineSchema,
+  machine: machineDiagnosticsSchema,
   firewall: optional(firewall),
   /** The owner has switched Tailscale off, which matters only while machines are unreachable. */
   isTailscaleStopped: optional(z.boolean()),
@@ -130,7 +139,7 @@ export type DoctorView = z.infer<typeof doctorSchema>
 
 export const DOCTOR_CALLS = {
   /** Examines the connections to all peers, or one peer in detail. */
-  doctor: call({
+  doctor: defineCall({
     route: 'POST /v1/doctor',
     roles: ALL,
     input: doctorRequestSchema,

@@ -4,15 +4,15 @@ import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import {
   absent,
-  call,
   count,
+  defineCall,
+  defineStreamCall,
   interruptionWithStatusHint,
   list,
   NO_AUDIT,
   nodeIdField,
   optional,
   runRequestSchema,
-  streamCall,
   taskIdField,
   taskSchema,
   text,
@@ -55,10 +55,10 @@ const keptRequestSchema = z.object({
   /** Whether to delete all unused folder copies before listing. */
   deletes: z.boolean(),
 })
-export type KeptRequest = z.infer<typeof keptRequestSchema>
+export type StoredFilesRequest = z.infer<typeof keptRequestSchema>
 
 /** The task files that a node stores. Times are durations, because the clocks of two machines differ. */
-export const keptSchema = z.object({
+export const storedFilesViewSchema = z.object({
   node: nodeIdField,
   /** Copies of folders in which commands run. */
   copies: list(
@@ -72,7 +72,7 @@ export const keptSchema = z.object({
   roomBytes: count,
   deleted: optional(z.object({ copies: count, bytes: count })),
 })
-export type KeptView = z.infer<typeof keptSchema>
+export type StoredFilesView = z.infer<typeof storedFilesViewSchema>
 
 /** Says whether to download or delete the results that wait on the worker. */
 const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']), attempt: optional(count) })
@@ -93,7 +93,7 @@ export type SnapshotView = z.infer<typeof snapshotSchema>
 const placeOf = ({ node, path }: CopyRequestView['to']): string => (node ? `${node}:${path}` : path)
 
 export const FILES_CALLS = {
-  copy: streamCall({
+  copy: defineStreamCall({
     route: 'POST /v1/copy',
     roles: ADMIN,
     input: copyRequestSchema,
@@ -110,16 +110,16 @@ export const FILES_CALLS = {
     },
   }),
   /** Lists the folders and results of tasks that a node keeps. */
-  kept: call({
+  kept: defineCall({
     route: 'POST /v1/files',
     roles: ALL,
     input: keptRequestSchema,
-    output: keptSchema,
+    output: storedFilesViewSchema,
     isSlow: true,
     audit: ({ deletes, on }) => (deletes ? { action: 'files.clean', subject: on ?? '' } : undefined),
   }),
   /** Takes, compares or releases the folder snapshot that a pool's processes share. It is kept for a day after its last use. */
-  snapshot: call({
+  snapshot: defineCall({
     route: 'POST /v1/snapshots',
     roles: SUBMITTING_ROLES,
     input: snapshotRequestSchema,
@@ -128,7 +128,7 @@ export const FILES_CALLS = {
     audit: NO_AUDIT,
   }),
   /** Resolves a task-relative path to the task's machine and the path on that machine. */
-  taskPath: call({
+  taskPath: defineCall({
     route: 'POST /v1/tasks/:id/path',
     roles: ADMIN,
     input: z.object({ path: end.shape.path, use: z.enum(['source', 'target']) }),
@@ -137,7 +137,7 @@ export const FILES_CALLS = {
     audit: NO_AUDIT,
   }),
   /** Downloads or deletes the results of a task that wait at its worker. */
-  results: call({
+  results: defineCall({
     route: 'POST /v1/tasks/:id/files',
     roles: SUBMITTING_ROLES,
     input: resultsRequestSchema,

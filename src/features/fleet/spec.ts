@@ -4,8 +4,8 @@ import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import {
   absent,
-  call,
   count,
+  defineCall,
   list,
   NO_AUDIT,
   nodeIdField,
@@ -17,7 +17,7 @@ import { ADMIN, ALL } from '../../node/roles/index.ts'
 
 const fleetText = text.max(LIMITS.fleetTextCharsMax)
 
-export const needSchema = z.object({
+export const nodeDependentSchema = z.object({
   kind: z.enum(['vote', 'schedule', 'task', 'results', 'invite', 'client', 'model', 'rules']),
   /** Identifies the dependent, such as a schedule name or a task id. */
   name: fleetText,
@@ -27,11 +27,11 @@ export const needSchema = z.object({
   message: fleetText,
   hint: fleetText,
 })
-export type Need = z.infer<typeof needSchema>
+export type NodeDependent = z.infer<typeof nodeDependentSchema>
 
 const dependsSchema = z.object({
   node: nodeIdField,
-  needs: list(needSchema),
+  needs: list(nodeDependentSchema),
   /** The number of further dependencies that did not fit into `needs`. */
   more: count,
   /** Machines that are off or too old to answer. Their tasks, results and clients are missing in the list. */
@@ -45,7 +45,7 @@ export type DependsRequest = z.infer<typeof dependsRequestSchema>
 export const absenceDurationSchema = z.int().min(LIMITS.absenceMsMin).max(LIMITS.absenceMsMax)
 
 /** The absent machine's report after it has reconnected. */
-export const returnReportSchema = z.object({
+export const reconnectReportSchema = z.object({
   /** How long the machine took to catch up after reconnecting. Absent if it could not reach a Raft leader. */
   tookMs: optional(count),
   /** Tasks that ran and ended on the machine while it was disconnected. */
@@ -55,15 +55,15 @@ export const returnReportSchema = z.object({
   startedOnce: count,
   troubles: z.array(fleetText).max(LIMITS.absenceProblemsMax).readonly(),
 })
-export type ReturnReport = z.infer<typeof returnReportSchema>
+export type AbsenceReconnectReport = z.infer<typeof reconnectReportSchema>
 
-export const evidenceSchema = z.object({
+export const absenceEvidenceSchema = z.object({
   /** How long the machine has been disconnected so far, and for how much of that time the observer was not running. */
   awayMs: count,
   unwatchedMs: count,
   dueTimes: z.object({ all: count, ran: count }),
   leases: z.object({ asked: count, granted: count }),
-  back: optional(returnReportSchema),
+  back: optional(reconnectReportSchema),
 })
 
 export const absenceSchema = z.object({
@@ -74,7 +74,7 @@ export const absenceSchema = z.object({
   forMs: absenceDurationSchema,
   state: z.enum(['away', 'returning', 'passed', 'failed']),
   /** The observer's measurements. Absent when asked on the machine under test while it cannot reach the observer. */
-  evidence: absent(evidenceSchema),
+  evidence: absent(absenceEvidenceSchema),
   /** The reasons why the absence test has failed or will fail, as sentences. */
   failures: list(text),
 })
@@ -88,7 +88,7 @@ export type AbsenceRequest = z.infer<typeof absenceRequestSchema>
 
 export const FLEET_CALLS = {
   /** Lists what needs a machine. It works without a leader, and for a machine that is off. */
-  depends: call({
+  depends: defineCall({
     route: 'POST /v1/depends',
     roles: ADMIN,
     input: dependsRequestSchema,
@@ -97,7 +97,7 @@ export const FLEET_CALLS = {
     audit: NO_AUDIT,
   }),
   /** Begins, shows or ends an absence test. Any machine may end its own; other actions need the role that `absence.observe` requires. */
-  absence: call({
+  absence: defineCall({
     route: 'POST /v1/absence',
     roles: ALL,
     input: absenceRequestSchema,

@@ -3,11 +3,11 @@
 import { z } from 'zod'
 import {
   absent,
+  defineStreamCall,
   interruptionWithStatusHint,
   NO_AUDIT,
   nodeIdField,
   optional,
-  streamCall,
   taskIdField,
   text,
 } from '../../node/control/index.ts'
@@ -51,7 +51,7 @@ export type ForwardNotice = z.infer<typeof forwardNoticeSchema>
 
 export const FORWARD_CALLS = {
   /** Opens a port of another machine on this machine's loopback, until the caller disconnects or the task ends. */
-  forward: streamCall({
+  forward: defineStreamCall({
     route: 'POST /v1/forward',
     roles: SUBMITTING_ROLES,
     input: forwardRequestSchema,

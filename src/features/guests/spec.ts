@@ -1,7 +1,7 @@
 /** The control call of `populi guests`. */
 
 import { z } from 'zod'
-import { call, list, nodeIdField, optional, text } from '../../node/control/index.ts'
+import { defineCall, list, nodeIdField, optional, text } from '../../node/control/index.ts'
 import { EXECUTING_ROLES } from '../../node/roles/index.ts'
 
 const guestsSchema = z.object({
@@ -14,7 +14,7 @@ export type GuestsView = z.infer<typeof guestsSchema>
 
 export const GUESTS_CALLS = {
   /** Trusts or confines a submitter on this machine, tests the sandbox, and returns the effective settings. */
-  guests: call({
+  guests: defineCall({
     route: 'POST /v1/guests',
     roles: EXECUTING_ROLES,
     input: z.object({ change: optional(z.object({ node: text, isTrusted: z.boolean() })) }),

@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import { LIMITS, type UnixMs } from '../../base/index.ts'
-import { call, count, text } from '../../node/control/index.ts'
+import { count, defineCall, text } from '../../node/control/index.ts'
 import { ADMIN } from '../../node/roles/index.ts'
 
 const absent = z
@@ -47,7 +47,7 @@ export const hubItemSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('token'), key: text, forgetUnixMs: unixMs }),
   z.object({ kind: z.literal('quarantine'), nodeId: text, record }),
 ])
-export type HubItem = z.output<typeof hubItemSchema>
+export type LegacyHubImportItem = z.output<typeof hubItemSchema>
 
 const hubImportSchema = z.object({
   /** The name of the hub. Each item of a hub is imported only once. */
@@ -60,11 +60,11 @@ export type HubImportRequest = z.infer<typeof hubImportSchema>
 
 /** The outcome per item: `taken` (imported), `known` (already imported), or the error code with which it was rejected. */
 const hubOutcomesSchema = z.array(text).readonly()
-export type HubOutcome = z.infer<typeof hubOutcomesSchema>[number]
+export type HubImportOutcome = z.infer<typeof hubOutcomesSchema>[number]
 
 export const LEGACY_CALLS = {
   /** Returns one outcome per item. After an error, the earlier items stay imported, and a retry continues with the rest. */
-  importHub: call({
+  importHub: defineCall({
     route: 'POST /v1/hub',
     roles: ADMIN,
     input: hubImportSchema,

@@ -1,18 +1,18 @@
-import { choiceKind, setting, switchKind } from '../../base/values/index.ts'
+import { choiceKind, defineSetting, onOffKind } from '../../base/values/index.ts'
 
 /** The two spellings of the hostname label in different versions of `dcgm-exporter`. */
 const HOST_LABELS = ['Hostname', 'hostname'] as const
 
 export const METRICS_SETTINGS = {
-  metricsDcgm: setting({
+  metricsDcgm: defineSetting({
     key: 'metrics.dcgm',
     env: ['POPULI_METRICS_DCGM'],
     flag: 'metrics-dcgm',
-    kind: switchKind,
+    kind: onOffKind,
     default: true,
     doc: "Whether `/metrics` also shows the GPUs under the names of NVIDIA's exporter (`DCGM_FI_…`), which existing dashboards for Grafana read. Turn it off if `dcgm-exporter` runs on this machine, or sums count each GPU twice.",
   }),
-  metricsHostLabel: setting<(typeof HOST_LABELS)[number]>({
+  metricsHostLabel: defineSetting<(typeof HOST_LABELS)[number]>({
     key: 'metrics.hostLabel',
     env: ['POPULI_METRICS_HOST_LABEL'],
     flag: 'metrics-host-label',

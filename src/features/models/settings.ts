@@ -3,23 +3,28 @@
 import { isIP } from 'node:net'
 import { LIMITS, MiB } from '../../base/index.ts'
 import {
+  byteSizeKind,
+  defineSetting,
   describeAcceptedValues,
   durationMsKind,
   isLoopback,
   listKind,
-  mapKind,
+  mapValueKind,
+  onOffKind,
   parseNameValueLines,
   Refused,
   type SettingValues,
-  setting,
-  sizeKind,
   splitHostPort,
-  switchKind,
   textKind,
   type ValueKind,
   wordKind,
 } from '../../base/values/index.ts'
-import { parseStartedModel, type StartedModel, type StartTable, startTableKind } from './start-table.ts'
+import {
+  type OnDemandModelConfig,
+  parseOnDemandModelConfig,
+  type RawModelStartTable,
+  startTableKind,
+} from './start-table.ts'
 
 /** `8000`, `localhost:8000` and `http://127.0.0.1:8000/v1` all become `127.0.0.1:8000`. */
 const addressKind = wordKind('an address with a port', (text) => {
@@ -30,7 +35,7 @@ const addressKind = wordKind('an address with a port', (text) => {
   return `${host.includes(':') ? `[${host}]` : host}:${Number(port)}`
 })
 
-const serverKind = mapKind(addressKind, (given) => {
+const serverKind = mapValueKind(addressKind, (given) => {
   // Servers that listen on all interfaces print 0.0.0.0 as their address.
   const address = given.replace(/^0\.0\.0\.0:/, '127.0.0.1:')
   return isLoopback(splitHostPort(address).host)
@@ -46,7 +51,7 @@ const originKind = wordKind('an origin', (text) =>
 )
 
 const listOf = (item: ValueKind<string>, what: string): ValueKind<readonly string[]> =>
-  mapKind(
+  mapValueKind(
     listKind(item, { accepts: `up to ${LIMITS.modelServersMax} ${what}`, max: LIMITS.modelServersMax }),
     (items) => [...new Set(items)],
   )
@@ -79,23 +84,23 @@ function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Read
 }
 
 export const MODELS_SETTINGS = {
-  modelsEnabled: setting({
+  modelsEnabled: defineSetting({
     key: 'models.enabled',
     env: ['POPULI_MODELS'],
     flag: 'models',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Whether this machine runs the model proxy, through which programs reach the [models](../guides/models.md) of the mesh. `populi models on` and `populi models off` write this setting.',
   }),
-  modelsShare: setting({
+  modelsShare: defineSetting({
     key: 'models.share',
     env: ['POPULI_MODELS_SHARE'],
     flag: 'models-share',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Whether other machines may use the model servers of this one. `populi models share on` and `populi models share off` write this setting.',
   }),
-  modelsListen: setting<readonly string[]>({
+  modelsListen: defineSetting<readonly string[]>({
     key: 'models.listen',
     env: ['POPULI_MODELS_LISTEN'],
     flag: 'models-listen',
@@ -103,7 +108,7 @@ export const MODELS_SETTINGS = {
     default: ['127.0.0.1:9849'],
     doc: 'Where the model proxy listens. An address beyond loopback needs a token in the variable `POPULI_MODELS_TOKEN`, or in the file that `POPULI_MODELS_TOKEN_FILE` names.',
   }),
-  modelsServers: setting<readonly string[] | undefined>({
+  modelsServers: defineSetting<readonly string[] | undefined>({
     key: 'models.servers',
     env: ['POPULI_MODELS_SERVERS'],
     flag: 'models-servers',
@@ -113,7 +118,7 @@ export const MODELS_SETTINGS = {
       'the usual ports of ollama (11434), llama-server (8080, 9931), vLLM (8000) and LM Studio (1234)',
     doc: 'The model servers of this machine. If this is set, the node asks no other port.',
   }),
-  modelsOrigins: setting<readonly string[]>({
+  modelsOrigins: defineSetting<readonly string[]>({
     key: 'models.origins',
     env: ['POPULI_MODELS_ORIGINS'],
     flag: 'models-origins',
@@ -125,7 +130,7 @@ export const MODELS_SETTINGS = {
     defaultText: 'none',
     doc: 'Web pages, browser extensions and apps built on a browser that may use the model proxy.',
   }),
-  modelsAliases: setting<Readonly<Record<string, readonly string[]>>>({
+  modelsAliases: defineSetting<Readonly<Record<string, readonly string[]>>>({
     key: 'models.aliases',
     env: ['POPULI_MODELS_ALIASES'],
     flag: 'models-aliases',
@@ -138,7 +143,7 @@ export const MODELS_SETTINGS = {
     defaultText: 'none',
     doc: 'Further names for models at the model proxy of this machine. The first model of a list that can answer gets the request. In the file this is a table `[models.aliases]`.',
   }),
-  modelsStart: setting<Readonly<Record<string, StartTable>>>({
+  modelsStart: defineSetting<Readonly<Record<string, RawModelStartTable>>>({
     key: 'models.start',
     env: ['POPULI_MODELS_START'],
     flag: 'models-start',
@@ -151,16 +156,16 @@ export const MODELS_SETTINGS = {
     defaultText: 'none',
     doc: 'Model servers that this node [starts when their model is asked for](../guides/started-models.md), and stops when they are idle.',
   }),
-  modelsMemoryMib: setting<number | undefined>({
+  modelsMemoryMib: defineSetting<number | undefined>({
     key: 'models.memory',
     env: ['POPULI_MODELS_MEMORY'],
     flag: 'models-memory',
-    kind: sizeKind({ unitBytes: MiB }),
+    kind: byteSizeKind({ unitBytes: MiB }),
     default: undefined,
     defaultText: 'three quarters of `commands.memory`',
     doc: 'Memory that servers of `[models.start]` may take together if they have no NVIDIA or AMD GPU. Above it, they [replace each other](../guides/started-models.md#servers-that-replace-each-other).',
   }),
-  modelsKeyFiles: setting<Readonly<Record<string, string>>>({
+  modelsKeyFiles: defineSetting<Readonly<Record<string, string>>>({
     key: 'models.keyFiles',
     env: ['POPULI_MODELS_KEY_FILES'],
     flag: 'models-key-files',
@@ -173,7 +178,7 @@ export const MODELS_SETTINGS = {
     defaultText: 'none',
     doc: 'Files with the API keys of the model servers of this machine, by port, address or name in `[models.start]`. A key never leaves the machine.',
   }),
-  modelsWaitMs: setting({
+  modelsWaitMs: defineSetting({
     key: 'models.waitMs',
     env: ['POPULI_MODELS_WAIT_MS'],
     flag: 'models-wait-ms',
@@ -193,7 +198,7 @@ export interface ModelsConfig {
   readonly servers: readonly string[] | undefined
   readonly origins: readonly string[]
   readonly aliases: Values['modelsAliases']
-  readonly start: readonly StartedModel[]
+  readonly start: readonly OnDemandModelConfig[]
   readonly memoryMib: number | undefined
   /** The API key file of each server, keyed by its address or by its name in `[models.start]`. */
   readonly keyFiles: Readonly<Record<string, string>>
@@ -212,7 +217,7 @@ export const modelsConfig = (values: Values): ModelsConfig => ({
   servers: values.modelsServers,
   origins: values.modelsOrigins,
   aliases: values.modelsAliases,
-  start: Object.entries(values.modelsStart).map(([name, table]) => parseStartedModel(name, table)),
+  start: Object.entries(values.modelsStart).map(([name, table]) => parseOnDemandModelConfig(name, table)),
   memoryMib: values.modelsMemoryMib,
   keyFiles: Object.fromEntries(
     Object.entries(values.modelsKeyFiles).map(([name, path]) => [serverIdOf(name), path]),

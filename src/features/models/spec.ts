@@ -4,14 +4,14 @@ import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import {
   absent,
-  call,
   count,
+  defineCall,
+  defineStreamCall,
   interruptionWithStatusHint,
   list,
   nodeIdField,
   number,
   optional,
-  streamCall,
   text,
 } from '../../node/control/index.ts'
 import { ADMIN, ALL } from '../../node/roles/index.ts'
@@ -70,7 +70,7 @@ export type CopyModelRequest = z.infer<typeof copyModelRequestSchema>
 
 export const blobProgressSchema = z.object({ digest: text, bytes: count, bytesTotal: count })
 
-export const copiedSchema = z.object({
+export const modelCopyResultSchema = z.object({
   /** The size of the files that the target lacked. */
   bytes: count,
   /** The target had the same model already. */
@@ -88,14 +88,14 @@ const copyModelNoticeSchema = z.discriminatedUnion('type', [
     model: text,
     from: nodeIdField,
     to: nodeIdField,
-    ...copiedSchema.shape,
+    ...modelCopyResultSchema.shape,
   }),
 ])
 export type CopyModelNotice = z.infer<typeof copyModelNoticeSchema>
 
 export const MODELS_CALLS = {
   /** Copies a model from the ollama of one machine to that of another. */
-  copyModel: streamCall({
+  copyModel: defineStreamCall({
     route: 'POST /v1/models/copy',
     roles: ADMIN,
     input: copyModelRequestSchema,
@@ -109,7 +109,7 @@ export const MODELS_CALLS = {
     },
   }),
   /** The models of the mesh, after a poll of every server. */
-  models: call({
+  models: defineCall({
     route: 'POST /v1/models',
     roles: ALL,
     input: modelsRequestSchema,

@@ -2,13 +2,13 @@
 
 import { GPU_KINDS, type GpuKind, LIMITS, MiB, tryOrUndefined } from '../../base/index.ts'
 import {
+  byteSizeKind,
   describeAcceptedValues,
   durationKind,
   integerKind,
   listKind,
   parseValueOrThrow,
   Refused,
-  sizeKind,
   textKind,
   type ValueKind,
   wordKind,
@@ -22,7 +22,7 @@ interface Program {
 }
 
 /** A program such as `rpc-server` that runs on other machines, to lend their GPUs to the model server while it runs. */
-export interface HelperProgram extends Program {
+export interface GpuHelperConfig extends Program {
   readonly machines: number
   /** The machines to choose from. Defaults to the machines of the local network. */
   readonly on: readonly string[] | undefined
@@ -33,16 +33,16 @@ export interface RemoteFile {
   readonly path: string
 }
 
-export interface StartedModel extends Program {
+export interface OnDemandModelConfig extends Program {
   readonly name: string
   readonly idleMs: number
   readonly memoryMib?: number | undefined
   readonly fetch?: readonly RemoteFile[] | undefined
-  readonly helpers?: HelperProgram | undefined
+  readonly helpers?: GpuHelperConfig | undefined
 }
 
 /** A `[models.start.NAME]` table as the user wrote it. */
-export type StartTable = Readonly<Record<string, unknown>>
+export type RawModelStartTable = Readonly<Record<string, unknown>>
 
 const PORT_WORD = /\$PORT\b|\$\{PORT\}/g
 const RPC_WORD = /\$RPC\b|\$\{RPC\}/g
@@ -114,7 +114,7 @@ const GPU_KEYS = {
     GPU_KINDS.join(' or '),
     (text) => GPU_KINDS.find((kind) => kind === text) ?? new Refused(),
   ),
-  min_vram: sizeKind({ unitBytes: MiB }),
+  min_vram: byteSizeKind({ unitBytes: MiB }),
 }
 
 const programOf = ({ command, gpus, gpu_kind, min_vram }: Read<typeof GPU_KEYS>): Program => ({
@@ -134,7 +134,7 @@ const helpersKind = tableKind(
     }),
     ...GPU_KEYS,
   },
-  (table): HelperProgram | Refused => {
+  (table): GpuHelperConfig | Refused => {
     const on = table.on?.length ? [...new Set(table.on.map((name) => name.toLowerCase()))] : undefined
     const { machines = on?.length ?? 1 } = table
     if (on !== undefined && on.length < machines)
@@ -153,14 +153,14 @@ const serverKind = tableKind(
     command: commandKind('["llama-server", "-m", "a.gguf", "--port", "$PORT"]'),
     ...GPU_KEYS,
     idle: durationKind({ minMs: 1000, maxMs: 7 * 24 * 3_600_000 }),
-    memory: sizeKind({ unitBytes: MiB }),
+    memory: byteSizeKind({ unitBytes: MiB }),
     fetch: listKind(remoteFileKind, {
       accepts: 'files or folders of other machines, such as ["nas:models/a.gguf"]',
       max: LIMITS.modelsMax,
     }),
     helpers: helpersKind,
   },
-  (table): Omit<StartedModel, 'name'> | Refused => {
+  (table): Omit<OnDemandModelConfig, 'name'> | Refused => {
     const { idle: idleMs = 600_000, memory: memoryMib, fetch, helpers } = table
     if (helpers !== undefined && table.command.every((word) => word.search(RPC_WORD) < 0))
       return new Refused('with helpers, command must have $RPC for their addresses, as in "--rpc", "$RPC"')
@@ -171,16 +171,16 @@ const serverKind = tableKind(
 )
 
 /** Validates a `[models.start.NAME]` table, but returns it unparsed, so that the setting can be shown and compared as written. */
-export const startTableKind: ValueKind<StartTable> = {
+export const startTableKind: ValueKind<RawModelStartTable> = {
   accepts: serverKind.accepts,
   read: (given) => {
     const table = typeof given === 'string' ? tryOrUndefined((): unknown => JSON.parse(given)) : given
     const server = serverKind.read(table)
-    return server instanceof Refused ? server : (table as StartTable)
+    return server instanceof Refused ? server : (table as RawModelStartTable)
   },
 }
 
-export const parseStartedModel = (name: string, table: StartTable): StartedModel => ({
+export const parseOnDemandModelConfig = (name: string, table: RawModelStartTable): OnDemandModelConfig => ({
   name,
   ...parseValueOrThrow(serverKind, 'models.start', table),
 })

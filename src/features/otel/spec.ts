@@ -1,5 +1,12 @@
 /** The settings for OpenTelemetry. The standard variables `OTEL_…` are read in `node/otel-options.ts`, because a wrong one must not stop a node. */
-import { parseLegacyText, Refused, setting, switchKind, textKind, wordKind } from '../../base/values/index.ts'
+import {
+  defineSetting,
+  onOffKind,
+  parseLegacyText,
+  Refused,
+  textKind,
+  wordKind,
+} from '../../base/values/index.ts'
 
 export interface OtelConfig {
   readonly endpoint: string | undefined
@@ -16,7 +23,7 @@ const endpointKind = wordKind(
 )
 
 export const OTEL_SETTINGS = {
-  otelEndpoint: setting<string | undefined>({
+  otelEndpoint: defineSetting<string | undefined>({
     key: 'otel.endpoint',
     env: ['POPULI_OTEL_ENDPOINT'],
     flag: 'otel-endpoint',
@@ -25,7 +32,7 @@ export const OTEL_SETTINGS = {
     defaultText: 'the variable `OTEL_EXPORTER_OTLP_ENDPOINT`; without it, nothing is sent',
     doc: 'Address of an OpenTelemetry collector that accepts OTLP over HTTP. The node sends it a trace of each task.',
   }),
-  otelHeadersFile: setting<string | undefined>({
+  otelHeadersFile: defineSetting<string | undefined>({
     key: 'otel.headersFile',
     env: ['POPULI_OTEL_HEADERS_FILE'],
     flag: 'otel-headers-file',
@@ -34,11 +41,11 @@ export const OTEL_SETTINGS = {
     defaultText: 'none',
     doc: 'File with headers for the collector, one on each line, such as `Authorization: Bearer …`. A relative path begins in the data directory.',
   }),
-  otelAudit: setting({
+  otelAudit: defineSetting({
     key: 'otel.audit',
     env: ['POPULI_OTEL_AUDIT', 'VOX_MESH_CODEX_TELEMETRY'],
     flag: 'otel-audit',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     older: parseLegacyText,
     doc: 'Whether the collector also gets each entry of the audit log, as a log record `populi_control_event`.',

@@ -13,4 +13,4 @@ export const overviewFeature = defineFeature({
     (await cli.clientOf(OVERVIEW_CALLS).overview()).tasks.filter(({ state }) => state === 'running'),
 })
 
-export { OutputLines } from './output-lines.ts'
+export { TaskOutputLineBuffer } from './output-lines.ts'

@@ -2,7 +2,7 @@
 import { stripVTControlCharacters } from 'node:util'
 import { LIMITS } from '../../base/index.ts'
 
-export class OutputLines {
+export class TaskOutputLineBuffer {
   private readonly decoder = new TextDecoder()
   private complete: string[] = []
   private last = ''

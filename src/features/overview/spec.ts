@@ -4,10 +4,9 @@ import { z } from 'zod'
 import {
   absent,
   authoritySchema,
-  bannerSchema,
-  call,
   count,
-  gpuHourSchema,
+  defineCall,
+  gpuLastHourMetricsSchema,
   gpuSchema,
   leaseIdField,
   list,
@@ -17,6 +16,7 @@ import {
   nodeSchema,
   number,
   optional,
+  problemBannerSchema,
   taskIdField,
   taskState,
   text,
@@ -40,7 +40,7 @@ export type UsageView = z.infer<typeof usageSchema>
 const loadShape = {
   ...nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape,
   /** `hour` is a GPU's usage history for the last hour. Absent if only the machine's gossiped record is known. */
-  gpus: list(gpuSchema.extend({ hour: optional(gpuHourSchema) })),
+  gpus: list(gpuSchema.extend({ hour: optional(gpuLastHourMetricsSchema) })),
   /** Absent for a machine that has not reported, or has an older version. */
   usage: optional(usageSchema),
 }
@@ -72,7 +72,7 @@ const taskShape = {
 const reportedTaskSchema = z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })
 
 /** One machine's contribution to the overview. Times are sent as ages, because the machines' clocks may differ. */
-export const overviewPartSchema = z.object({
+export const nodeOverviewReportSchema = z.object({
   ...loadShape,
   tasks: list(reportedTaskSchema),
   /** Tasks that have ended lately, the newest first. */
@@ -90,7 +90,7 @@ export const overviewPartSchema = z.object({
     }),
   ),
 })
-export type OverviewPart = z.infer<typeof overviewPartSchema>
+export type NodeOverviewReport = z.infer<typeof nodeOverviewReportSchema>
 
 const machineSchema = nodeSchema.extend({
   ...loadShape,
@@ -128,7 +128,7 @@ export const overviewSchema = z.object({
   tasks: list(meshTaskSchema),
   /** Recently ended tasks, the newest first. */
   ended: list(meshTaskSchema),
-  banners: list(bannerSchema),
+  banners: list(problemBannerSchema),
 })
 export type OverviewView = z.infer<typeof overviewSchema>
 
@@ -138,9 +138,9 @@ export type CancelRequest = z.infer<typeof cancelRequestSchema>
 
 export const OVERVIEW_CALLS = {
   /** Returns the mesh overview, waiting at most a second for other machines. Poll it every two seconds, and only while a user is watching. */
-  overview: call({ route: 'GET /v1/overview', roles: ALL, output: overviewSchema, audit: NO_AUDIT }),
+  overview: defineCall({ route: 'GET /v1/overview', roles: ALL, output: overviewSchema, audit: NO_AUDIT }),
   /** Cancels a task that was submitted on another machine. Resolves when that machine has taken the request. */
-  cancelAt: call({
+  cancelAt: defineCall({
     route: 'POST /v1/cancel',
     roles: ADMIN,
     input: cancelRequestSchema,

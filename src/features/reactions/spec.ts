@@ -6,8 +6,8 @@ import { formatDuration } from '../../base/values/index.ts'
 import {
   type AuditEntry,
   absent,
-  call,
   count,
+  defineCall,
   list,
   NO_AUDIT,
   number,
@@ -44,14 +44,14 @@ const reactionsRequestSchema = z.discriminatedUnion('does', [
 export type ReactionsRequest = z.infer<typeof reactionsRequestSchema>
 
 const replayRequestSchema = z.object({ sinceUnixMs: number })
-export type ReplayRequest = z.infer<typeof replayRequestSchema>
+export type RuleReplayRequest = z.infer<typeof replayRequestSchema>
 
 const replaySchema = z.object({
   rules: count,
   events: count,
   matches: list(z.object({ atUnixMs: number, rule: text, outcome: text, text })),
 })
-export type ReplayView = z.infer<typeof replaySchema>
+export type RuleReplayView = z.infer<typeof replaySchema>
 
 export const buildMuteAuditEntry = (forMs: number): AuditEntry =>
   forMs === 0
@@ -60,7 +60,7 @@ export const buildMuteAuditEntry = (forMs: number): AuditEntry =>
 
 export const REACTIONS_CALLS = {
   /** Shows, reloads or mutes the rules, or sends a test message. */
-  reactions: call({
+  reactions: defineCall({
     route: 'POST /v1/reactions',
     roles: ALL,
     input: reactionsRequestSchema,
@@ -72,7 +72,7 @@ export const REACTIONS_CALLS = {
     },
   }),
   /** Says what the rules in the file would have done with past events. */
-  replayRules: call({
+  replayRules: defineCall({
     route: 'POST /v1/reactions/test',
     roles: ALL,
     input: replayRequestSchema,

@@ -2,12 +2,12 @@
 
 import { defineFeature } from '../feature.ts'
 import { addRollout } from './cli/rollout.ts'
-import { addWrongReaction } from './cli/wrong-reaction.ts'
+import { addMarkWrongCommand } from './cli/wrong-reaction.ts'
 import { ROLLOUT_CALLS } from './spec.ts'
 
 export const rolloutFeature = defineFeature({
   name: 'rollout',
   calls: ROLLOUT_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addRollout, addWrongReaction],
+  commands: [addRollout, addMarkWrongCommand],
 })

@@ -4,8 +4,8 @@ import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import {
   absent,
-  call,
   count,
+  defineCall,
   list,
   type NodeEvent,
   number,
@@ -28,7 +28,7 @@ export const canarySchema = z.object({
   share: count.max(100),
   channels: list(z.enum(TASK_CHANNELS)),
 })
-export type Canary = z.infer<typeof canarySchema>
+export type CanarySelection = z.infer<typeof canarySchema>
 
 const wishSchema = canarySchema.extend({ share: optional(canarySchema.shape.share) })
 /** The options of `rollout start` and `rollout next`. An empty list means that the option was not given. */
@@ -51,7 +51,7 @@ const rolloutRequestSchema = z.discriminatedUnion('does', [
 export type RolloutRequest = z.infer<typeof rolloutRequestSchema>
 
 const verdict = z.enum(['go', 'not_yet', 'no_go'])
-export type Verdict = z.infer<typeof verdict>
+export type GateVerdict = z.infer<typeof verdict>
 
 const gateSchema = z.object({
   gate: text,
@@ -65,15 +65,15 @@ const gateSchema = z.object({
 })
 export type GateView = z.infer<typeof gateSchema>
 
-export const tallySchema = z.object({ ended: count, failed: count })
+export const failureTallySchema = z.object({ ended: count, failed: count })
 
 const stageSchema = z.object({
   /** Absent for the baseline entry, which covers the week before the rollout. */
   canary: absent(canarySchema),
   sinceUnixMs: number,
   anyway: absent(text),
-  remote: tallySchema,
-  home: tallySchema,
+  remote: failureTallySchema,
+  home: failureTallySchema,
   cancelP95Ms: absent(number),
   violations: list(text),
 })
@@ -94,7 +94,7 @@ const rolloutSchema = z.object({
 export type RolloutView = z.infer<typeof rolloutSchema>
 
 /** Whether an audit entry is a message or action of a rule, including a watch-only rule. */
-export const isReaction = ({ type, detail }: NodeEvent): boolean =>
+export const isRuleActionAuditEntry = ({ type, detail }: NodeEvent): boolean =>
   type === 'control:done' &&
   String(detail['who']).startsWith('rule ') &&
   !['message.speak', 'rules.mute'].includes(String(detail['action']))
@@ -109,7 +109,7 @@ export const findWrongReactionIds = (entries: readonly NodeEvent[]): ReadonlySet
 
 export const ROLLOUT_CALLS = {
   /** Performs the requested step, and returns the gates and stages of the rollout. */
-  rollout: call({
+  rollout: defineCall({
     route: 'POST /v1/rollout',
     roles: ALL,
     input: rolloutRequestSchema,
@@ -133,7 +133,7 @@ const trialSchema = z.object({
   /** The counter values that the trial observed. For a kill switch trial, the values while the switch was off. */
   seen: text,
 })
-export type TrialView = z.infer<typeof trialSchema>
+export type DrillTrialView = z.infer<typeof trialSchema>
 
 export const drillSchema = z.object({
   version: text,

@@ -6,7 +6,7 @@ const FIELDS = ['second', 'minute', 'hour', 'day', 'month', 'weekday']
 export const isWildcardField = (field: string): boolean => field === '*' || field === '?'
 
 /** Explains how the pattern is interpreted, if its author may have meant something else. @param isValid whether a string is a valid cron pattern. */
-export function dialectWarning(cron: string, isValid: (cron: string) => boolean): string | undefined {
+export function findCronDialectWarning(cron: string, isValid: (cron: string) => boolean): string | undefined {
   const fields = cron.split(' ')
   if (fields.length < 5) return undefined
   const names = FIELDS.slice(-fields.length)

@@ -5,8 +5,9 @@ import { LIMITS, taskRequirementsSchema } from '../../base/index.ts'
 import { Refused, wordKind } from '../../base/values/index.ts'
 import {
   absent,
-  call,
   count,
+  defineCall,
+  defineStreamCall,
   type LogEvent,
   list,
   logEventSchema,
@@ -15,7 +16,6 @@ import {
   number,
   optional,
   runRequestSchema,
-  streamCall,
   taskIdField,
   text,
   unixMsField,
@@ -161,7 +161,7 @@ export type ScheduleLogRequest = z.infer<typeof scheduleLogRequestSchema>
 
 export const SCHEDULE_CALLS = {
   /** Lists all schedules, or shows or changes one schedule and returns only that schedule. */
-  schedules: call({
+  schedules: defineCall({
     route: 'POST /v1/schedules',
     roles: ADMIN,
     input: scheduleRequestSchema,
@@ -172,7 +172,7 @@ export const SCHEDULE_CALLS = {
         : { action: `schedule.${asked.does}`, subject: asked.name },
   }),
   /** Streams the output of a scheduled run from whichever machine has it, like `logs` does for a task. */
-  scheduleLogs: streamCall({
+  scheduleLogs: defineStreamCall({
     route: 'POST /v1/schedules/logs',
     roles: ADMIN,
     input: scheduleLogRequestSchema,
@@ -185,7 +185,7 @@ export const SCHEDULE_CALLS = {
 /** A run that starts within this delay counts as on time, so that an election never causes a missed run. */
 export const ON_TIME_TOLERANCE_MS = 60_000
 
-export const SCHEDULE_NAME = wordKind(
+export const SCHEDULE_NAME_KIND = wordKind(
   `1 to ${LIMITS.taskNameCharsMax} letters, digits, dots, hyphens and underscores, such as nightly-backup`,
   (text) =>
     /^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]*$/u.test(text) && text.length <= LIMITS.taskNameCharsMax

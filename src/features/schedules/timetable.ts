@@ -9,8 +9,14 @@
 
 import { Cron, CronPattern } from 'croner'
 import { LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
-import { findClosestWord, mapKind, parseValueOrThrow, Refused, wordKind } from '../../base/values/index.ts'
-import { dialectWarning, isWildcardField, WEEKDAYS } from './dialects.ts'
+import {
+  findClosestWord,
+  mapValueKind,
+  parseValueOrThrow,
+  Refused,
+  wordKind,
+} from '../../base/values/index.ts'
+import { findCronDialectWarning, isWildcardField, WEEKDAYS } from './dialects.ts'
 
 const SECOND_MS = 1000
 /** Offset changes are searched day by day. That is safe, because no time zone changes its offset twice within two days. */
@@ -18,7 +24,7 @@ const DAY_MS = 86_400_000
 const NEVER = Number.POSITIVE_INFINITY
 const SYNTAX = { mode: '5-or-6-parts', sloppyRanges: true } as const
 
-export const CRON = wordKind(
+export const CRON_PATTERN_KIND = wordKind(
   "minute, hour, day, month and weekday in quotes, such as '30 2 * * *', or @hourly, @daily, @weekly, @monthly or @yearly",
   (text) => {
     const fields = text.split(' ').length
@@ -33,7 +39,7 @@ export const CRON = wordKind(
   },
 )
 
-export const ZONE = wordKind('a time zone such as Europe/Berlin or UTC', (text) => {
+export const TIME_ZONE_KIND = wordKind('a time zone such as Europe/Berlin or UTC', (text) => {
   try {
     const { timeZone } = offsetFormat(text).resolvedOptions()
     // Use ICU's name only if it differs just in case, because ICU returns outdated names for some cities, such as Calcutta for Kolkata.
@@ -57,7 +63,7 @@ const MEANT_ZONES: Readonly<Record<string, string>> = {
 }
 
 /** Validates a time zone in new input, rejecting ambiguous abbreviations. Stored schedules use the lenient parser above. */
-export const STRICT_ZONE = mapKind(ZONE, (zone) => {
+export const STRICT_TIME_ZONE_KIND = mapValueKind(TIME_ZONE_KIND, (zone) => {
   if (!/^[a-z]{3}$/i.test(zone) || CLEAR_ABBREVIATIONS.test(zone)) return zone
   const meant = MEANT_ZONES[zone.toUpperCase()]
   return new Refused(
@@ -87,17 +93,17 @@ function unclearWeekday(term: string): string | undefined {
 }
 
 /** Validates a cron pattern in new input, rejecting ambiguous weekday ranges. Stored schedules use the lenient parser above. */
-export const STRICT_CRON = mapKind(CRON, (cron) => {
+export const STRICT_CRON_PATTERN_KIND = mapValueKind(CRON_PATTERN_KIND, (cron) => {
   const weekdays = cron.slice(cron.lastIndexOf(' ') + 1).toLowerCase()
   const [remedy] = weekdays.split(',').flatMap((term) => unclearWeekday(term) ?? [])
   return remedy === undefined
-    ? CRON.read(applyCrontabDayRule(cron))
+    ? CRON_PATTERN_KIND.read(applyCrontabDayRule(cron))
     : new Refused(`programs read the weekdays ${weekdays} differently; ${remedy}`)
 })
 
 /** A warning if another cron dialect would interpret the pattern differently. */
 export const cronWarning = (cron: string): string | undefined =>
-  dialectWarning(cron, (text) => !(CRON.read(text) instanceof Refused))
+  findCronDialectWarning(cron, (text) => !(CRON_PATTERN_KIND.read(text) instanceof Refused))
 
 const readingsOf = (cron: string): Cron => new Cron(cron, { ...SYNTAX, utcOffset: 0 })
 
@@ -119,10 +125,10 @@ export class Timetable {
 
   /** @throws CodedError `input.invalid` */
   constructor(cron: string, zone: string) {
-    const pattern = parseValueOrThrow(CRON, '--cron', cron)
+    const pattern = parseValueOrThrow(CRON_PATTERN_KIND, '--cron', cron)
     this.readings = readingsOf(pattern)
     this.isHourly = new CronPattern(pattern, undefined, SYNTAX).hour.every(Boolean)
-    this.format = offsetFormat(parseValueOrThrow(ZONE, '--zone', zone))
+    this.format = offsetFormat(parseValueOrThrow(TIME_ZONE_KIND, '--zone', zone))
   }
 
   /** The first due time later than `after`; infinite when there is none. */

@@ -2,15 +2,15 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
-import { durationKind, setting, switchKind, wordKind } from '../../base/values/index.ts'
+import { defineSetting, durationKind, onOffKind, wordKind } from '../../base/values/index.ts'
 import {
-  call,
   count,
+  defineCall,
+  defineStreamCall,
   interruptionWithStatusHint,
   list,
   nodeIdField,
   optional,
-  streamCall,
   text,
 } from '../../node/control/index.ts'
 import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../../node/roles/index.ts'
@@ -19,24 +19,24 @@ const IDLE_MS_MAX = 7 * 86_400_000
 const span = durationKind({ minMs: LIMITS.idleSleepMsMin, maxMs: IDLE_MS_MAX })
 
 /** Parses the idle timeout into milliseconds. `off` becomes 0. */
-export const idleKind = wordKind(`off, or ${span.accepts}`, (word) =>
-  switchKind.read(word) === false ? 0 : span.read(word),
+export const idleTimeoutKind = wordKind(`off, or ${span.accepts}`, (word) =>
+  onOffKind.read(word) === false ? 0 : span.read(word),
 )
 
 export const WAKE_SETTINGS = {
-  wakeable: setting({
+  wakeable: defineSetting({
     key: 'wake.allow',
     env: ['POPULI_WAKE_ALLOW'],
     flag: 'wake-allow',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Whether the mesh may wake this machine with wake-on-LAN. Its record then has the hardware addresses of its network cards. `populi wakeable` sets it.',
   }),
-  sleepWhenIdleMs: setting({
+  sleepWhenIdleMs: defineSetting({
     key: 'wake.sleepWhenIdle',
     env: ['POPULI_WAKE_SLEEP_WHEN_IDLE'],
     flag: 'wake-sleep-when-idle',
-    kind: idleKind,
+    kind: idleTimeoutKind,
     default: 0,
     defaultText: 'off',
     doc: 'How long this machine stays awake after the mesh has woken it, once nothing runs and nobody is logged in. `populi sleep-when-idle` sets it.',
@@ -64,13 +64,13 @@ const wakeNoticeSchema = z.discriminatedUnion('type', [
   /** Without `tookMs`, the machine was awake already. */
   z.object({ type: z.literal('awake'), node: nodeIdField, tookMs: optional(count) }),
 ])
-export type WakeNotice = z.infer<typeof wakeNoticeSchema>
+export type WakeProgressEvent = z.infer<typeof wakeNoticeSchema>
 
 const changeSchema = z.object({
   wakeable: optional(z.boolean()),
   sleepWhenIdleMs: optional(z.union([z.literal(0), z.int().min(LIMITS.idleSleepMsMin).max(IDLE_MS_MAX)])),
 })
-export type WakeChange = z.infer<typeof changeSchema>
+export type WakeSettingsChange = z.infer<typeof changeSchema>
 
 const wakeSettingsSchema = z.object({
   wakeable: z.boolean(),
@@ -81,7 +81,7 @@ export type WakeSettingsView = z.infer<typeof wakeSettingsSchema>
 
 export const WAKE_CALLS = {
   /** Sends the magic packet to a machine, directly or through a peer, and waits until the machine answers. */
-  wake: streamCall({
+  wake: defineStreamCall({
     route: 'POST /v1/wake',
     roles: SUBMITTING_ROLES,
     input: z.object({ node: text }),
@@ -91,7 +91,7 @@ export const WAKE_CALLS = {
     audit: ({ node }) => ({ action: 'node.wake', subject: node }),
   }),
   /** Writes the given wake settings to `populi.toml`, and returns the effective settings. */
-  wakeSettings: call({
+  wakeSettings: defineCall({
     route: 'POST /v1/wake/settings',
     roles: EXECUTING_ROLES,
     input: changeSchema,

@@ -7,12 +7,12 @@ import { ownInterfaces } from '../interfaces/index.ts'
 import { isOverlayAddress } from '../link-path.ts'
 
 /** The URL of a proxy, or `undefined` for a direct connection. The URL may contain a password. */
-export type Route = string | undefined
+export type ProxyUrlOrDirect = string | undefined
 
 const SOCKS_PORT = 1080
 
 /** The ways to reach `host` (direct or by proxy), most promising first. Direct is always included: `ALL_PROXY` is often meant only for the internet. */
-export function listProxyRoutes(host: string, proxy: Route): readonly Route[] {
+export function listProxyRoutes(host: string, proxy: ProxyUrlOrDirect): readonly ProxyUrlOrDirect[] {
   if (proxy === undefined || host === 'localhost' || isLoopback(host)) return [undefined]
   const lacksInterface =
     isOverlayAddress(host) && !ownInterfaces().some(({ addresses }) => addresses.some(isOverlayAddress))

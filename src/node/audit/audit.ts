@@ -10,7 +10,7 @@ import type { EventLog } from '../events/event-log.ts'
 
 type ChangeCounts = ReadonlyMap<string, Readonly<Record<'done' | 'failed', number>>>
 
-export class Audit {
+export class AuditRecorder {
   private readonly events: Pick<EventLog, 'record'>
   private readonly self: NodeId
   private readonly counted = new Map<string, { done: number; failed: number }>()

@@ -5,7 +5,12 @@
  * A lease's TTL counts from when the *first* attempt was sent, because a retry may get the cached answer to that first attempt.
  */
 
-import { type Answer, type ClientCommand, type ClientRequest, unwrapAnswer } from '../../authority/index.ts'
+import {
+  type AuthorityAnswer,
+  type ClientCommand,
+  type ClientRequest,
+  unwrapAnswer,
+} from '../../authority/index.ts'
 import {
   type BootMs,
   type Clock,
@@ -26,7 +31,7 @@ import { AuthorityRequestBatcher, type LocalRequestHandler } from './authority-f
 import {
   AUTHORITY_VIEW_RPC,
   type AuthorityReply,
-  type AuthorityViewBody,
+  type AuthorityStatusReply,
   READ_INDEX_RPC,
   REJOIN_AUTHORITY_RPC,
 } from './authority-protocol.ts'
@@ -69,7 +74,7 @@ interface AuthorityClientInit {
 }
 
 interface Granted {
-  readonly answer: Extract<Answer, { ok: true }>
+  readonly answer: Extract<AuthorityAnswer, { ok: true }>
   /** When the first try was sent; the lease counts from here. */
   readonly sentAt: BootMs
 }
@@ -127,7 +132,7 @@ export class AuthorityClient {
   }
 
   /** The leader's list of leases and voters. @throws CodedError `authority.no_leader` */
-  async view(deadlineMs: number): Promise<AuthorityViewBody> {
+  async view(deadlineMs: number): Promise<AuthorityStatusReply> {
     return (await this.askLeader(AUTHORITY_VIEW_RPC, 'view', deadlineMs)).view
   }
 
@@ -179,7 +184,7 @@ export class AuthorityClient {
     if (this.session === session) this.session = undefined
   }
 
-  private async ask(until: number, body: () => ClientRequest): Promise<Answer> {
+  private async ask(until: number, body: () => ClientRequest): Promise<AuthorityAnswer> {
     const reply = await this.tryUntil(until, (leader, timeoutMs) => {
       const request = body()
       this.init.refuseForOldLeader?.(leader, request.command)

@@ -4,7 +4,7 @@
  * that the requesters ask the next leader instead of waiting for a timeout.
  */
 import {
-  type Answer,
+  type AuthorityAnswer,
   type AuthorityEvent,
   type AuthorityStateMachine,
   type ClientCommand,
@@ -35,7 +35,7 @@ import type { FeatureGate } from './feature-gate.ts'
 interface PendingProposal {
   readonly term: Term
   readonly proposedAt: BootMs
-  readonly resolve: (answer: Answer) => void
+  readonly resolve: (answer: AuthorityAnswer) => void
   readonly reject: (error: CodedError) => void
 }
 
@@ -120,7 +120,11 @@ export class AuthorityDriver {
    * Proposes a command in the name of `requester`; resolves when it was applied.
    * @throws CodedError `authority.not_leader`, `authority.overloaded`, `authority.dropped`, `authority.feature_off`.
    */
-  propose(requester: PeerId, request: RequestId | undefined, command: ClientCommand): Promise<Answer> {
+  propose(
+    requester: PeerId,
+    request: RequestId | undefined,
+    command: ClientCommand,
+  ): Promise<AuthorityAnswer> {
     const feature = this.init.features.toEnableFor(command)
     if (feature !== undefined)
       return this.enable(feature).then(() => this.propose(requester, request, command))
@@ -135,7 +139,7 @@ export class AuthorityDriver {
   }
 
   /** Proposes a command with this leader as the requester, without retries. @throws the same errors as `propose`. */
-  proposeOwn(command: Proposal['command']): Promise<Answer> {
+  proposeOwn(command: Proposal['command']): Promise<AuthorityAnswer> {
     const { core, clock } = this.init
     return this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
   }
@@ -302,7 +306,7 @@ export class AuthorityDriver {
     )
   }
 
-  private async append(proposal: Proposal): Promise<Answer> {
+  private async append(proposal: Proposal): Promise<AuthorityAnswer> {
     const { core } = this.init
     if (this.pending.size >= LIMITS.proposalsPendingMax) throw new CodedError('authority.overloaded')
     const result = core.propose(encodeProposal(proposal))

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { answerSchema } from '../../authority/index.ts'
+import { authorityAnswerSchema } from '../../authority/index.ts'
 import {
   bytesSchema,
   type LeaseId,
@@ -38,10 +38,10 @@ const view = z.object({
   commitIndex: z.number(),
   appliedIndex: z.number(),
 })
-export type AuthorityViewBody = z.output<typeof view>
+export type AuthorityStatusReply = z.output<typeof view>
 
 const reply = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('answer'), answer: answerSchema }),
+  z.object({ type: z.literal('answer'), answer: authorityAnswerSchema }),
   z.object({ type: z.literal('view'), view }),
   /** The read index: the log up to `index` contains every write that was acknowledged before the request. */
   z.object({ type: z.literal('read'), index: z.int().nonnegative() }),

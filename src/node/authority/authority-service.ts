@@ -14,7 +14,7 @@ import type { AuthorityDriver } from './authority-driver.ts'
 import {
   AUTHORITY_VIEW_RPC,
   type AuthorityReply,
-  type AuthorityViewBody,
+  type AuthorityStatusReply,
   PROPOSE_COMMANDS_RPC,
   READ_INDEX_RPC,
   REJOIN_AUTHORITY_RPC,
@@ -51,7 +51,7 @@ const LEADER_TIMEOUT_MS = 500
  * Serves the authority's RPC methods. A node that is not the leader replies with a redirect.
  * @returns a function that answers this node's own requests; it never rejects.
  */
-export function serveAuthority(
+export function registerAuthorityRpcs(
   init: AuthorityServiceInit,
 ): (from: PeerId, request: ClientRequest) => Promise<AuthorityReply> {
   const { rpc, driver, autopilot, core, logger } = init
@@ -121,7 +121,10 @@ export function serveAuthority(
   return (from, request) => answer(from, () => validateLocalRequest(request))
 }
 
-function viewOf({ driver, autopilot, core, isAdmin }: AuthorityServiceInit, from: PeerId): AuthorityViewBody {
+function viewOf(
+  { driver, autopilot, core, isAdmin }: AuthorityServiceInit,
+  from: PeerId,
+): AuthorityStatusReply {
   const { advice } = autopilot
   const { term, commitIndex, committedConfiguration: configuration } = core.status
   const all: readonly Lease[] = driver.machine.leases()

@@ -7,7 +7,7 @@ import {
   type AuthorityStateMachine,
   type AutopilotOptions,
   type MachineKind,
-  PeerHealth,
+  PeerHealthTracker,
   planVoters,
   type VoterCandidate,
   type VoterPlan,
@@ -53,7 +53,7 @@ const STEP_DOWN_EVERY_MS = 5000
 
 export class AutopilotDriver {
   private readonly init: AutopilotDriverInit
-  private readonly health = new PeerHealth()
+  private readonly health = new PeerHealthTracker()
   private readonly place: LeaderPlacement
   private readonly waiting: (() => void)[] = []
   /** Peers that are being removed from the Raft configuration. Other voter changes wait until this set is empty. */

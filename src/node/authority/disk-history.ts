@@ -17,14 +17,14 @@ import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { AuthorityClient } from './authority-client.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import {
-  buildDiskWarnings,
-  type DiskWarning,
+  buildDataDirWarnings,
+  type DataDirWarning,
   type NodeRejoinState,
   readRejoinReason,
 } from './disk-warnings.ts'
 import type { FeatureGate } from './feature-gate.ts'
 import { type DuplicateProcess, PeerIntroductions } from './introductions.ts'
-import { DUPLICATE_WARNING_MS, type DuplicatedPeer, PeerGenerations } from './peer-generations.ts'
+import { DUPLICATE_WARNING_MS, type DuplicatedPeer, PeerProcessHistory } from './peer-generations.ts'
 import type { RaftDriver } from './raft-driver.ts'
 import { RejoinDriver } from './rejoining.ts'
 
@@ -57,7 +57,7 @@ interface DiskHistoryInit {
 }
 
 export class DiskRollbackGuard {
-  readonly generations: PeerGenerations
+  readonly generations: PeerProcessHistory
   private readonly init: DiskHistoryInit
   private readonly introductions: PeerIntroductions
   private readonly rejoining: RejoinDriver
@@ -76,7 +76,7 @@ export class DiskRollbackGuard {
     const { core, events, rpc, features } = parts
     const logger = init.logger.child({ room: 'disk' })
     this.parts = parts
-    this.generations = new PeerGenerations({
+    this.generations = new PeerProcessHistory({
       ...init,
       rpc,
       logger,
@@ -158,10 +158,10 @@ export class DiskRollbackGuard {
       : readRejoinReason(this.parts.membership().member(peer))
   }
 
-  warnings(nameOf: (peer: PeerId) => NodeId | undefined): readonly DiskWarning[] {
+  warnings(nameOf: (peer: PeerId) => NodeId | undefined): readonly DataDirWarning[] {
     const { rejoining, copy, init } = this
     const doubled = this.doubledPeers(this.parts.membership().members())
-    return buildDiskWarnings({
+    return buildDataDirWarnings({
       self: init.identity.peerId,
       nameOf,
       copy,

@@ -12,7 +12,7 @@ export interface NodeRejoinState {
 }
 
 /** Shown by `populi doctor`, and by `populi status`, which joins `message` and `hint`. */
-export interface DiskWarning {
+export interface DataDirWarning {
   readonly code: 'node.rejoining' | 'node.old_copy' | 'node.doubled'
   readonly message: string
   readonly hint: string
@@ -40,7 +40,7 @@ export function readRejoinReason(member: MemberView | undefined): RejoinReason |
   return reason === 'older' || reason === 'lost' ? reason : undefined
 }
 
-export function buildDiskWarnings(disks: Disks): readonly DiskWarning[] {
+export function buildDataDirWarnings(disks: Disks): readonly DataDirWarning[] {
   const { self, isOldAndAlone, copy, doubled, members } = disks
   const name = (peer: PeerId): string => disks.nameOf(peer) ?? peer
   const rejoining = members.flatMap(({ peer, rejoins }) => {
@@ -52,7 +52,7 @@ export function buildDiskWarnings(disks: Disks): readonly DiskWarning[] {
     const message = `${name(peer)} ${SENTENCES[rejoins]}. It has no vote until the other nodes take it back`
     return [{ code: 'node.rejoining', message, hint: remedy } as const]
   })
-  const alone: DiskWarning = {
+  const alone: DataDirWarning = {
     code: 'node.old_copy',
     message: `${name(self)} ${SENTENCES.older}. No other node votes, so the mesh continues from this copy`,
     hint: 'On each other machine, stop the node, run `populi store rejoin --force`, and start the node again',
@@ -66,7 +66,7 @@ export function buildDiskWarnings(disks: Disks): readonly DiskWarning[] {
   return [...rejoining, ...(isOldAndAlone ? [alone] : []), ...copies]
 }
 
-function duplicateWarning(name: string, where: string, copy: readonly string[]): DiskWarning {
+function duplicateWarning(name: string, where: string, copy: readonly string[]): DataDirWarning {
   return {
     code: 'node.doubled',
     message: `${name} runs on two machines, because its data directory was copied. The node ${where} continues, and the copy at ${formatAddresses(copy)} has to stop`,

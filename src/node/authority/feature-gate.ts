@@ -21,7 +21,7 @@ import type { NodeView } from '../control/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
-import type { VersionFacts } from './introduction-messages.ts'
+import type { PeerFeatureReport } from './introduction-messages.ts'
 
 interface FeatureGateInit {
   readonly identity: { readonly peerId: PeerId }
@@ -43,7 +43,7 @@ export class FeatureGate {
   private readonly registry: FeatureGateInit['registry']
   private readonly mesh: Mesh
   /** The versions that connected peers have reported. */
-  private readonly reported = new Map<PeerId, VersionFacts & { readonly known: ReadonlySet<string> }>()
+  private readonly reported = new Map<PeerId, PeerFeatureReport & { readonly known: ReadonlySet<string> }>()
 
   constructor(init: FeatureGateInit, mesh: Mesh) {
     this.features = init.features ?? LOG_FEATURES
@@ -53,12 +53,12 @@ export class FeatureGate {
   }
 
   /** The features that this node supports and those that its log uses, as reported to peers. */
-  get own(): VersionFacts {
+  get own(): PeerFeatureReport {
     return { knows: [...this.features.known], uses: this.inUse() }
   }
 
   /** Records the version that `peer` reported. @param facts `undefined` when the connection has closed. */
-  heard(peer: PeerId, facts: VersionFacts | undefined): void {
+  heard(peer: PeerId, facts: PeerFeatureReport | undefined): void {
     if (facts === undefined) this.reported.delete(peer)
     else this.reported.set(peer, { ...facts, known: new Set(facts.knows) })
   }

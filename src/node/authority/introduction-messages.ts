@@ -7,7 +7,7 @@ import { ALL } from '../roles/role-table.ts'
 
 /** The unique id of one node process. It differs even between processes started from copies of the same data directory. */
 const processName = z.string().min(1).max(LIMITS.idBytesMax)
-export type ProcessName = z.output<typeof processName>
+export type ProcessInstanceId = z.output<typeof processName>
 
 const addresses = z.array(z.string().max(LIMITS.addressBytesMax)).max(LIMITS.addressesMax).readonly()
 
@@ -18,7 +18,7 @@ const introductionSchema = z.object({
   /** The addresses on which the process listens. */
   addresses,
 })
-export type Introduction = Readonly<z.output<typeof introductionSchema>>
+export type ProcessIntroduction = Readonly<z.output<typeof introductionSchema>>
 
 const pledgeSchema = z.object({
   term: z.int().nonnegative().transform(term),
@@ -32,7 +32,7 @@ const versionFactsSchema = z.object({
   /** Features that the log uses, as far as the process has applied it. */
   uses: z.array(z.string()).readonly(),
 })
-export type VersionFacts = Readonly<z.output<typeof versionFactsSchema>>
+export type PeerFeatureReport = Readonly<z.output<typeof versionFactsSchema>>
 
 const replySchema = z.object({
   /** The process that this reply is meant for. */
@@ -56,7 +56,7 @@ export const INTRODUCE_PROCESS_RPC = peerRequest('raft.introduce', {
   output: replySchema,
 })
 /** Asks for the name of the process at the other end of the connection. */
-export const PROCESS_NAME_RPC = peerRequest('raft.name', {
+export const PROCESS_INSTANCE_ID_RPC = peerRequest('raft.name', {
   roles: ALL,
   input: EMPTY_BODY,
   output: processName,

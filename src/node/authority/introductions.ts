@@ -12,9 +12,9 @@
 
 import { type Clock, CodedError, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
 import {
+  type DurabilityPledge,
   isSoleVoter,
   PersistedLogSummary,
-  type Pledge,
   type RaftCore,
   type SavedLog,
 } from '../../raft/index.ts'
@@ -23,9 +23,9 @@ import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import {
   INTRODUCE_PROCESS_RPC,
   type IntroductionReply,
-  PROCESS_NAME_RPC,
-  type ProcessName,
-  type VersionFacts,
+  type PeerFeatureReport,
+  PROCESS_INSTANCE_ID_RPC,
+  type ProcessInstanceId,
 } from './introduction-messages.ts'
 
 /** Timeout for a peer's reply: many round trips, but shorter than an election. */
@@ -39,7 +39,7 @@ const FIRST_MEETING_MS = 2000
 /** The maximum number of introduction attempts. Enough to outlast `SUCCESSION_MS` in `peer-generations.ts`, plus a few replies that go to the other process. */
 const TRIES = 8
 
-const VERSION_0_1: VersionFacts = { knows: [], uses: [] }
+const VERSION_0_1: PeerFeatureReport = { knows: [], uses: [] }
 
 export type DuplicateProcess = NonNullable<IntroductionReply['double']>
 
@@ -56,14 +56,14 @@ interface IntroductionsInit {
   /** The addresses on which this node listens. */
   readonly addresses: () => readonly string[]
   /** Called when `peer` has seen Raft state that is missing from this node's disk. @param othersVote true if other voters exist but the disk lists none. */
-  readonly onForgotten: (peer: PeerId, pledge: Pledge, othersVote: boolean) => void
+  readonly onForgotten: (peer: PeerId, pledge: DurabilityPledge, othersVote: boolean) => void
   readonly onDouble: (double: DuplicateProcess) => void
   /** Called with what `peer` reports about its version, and with `undefined` when the connection has closed. */
-  readonly onVersion: (peer: PeerId, facts: VersionFacts | undefined) => void
+  readonly onVersion: (peer: PeerId, facts: PeerFeatureReport | undefined) => void
 }
 
 export class PeerIntroductions {
-  readonly process: ProcessName
+  readonly process: ProcessInstanceId
   private readonly init: IntroductionsInit
   private readonly startedAt: number
   /** For each peer with an introduction request in progress, a promise that resolves when the request finishes. */
@@ -81,7 +81,7 @@ export class PeerIntroductions {
     this.startedAt = clock.now()
     this.process = `${life}-${clock.wall()}-${this.startedAt}`
     this.disk = new PersistedLogSummary(savedLog)
-    rpc.handle(PROCESS_NAME_RPC, () => this.process)
+    rpc.handle(PROCESS_INSTANCE_ID_RPC, () => this.process)
     transport.onPeer(({ type, peer }) => {
       if (type === 'connected') this.meet(peer)
       else this.leave(peer)

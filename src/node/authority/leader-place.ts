@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod'
-import { findNearerVoter, isFarFromMajority, majorityDistanceMs } from '../../authority/index.ts'
+import { findNearerVoter, isFarFromMajority, majorityRoundTripMs } from '../../authority/index.ts'
 import { type BootMs, type Clock, LIMITS, type PeerId } from '../../base/index.ts'
 import type { MemberView } from '../../membership/index.ts'
 import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
@@ -59,7 +59,7 @@ export class LeaderPlacement {
 
   private async ask(mayLead: (peer: PeerId) => boolean): Promise<void> {
     const voters = this.init.voters()
-    const distanceMs = majorityDistanceMs(this.roundTripsMs(), voters.length)
+    const distanceMs = majorityRoundTripMs(this.roundTripsMs(), voters.length)
     const others = isFarFromMajority(distanceMs) ? voters.filter(mayLead) : []
     const answers = await Promise.all(others.map((peer) => this.askOne(peer)))
     const nearer = findNearerVoter(distanceMs, new Map(answers.flat()), voters.length)

@@ -6,7 +6,7 @@
 import type { AuthorityStateMachine, ClientCommand, Lease } from '../../authority/index.ts'
 import { CodedError, type PeerId, type ScopeKey } from '../../base/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import { IS_KEY_NEW } from './takeover-messages.ts'
+import { IS_LEASE_KEY_NEW_RPC } from './takeover-messages.ts'
 
 const ANSWER_MS = 1000
 
@@ -31,7 +31,7 @@ export class TakeoverKeyGuard {
 
   constructor(mesh: Mesh) {
     this.mesh = mesh
-    mesh.rpc.handle(IS_KEY_NEW, (key) => mesh.submitter.isNew(key))
+    mesh.rpc.handle(IS_LEASE_KEY_NEW_RPC, (key) => mesh.submitter.isNew(key))
   }
 
   /**
@@ -61,7 +61,7 @@ export class TakeoverKeyGuard {
   /** Asks the requester whether the key belongs to a new task. Any failure counts as no, including a version 0.1 node without this RPC. */
   private async ask(from: PeerId, key: ScopeKey): Promise<boolean> {
     try {
-      return await this.mesh.rpc.request(from, IS_KEY_NEW, key, ANSWER_MS)
+      return await this.mesh.rpc.request(from, IS_LEASE_KEY_NEW_RPC, key, ANSWER_MS)
     } catch (thrown) {
       if (thrown instanceof CodedError) return false
       throw thrown

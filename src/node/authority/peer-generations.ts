@@ -17,10 +17,10 @@ import {
   type LogIndex,
   logIndex,
   type PeerId,
-  peerId,
+  parsePeerId,
   toCodedError,
 } from '../../base/index.ts'
-import { laterPledge, NO_PLEDGE, type Pledge, type RaftCore } from '../../raft/index.ts'
+import { type DurabilityPledge, laterPledge, NO_PLEDGE, type RaftCore } from '../../raft/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
@@ -28,11 +28,11 @@ import {
   decodePeerGenerations,
   encodePeerGenerations,
   INTRODUCE_PROCESS_RPC,
-  type Introduction,
   type IntroductionReply,
-  PROCESS_NAME_RPC,
-  type ProcessName,
-  type VersionFacts,
+  type PeerFeatureReport,
+  PROCESS_INSTANCE_ID_RPC,
+  type ProcessInstanceId,
+  type ProcessIntroduction,
 } from './introduction-messages.ts'
 
 const META_KEY = 'peer-lives'
@@ -47,11 +47,11 @@ const TOGETHER_MS = 1000
 export const DUPLICATE_WARNING_MS = 600_000
 
 interface PeerGeneration {
-  readonly process: ProcessName
+  readonly process: ProcessInstanceId
   /** When the process started, on this node's clock. `undefined` if it is known only from disk and has not connected since this node started. */
   readonly startedAt: number | undefined
   readonly addresses: readonly string[]
-  readonly pledge: Pledge
+  readonly pledge: DurabilityPledge
   /** When the process was last known to be running. `undefined` if it closed the connection itself, as an exiting process does. */
   readonly seenAt: number | undefined
 }
@@ -78,13 +78,13 @@ interface PeerGenerationsInit {
   readonly core: Pick<RaftCore, 'pledges' | 'status'>
   readonly meta: MetaStore
   /** The features that this node supports and those that its log uses, as reported to peers. */
-  readonly version: () => VersionFacts
+  readonly version: () => PeerFeatureReport
   readonly onDoubled: (doubled: DuplicatedPeer) => void
   /** Called when the store failed. */
   readonly fatal: (error: CodedError) => void
 }
 
-export class PeerGenerations {
+export class PeerProcessHistory {
   private readonly init: PeerGenerationsInit
   /** The known processes of each peer, newest last. */
   private readonly processes = new Map<PeerId, readonly PeerGeneration[]>()
@@ -98,7 +98,7 @@ export class PeerGenerations {
     const kept = meta.get(META_KEY)
     for (const { peer, lives } of kept === undefined ? [] : decodePeerGenerations(kept))
       this.processes.set(
-        peerId(peer),
+        parsePeerId(peer),
         lives.map((generation) => ({
           ...generation,
           startedAt: undefined,
@@ -184,7 +184,7 @@ export class PeerGenerations {
     return [...known.slice(0, -1), { ...newest, pledge: laterPledge(newest.pledge, heard) }]
   }
 
-  private async meet(peer: PeerId, introduction: Introduction): Promise<IntroductionReply> {
+  private async meet(peer: PeerId, introduction: ProcessIntroduction): Promise<IntroductionReply> {
     const { clock, core } = this.init
     const { process, upMs, addresses } = introduction
     const known = this.generationsOf(peer)
@@ -219,10 +219,10 @@ export class PeerGenerations {
     return others.length > 0 && configurationIndex <= commitIndex ? configurationIndex : logIndex(0)
   }
 
-  private async confirmsName(peer: PeerId, process: ProcessName): Promise<boolean> {
+  private async confirmsName(peer: PeerId, process: ProcessInstanceId): Promise<boolean> {
     const { rpc } = this.init
     try {
-      return (await rpc.request(peer, PROCESS_NAME_RPC, undefined, NAME_MS)) === process
+      return (await rpc.request(peer, PROCESS_INSTANCE_ID_RPC, undefined, NAME_MS)) === process
     } catch {
       return false
     }
@@ -241,7 +241,7 @@ export class PeerGenerations {
     onDoubled({ peer, addresses: [first.addresses, second.addresses] })
   }
 
-  private doubleOf(peer: PeerId, process: ProcessName): Pick<IntroductionReply, 'double'> {
+  private doubleOf(peer: PeerId, process: ProcessInstanceId): Pick<IntroductionReply, 'double'> {
     const proof = this.proofs.get(peer)
     if (proof === undefined) return {}
     const { first, second } = proof

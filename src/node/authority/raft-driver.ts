@@ -18,9 +18,9 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import {
-  decodeMessages,
+  decodeRaftFrame,
   type Entry,
-  encodeMessages,
+  encodeRaftFrames,
   type LogBase,
   type RaftCore,
   type RaftMessage,
@@ -31,7 +31,7 @@ import {
 } from '../../raft/index.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { FeatureGate } from './feature-gate.ts'
-import { RaftTicks } from './raft-ticks.ts'
+import { RaftTickTimer } from './raft-ticks.ts'
 import { decodeSnapshotFrame, encodeSnapshotFrame, SnapshotReceiver } from './snapshot-frames.ts'
 import { SnapshotSender } from './snapshot-sender.ts'
 
@@ -83,7 +83,7 @@ export class RaftDriver {
   private readonly reads = new Map<ReadId, PendingRead>()
   /** Writes, applies and compactions in progress. */
   private readonly underWay = new Set<Promise<void>>()
-  private readonly ticks: RaftTicks
+  private readonly ticks: RaftTickTimer
   private isKicked = false
   /** True while this node is out of consensus: before `start`, after `stop`, and between `pause` and the next `start`. */
   private stopped = true
@@ -95,7 +95,7 @@ export class RaftDriver {
   constructor(init: RaftDriverInit) {
     this.init = init
     const { core, transport, scheduler, tickMs, slowness } = init
-    this.ticks = new RaftTicks({ core, scheduler, tickMs, slowness, onTicks: () => this.pump() })
+    this.ticks = new RaftTickTimer({ core, scheduler, tickMs, slowness, onTicks: () => this.pump() })
     this.sender = new SnapshotSender({
       scheduler,
       send: (peer, frame) => transport.send(peer, 'snapshot', frame),
@@ -279,7 +279,7 @@ export class RaftDriver {
     const met = this.init.untilMet(from)
     if (met !== undefined) return met.then(() => this.receive(from, bytes))
     this.ticks.catchUp()
-    for (const message of decodeMessages(bytes)) this.step(from, message)
+    for (const message of decodeRaftFrame(bytes)) this.step(from, message)
     // Re-arm the timer even without a `Ready`, as after most heartbeat replies, because Raft's next deadline may now be earlier.
     if (this.core.hasReady()) this.kick()
     else this.ticks.wait()
@@ -324,7 +324,7 @@ export class RaftDriver {
 
   private takeSnapshot(from: PeerId, whole: Uint8Array): boolean {
     try {
-      const messages = decodeMessages(whole)
+      const messages = decodeRaftFrame(whole)
       for (const message of messages)
         if (message.type === 'install-snapshot') this.init.checkSnapshot(message.snapshot)
       return messages.every((message) => this.step(from, message))
@@ -351,12 +351,12 @@ export class RaftDriver {
     }
     for (const [peer, list] of perPeer) {
       // The send result is ignored, because Raft resends messages that are lost to a closed connection or a full queue.
-      for (const frame of encodeMessages(list)) this.init.transport.send(peer, 'raft', frame)
+      for (const frame of encodeRaftFrames(list)) this.init.transport.send(peer, 'raft', frame)
     }
   }
 
   private sendSnapshot(message: RaftMessage): void {
-    const [bytes] = encodeMessages([message])
+    const [bytes] = encodeRaftFrames([message])
     this.sender.start(message.to, present(bytes, 'an encoded snapshot'))
   }
 

@@ -25,7 +25,7 @@ interface RaftTicksInit {
   readonly onTicks: () => void
 }
 
-export class RaftTicks {
+export class RaftTickTimer {
   private readonly init: RaftTicksInit
   /** The time up to which ticks have been passed to the core. */
   private countedTo = 0

@@ -3,7 +3,7 @@
  * Raft configuration, and starts again as a learner.
  */
 import { type CodedError, type Logger, type PeerId, type Term, term, toCodedError } from '../../base/index.ts'
-import { buildLogBase, isSoleVoter, type Pledge, type RaftCore } from '../../raft/index.ts'
+import { buildLogBase, type DurabilityPledge, isSoleVoter, type RaftCore } from '../../raft/index.ts'
 import type { NodeStores, RejoinReason } from '../../store/index.ts'
 import type { EventRecorder } from '../events/event-sources.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
@@ -85,7 +85,7 @@ export class RejoinDriver {
    * @param pledge the highest state that the peer received from this node, if reported.
    * @param othersVote there are other voters, even if the disk lists none.
    */
-  forgot(peer: PeerId, pledge?: Pledge, othersVote = false): void {
+  forgot(peer: PeerId, pledge?: DurabilityPledge, othersVote = false): void {
     const { stores, raft, core, logger, events } = this.init
     if (pledge !== undefined && pledge.term > this.heardIn) this.heardIn = pledge.term
     if (!this.isStarted) this.proof = [peer, pledge, othersVote]

@@ -34,7 +34,7 @@ const orderSchema = z.object({
   /** Machines that could not be reached, and may still follow the old voters. */
   silent: peers,
 })
-export type TakeoverOrder = Readonly<z.output<typeof orderSchema>>
+export type BeginTakeoverRequest = Readonly<z.output<typeof orderSchema>>
 
 const keySchema = z.string().transform((value) => value as ScopeKey)
 
@@ -50,7 +50,7 @@ export const BEGIN_TAKEOVER = peerRequest('takeover.begin', {
   output: EMPTY_BODY,
 })
 /** Sent by the leader to a submitter: does this lease key belong to a new task, so that no earlier lease on it can exist? */
-export const IS_KEY_NEW = peerRequest('takeover.is_new', {
+export const IS_LEASE_KEY_NEW_RPC = peerRequest('takeover.is_new', {
   roles: ADMIN,
   input: keySchema,
   output: z.boolean(),

@@ -14,7 +14,7 @@ import {
   term,
   toCodedError,
 } from '../../base/index.ts'
-import { type Configuration, type RaftCore, takeoverIndex } from '../../raft/index.ts'
+import { type Configuration, firstIndexAfterTakeover, type RaftCore } from '../../raft/index.ts'
 import type { EventRecorder } from '../events/event-sources.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
@@ -25,9 +25,9 @@ import type { DiskRollbackGuard } from './disk-history.ts'
 import { TakeoverKeyGuard } from './open-keys.ts'
 import {
   BEGIN_TAKEOVER,
+  type BeginTakeoverRequest,
   INSPECT_REPLICA,
   type ReplicaStatus,
-  type TakeoverOrder,
 } from './takeover-messages.ts'
 
 const ANSWER_MS = 1000
@@ -43,7 +43,7 @@ const NO_COPY = {
   lastIndex: logIndex(0),
 }
 
-export interface TakeoverPlan extends TakeoverOrder {
+export interface TakeoverPlan extends BeginTakeoverRequest {
   /** The node that takes over, because it has the newest replica. `undefined` if no node with a usable replica answered. */
   readonly by: PeerId | undefined
   /** The voters according to the newest replica. */
@@ -201,7 +201,7 @@ export class TakeoverDriver {
   }
 
   /** @throws CodedError `authority.no_takeover`, `operation.timeout` */
-  private async begin(order: TakeoverOrder): Promise<void> {
+  private async begin(order: BeginTakeoverRequest): Promise<void> {
     const { core, authority } = this.mesh
     const { isUsable, isStopped: isNeeded } = this.copyState([])
     // Refuse if no takeover is needed or possible here, for example because another one finished first or this node has not accepted the expulsions.
@@ -214,7 +214,7 @@ export class TakeoverDriver {
     this.events.tookOver(core.status.self, { ...order, voters })
   }
 
-  private startLog({ waitMs }: TakeoverOrder): LogIndex {
+  private startLog({ waitMs }: BeginTakeoverRequest): LogIndex {
     const { core, authority } = this.mesh
     const now = this.init.clock.wall()
     const { self, configuration } = core.status
@@ -226,7 +226,7 @@ export class TakeoverDriver {
       else copy.skip(entry.index)
     }
     if (copy.outdatedBy !== undefined) throw new CodedError('authority.no_takeover')
-    const index = takeoverIndex(core.status, now)
+    const index = firstIndexAfterTakeover(core.status, now)
     const ttlMs = Math.max(waitMs, LIMITS.leaseTtlMsMin)
     const wait = waitMs === 0 ? undefined : { holder: self, ttlMs, grantedUnixMs: now }
     const { voters, votersOutgoing, learners } = configuration

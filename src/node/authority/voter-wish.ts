@@ -1,5 +1,10 @@
 import type { MachineKind, VoterPolicy } from '../../authority/index.ts'
-import { type AdminState, findNewWorkBlocker, knowsFeature, type NodeRecord } from '../../membership/index.ts'
+import {
+  type AdminState,
+  findNewWorkBlocker,
+  type NodeRecord,
+  supportsProtocolFeature,
+} from '../../membership/index.ts'
 
 /** A node's voting preference, as stated in its record. */
 export interface VoterPreference {
@@ -25,13 +30,13 @@ export function readVoterPreference(record: NodeRecord | undefined): VoterPrefer
  * @param record `undefined` for a machine that has been offline since this node started, or for a long time.
  * @param isTemporary whether its membership expires.
  */
-export function classifyVoterMachine(
+export function classifyVoterCandidate(
   record: NodeRecord | undefined,
   adminState: AdminState,
   isTemporary: boolean,
 ): MachineKind {
   if (record === undefined) return 'other'
-  if (!knowsFeature(record, 'laptop_votes')) return 'outdated'
+  if (!supportsProtocolFeature(record, 'laptop_votes')) return 'outdated'
   if (record.witness) return 'other'
   if (record.laptop) return record.voter_policy_set || record.voter_policy === 'always' ? 'other' : 'laptop'
   return record.provider || isTemporary || findNewWorkBlocker(adminState) !== undefined ? 'other' : 'desktop'

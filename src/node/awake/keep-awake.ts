@@ -4,7 +4,7 @@
  */
 import { LIMITS, type Logger } from '../../base/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import { isPolkitDenial, type LockKind, type TakeSleepLock } from './sleep-locks.ts'
+import { isPolkitDenial, type SleepLockKind, type TakeSleepLock } from './sleep-locks.ts'
 
 interface KeepAwakeInit {
   readonly isOn: boolean
@@ -26,9 +26,9 @@ export class KeepAwake {
   private readonly init: KeepAwakeInit
   private readonly work = new ActivityPeriod()
   private readonly openTasks = new ActivityPeriod()
-  private readonly held = new Map<LockKind, () => void>()
+  private readonly held = new Map<SleepLockKind, () => void>()
   /** When to retry each kind of lock that has failed. */
-  private readonly retryAt = new Map<LockKind, number>()
+  private readonly retryAt = new Map<SleepLockKind, number>()
   private requests = 0
   private wasDenied = false
   private isOn: boolean
@@ -94,7 +94,7 @@ export class KeepAwake {
     this.stopPolling = undefined
   }
 
-  private hold(kind: LockKind, isWanted: boolean, now: number): void {
+  private hold(kind: SleepLockKind, isWanted: boolean, now: number): void {
     if (!isWanted) return this.release(kind)
     if (this.held.has(kind) || now < (this.retryAt.get(kind) ?? now)) return
     const release = this.init.takeLock(kind, {
@@ -104,12 +104,12 @@ export class KeepAwake {
     this.held.set(kind, release)
   }
 
-  private release(kind: LockKind): void {
+  private release(kind: SleepLockKind): void {
     this.held.get(kind)?.()
     this.held.delete(kind)
   }
 
-  private lost(kind: LockKind, reason: string, isMissing: boolean): void {
+  private lost(kind: SleepLockKind, reason: string, isMissing: boolean): void {
     const { scheduler, logger } = this.init
     // Log only the logind lock's first failure as info: most machines have no GNOME session, and the delay lock is optional.
     const level = kind === 'logind' && !this.retryAt.has(kind) ? 'info' : 'debug'

@@ -14,16 +14,16 @@ import { canSuspend, hasBattery, isMacos, isWsl } from '../../os/index.ts'
  * - `gnome` stops GNOME's idle timer. Before version 257, logind ignores a lock when the same account asks to suspend.
  * - `delay` makes logind announce a suspend and wait for the release of the lock.
  */
-export type LockKind = 'logind' | 'gnome' | 'delay'
+export type SleepLockKind = 'logind' | 'gnome' | 'delay'
 
-export interface LockListener {
+export interface SleepLockListener {
   /** Called when the sleep lock is denied or ends unexpectedly. @param isMissing true if the program that takes the lock is not installed. */
   lost(reason: string, isMissing: boolean): void
   sleepAnnounced(): void
 }
 
 /** @returns a function that releases the lock. The listener is not called after that. */
-export type TakeSleepLock = (kind: LockKind, listener: LockListener) => () => void
+export type TakeSleepLock = (kind: SleepLockKind, listener: SleepLockListener) => () => void
 
 const WHO = 'Populi Mesh'
 const WHY = 'Tasks or requests for models are running or waiting'
@@ -42,7 +42,7 @@ const MONITOR =
   'exec 3<&0; { read -r _ <&3; kill 0; } & gdbus monitor --system --dest org.freedesktop.login1; kill 0'
 const SLEEP_SIGNAL = 'org.freedesktop.login1.Manager.PrepareForSleep (true,)'
 
-function commandOf(kind: LockKind): readonly [string, ...string[]] {
+function commandOf(kind: SleepLockKind): readonly [string, ...string[]] {
   switch (kind) {
     case 'logind': {
       if (isMacos()) return ['caffeinate', '-i', 'cat']

@@ -31,7 +31,7 @@ type FacadeSettings = typeof FACADE_SETTINGS
 type SettingValue<Name extends keyof FacadeSettings> = FacadeSettings[Name]['default']
 
 /** @throws CodedError `config.invalid` */
-export function facadeConfig(
+export function readFacadeConfig(
   read: <Name extends keyof FacadeSettings>(name: Name) => SettingValue<Name>,
 ): FacadeConfig {
   const perSecond = read('facadeRatePerSecond')

@@ -2,34 +2,34 @@
 
 import { LIMITS } from '../../base/index.ts'
 import {
+  absoluteTimeKind,
+  byteSizeKind,
   choiceKind,
-  datedTimeKind,
+  defineSetting,
   durationMsKind,
   integerKind,
-  listenKind,
+  listenAddressKind,
+  onOffKind,
   parseLegacyNumber,
-  parseLegacyOff,
+  parseLegacyOffSwitch,
   parseLegacyText,
   parseLegacyTrimmedNumber,
-  setting,
-  sizeKind,
-  switchKind,
   textKind,
 } from '../../base/values/index.ts'
-import { ed25519KeysKind, ed25519Kind, httpUrlsKind, portKind } from './value-kinds.ts'
+import { ed25519KeysKind, ed25519PublicKeyKind, httpUrlsKind, portKind } from './value-kinds.ts'
 
 const TLS_VERSIONS = ['1.2', '1.3'] as const
 
 export const FACADE_SETTINGS = {
-  facadeHost: setting({
+  facadeHost: defineSetting({
     key: 'facade.host',
     env: ['POPULI_FACADE_HOST'],
     flag: 'facade-host',
-    kind: listenKind,
+    kind: listenAddressKind,
     default: '127.0.0.1',
     doc: 'Address on which this node listens for HTTP requests of joining machines and of legacy clients.',
   }),
-  facadePort: setting({
+  facadePort: defineSetting({
     key: 'facade.port',
     env: ['POPULI_FACADE_PORT'],
     flag: 'facade-port',
@@ -37,7 +37,7 @@ export const FACADE_SETTINGS = {
     default: 9847,
     doc: 'TCP port for HTTP.',
   }),
-  announceUrls: setting<readonly string[]>({
+  announceUrls: defineSetting<readonly string[]>({
     key: 'facade.announceUrls',
     env: ['POPULI_FACADE_ANNOUNCE_URLS'],
     flag: 'facade-announce-url',
@@ -46,33 +46,33 @@ export const FACADE_SETTINGS = {
     defaultText: 'none',
     doc: 'Further URLs of this node for invites, besides those of the addresses on which it listens.',
   }),
-  facadeLegacy: setting({
+  facadeLegacy: defineSetting({
     key: 'facade.legacy',
     env: ['POPULI_FACADE_LEGACY'],
     flag: 'facade-legacy',
-    kind: switchKind,
+    kind: onOffKind,
     default: true,
     doc: 'Whether legacy clients may use the HTTP interface. If this is off, machines can still join, and no secret is needed to listen beyond loopback.',
   }),
-  facadeJoin: setting({
+  facadeJoin: defineSetting({
     key: 'facade.join',
     env: ['POPULI_FACADE_JOIN', 'VOX_MESH_HTTP_JOIN'],
     flag: 'facade-join',
-    kind: switchKind,
+    kind: onOffKind,
     default: true,
-    older: parseLegacyOff,
+    older: parseLegacyOffSwitch,
     doc: 'Whether legacy clients may join and send heartbeats here. Machines with an invite can join either way.',
   }),
-  facadeOtherAccounts: setting<boolean | undefined>({
+  facadeOtherAccounts: defineSetting<boolean | undefined>({
     key: 'facade.otherAccounts',
     env: ['POPULI_FACADE_OTHER_ACCOUNTS'],
     flag: 'facade-other-accounts',
-    kind: switchKind,
+    kind: onOffKind,
     default: undefined,
     defaultText: 'false, and true in a data directory that version 0.1 or 0.2 has made',
     doc: 'Whether other accounts of this machine may use the legacy routes while no token is set. The account of the node and root always may.',
   }),
-  facadeScopeId: setting<string | undefined>({
+  facadeScopeId: defineSetting<string | undefined>({
     key: 'facade.scopeId',
     env: ['POPULI_FACADE_SCOPE_ID', 'VOX_MESH_SCOPE_ID'],
     flag: 'facade-scope-id',
@@ -81,11 +81,11 @@ export const FACADE_SETTINGS = {
     defaultText: 'none, which accepts any scope',
     doc: 'Scope that legacy nodes must name when they join over HTTP. It is not the scope id of this mesh, which comes from its root key.',
   }),
-  facadeBodyBytesMax: setting({
+  facadeBodyBytesMax: defineSetting({
     key: 'facade.bodyBytesMax',
     env: ['POPULI_FACADE_BODY_BYTES_MAX', 'VOX_MESH_HTTP_MAX_BODY_BYTES'],
     flag: 'facade-body-bytes-max',
-    kind: sizeKind({
+    kind: byteSizeKind({
       min: LIMITS.facadeBodyBytesMin,
       max: LIMITS.facadeBodyBytesMax,
       unitBytes: 1,
@@ -95,7 +95,7 @@ export const FACADE_SETTINGS = {
     older: parseLegacyNumber,
     doc: 'Largest body of an HTTP request. A larger one is refused with status 413.',
   }),
-  facadeStaleAfterMs: setting({
+  facadeStaleAfterMs: defineSetting({
     key: 'facade.staleAfterMs',
     env: ['POPULI_FACADE_STALE_AFTER_MS', 'VOX_MESH_SERVER_STALE_PRUNE_MS'],
     flag: 'facade-stale-after-ms',
@@ -107,7 +107,7 @@ export const FACADE_SETTINGS = {
     older: parseLegacyTrimmedNumber,
     doc: 'Nodes that were not seen for this time are hidden from the list that HTTP clients get. They stay members.',
   }),
-  facadeMessagesMax: setting({
+  facadeMessagesMax: defineSetting({
     key: 'facade.messagesMax',
     env: ['POPULI_FACADE_MESSAGES_MAX', 'VOX_MESH_A2A_MAX_MESSAGES'],
     flag: 'facade-messages-max',
@@ -117,7 +117,7 @@ export const FACADE_SETTINGS = {
     older: parseLegacyTrimmedNumber,
     doc: 'Messages that the mesh keeps for agents, including acknowledged ones. Above the limit, the oldest are deleted.',
   }),
-  facadeWorkCommand: setting<string | undefined>({
+  facadeWorkCommand: defineSetting<string | undefined>({
     key: 'facade.workCommand',
     env: ['POPULI_FACADE_WORK_COMMAND'],
     flag: 'facade-work-command',
@@ -126,7 +126,7 @@ export const FACADE_SETTINGS = {
     defaultText: 'none, which runs no such tasks',
     doc: 'Command that runs the tasks which legacy orchestrators send to `facade.workAgent`. It reads the task as JSON from its standard input and prints the result. It runs only while this node lends (`populi lend on`).',
   }),
-  facadeWorkAgent: setting({
+  facadeWorkAgent: defineSetting({
     key: 'facade.workAgent',
     env: ['POPULI_FACADE_WORK_AGENT', 'VOX_ORCHESTRATOR_MESH_REMOTE_EXECUTE_RECEIVER_AGENT'],
     flag: 'facade-work-agent',
@@ -135,16 +135,16 @@ export const FACADE_SETTINGS = {
     older: parseLegacyTrimmedNumber,
     doc: 'Id of the agent whose inbox `facade.workCommand` processes, on every node that has this command.',
   }),
-  facadeRateLimit: setting({
+  facadeRateLimit: defineSetting({
     key: 'facade.rateLimit',
     env: ['POPULI_FACADE_RATE_LIMIT', 'VOX_MESH_HTTP_RATE_LIMIT'],
     flag: 'facade-rate-limit',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     older: parseLegacyText,
     doc: 'Whether the number of requests of each HTTP client is limited. A client is an IPv4 address or an IPv6 /64 network. Above the limit, requests are refused with status 429 and `Retry-After`.',
   }),
-  facadeRatePerSecond: setting({
+  facadeRatePerSecond: defineSetting({
     key: 'facade.ratePerSecond',
     env: ['POPULI_FACADE_RATE_PER_SECOND', 'VOX_MESH_HTTP_RATE_LIMIT_PER_SEC'],
     flag: 'facade-rate-per-second',
@@ -153,7 +153,7 @@ export const FACADE_SETTINGS = {
     older: parseLegacyText,
     doc: 'Requests per second that one client may make when `facade.rateLimit` is on.',
   }),
-  facadeRateBurst: setting<number | undefined>({
+  facadeRateBurst: defineSetting<number | undefined>({
     key: 'facade.rateBurst',
     env: ['POPULI_FACADE_RATE_BURST', 'VOX_MESH_HTTP_RATE_LIMIT_BURST'],
     flag: 'facade-rate-burst',
@@ -163,7 +163,7 @@ export const FACADE_SETTINGS = {
     older: parseLegacyText,
     doc: 'Requests that one client may make at once after a pause when `facade.rateLimit` is on.',
   }),
-  facadeSignatureKeys: setting<readonly string[]>({
+  facadeSignatureKeys: defineSetting<readonly string[]>({
     key: 'facade.signatureKeys',
     env: ['POPULI_FACADE_SIGNATURE_KEYS'],
     flag: 'facade-signature-keys',
@@ -172,26 +172,26 @@ export const FACADE_SETTINGS = {
     defaultText: 'none',
     doc: 'Public keys of clients that sign their requests (`X-Vox-Node-*`) instead of sending a token. They have the rights of `VOX_MESH_TOKEN`.',
   }),
-  facadeResultVerifyKey: setting<string | undefined>({
+  facadeResultVerifyKey: defineSetting<string | undefined>({
     key: 'facade.resultVerifyKey',
     env: ['POPULI_FACADE_RESULT_VERIFY_KEY', 'VOX_MESH_WORKER_RESULT_VERIFY_KEY'],
     flag: 'facade-result-verify-key',
-    kind: ed25519Kind,
+    kind: ed25519PublicKeyKind,
     default: undefined,
     defaultText: 'none, which refuses signed results with status 503',
     older: parseLegacyText,
     doc: 'Public key that checks the signatures of results. A result without a signature is accepted unchecked.',
   }),
-  facadeBootstrapExpiresUnixMs: setting<number | undefined>({
+  facadeBootstrapExpiresUnixMs: defineSetting<number | undefined>({
     key: 'facade.bootstrapExpiresUnixMs',
     env: ['POPULI_FACADE_BOOTSTRAP_EXPIRES_UNIX_MS', 'VOX_MESH_BOOTSTRAP_EXPIRES_UNIX_MS'],
     flag: 'facade-bootstrap-expires-unix-ms',
-    kind: datedTimeKind,
+    kind: absoluteTimeKind,
     default: undefined,
     defaultText: 'never',
     doc: 'Time at which `VOX_MESH_BOOTSTRAP_TOKEN` expires. A time in the past disables the token.',
   }),
-  facadeTlsCertificate: setting<string | undefined>({
+  facadeTlsCertificate: defineSetting<string | undefined>({
     key: 'facade.tlsCertificate',
     env: ['POPULI_FACADE_TLS_CERTIFICATE'],
     flag: 'facade-tls-certificate',
@@ -200,7 +200,7 @@ export const FACADE_SETTINGS = {
     defaultText: 'none, which means plain HTTP',
     doc: 'Certificate for HTTPS, followed by its intermediate certificates. If it is set, plain HTTP is refused. A renewed certificate is used without a restart.',
   }),
-  facadeTlsKey: setting<string | undefined>({
+  facadeTlsKey: defineSetting<string | undefined>({
     key: 'facade.tlsKey',
     env: ['POPULI_FACADE_TLS_KEY'],
     flag: 'facade-tls-key',
@@ -209,7 +209,7 @@ export const FACADE_SETTINGS = {
     defaultText: 'none',
     doc: 'Private key of `facade.tlsCertificate`.',
   }),
-  facadeTlsMinVersion: setting<(typeof TLS_VERSIONS)[number]>({
+  facadeTlsMinVersion: defineSetting<(typeof TLS_VERSIONS)[number]>({
     key: 'facade.tlsMinVersion',
     env: ['POPULI_FACADE_TLS_MIN_VERSION'],
     flag: 'facade-tls-min-version',

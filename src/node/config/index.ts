@@ -2,22 +2,22 @@
 export { disableSettingAfterError, prepareInitialSettings, updateLendSetting } from './keep-settings.ts'
 export {
   type ConfigFlags,
+  type FullNodeConfig,
   loadConfig,
   loadOfflineConfig,
   type NodeConfig,
   readConfigFile,
   readFeatureSettings,
-  type WholeConfig,
 } from './load-config.ts'
 export {
+  listSecretFilePaths,
   loadFacadeCredentials,
   loadSecrets,
   readSecretFile,
-  secretFiles,
   trimToUndefined,
 } from './secrets.ts'
 export { allSettings, SETTINGS } from './settings.ts'
-export { PRESETS } from './timings.ts'
+export { TIMING_PRESETS } from './timings.ts'
 export type { TomlFile } from './toml-file.ts'
 export { unknownKeyError } from './toml-file.ts'
 export { parseMemberAddress } from './value-kinds.ts'

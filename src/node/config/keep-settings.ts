@@ -1,6 +1,6 @@
 import { CodedError, toCodedError } from '../../base/index.ts'
-import type { SettingsOwner } from '../../base/values/index.ts'
-import { type ConfigFlags, loadConfig, type WholeConfig } from './load-config.ts'
+import type { SettingsContributor } from '../../base/values/index.ts'
+import { type ConfigFlags, type FullNodeConfig, loadConfig } from './load-config.ts'
 import type { RemoteExecutionConfig } from './remote-use.ts'
 import { allSettings, SETTINGS } from './settings.ts'
 import type { TomlValue } from './toml-edit.ts'
@@ -14,7 +14,7 @@ import { writeSettings } from './write-settings.ts'
 export function prepareInitialSettings(
   dataDir: string,
   flags: ConfigFlags | undefined,
-  features: readonly SettingsOwner[],
+  features: readonly SettingsContributor[],
 ): () => void {
   if (flags === undefined) return () => undefined
   loadConfig({ dataDir, env: process.env, flags, features })
@@ -44,7 +44,7 @@ function valueInFile(value: unknown): TomlValue {
 export function updateLendSetting(
   dataDir: string,
   on: boolean | undefined,
-  read: () => Pick<WholeConfig, 'witness' | 'remote'>,
+  read: () => Pick<FullNodeConfig, 'witness' | 'remote'>,
 ): RemoteExecutionConfig {
   const { witness, remote } = read()
   if (on === undefined || witness) return remote

@@ -6,24 +6,24 @@ import {
   Refused,
   type Setting,
   type Settings,
-  type SettingsOwner,
+  type SettingsContributor,
   type SettingValues,
 } from '../../base/values/index.ts'
 import { isMacos, isWsl } from '../../os/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
-import { type FacadeConfig, facadeConfig } from './facade-config.ts'
+import { type FacadeConfig, readFacadeConfig } from './facade-config.ts'
 import { type ConfigLayers, describeSettingSource, readSetting } from './read-setting.ts'
 import { type RemoteExecutionConfig, readRemoteExecutionConfig } from './remote-use.ts'
 import {
   allSettings,
-  FLEET_DEFAULTS,
+  DEFAULTS_BY_FLEET_ROLE,
   type FleetRole,
-  type Lending,
+  type LendingPriority,
   SETTINGS,
   STOP_GRACE_TTL_RATIO_MAX,
   type VoterPolicy,
 } from './settings.ts'
-import { PRESETS, type Preset, type Timings } from './timings.ts'
+import { type AuthorityTimings, TIMING_PRESETS, type TimingPresetName } from './timings.ts'
 import { readTomlFile, type TomlFile } from './toml-file.ts'
 
 export interface NodeConfig {
@@ -37,8 +37,8 @@ export interface NodeConfig {
   readonly facadePort: number
   readonly announceUrls: readonly string[]
   /** The name of the timing preset; `timings` has its values for Raft. */
-  readonly preset: Preset
-  readonly timings: Timings
+  readonly preset: TimingPresetName
+  readonly timings: AuthorityTimings
   readonly leaseTtlMs: number
   readonly bindsTasks: boolean
   /** The maximum relative drift of this machine's clock (ρ), such as 0.01 for 1 %. */
@@ -54,7 +54,7 @@ export interface NodeConfig {
   /** True in portable mode (macOS): the OS cannot prove that a command has ended, so the node runs no commands (ADR 0088). Not configurable. */
   readonly runsNoCommands?: boolean
   readonly remote: RemoteExecutionConfig
-  readonly lending: Lending
+  readonly lending: LendingPriority
   readonly fleetRole?: FleetRole | undefined
   readonly labels: readonly string[]
   /** The provider of a rented machine; `undefined`: the machine belongs to the owner. */
@@ -96,7 +96,7 @@ export interface NodeConfig {
 }
 
 /** The full configuration of a real node: `NodeConfig` plus the settings that simulations do not need. */
-export interface WholeConfig extends NodeConfig {
+export interface FullNodeConfig extends NodeConfig {
   /** Manually configured peer addresses, each as `NAME=HOST`. They can change while the node runs. */
   memberAddresses: readonly string[]
   /** The URL of a SOCKS5 proxy, which may contain a password. */
@@ -119,7 +119,7 @@ export type ConfigFlags = Readonly<Partial<Record<SettingName, unknown>> & Recor
 export const CONFIG_FILE = 'populi.toml'
 
 /** @throws CodedError `config.invalid`, `config.unknown_key` */
-export function readConfigFile(dataDir: string, features: readonly SettingsOwner[]): TomlFile {
+export function readConfigFile(dataDir: string, features: readonly SettingsContributor[]): TomlFile {
   const settings = Object.values(allSettings(features))
   const own = features.flatMap(({ tables = [] }) => tables)
   const keys = new Set([...settings.map(({ key }) => key), ...own])
@@ -128,12 +128,14 @@ export function readConfigFile(dataDir: string, features: readonly SettingsOwner
 }
 
 /** The configuration of a data directory for a command that starts no node. */
-export const loadOfflineConfig = (dataDir: string, features: readonly SettingsOwner[]): WholeConfig =>
-  loadConfig({ dataDir, env: process.env, flags: {}, features })
+export const loadOfflineConfig = (
+  dataDir: string,
+  features: readonly SettingsContributor[],
+): FullNodeConfig => loadConfig({ dataDir, env: process.env, flags: {}, features })
 
 /** The values of a feature's settings. */
 export const readFeatureSettings = <Table extends Settings>(
-  config: WholeConfig,
+  config: FullNodeConfig,
   _table: Table,
 ): SettingValues<Table> => config.ofFeatures as SettingValues<Table>
 
@@ -145,10 +147,10 @@ export function loadConfig(init: {
   readonly dataDir: string
   readonly env: Readonly<Record<string, string | undefined>>
   readonly flags: ConfigFlags
-  readonly features: readonly SettingsOwner[]
+  readonly features: readonly SettingsContributor[]
   /** The source of `flags`, for error messages. Defaults to `command line`. */
   readonly flagsFrom?: ConfigLayers['flagsFrom']
-}): WholeConfig {
+}): FullNodeConfig {
   const { path: filePath, values } = readConfigFile(init.dataDir, init.features)
   const layers: ConfigLayers = {
     flagsFrom: init.flagsFrom ?? 'command line',
@@ -170,7 +172,7 @@ export function loadConfig(init: {
     leaseTtlMs,
     preset,
     witness,
-    timings: PRESETS[preset],
+    timings: TIMING_PRESETS[preset],
     ofFeatures: Object.assign({}, ...init.features.map(({ settings = {} }) => valuesOf(settings))),
     peerOn: interfacesOf(flags, layers),
     ...read('peerHost', 'peerPort', 'announce', 'facadeHost', 'facadePort', 'announceUrls'),
@@ -188,7 +190,9 @@ export function loadConfig(init: {
     ...read('gpuQuarantineMs', 'advertiseGpu', 'advertiseVulkan', 'advertiseWebgpu', 'advertiseNpu'),
     ...read('labels', 'provider', 'deviceClass', 'paths', 'commandsEnv', 'commandsCwd', 'logLevel'),
     ...read('commandsCores', 'commandsMemoryMib', 'commandsNice', 'containerEngine'),
-    facade: facadeConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
+    facade: readFacadeConfig((name) =>
+      readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers),
+    ),
   }
 }
 
@@ -216,9 +220,9 @@ function partInFleet(
   flags: ConfigFlags,
   layers: ConfigLayers,
   isWitness: boolean,
-): Pick<WholeConfig, 'fleetRole' | 'voterPolicy' | 'isVoterPolicySet' | 'lending'> {
+): Pick<FullNodeConfig, 'fleetRole' | 'voterPolicy' | 'isVoterPolicySet' | 'lending'> {
   const fleetRole = readSetting(SETTINGS.fleetRole, flags.fleetRole, layers)
-  const usual = fleetRole && FLEET_DEFAULTS[fleetRole]
+  const usual = fleetRole && DEFAULTS_BY_FLEET_ROLE[fleetRole]
   const read = <Value>(setting: Setting<Value>, flag: unknown, ofRole: Value | undefined): Value =>
     readSetting({ ...setting, default: ofRole ?? setting.default }, flag, layers)
   return {

@@ -3,7 +3,13 @@
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
-import { pathNameKind, pathVariableName, Refused, setting, type ValueKind } from '../../base/values/index.ts'
+import {
+  defineSetting,
+  pathNameKind,
+  pathVariableName,
+  Refused,
+  type ValueKind,
+} from '../../base/values/index.ts'
 import { readTableEntries } from './value-kinds.ts'
 
 type Paths = Readonly<Record<string, string>>
@@ -30,7 +36,7 @@ const pathsKind: ValueKind<Paths> = {
   },
 }
 
-export const PATHS_SETTING = setting<Paths>({
+export const PATHS_SETTING = defineSetting<Paths>({
   key: 'paths',
   isTable: true,
   env: ['POPULI_PATHS'],

@@ -1,10 +1,10 @@
 import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
-import type { Credentials, FacadeSecrets } from '../../http/index.ts'
+import type { FacadeCredentials, FacadeSecrets } from '../../http/index.ts'
 import { readTextFile } from '../text-files/index.ts'
 import type { FacadeConfig } from './facade-config.ts'
 
 /** The legacy server's secret variables, with descriptions. With the suffix `_FILE`, a variable names a file that holds the secret. */
-export const SECRETS = {
+export const SECRET_ENV_VARIABLES = {
   VOX_MESH_TOKEN:
     'Token for all routes of the legacy HTTP interface. A client can also get it in exchange for `VOX_MESH_BOOTSTRAP_TOKEN`.',
   VOX_MESH_WORKER_TOKEN:
@@ -17,7 +17,7 @@ export const SECRETS = {
     'One-time token that a client can exchange for `VOX_MESH_TOKEN`. It works once in the whole mesh.',
 } as const
 
-type SecretName = keyof typeof SECRETS
+type SecretName = keyof typeof SECRET_ENV_VARIABLES
 
 /** Matches a valid bearer token: printable ASCII and tabs, the only characters that HTTP allows there. */
 const TOKEN = /^[\t\x20-\x7e]+$/
@@ -56,8 +56,8 @@ export function loadSecrets(env: Readonly<Record<string, string | undefined>>): 
 }
 
 /** The paths of the secret files that the `_FILE` environment variables name. */
-export const secretFiles = (env: Readonly<Record<string, string | undefined>>): readonly string[] =>
-  Object.keys(SECRETS).flatMap((name) => trimToUndefined(env[`${name}_FILE`]) ?? [])
+export const listSecretFilePaths = (env: Readonly<Record<string, string | undefined>>): readonly string[] =>
+  Object.keys(SECRET_ENV_VARIABLES).flatMap((name) => trimToUndefined(env[`${name}_FILE`]) ?? [])
 
 export function trimToUndefined(text: string | undefined): string | undefined {
   const trimmed = text?.trim()
@@ -98,7 +98,7 @@ export function readSecretFile(
 }
 
 /** The tokens and keys that the façade accepts. @throws CodedError `config.invalid` for a secret that cannot be read. */
-export const loadFacadeCredentials = ({ facade }: { readonly facade: FacadeConfig }): Credentials => ({
+export const loadFacadeCredentials = ({ facade }: { readonly facade: FacadeConfig }): FacadeCredentials => ({
   secrets: loadSecrets(process.env),
   signatureKeys: new Set(facade.signatureKeys),
 })

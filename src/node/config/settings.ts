@@ -5,55 +5,55 @@
 
 import { LIMITS, MiB } from '../../base/index.ts'
 import {
+  byteSizeKind,
   choiceKind,
   decimalKind,
+  defineSetting,
   durationMsKind,
   integerKind,
   labelsKind,
-  listenKind,
+  listenAddressKind,
   listKind,
-  mapKind,
+  mapValueKind,
   nameKind,
-  parseLegacyOff,
+  onOffKind,
+  parseLegacyOffSwitch,
   parseLegacyTrimmedNumber,
   Refused,
   type Settings,
-  type SettingsOwner,
-  setting,
-  sizeKind,
-  switchKind,
+  type SettingsContributor,
   textKind,
   wordKind,
 } from '../../base/values/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
 import { PATHS_SETTING } from './paths-setting.ts'
-import { PRESETS, type Preset } from './timings.ts'
+import { TIMING_PRESETS, type TimingPresetName } from './timings.ts'
 import {
+  envVariablesKind,
   folderKind,
   interfacesKind,
   memberAddressesKind,
   peerAddressesKind,
   portKind,
   proxyKind,
-  variablesKind,
 } from './value-kinds.ts'
 
 /** The defaults that each fleet role gives to other settings. */
-export const FLEET_DEFAULTS = {
+export const DEFAULTS_BY_FLEET_ROLE = {
   production: { voterPolicy: 'always', lending: 'first' },
   workstation: { voterPolicy: 'never', lending: 'last' },
   legacy: { voterPolicy: 'auto', lending: 'last' },
 } as const
 
-export type FleetRole = keyof typeof FLEET_DEFAULTS
+export type FleetRole = keyof typeof DEFAULTS_BY_FLEET_ROLE
 
 /** The fleet role is a machine's purpose (docs/operating/fleet.md). Permissions come from the unrelated role in the machine's credential. */
-const FLEET_ROLE = setting<FleetRole | undefined>({
+const FLEET_ROLE = defineSetting<FleetRole | undefined>({
   key: 'node.role',
   env: ['POPULI_NODE_ROLE'],
   flag: 'fleet-role',
-  kind: choiceKind(Object.keys(FLEET_DEFAULTS) as FleetRole[]),
+  kind: choiceKind(Object.keys(DEFAULTS_BY_FLEET_ROLE) as FleetRole[]),
   default: undefined,
   defaultText: 'none',
   doc: 'The [fleet role](../operating/fleet.md#fleet-roles), which says what this machine is for. It changes the defaults of `authority.voter` and `remote.lending`, and which schedules run here. It gives no rights: those come from the role in the invite (admin, worker or submitter).',
@@ -67,9 +67,9 @@ export type VoterPolicy = (typeof VOTER_POLICIES)[number]
 
 /** This node's priority when other nodes choose where to run their tasks. */
 const LENDING = ['first', 'normal', 'last'] as const
-export type Lending = (typeof LENDING)[number]
+export type LendingPriority = (typeof LENDING)[number]
 
-const PRESET_NAMES = Object.keys(PRESETS) as Preset[]
+const PRESET_NAMES = Object.keys(TIMING_PRESETS) as TimingPresetName[]
 
 /**
  * The largest share of the lease TTL that the SIGTERM-to-SIGKILL grace period may take. A task's processes must be gone by TTL × (1 −
@@ -79,7 +79,7 @@ const PRESET_NAMES = Object.keys(PRESETS) as Preset[]
 export const STOP_GRACE_TTL_RATIO_MAX = 1 / 4
 
 export const SETTINGS = {
-  peerOn: setting<readonly string[]>({
+  peerOn: defineSetting<readonly string[]>({
     key: 'peer.on',
     env: ['POPULI_PEER_ON'],
     flag: 'on',
@@ -88,15 +88,15 @@ export const SETTINGS = {
     defaultText: 'none, which leaves the decision to `peer.host` and `facade.host`',
     doc: 'Network interfaces on which other machines may reach this one, such as `enp3s0` or `wg0`. The node listens on their addresses and follows when these change; an interface may also come up later. An IP address in the list allows only that address. On a running node, `populi up --on NAME` adds to the list, and `populi reload` puts an edited list in force. `peer.host` and `facade.host` then have no effect, unless they are given on the command line and this setting is not.',
   }),
-  peerHost: setting({
+  peerHost: defineSetting({
     key: 'peer.host',
     env: ['POPULI_PEER_HOST'],
     flag: 'peer-host',
-    kind: listenKind,
+    kind: listenAddressKind,
     default: '127.0.0.1',
     doc: 'Address on which this node listens for other nodes. `0.0.0.0` and `::` mean all interfaces.',
   }),
-  peerPort: setting({
+  peerPort: defineSetting({
     key: 'peer.port',
     env: ['POPULI_PEER_PORT'],
     flag: 'peer-port',
@@ -104,7 +104,7 @@ export const SETTINGS = {
     default: 9846,
     doc: 'TCP port for other nodes.',
   }),
-  announce: setting<readonly string[]>({
+  announce: defineSetting<readonly string[]>({
     key: 'peer.announce',
     env: ['POPULI_PEER_ANNOUNCE'],
     flag: 'peer-announce',
@@ -113,7 +113,7 @@ export const SETTINGS = {
     defaultText: 'none',
     doc: 'Further addresses at which other nodes can reach this one, such as a VPN address or a forwarded port.',
   }),
-  memberAddresses: setting<readonly string[]>({
+  memberAddresses: defineSetting<readonly string[]>({
     key: 'peer.addresses',
     env: ['POPULI_PEER_ADDRESSES'],
     flag: 'peer-address',
@@ -122,7 +122,7 @@ export const SETTINGS = {
     defaultText: 'none',
     doc: 'Addresses of other machines of the mesh that this node cannot find by itself, each as `NAME=HOST` or `NAME=HOST:PORT`. On a running node, `populi up --peer-address NAME=HOST` adds one.',
   }),
-  proxy: setting<string | undefined>({
+  proxy: defineSetting<string | undefined>({
     key: 'peer.proxy',
     env: ['POPULI_PEER_PROXY'],
     flag: 'peer-proxy',
@@ -131,7 +131,7 @@ export const SETTINGS = {
     defaultText: '`ALL_PROXY`, if that is a SOCKS5 proxy',
     doc: 'A SOCKS5 proxy through which this machine joins and [dials the others](../operating/networks.md#a-rented-container), such as `socks5://localhost:1055` or `socks5://USER:PASSWORD@HOST:PORT`. Direct connections are tried as well. With `off`, `ALL_PROXY` is ignored.',
   }),
-  tailscaleSocket: setting<string | undefined>({
+  tailscaleSocket: defineSetting<string | undefined>({
     key: 'peer.tailscaleSocket',
     env: ['POPULI_TAILSCALE_SOCKET', 'TS_SOCKET'],
     flag: 'tailscale-socket',
@@ -141,7 +141,7 @@ export const SETTINGS = {
     doc: 'The socket of `tailscaled`, which the node asks for the addresses of the other machines.',
   }),
   ...FACADE_SETTINGS,
-  preset: setting<Preset>({
+  preset: defineSetting<TimingPresetName>({
     key: 'timing.preset',
     env: ['POPULI_TIMING_PRESET'],
     flag: 'preset',
@@ -149,7 +149,7 @@ export const SETTINGS = {
     default: 'lan',
     doc: 'Timeouts of consensus and membership. Use `wan` if most nodes are tens of milliseconds away from each other, and `local` for tests with all nodes on one machine. A few nodes far away need no other preset, because they get more time by themselves. All nodes of a mesh should have the same preset.',
   }),
-  leaseTtlMs: setting({
+  leaseTtlMs: defineSetting({
     key: 'lease.ttlMs',
     env: ['POPULI_LEASE_TTL_MS', 'VOX_MESH_A2A_LEASE_MS'],
     flag: 'lease-ttl-ms',
@@ -159,15 +159,15 @@ export const SETTINGS = {
     older: parseLegacyTrimmedNumber,
     doc: 'How long a lease is valid without renewal. After a node is lost, its tasks wait this long before they start again elsewhere. A number from the environment that is out of range is moved into the range, as in the legacy server.',
   }),
-  bindsTasks: setting({
+  bindsTasks: defineSetting({
     key: 'lease.bind',
     env: ['POPULI_LEASE_BIND'],
     flag: 'bind-tasks',
-    kind: switchKind,
+    kind: onOffKind,
     default: true,
     doc: 'Whether tasks may be [bound](../concepts/bound-tasks.md) to their machine, so that they start and continue without a majority of the voters. If this is off, every task that this node sends to another one, or runs for another one, needs a lease of the authority.',
   }),
-  driftRatio: setting({
+  driftRatio: defineSetting({
     key: 'lease.driftRatio',
     env: ['POPULI_LEASE_DRIFT_RATIO'],
     flag: 'lease-drift-ratio',
@@ -176,7 +176,7 @@ export const SETTINGS = {
     defaultText: '0.01, or 0.1 under WSL2 and with `lease.clock` = `unreliable`',
     doc: 'Largest part by which the clock of this machine runs too fast or too slow. As long as the real error is smaller on all nodes, no task runs on two nodes at the same time.',
   }),
-  leaseClock: setting<'auto' | 'reliable' | 'unreliable'>({
+  leaseClock: defineSetting<'auto' | 'reliable' | 'unreliable'>({
     key: 'lease.clock',
     env: ['POPULI_LEASE_CLOCK'],
     flag: 'lease-clock',
@@ -184,7 +184,7 @@ export const SETTINGS = {
     default: 'auto',
     doc: 'Whether leases can rely on the boot clock of this machine. A machine with an [unreliable clock](../concepts/leases.md#unreliable-clocks) gets only tasks that do not move when it is lost. With `auto`, the clock counts as unreliable under WSL2, and after it has disagreed with those of other machines. Set `unreliable` in a virtual machine that is paused at times.',
   }),
-  stopGraceMs: setting<number | undefined>({
+  stopGraceMs: defineSetting<number | undefined>({
     key: 'lease.stopGraceMs',
     env: ['POPULI_LEASE_STOP_GRACE_MS'],
     flag: 'stop-grace-ms',
@@ -193,7 +193,7 @@ export const SETTINGS = {
     defaultText: '2000, or a quarter of `lease.ttlMs` if that is less',
     doc: 'Time between the signals TERM and KILL when a command has to end. A task with `--grace` or `--checkpoint` has its own time while it keeps its lease.',
   }),
-  voterPolicy: setting<VoterPolicy>({
+  voterPolicy: defineSetting<VoterPolicy>({
     key: 'authority.voter',
     env: ['POPULI_VOTER'],
     flag: 'voter',
@@ -202,50 +202,50 @@ export const SETTINGS = {
     defaultText: '`auto`, but a machine with a battery leaves its vote to machines without one',
     doc: 'Whether this node votes in the lease authority. With `auto` it votes if it is needed to have 1, 3 or 5 voters. With `always` it is preferred to nodes with `auto`. With `never` it follows the log without a vote, which suits machines that are often off. If this is set, also to `auto`, a battery does not count ([how many machines vote](../concepts/voters.md)).',
   }),
-  witness: setting({
+  witness: defineSetting({
     key: 'authority.witness',
     env: ['POPULI_WITNESS'],
     flag: 'witness',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Makes this node a witness. It votes like a node with `authority.voter` = `always`, but neither submits nor runs tasks. Even a very small machine can be the witness that a mesh of two machines needs as its third voter.',
   }),
-  meshEnabled: setting({
+  meshEnabled: defineSetting({
     key: 'mesh.enabled',
     env: ['POPULI_MESH_ENABLED', 'VOX_MESH_ENABLED'],
     flag: 'mesh-enabled',
-    kind: switchKind,
+    kind: onOffKind,
     default: true,
-    older: parseLegacyOff,
+    older: parseLegacyOffSwitch,
     doc: 'If this is off, the node neither connects to other machines nor listens for them. `populi switch mesh off` does the same at once.',
   }),
-  lend: setting({
+  lend: defineSetting({
     key: 'remote.lend',
     env: ['POPULI_LEND'],
     flag: 'lend',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Whether this node runs tasks of other nodes. `populi lend on` and `populi lend off` write this setting, and the running node follows at once.',
   }),
-  remoteExecute: setting<boolean | undefined>({
+  remoteExecute: defineSetting<boolean | undefined>({
     key: 'remote.execute',
     env: ['VOX_ORCHESTRATOR_MESH_REMOTE_EXECUTE_EXPERIMENTAL'],
     flag: 'remote-execute',
-    kind: switchKind,
+    kind: onOffKind,
     default: undefined,
     defaultText: 'not set, which leaves the decision to `remote.lend`',
     doc: 'An older switch. If it or `remote.leaseGating` is set, these two decide instead of `remote.lend`: with both on, this node sends tasks to other nodes and runs tasks of theirs, and otherwise it does neither.',
   }),
-  leaseGating: setting<boolean | undefined>({
+  leaseGating: defineSetting<boolean | undefined>({
     key: 'remote.leaseGating',
     env: ['VOX_ORCHESTRATOR_MESH_REMOTE_LEASE_GATING_ENABLED'],
     flag: 'lease-gating',
-    kind: switchKind,
+    kind: onOffKind,
     default: undefined,
     defaultText: 'not set, which leaves the decision to `remote.lend`',
     doc: 'The second switch beside `remote.execute`. It does not turn leases off.',
   }),
-  lending: setting<Lending>({
+  lending: defineSetting<LendingPriority>({
     key: 'remote.lending',
     env: ['POPULI_LENDING'],
     flag: 'lending',
@@ -254,7 +254,7 @@ export const SETTINGS = {
     doc: 'When other nodes use this node for their tasks. With `first` it is preferred to nodes with `normal`, unless it runs many more tasks. With `last` it is used only when no other node can run a task.',
   }),
   fleetRole: FLEET_ROLE,
-  labels: setting<readonly string[]>({
+  labels: defineSetting<readonly string[]>({
     key: 'node.labels',
     env: ['VOX_MESH_LABELS'],
     flag: 'labels',
@@ -263,7 +263,7 @@ export const SETTINGS = {
     defaultText: 'none',
     doc: 'Labels of this node. A task with `--label` runs only on nodes that have that label. A label does not replace hardware: a task that needs a GPU still runs only where a driver finds one.',
   }),
-  provider: setting<string | undefined>({
+  provider: defineSetting<string | undefined>({
     key: 'node.provider',
     env: ['POPULI_PROVIDER'],
     flag: 'provider',
@@ -272,47 +272,47 @@ export const SETTINGS = {
     defaultText: 'none, which means your own machine',
     doc: 'Name of the company from which this machine is rented. A rented machine gets only tasks that request it by name ([work types](work-types.md)).',
   }),
-  keepsAwake: setting({
+  keepsAwake: defineSetting({
     key: 'node.keepAwake',
     env: ['POPULI_KEEP_AWAKE'],
     flag: 'keep-awake',
-    kind: switchKind,
+    kind: onOffKind,
     default: true,
     doc: 'Whether this node [keeps its machine from suspending](../operating/service.md#keep-a-machine-awake) while it has work and is not on battery power. If this is off, the node takes no sleep locks at all.',
   }),
-  hasPrivateTasks: setting({
+  hasPrivateTasks: defineSetting({
     key: 'node.privateTasks',
     env: ['POPULI_PRIVATE_TASKS'],
     flag: 'private-tasks',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Whether commands and output of the tasks that are typed here are [hidden from other admins](../guides/anywhere.md#keep-tasks-private). They are then handed to a keeper only with `--keeper`.',
   }),
-  gatesOpen: setting({
+  gatesOpen: defineSetting({
     key: 'placement.openGates',
     env: ['VOX_ORCHESTRATOR_MESH_TRAINING_ROUTING_EXPERIMENTAL'],
     flag: 'open-gates',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Opens the gated cells in the [matrix of work types](work-types.md) for tasks that are submitted on this node. Training may then also run on nodes behind a VPN or the internet.',
   }),
-  hasGroups: setting({
+  hasGroups: defineSetting({
     key: 'placement.groups',
     env: ['POPULI_PLACEMENT_GROUPS'],
     flag: 'groups',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Allows `--machines` for tasks that are submitted on this node. [Several machines for one task](../guides/groups.md) are a pilot.',
   }),
-  isScored: setting({
+  isScored: defineSetting({
     key: 'placement.scoring',
     env: ['VOX_ORCHESTRATOR_MESH_ROUTING_EXPERIMENTAL'],
     flag: 'scoring',
-    kind: switchKind,
+    kind: onOffKind,
     default: true,
     doc: 'Whether placement also compares the GPUs, the connection and the setting `remote.lending` of suitable nodes. If this is off, it chooses the node with the fewest running tasks.',
   }),
-  nvmlLibrary: setting<string | undefined>({
+  nvmlLibrary: defineSetting<string | undefined>({
     key: 'gpu.nvmlLibrary',
     env: ['POPULI_NVML_LIBRARY'],
     flag: 'nvml-library',
@@ -321,7 +321,7 @@ export const SETTINGS = {
     defaultText: '`libnvidia-ml.so.1`, if the kernel has an NVIDIA driver',
     doc: 'Library of the NVIDIA driver, which reports the GPUs and the programs that use them.',
   }),
-  gpuSystemRoot: setting({
+  gpuSystemRoot: defineSetting({
     key: 'gpu.systemRoot',
     env: ['POPULI_GPU_SYSTEM_ROOT'],
     flag: 'gpu-system-root',
@@ -329,16 +329,16 @@ export const SETTINGS = {
     default: '/',
     doc: "Folder below which the node reads the kernel's files about AMD and Intel GPUs. Tests set it to a made-up tree.",
   }),
-  gpuIntegrated: setting<boolean | undefined>({
+  gpuIntegrated: defineSetting<boolean | undefined>({
     key: 'gpu.integrated',
     env: ['POPULI_GPU_INTEGRATED'],
     flag: 'gpu-integrated',
-    kind: switchKind,
+    kind: onOffKind,
     default: undefined,
     defaultText: 'only on a machine without a graphics card',
     doc: 'Whether tasks can have the GPU that is built into an AMD processor.',
   }),
-  gpuLookEveryMs: setting({
+  gpuLookEveryMs: defineSetting({
     key: 'gpu.lookEveryMs',
     env: ['POPULI_GPU_LOOK_EVERY_MS'],
     flag: 'gpu-look-every-ms',
@@ -346,20 +346,20 @@ export const SETTINGS = {
     default: 5000,
     doc: 'How often this node checks its GPUs. It notices after this time that a GPU was removed or that its owner uses it.',
   }),
-  gpuDesktopMib: setting({
+  gpuDesktopMib: defineSetting({
     key: 'gpu.desktopMib',
     env: ['POPULI_GPU_DESKTOP_MIB'],
     flag: 'gpu-desktop-mib',
-    kind: sizeKind({ min: 0, max: 1_048_576, unitBytes: MiB, takes: 'MiB' }),
+    kind: byteSizeKind({ min: 0, max: 1_048_576, unitBytes: MiB, takes: 'MiB' }),
     default: 1536,
     doc: 'GPU memory that a program which draws on the screen may use. If it uses more, such as a game, the GPU gets no new tasks. A program that computes without drawing keeps new tasks away whatever it uses.',
   }),
-  gpuIgnorePrograms: setting<readonly string[]>({
+  gpuIgnorePrograms: defineSetting<readonly string[]>({
     key: 'gpu.ignorePrograms',
     env: ['POPULI_GPU_IGNORE_PROGRAMS'],
     flag: 'gpu-ignore-programs',
     kind: listKind(
-      mapKind(textKind('a name', LIMITS.gpuNameCharsMax), (path) => path.replace(/.*\//, '')),
+      mapValueKind(textKind('a name', LIMITS.gpuNameCharsMax), (path) => path.replace(/.*\//, '')),
       {
         accepts: 'names of programs as `populi gpus` shows them, such as sunshine',
         max: LIMITS.gpuProcessesMax,
@@ -369,7 +369,7 @@ export const SETTINGS = {
     defaultText: 'none',
     doc: 'Programs that never keep tasks or models from a GPU, such as a streaming server that runs all day. Their memory still counts as used.',
   }),
-  gpuYieldAfterMs: setting<number | undefined>({
+  gpuYieldAfterMs: defineSetting<number | undefined>({
     key: 'gpu.yieldAfterMs',
     env: ['POPULI_GPU_YIELD_AFTER_MS'],
     flag: 'gpu-yield-after-ms',
@@ -378,7 +378,7 @@ export const SETTINGS = {
     defaultText: 'never, which means that running tasks may finish',
     doc: 'How long a task may keep a GPU after the owner has started to use it. After this time the task gets TERM and its `--grace`, and starts again when a GPU is free, without using a retry. Programs in containers count as programs of the owner, even if the task has started them.',
   }),
-  gpuQuarantineMs: setting({
+  gpuQuarantineMs: defineSetting({
     key: 'gpu.quarantineMs',
     env: ['POPULI_GPU_QUARANTINE_MS'],
     flag: 'gpu-quarantine-ms',
@@ -386,7 +386,7 @@ export const SETTINGS = {
     default: 3_600_000,
     doc: 'How long a GPU gets no tasks after its last hardware error, and how long it is then on probation. The time doubles with each new error ([GPUs](../guides/gpus.md)).',
   }),
-  deviceClass: setting<string | undefined>({
+  deviceClass: defineSetting<string | undefined>({
     key: 'advertise.deviceClass',
     env: ['VOX_MESH_DEVICE_CLASS'],
     flag: 'device-class',
@@ -395,51 +395,51 @@ export const SETTINGS = {
     defaultText: 'none',
     doc: 'Kind of machine, such as `workstation`. It is shown to people and to legacy clients. It also replaces the detection of a battery for votes and rules: with `laptop` the machine counts as having one, and with any other value as having none.',
   }),
-  advertiseGpu: setting<boolean | undefined>({
+  advertiseGpu: defineSetting<boolean | undefined>({
     key: 'advertise.gpu',
     env: ['VOX_MESH_ADVERTISE_GPU'],
     flag: 'advertise-gpu',
-    kind: switchKind,
+    kind: onOffKind,
     default: undefined,
     defaultText: 'the GPUs that the driver finds',
     doc: 'If this is off, the node hides its GPUs from other nodes and gets no tasks for them. Turning it on does not add GPUs that the driver does not find.',
   }),
-  advertiseVulkan: setting({
+  advertiseVulkan: defineSetting({
     key: 'advertise.vulkan',
     env: ['VOX_MESH_ADVERTISE_VULKAN'],
     flag: 'advertise-vulkan',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Tells other nodes that Vulkan works on this machine. The node does not check it.',
   }),
-  advertiseWebgpu: setting({
+  advertiseWebgpu: defineSetting({
     key: 'advertise.webgpu',
     env: ['VOX_MESH_ADVERTISE_WEBGPU'],
     flag: 'advertise-webgpu',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Tells other nodes that WebGPU works on this machine. The node does not check it.',
   }),
-  advertiseNpu: setting({
+  advertiseNpu: defineSetting({
     key: 'advertise.npu',
     env: ['VOX_MESH_ADVERTISE_NPU'],
     flag: 'advertise-npu',
-    kind: switchKind,
+    kind: onOffKind,
     default: false,
     doc: 'Tells other nodes that this machine has a neural processor. The node does not check it.',
   }),
   paths: PATHS_SETTING,
-  commandsEnv: setting<Readonly<Record<string, string>>>({
+  commandsEnv: defineSetting<Readonly<Record<string, string>>>({
     key: 'commands.env',
     isTable: true,
     env: ['POPULI_COMMANDS_ENV'],
     flag: 'commands-env',
-    kind: variablesKind,
+    kind: envVariablesKind,
     default: {},
     defaultText: 'none',
     doc: 'Environment variables for all commands that run on this machine, above all `PATH`. In the file this is a table `[commands.env]`. `--env` of a task replaces them, and they replace the variables with which the node was started. With `PATH` set here, the login shell is not asked for its folders. `$NAME` and `~` in a value are not replaced.',
   }),
-  commandsCores: setting<number | undefined>({
+  commandsCores: defineSetting<number | undefined>({
     key: 'commands.cores',
     env: ['POPULI_COMMANDS_CORES'],
     flag: 'commands-cores',
@@ -448,16 +448,16 @@ export const SETTINGS = {
     defaultText: 'all cores of the machine',
     doc: 'Cores that this machine gives out to tasks with `--cores` and to the members of arrays.',
   }),
-  commandsMemoryMib: setting<number | undefined>({
+  commandsMemoryMib: defineSetting<number | undefined>({
     key: 'commands.memory',
     env: ['POPULI_COMMANDS_MEMORY'],
     flag: 'commands-memory',
-    kind: sizeKind({ unitBytes: MiB, min: 1, max: LIMITS.commandMemoryMibMax }),
+    kind: byteSizeKind({ unitBytes: MiB, min: 1, max: LIMITS.commandMemoryMibMax }),
     default: undefined,
     defaultText: 'all memory of the machine',
     doc: 'Memory that this machine gives out to tasks with `--memory`, such as `16GiB`. Memory that other programs use is never given out.',
   }),
-  commandsNice: setting({
+  commandsNice: defineSetting({
     key: 'commands.nice',
     env: ['POPULI_COMMANDS_NICE'],
     flag: 'commands-nice',
@@ -465,7 +465,7 @@ export const SETTINGS = {
     default: 10,
     doc: 'How much commands yield the CPU to the node and to your own programs, as with `nice`. With 0 they do not. Commands with a terminal never do.',
   }),
-  containerEngine: setting<'auto' | 'podman' | 'docker' | 'off'>({
+  containerEngine: defineSetting<'auto' | 'podman' | 'docker' | 'off'>({
     key: 'containers.engine',
     env: ['POPULI_CONTAINERS_ENGINE'],
     flag: 'containers-engine',
@@ -473,7 +473,7 @@ export const SETTINGS = {
     default: 'auto',
     doc: 'The program that runs tasks with `--image` on this machine. `auto` takes podman if it is installed, and else Docker. With `off`, the machine takes no such tasks.',
   }),
-  commandsCwd: setting<string | undefined>({
+  commandsCwd: defineSetting<string | undefined>({
     key: 'commands.cwd',
     env: ['POPULI_COMMANDS_CWD'],
     flag: 'commands-cwd',
@@ -483,7 +483,7 @@ export const SETTINGS = {
     doc: 'Folder on this machine in which commands start when their task has no `--cwd`. Version 0.1 used the folder in which the node was started, which is `.` here.',
   }),
 
-  logLevel: setting<LogLevel>({
+  logLevel: defineSetting<LogLevel>({
     key: 'log.level',
     env: ['POPULI_LOG_LEVEL'],
     flag: 'log-level',
@@ -493,5 +493,5 @@ export const SETTINGS = {
   }),
 } as const
 
-export const allSettings = (features: readonly SettingsOwner[]): Settings =>
+export const allSettings = (features: readonly SettingsContributor[]): Settings =>
   Object.assign({}, SETTINGS, ...features.map(({ settings }) => settings))

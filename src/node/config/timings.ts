@@ -9,7 +9,7 @@
  * The rules assume a round trip of 10 ms and a slow fsync of 50 ms for `lan`, and 250 ms and 100 ms for `wan`. The
  * lease TTL is not part of a preset, because even a WAN round trip is short compared with a third of it.
  */
-export interface Timings {
+export interface AuthorityTimings {
   /** Length of one Raft tick, the unit in which Raft measures time. */
   readonly raftTickMs: number
   /** Ticks between two heartbeats of a leader. */
@@ -49,11 +49,11 @@ const LAN = {
   deadVoterMs: 60_000,
   stableLearnerMs: 2_000,
   shrinkVotersMs: 24 * 3_600_000,
-} as const satisfies Timings
+} as const satisfies AuthorityTimings
 
-export type Preset = keyof typeof PRESETS
+export type TimingPresetName = keyof typeof TIMING_PRESETS
 
-export const PRESETS = {
+export const TIMING_PRESETS = {
   lan: LAN,
   /** etcd recommends ten round trips for the election timeout: 2.5 s, here rounded up to 3 to 6 s. */
   wan: {
@@ -71,4 +71,4 @@ export const PRESETS = {
    * For trials and tests with all nodes on one machine. Consensus uses the values of `lan`; membership has its own.
    */
   local: LAN,
-} as const satisfies Record<string, Timings>
+} as const satisfies Record<string, AuthorityTimings>

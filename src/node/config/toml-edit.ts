@@ -4,13 +4,13 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { TomlError } from 'smol-toml'
-import { tomlValues } from './toml-file.ts'
+import { parseTomlToDottedKeys } from './toml-file.ts'
 
 export type TomlValue = string | number | boolean | readonly string[]
 
 /** @param key the dotted key, such as `remote.lend`. @returns the edited text, or `undefined` if no edit is safe. */
 export function setTomlValue(text: string, key: string, value: TomlValue): string | undefined {
-  const now = tomlValues(text)
+  const now = parseTomlToDottedKeys(text)
   if (isDeepStrictEqual(now.get(key), value)) return text
   const wanted = new Map(now).set(key, value)
   for (const candidate of candidates(text, key, JSON.stringify(value)))
@@ -46,7 +46,7 @@ function* candidates(text: string, key: string, value: string): Generator<string
 
 function valuesOrNone(text: string): ReadonlyMap<string, unknown> | undefined {
   try {
-    return tomlValues(text)
+    return parseTomlToDottedKeys(text)
   } catch (thrown) {
     if (thrown instanceof TomlError) return undefined
     throw thrown

@@ -30,7 +30,7 @@ export function readTomlFile(
 }
 
 /** Parses TOML into a map of dotted keys. @param tables the keys whose table value is kept whole instead of flattened. @throws TomlError */
-export const tomlValues = (
+export const parseTomlToDottedKeys = (
   text: string,
   tables: ReadonlySet<string> = new Set(),
 ): ReadonlyMap<string, unknown> => valuesOf(parse(text), tables)

@@ -3,12 +3,12 @@
 import { isIP } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
 import { z } from 'zod'
-import { isSecretVariable, LIMITS, tryOrUndefined } from '../../base/index.ts'
+import { isNodeSecretVariable, LIMITS, tryOrUndefined } from '../../base/index.ts'
 import {
   integerKind,
-  isWildcard,
+  isWildcardAddress,
   listKind,
-  mapKind,
+  mapValueKind,
   parseNameValueLines,
   Refused,
   splitHostPort,
@@ -82,7 +82,7 @@ export const proxyKind: ValueKind<string> = {
 const httpUrl = z.url({ protocol: /^https?$/ })
 
 const interfaceKind = wordKind('the name of a network interface, such as wg0', (text) => {
-  if (isWildcard(text))
+  if (isWildcardAddress(text))
     return new Refused(`${text} means all interfaces, and belongs to --listen or peer.host`)
   return isIP(text) !== 0 || /^[^/\s]{1,15}$/.test(text) ? text : new Refused()
 })
@@ -100,7 +100,7 @@ export const httpUrlsKind = listOf(
 )
 
 /** Accepts 32 bytes in hexadecimal or base64, and normalises them to hexadecimal. */
-export const ed25519Kind = wordKind(
+export const ed25519PublicKeyKind = wordKind(
   'an Ed25519 public key: 64 hexadecimal digits, or 32 bytes in base64',
   (text) => {
     if (/^[0-9a-f]{64}$/i.test(text)) return text.toLowerCase()
@@ -109,12 +109,12 @@ export const ed25519Kind = wordKind(
 )
 
 export const ed25519KeysKind = listOf(
-  ed25519Kind,
+  ed25519PublicKeyKind,
   LIMITS.facadeSignatureKeysMax,
   'Ed25519 public keys: 64 hexadecimal digits, or 32 bytes in base64',
 )
 
-export const folderKind: ValueKind<string> = mapKind(
+export const folderKind: ValueKind<string> = mapValueKind(
   textKind('a full path, or `.` for the folder in which the node was started'),
   (path) => (path === '.' || path.startsWith('/') ? path : new Refused()),
 )
@@ -126,7 +126,7 @@ export function readTableEntries(given: unknown): readonly (readonly [string, un
 }
 
 /** Parses a table of environment variables for commands, with the same rules as `--env`. */
-export const variablesKind: ValueKind<Readonly<Record<string, string>>> = {
+export const envVariablesKind: ValueKind<Readonly<Record<string, string>>> = {
   accepts:
     'a table of names and texts, such as `PATH = "/opt/cuda/bin:/usr/bin:/bin"`, or a text with a line `NAME=value` for each',
   isConfidential: true,
@@ -151,7 +151,7 @@ function variableText(name: string, value: unknown): string | Refused {
   if (text.includes('\0')) return new Refused(`the value of ${name} contains NUL`)
   if (Buffer.byteLength(`${name}=${text}`) >= LIMITS.argumentBytesMax)
     return new Refused(`${name} is longer than ${LIMITS.argumentBytesMax} bytes`)
-  if (isSecretVariable(name))
+  if (isNodeSecretVariable(name))
     return new Refused(`${name} is a secret of the node, which commands must not have`)
   // Variables are not expanded, so a shell-style `PATH=/opt/bin:$PATH` would hide all system programs.
   if (name === 'PATH' && /(^|:)[$~]/.test(text))

@@ -1,11 +1,11 @@
 /** Detects environment variables that are set but have no effect, so that the node can warn about them at startup. */
 
 import type { Logger } from '../../base/index.ts'
-import { findClosestWord, PATH_VARIABLE_PREFIX, type SettingsOwner } from '../../base/values/index.ts'
+import { findClosestWord, PATH_VARIABLE_PREFIX, type SettingsContributor } from '../../base/values/index.ts'
 import { allSettings } from './settings.ts'
 
 /** Obsolete environment variables of the legacy orchestrator, each with a description of what replaces it. */
-export const REPLACED_VARIABLES: Readonly<Record<string, string>> = {
+export const OBSOLETE_ENV_VARIABLES: Readonly<Record<string, string>> = {
   VOX_ORCHESTRATOR_MESH_REBALANCE_ON_REMOTE_SCHEDULABLE_DROP:
     'waiting tasks are placed again whenever something changes, and running tasks stay where they are',
   VOX_ORCHESTRATOR_MESH_REPLAY_QUEUED_ROUTES_ON_REMOTE_SCHEDULABLE_DROP:
@@ -58,10 +58,10 @@ const OTHER_VARIABLES: readonly string[] = [
 export function warnAboutUnusedVariables(
   env: Readonly<Record<string, string | undefined>>,
   logger: Logger,
-  features: readonly SettingsOwner[],
+  features: readonly SettingsContributor[],
 ): void {
   const isSet = (name: string): boolean => (env[name] ?? '').trim() !== ''
-  for (const [variable, instead] of Object.entries(REPLACED_VARIABLES))
+  for (const [variable, instead] of Object.entries(OBSOLETE_ENV_VARIABLES))
     if (isSet(variable)) logger.warn({ variable, instead }, 'this variable has no effect any more')
   const settings = Object.values(allSettings(features)).flatMap((setting) => setting.env)
   const known = new Set([

@@ -13,7 +13,7 @@ type Route = `${'GET' | 'POST'} /v1/${string}`
 export const NO_AUDIT = 'no audit'
 
 /** Marks a call's input as a raw byte stream, which may be unbounded. */
-export const BYTES = z.custom<AsyncIterable<Uint8Array>>()
+export const BYTE_STREAM_INPUT = z.custom<AsyncIterable<Uint8Array>>()
 
 /** An entry of the audit log. It holds only names and ids, never a token, an invite or a command's arguments. */
 export interface AuditEntry<Seen = unknown> {
@@ -64,12 +64,12 @@ export interface Call<Args extends readonly unknown[] = never, Result = unknown>
   readonly signature?: (...args: Args) => Result
 }
 
-export const isAboutTask = ({ route }: Call): boolean => route.includes('/:id')
+export const takesTaskId = ({ route }: Call): boolean => route.includes('/:id')
 
 export type Calls = Readonly<Record<string, Call>>
 
 /** Declares a request-response control call. If `output` is omitted, the call returns nothing. */
-export const call = <Path extends Route, Input = never, Output = void>(
+export const defineCall = <Path extends Route, Input = never, Output = void>(
   declared: Declared<Path, Input, Output> & {
     readonly output?: z.ZodType<Output>
     /** If true, the client waits for the response without a timeout. */
@@ -78,17 +78,17 @@ export const call = <Path extends Route, Input = never, Output = void>(
 ): Call<Asked<Path, Input>, Output> => ({ answer: 'value', ...declared }) as never
 
 /** A call that may block indefinitely before it answers. The handler's signal aborts when the caller disconnects. */
-export const blockingCall = <Path extends Route, Output, Input = never>(
+export const defineBlockingCall = <Path extends Route, Output, Input = never>(
   declared: Declared<Path, Input, Output> & {
     readonly output: z.ZodType<Output>
     readonly about: (task: TaskId | undefined, ...asked: Asked<Path, Input>) => Interruption
   },
 ): Call<[...Asked<Path, Input>, signal: AbortSignal], Output> => ({ answer: 'late', ...declared }) as never
 
-export type Report<Event> = (event: Event) => Promise<void>
+export type EventCallback<Event> = (event: Event) => Promise<void>
 
 /** A call that streams events. Each event waits until the previous `report` has settled, so a slow reader slows the handler. */
-export const streamCall = <Path extends Route, Event extends { readonly type: string }, Input = never>(
+export const defineStreamCall = <Path extends Route, Event extends { readonly type: string }, Input = never>(
   declared: Declared<Path, Input, Event> & {
     /** Events of type `output` are sent as raw bytes, so the schema need not describe them. */
     readonly output: z.ZodType<Event>
@@ -97,7 +97,7 @@ export const streamCall = <Path extends Route, Event extends { readonly type: st
     /** Builds the error details for an interrupted stream. @param task the task in the most recent `state` event. */
     readonly about: (task: TaskId | undefined, ...asked: Asked<Path, Input>) => Interruption
   },
-): Call<[...Asked<Path, Input>, report: Report<Event>, signal: AbortSignal], void> =>
+): Call<[...Asked<Path, Input>, report: EventCallback<Event>, signal: AbortSignal], void> =>
   ({ answer: 'events', ...declared }) as never
 
 /** Builds an `about` function that points the user to `populi status` after an interruption. */
@@ -107,7 +107,7 @@ export const interruptionWithStatusHint = (what: string) => (): Interruption => 
 })
 
 /** The server-side handler functions for a set of control calls. */
-export type Handlers<Of extends Calls> = {
+export type ControlCallHandlers<Of extends Calls> = {
   readonly [Name in keyof Of]: Of[Name] extends Call<infer Args, infer Result>
     ? (...args: Args) => Result | Promise<Result>
     : never

@@ -10,13 +10,13 @@ import { CodedError, countStreamedBytes, LIMITS, present, type TaskId } from '..
 import { readUpTo } from '../transport/bytes.ts'
 import { fromJson, toJson } from '../transport/json.ts'
 import {
-  BYTES,
+  BYTE_STREAM_INPUT,
   buildCallClient,
   type Call,
   type Calls,
   type Client,
-  isAboutTask,
-  type Report,
+  type EventCallback,
+  takesTaskId,
 } from './call.ts'
 import { buildAgentHeader, buildTaskHeader } from './calling-task.ts'
 import { controlSocketPath, findControlSocket, systemErrorCode } from './control-socket.ts'
@@ -46,7 +46,7 @@ interface Outgoing {
  * node's own error.
  * @param agent the name under which the audit log records the calls.
  */
-export function connect<Of extends Calls>(
+export function createControlClient<Of extends Calls>(
   dataDir: string,
   calls: Of,
   silenceMsMax: number = LIMITS.controlSilenceMsMax,
@@ -84,14 +84,14 @@ class Caller {
 
   async call(call: Call, args: unknown[]): Promise<unknown> {
     const [method = '', route = ''] = call.route.split(' ')
-    const input = call.input && args[isAboutTask(call) ? 1 : 0]
+    const input = call.input && args[takesTaskId(call) ? 1 : 0]
     const signal = call.answer === 'value' ? undefined : (args.at(-1) as AbortSignal)
     const outgoing = {
       method,
       path: route.replace(':id', () => String(args[0])),
       signal,
-      body: call.input === BYTES ? undefined : input,
-      pieces: call.input === BYTES ? (input as Outgoing['pieces']) : undefined,
+      body: call.input === BYTE_STREAM_INPUT ? undefined : input,
+      pieces: call.input === BYTE_STREAM_INPUT ? (input as Outgoing['pieces']) : undefined,
       isSlow: call.isSlow === true || call.isSlow?.(...args) === true,
     }
     const response = await this.send(outgoing, await this.channel.open())
@@ -177,7 +177,7 @@ async function readFrames(
   args: unknown[],
   signal: AbortSignal,
 ): Promise<unknown> {
-  const report = args.at(-2) as Report<RunEvent>
+  const report = args.at(-2) as EventCallback<RunEvent>
   let task: TaskId | undefined
   let isComplete = false
   const interrupted = (cause?: unknown): CodedError =>

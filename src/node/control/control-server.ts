@@ -14,23 +14,23 @@ import {
   InvariantError,
   LIMITS,
   type Logger,
-  refuseUnstorable,
+  requireEncodableData,
   taskId,
   toCodedError,
 } from '../../base/index.ts'
-import type { Rights } from '../roles/rights.ts'
+import type { RoleChecker } from '../roles/rights.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { describeFirstIssue, toJson } from '../transport/json.ts'
-import { BYTES, type Call } from './call.ts'
+import { BYTE_STREAM_INPUT, type Call } from './call.ts'
 import { readAgentHeader, readTaskHeader } from './calling-task.ts'
-import type { Control } from './control.ts'
+import type { ControlDispatcher } from './control.ts'
 import {
   claimControlSocket,
   linkControlSocket,
   systemErrorCode,
   unlinkControlSocket,
 } from './control-socket.ts'
-import { encodeFrame, type FrameKind, frameParts } from './run-frames.ts'
+import { encodeFrame, encodeFrameBuffers, type FrameKind } from './run-frames.ts'
 import type { RunEvent } from './views/task-view.ts'
 
 /** The umask that gives the new socket mode 0600: read and write for its owner only. */
@@ -42,7 +42,7 @@ interface ControlServerInit {
   /** The caller must open the store first. The store's lock, not the socket, keeps two nodes from starting in one data directory. */
   readonly dataDir: string
   readonly logger: Logger
-  readonly rights: Pick<Rights, 'refusalHere'>
+  readonly rights: Pick<RoleChecker, 'refusalHere'>
   /** The caller name for the audit log when a task running on this node makes a control call. */
   readonly callerOfTask?: (taskId: string) => string | undefined
   /** Called when a call broke an invariant, so that the node has to stop. */
@@ -50,7 +50,7 @@ interface ControlServerInit {
 }
 
 interface Served {
-  readonly find: Control['find']
+  readonly find: ControlDispatcher['find']
   invoke(who: string, call: Call, args: unknown[]): unknown
 }
 
@@ -121,10 +121,10 @@ export class ControlServer {
       throw new CodedError('wire.unknown_type', { what: 'control call', got: `${method} ${url}` })
     const refusal = this.init.rights.refusalHere(call.roles)
     if (refusal !== undefined) throw refusal
-    const body = method === 'GET' || call.input === BYTES ? undefined : await readJson(request)
+    const body = method === 'GET' || call.input === BYTE_STREAM_INPUT ? undefined : await readJson(request)
     const asked: unknown[] = id === undefined ? [] : [taskId(id)]
     // Abort on shutdown: an endless input such as keystrokes would otherwise keep the node from stopping.
-    if (call.input === BYTES) asked.push(addAbortSignal(this.stopping.signal, request))
+    if (call.input === BYTE_STREAM_INPUT) asked.push(addAbortSignal(this.stopping.signal, request))
     else if (call.input !== undefined) asked.push(checked(call.input, body))
     const task = readTaskHeader(request.headers)
     const local = (task && this.init.callerOfTask?.(task)) ?? readAgentHeader(request.headers)
@@ -202,7 +202,7 @@ function checked(schema: z.ZodType, body: unknown): unknown {
   const result = schema.safeParse(body)
   if (!result.success)
     throw new CodedError('wire.malformed', { what: 'request', reason: describeFirstIssue(result.error) })
-  refuseUnstorable(body, 'request')
+  requireEncodableData(body, 'request')
   return result.data
 }
 
@@ -237,7 +237,7 @@ class FrameStream {
   /** Writes a frame, and resolves when the connection can take another. The frame is dropped if the client has disconnected. */
   async write(kind: FrameKind, payload: string | Uint8Array): Promise<void> {
     if (this.gone.signal.aborted) return
-    for (const part of frameParts(kind, payload)) this.response.write(part)
+    for (const part of encodeFrameBuffers(kind, payload)) this.response.write(part)
     if (!this.response.writableNeedDrain) return
     try {
       await once(this.response, 'drain', { signal: this.gone.signal })

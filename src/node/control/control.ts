@@ -7,10 +7,10 @@ import {
   type Call,
   type Calls,
   type Client,
-  type Handlers,
-  isAboutTask,
+  type ControlCallHandlers,
+  type EventCallback,
   NO_AUDIT,
-  type Report,
+  takesTaskId,
 } from './call.ts'
 
 type Handler = (...args: unknown[]) => unknown
@@ -27,7 +27,7 @@ interface AuditLog {
 /** Lets a feature answer a call about a task. Returns `undefined` to use the call's regular handler. */
 type Elsewhere = (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
 
-export class Control {
+export class ControlDispatcher {
   private readonly audit: AuditLog
   private readonly routes = new Map<string, { readonly call: Call; readonly handler: Handler }>()
 
@@ -38,7 +38,7 @@ export class Control {
     this.elsewhere = elsewhere
   }
 
-  add<Of extends Calls>(calls: Of, handlers: NoInfer<Handlers<Of>>): void {
+  add<Of extends Calls>(calls: Of, handlers: NoInfer<ControlCallHandlers<Of>>): void {
     const named = handlers as Readonly<Record<string, Handler>>
     for (const [name, call] of Object.entries(calls)) {
       assert(!this.routes.has(call.route), `${call.route} is declared twice`)
@@ -66,7 +66,7 @@ export class Control {
   invoke(who: string, call: Call, args: unknown[], instead?: Handler): unknown {
     const own = this.handlerOf(call)
     const anywhere: Handler = (...all) => this.elsewhere(all[0] as TaskId, call, all) ?? own(...all)
-    const handler = instead ?? (isAboutTask(call) ? anywhere : own)
+    const handler = instead ?? (takesTaskId(call) ? anywhere : own)
     const entry = call.audit === NO_AUDIT ? undefined : call.audit(...args)
     if (entry === undefined) return handler(...args)
     if (entry.doneWith === undefined) return this.audit.attempt({ who, ...entry }, () => handler(...args))
@@ -89,7 +89,7 @@ export class Control {
     let failure = 'operation.cancelled'
     try {
       if (call.answer !== 'events') return see(await handler(...args))
-      const report = args.at(-2) as Report<unknown>
+      const report = args.at(-2) as EventCallback<unknown>
       return await handler(...args.with(-2, (event: unknown) => report(see(event))))
     } catch (thrown) {
       failure = toCodedError(thrown).code

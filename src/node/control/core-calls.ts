@@ -4,23 +4,23 @@ import type { z } from 'zod'
 import type { TaskId } from '../../base/index.ts'
 import { ADMIN, ALL, EXECUTING_ROLES, SUBMITTING_ROLES } from '../roles/role-table.ts'
 import {
-  BYTES,
-  blockingCall,
+  BYTE_STREAM_INPUT,
   type Client,
-  call,
+  defineBlockingCall,
+  defineCall,
+  defineStreamCall,
   interruptionWithStatusHint,
   NO_AUDIT,
-  streamCall,
 } from './call.ts'
-import { allowRequestSchema, allowSchema } from './views/allow-view.ts'
-import { eventNoticeSchema, eventQuerySchema, eventsSchema } from './views/event-view.ts'
-import { explanationSchema } from './views/explanation-view.ts'
+import { peerAccessRequestSchema, peerAccessSchema } from './views/allow-view.ts'
+import { eventQuerySchema, eventStreamItemSchema, eventsSchema } from './views/event-view.ts'
+import { placementExplanationSchema } from './views/explanation-view.ts'
 import { expulsionPlanSchema, expulsionRequestSchema, expulsionSchema } from './views/expulsion-view.ts'
 import { optional } from './views/fields.ts'
-import { gpuSchema, gpusSchema, releaseRequestSchema } from './views/gpu-view.ts'
+import { gpuReleaseRequestSchema, gpuSchema, gpusSchema } from './views/gpu-view.ts'
 import { inviteRequestSchema, inviteSchema } from './views/invite-view.ts'
 import { leasesSchema, revokeRequestSchema } from './views/lease-view.ts'
-import { lendRequestSchema, lendSchema } from './views/lend-view.ts'
+import { lendingStatusSchema, lendRequestSchema } from './views/lend-view.ts'
 import { nodesSchema, statusSchema } from './views/node-view.ts'
 import { orderRequestSchema, orderSchema, ordersSchema } from './views/order-view.ts'
 import { switchesSchema, switchRequestSchema } from './views/switch-view.ts'
@@ -37,9 +37,9 @@ import {
   taskDetailSchema,
   taskSchema,
   tasksSchema,
-  windowSchema,
+  windowSizeSchema,
 } from './views/task-view.ts'
-import { wordsRequestSchema, wordsSchema } from './views/words-view.ts'
+import { joinCodeRequestSchema, joinCodeViewSchema } from './views/words-view.ts'
 
 const aboutTask = (task: TaskId | undefined) =>
   task === undefined
@@ -52,30 +52,30 @@ const SUBMISSION = { action: 'task.submit', subject: '', isFrequent: true }
 export const auditActionForOrder = (field: string, on: boolean): string => `node.${field}${on ? '' : '_off'}`
 
 const TASK_CALLS = {
-  tasks: call({ route: 'GET /v1/tasks', roles: ALL, output: tasksSchema, audit: NO_AUDIT }),
-  task: call({
+  tasks: defineCall({ route: 'GET /v1/tasks', roles: ALL, output: tasksSchema, audit: NO_AUDIT }),
+  task: defineCall({
     route: 'GET /v1/tasks/:id',
     roles: SUBMITTING_ROLES,
     output: taskDetailSchema,
     audit: NO_AUDIT,
   }),
   /** The state of a task, and the current placement verdict for each node. */
-  explain: call({
+  explain: defineCall({
     route: 'GET /v1/tasks/:id/explanation',
     roles: SUBMITTING_ROLES,
-    output: explanationSchema,
+    output: placementExplanationSchema,
     audit: NO_AUDIT,
   }),
   /** Like `explain`, but a dry run for a command that has not been submitted. */
-  plan: call({
+  plan: defineCall({
     route: 'POST /v1/plan',
     roles: SUBMITTING_ROLES,
     input: runRequest,
-    output: explanationSchema,
+    output: placementExplanationSchema,
     audit: NO_AUDIT,
   }),
   /** Runs a command and streams its events, ending with the result. The task is cancelled if the caller disconnects. */
-  run: streamCall({
+  run: defineStreamCall({
     route: 'POST /v1/run',
     roles: SUBMITTING_ROLES,
     input: runRequest,
@@ -88,7 +88,7 @@ const TASK_CALLS = {
     }),
   }),
   /** Submits a detached task, and resolves when it is on this node's disk. */
-  submit: call({
+  submit: defineCall({
     route: 'POST /v1/tasks',
     roles: SUBMITTING_ROLES,
     input: runRequest,
@@ -98,7 +98,7 @@ const TASK_CALLS = {
     audit: () => ({ ...SUBMISSION, doneWith: (task) => task.taskId }),
   }),
   /** Resubmits an ended task, or members of an ended task array, as a new task. */
-  retry: call({
+  retry: defineCall({
     route: 'POST /v1/tasks/:id/retry',
     roles: SUBMITTING_ROLES,
     input: retryRequestSchema,
@@ -107,7 +107,7 @@ const TASK_CALLS = {
     audit: (id) => ({ action: 'task.retry', subject: id }),
   }),
   /** Cancels a task, and resolves once it has ended. */
-  cancel: call({
+  cancel: defineCall({
     route: 'POST /v1/tasks/:id/cancel',
     roles: SUBMITTING_ROLES,
     input: optional(cancelOptionsSchema),
@@ -115,7 +115,7 @@ const TASK_CALLS = {
     isSlow: true,
     audit: (id, options) => ({ action: options?.force ? 'task.abandon' : 'task.cancel', subject: id }),
   }),
-  wait: blockingCall({
+  wait: defineBlockingCall({
     route: 'POST /v1/tasks/:id/wait',
     roles: SUBMITTING_ROLES,
     output: taskSchema,
@@ -123,7 +123,7 @@ const TASK_CALLS = {
     audit: NO_AUDIT,
   }),
   /** Streams a task's output. A slow reader does not slow the task: output that was deleted before it was read is reported as `missing`. */
-  logs: streamCall({
+  logs: defineStreamCall({
     route: 'POST /v1/tasks/:id/logs',
     roles: SUBMITTING_ROLES,
     input: logRequestSchema,
@@ -132,42 +132,42 @@ const TASK_CALLS = {
     audit: NO_AUDIT,
   }),
   /** Streams standard input to a task. Resolves when the node has accepted all of it, or when the task has ended. */
-  input: call({
+  input: defineCall({
     route: 'POST /v1/tasks/:id/input',
     roles: SUBMITTING_ROLES,
-    input: BYTES,
+    input: BYTE_STREAM_INPUT,
     isSlow: true,
     audit: NO_AUDIT,
   }),
   /** Streams keystrokes to a task's terminal, even if its standard input comes from a pipe. */
-  keys: call({
+  keys: defineCall({
     route: 'POST /v1/tasks/:id/keys',
     roles: SUBMITTING_ROLES,
-    input: BYTES,
+    input: BYTE_STREAM_INPUT,
     isSlow: true,
     audit: NO_AUDIT,
   }),
-  window: call({
+  window: defineCall({
     route: 'POST /v1/tasks/:id/window',
     roles: SUBMITTING_ROLES,
-    input: windowSchema,
+    input: windowSizeSchema,
     audit: NO_AUDIT,
   }),
   /** Detaches: the task's terminal stays open when the caller's window closes. */
-  leave: call({ route: 'POST /v1/tasks/:id/leave', roles: SUBMITTING_ROLES, audit: NO_AUDIT }),
+  leave: defineCall({ route: 'POST /v1/tasks/:id/leave', roles: SUBMITTING_ROLES, audit: NO_AUDIT }),
 }
 
 const MESH_CALLS = {
   /** The node's status. A non-voter fetches the Raft state from the leader; `leader` is undefined if none answers. */
-  status: call({ route: 'GET /v1/status', roles: ALL, output: statusSchema, audit: NO_AUDIT }),
-  nodes: call({ route: 'GET /v1/nodes', roles: ALL, output: nodesSchema, audit: NO_AUDIT }),
-  gpus: call({ route: 'GET /v1/gpus', roles: ALL, output: gpusSchema, audit: NO_AUDIT }),
-  leases: call({ route: 'GET /v1/leases', roles: ALL, output: leasesSchema, audit: NO_AUDIT }),
+  status: defineCall({ route: 'GET /v1/status', roles: ALL, output: statusSchema, audit: NO_AUDIT }),
+  nodes: defineCall({ route: 'GET /v1/nodes', roles: ALL, output: nodesSchema, audit: NO_AUDIT }),
+  gpus: defineCall({ route: 'GET /v1/gpus', roles: ALL, output: gpusSchema, audit: NO_AUDIT }),
+  leases: defineCall({ route: 'GET /v1/leases', roles: ALL, output: leasesSchema, audit: NO_AUDIT }),
   /**
    * Revokes a lease. Its key is freed when the holder's work stops or the lease expires. `force` frees the key at once,
    * so two holders may overlap.
    */
-  revoke: call({
+  revoke: defineCall({
     route: 'POST /v1/leases/revoke',
     roles: ADMIN,
     input: revokeRequestSchema,
@@ -177,16 +177,16 @@ const MESH_CALLS = {
     }),
   }),
   /** Lists the latest admin order of each kind for each node, including orders that lift an earlier one. */
-  orders: call({ route: 'GET /v1/orders', roles: ALL, output: ordersSchema, audit: NO_AUDIT }),
+  orders: defineCall({ route: 'GET /v1/orders', roles: ALL, output: ordersSchema, audit: NO_AUDIT }),
   /** Issues an admin order. It takes effect on this node immediately, and reaches the other nodes without going through Raft. */
-  order: call({
+  order: defineCall({
     route: 'POST /v1/orders',
     roles: ADMIN,
     input: orderRequestSchema,
     output: orderSchema,
     audit: ({ field, on, node }) => ({ action: auditActionForOrder(field, on), subject: node }),
   }),
-  expulsionPlan: call({
+  expulsionPlan: defineCall({
     route: 'POST /v1/expulsions/plan',
     roles: ADMIN,
     input: expulsionRequestSchema,
@@ -194,7 +194,7 @@ const MESH_CALLS = {
     audit: NO_AUDIT,
   }),
   /** Expels machines. Open to all roles, since any machine may expel itself (its node keeps running). Expelling others needs the role for admin orders. */
-  expel: call({
+  expel: defineCall({
     route: 'POST /v1/expulsions',
     roles: ALL,
     input: expulsionRequestSchema,
@@ -202,7 +202,7 @@ const MESH_CALLS = {
     isSlow: true,
     audit: ({ nodes }) => ({ action: 'node.expel', subject: nodes.join(' ') }),
   }),
-  invite: call({
+  invite: defineCall({
     route: 'POST /v1/invites',
     roles: ADMIN,
     input: inviteRequestSchema,
@@ -213,34 +213,34 @@ const MESH_CALLS = {
     }),
   }),
   /** Creates or polls the three-word join code for one of this node's invites. A new code replaces that of an earlier invite. */
-  words: call({
+  words: defineCall({
     route: 'POST /v1/words',
     roles: ADMIN,
-    input: wordsRequestSchema,
-    output: wordsSchema,
+    input: joinCodeRequestSchema,
+    output: joinCodeViewSchema,
     audit: NO_AUDIT,
   }),
 }
 
 const MACHINE_CALLS = {
   /** Reads or sets whether this node runs other nodes' tasks. A change is saved in `populi.toml` and lets running tasks finish. */
-  lend: call({
+  lend: defineCall({
     route: 'POST /v1/lend',
     roles: EXECUTING_ROLES,
     input: lendRequestSchema,
-    output: lendSchema,
+    output: lendingStatusSchema,
     audit: ({ on }) => (on === undefined ? on : { action: on ? 'node.lend' : 'node.lend_off', subject: '' }),
   }),
   /** Adds listen interfaces and peer addresses, and saves both in `populi.toml`. */
-  allow: call({
+  allow: defineCall({
     route: 'POST /v1/allow',
     roles: ALL,
-    input: allowRequestSchema,
-    output: allowSchema,
+    input: peerAccessRequestSchema,
+    output: peerAccessSchema,
     audit: ({ on, addresses }) => ({ action: 'node.allow', subject: `${on} ${addresses}`.trim() }),
   }),
   /** Reads or changes the kill switches. A change with `everywhere` requires the same role as the peer request `switch.order`. */
-  switches: call({
+  switches: defineCall({
     route: 'POST /v1/switches',
     roles: ALL,
     input: switchRequestSchema,
@@ -252,14 +252,14 @@ const MACHINE_CALLS = {
       },
   }),
   /** Ends quarantine and probation of a GPU of this node. */
-  releaseGpu: call({
+  releaseGpu: defineCall({
     route: 'POST /v1/gpus/release',
     roles: ALL,
-    input: releaseRequestSchema,
+    input: gpuReleaseRequestSchema,
     output: gpuSchema,
     audit: ({ uuid }) => ({ action: 'gpu.release', subject: uuid }),
   }),
-  events: call({
+  events: defineCall({
     route: 'POST /v1/events',
     roles: ALL,
     input: eventQuerySchema,
@@ -267,16 +267,20 @@ const MACHINE_CALLS = {
     audit: NO_AUDIT,
   }),
   /** Streams events as they happen. A `missed` notice counts the events that were overwritten before a slow reader got them. */
-  followEvents: streamCall({
+  followEvents: defineStreamCall({
     route: 'POST /v1/events/follow',
     roles: ALL,
     input: eventQuerySchema,
-    output: eventNoticeSchema,
+    output: eventStreamItemSchema,
     about: interruptionWithStatusHint('the events'),
     audit: NO_AUDIT,
   }),
   /** Begins to stop the node, and returns at once. */
-  stop: call({ route: 'POST /v1/stop', roles: ALL, audit: () => ({ action: 'node.stop', subject: '' }) }),
+  stop: defineCall({
+    route: 'POST /v1/stop',
+    roles: ALL,
+    audit: () => ({ action: 'node.stop', subject: '' }),
+  }),
 }
 
 export const CORE_CALLS = { ...TASK_CALLS, ...MESH_CALLS, ...MACHINE_CALLS }

@@ -6,25 +6,25 @@
 export { toJson } from '../transport/json.ts'
 export {
   type AuditEntry,
-  BYTES,
+  BYTE_STREAM_INPUT,
   type Call,
   type Calls,
   type Client,
-  call,
+  defineCall,
+  defineStreamCall,
+  type EventCallback,
   interruptionWithStatusHint,
-  isAboutTask,
   NO_AUDIT,
-  type Report,
-  streamCall,
+  takesTaskId,
 } from './call.ts'
 export { sanitizeAgentName } from './calling-task.ts'
-export { Control } from './control.ts'
-export { callOverStream, connect } from './control-client.ts'
+export { ControlDispatcher } from './control.ts'
+export { callOverStream, createControlClient } from './control-client.ts'
 export { controlSocketPath, findControlSocket, isSocketListening, systemErrorCode } from './control-socket.ts'
 export { CORE_CALLS, type CoreClient } from './core-calls.ts'
-export type { AllowView } from './views/allow-view.ts'
-export { type EventNotice, type EventQuery, eventSchema, type NodeEvent } from './views/event-view.ts'
-export type { ExplanationView, NodeVerdictView } from './views/explanation-view.ts'
+export type { PeerAccessView } from './views/allow-view.ts'
+export { type EventQuery, type EventStreamItem, eventSchema, type NodeEvent } from './views/event-view.ts'
+export type { NodeVerdictView, PlacementExplanationView } from './views/explanation-view.ts'
 export type { ExpulsionPlanView, ExpulsionView } from './views/expulsion-view.ts'
 export {
   absent,
@@ -41,25 +41,25 @@ export {
   unixMsField,
 } from './views/fields.ts'
 export {
-  type GpuHour,
+  type GpuLastHourMetrics,
   type GpuView,
-  gpuHourSchema,
+  gpuLastHourMetricsSchema,
   gpuSchema,
   type NodeGpusView,
   nodeGpusSchema,
 } from './views/gpu-view.ts'
 export type { InviteRequest, InviteView } from './views/invite-view.ts'
 export type { LeaseView, RevokeRequest } from './views/lease-view.ts'
-export type { LendView } from './views/lend-view.ts'
+export type { LendingStatusView } from './views/lend-view.ts'
 export {
   type AuthorityView,
   authoritySchema,
-  type BannerView,
-  bannerSchema,
   type MemberStatus,
   type NodeOrdersView,
   type NodeView,
   nodeSchema,
+  type ProblemBannerView,
+  problemBannerSchema,
   type StatusView,
 } from './views/node-view.ts'
 export { type OrderRequest, type OrderView, RESTART_ORDER_REASON } from './views/order-view.ts'
@@ -72,10 +72,10 @@ export {
 } from './views/switch-view.ts'
 export {
   type TaskCursor,
-  type TaskNameRequest,
+  type TaskLookupRequest,
   type TaskPage,
   type TaskQuery,
-  taskNameRequestSchema,
+  taskLookupRequestSchema,
   taskPageSchema,
   taskQuerySchema,
   type UnqueriedNode,
@@ -92,8 +92,8 @@ export {
   type RunEvent,
   type RunRequest,
   runRequestSchema,
-  secretName,
-  secretValue,
+  secretNameSchema,
+  secretValueSchema,
   type TaskDetailView,
   type TaskState,
   type TaskView,
@@ -101,4 +101,4 @@ export {
   taskState,
   type WindowSize,
 } from './views/task-view.ts'
-export type { WordsRequest, WordsView } from './views/words-view.ts'
+export type { JoinCodeRequest, JoinCodeView } from './views/words-view.ts'

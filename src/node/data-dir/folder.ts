@@ -6,21 +6,22 @@
 import { join, resolve } from 'node:path'
 import { encodeProposal, type RosterEntry } from '../../authority/index.ts'
 import { CodedError, isErrorWithCode, logIndex, SystemClock, term, type UnixMs } from '../../base/index.ts'
-import { Refused, type Setting, type SettingsOwner } from '../../base/values/index.ts'
+import { Refused, type Setting, type SettingsContributor } from '../../base/values/index.ts'
 import { bootstrapLog } from '../../raft/index.ts'
 import { type MetaStore, type NodeStores, openStores, removeStores } from '../../store/index.ts'
 import {
   allSettings,
   type ConfigFlags,
+  type FullNodeConfig,
   loadConfig,
   prepareInitialSettings,
   readConfigFile,
   SETTINGS,
-  type WholeConfig,
 } from '../config/index.ts'
 import { loadOfflineConfig } from '../config/load-config.ts'
 import {
   type Credential,
+  createSystemBackOff,
   describeMembership,
   type Identity,
   initScope,
@@ -28,9 +29,8 @@ import {
   type OwnMembership,
   parseInvite,
   type RosterPeer,
-  readCredential,
   type SignedCredential,
-  systemBackOff,
+  verifyCredentialSignature,
 } from '../identity/index.ts'
 import { saveRoster } from '../members/roster-store.ts'
 import { saveTrustedSubmitters } from '../members/trust-store.ts'
@@ -56,7 +56,7 @@ export async function initNode(
     /** Settings to save in `populi.toml`. */
     settings?: ConfigFlags
   },
-  features: readonly SettingsOwner[],
+  features: readonly SettingsContributor[],
 ): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
   checkDataDirAccess(dataDir, { command: 'init', isMaking: true })
@@ -87,7 +87,7 @@ export async function joinNode(
     /** Called once, with the mesh's error, if the mesh is not ready and the join is being retried. */
     onWait?: (reason: CodedError) => void
   },
-  features: readonly SettingsOwner[],
+  features: readonly SettingsContributor[],
 ): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
   checkDataDirAccess(dataDir, { command: 'join -', isMaking: true })
@@ -101,7 +101,7 @@ export async function joinNode(
     nodeId: options.nodeId,
     addresses: loadOfflineConfig(dataDir, features).announce,
     clock,
-    backOff: systemBackOff(options.onWait),
+    backOff: createSystemBackOff(options.onWait),
     proxy,
     // Save the proxy, because a service or a later shell may lack the environment variable that named it.
     onProxied: () => {
@@ -122,7 +122,7 @@ export async function joinNode(
 export function saveSettingsFromFlags(
   dataDir: string,
   { lend, peerOn, memberAddresses, ...others }: ConfigFlags,
-  features: readonly SettingsOwner[],
+  features: readonly SettingsContributor[],
 ): readonly string[] {
   checkDataDirAccess(dataDir, { command: 'up' })
   const inFile = (setting: Setting<unknown>): unknown => {
@@ -151,7 +151,7 @@ function withTraits(
   dataDir: string,
   invite: string,
   flags: ConfigFlags | undefined,
-  features: readonly SettingsOwner[],
+  features: readonly SettingsContributor[],
 ): ConfigFlags | undefined {
   const { traits } = parseInvite(invite)
   if (traits === undefined) return flags
@@ -168,7 +168,7 @@ function withTraits(
 export const readMeshCredential = (
   { rootPublicKey, scopeId }: Identity,
   signed: SignedCredential,
-): Credential => readCredential(rootPublicKey, scopeId, signed)
+): Credential => verifyCredentialSignature(rootPublicKey, scopeId, signed)
 
 /** The roster entry as the authority stores it. @throws CodedError `credential.invalid` */
 function rosterEntryOf(identity: Identity, peer: RosterPeer): RosterEntry {
@@ -246,5 +246,5 @@ const OWN_ACCOUNT_ONLY_KEY = 'own-account-only'
 const markOwnAccountOnly = (meta: MetaStore): Promise<void> =>
   meta.put(OWN_ACCOUNT_ONLY_KEY, Uint8Array.of(1))
 
-export const servesOtherAccounts = ({ facade }: WholeConfig, meta: MetaStore): boolean =>
+export const allowsOtherOsUsers = ({ facade }: FullNodeConfig, meta: MetaStore): boolean =>
   facade.otherAccounts ?? meta.get(OWN_ACCOUNT_ONLY_KEY) === undefined

@@ -41,7 +41,7 @@ export async function isStoreInUse(dataDir: string): Promise<boolean> {
  * @throws CodedError `store.absent` without an identity; `store.in_use`, `store.write_failed`; without `force` `store.sound`,
  * `store.needs_this_vote`
  */
-export async function rejoinStore(dataDir: string, { force = false } = {}): Promise<RebuildReport> {
+export async function resetStoreForRejoin(dataDir: string, { force = false } = {}): Promise<RebuildReport> {
   const folder = resolve(dataDir)
   checkDataDirAccess(folder, { command: 'store rejoin' })
   const { peerId } = await loadIdentity(folder, new SystemClock().wall())

@@ -4,42 +4,42 @@
  */
 
 import { MiB } from '../../base/index.ts'
-import type { Device, DriverSample } from '../../gpu/index.ts'
+import type { DriverSample, SampledGpu } from '../../gpu/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 
-export const WITHHOLD_REASONS = [
+export const GPU_WITHHOLD_REASONS = [
   'gpu_not_quiet',
   'gpu_driver_silent',
   'gpu_driver_updated',
   'gpu_lost',
   'gpu_unreadable',
 ] as const
-export type WithholdReason = (typeof WITHHOLD_REASONS)[number]
+export type GpuWithholdReason = (typeof GPU_WITHHOLD_REASONS)[number]
 
-export interface WithholdFinding {
+export interface GpuWithholdFinding {
   readonly uuid: string
-  readonly reason: WithholdReason
+  readonly reason: GpuWithholdReason
   /** Human-readable: the remaining processes, or the driver's message. */
   readonly detail: string
 }
 
-export type ReadySample = Extract<DriverSample, { state: 'ready' }>
+export type ReadyDriverSample = Extract<DriverSample, { state: 'ready' }>
 
 /** Finds the GPUs that the ended `processes` may still occupy. @param startTicksOf the start time of a PID's current process, to detect PID reuse. */
 export function findUnreleasedDevices(
-  { devices }: ReadySample,
+  { devices }: ReadyDriverSample,
   processes: readonly ProcessIdentity[],
   startTicksOf: (pid: number) => number | undefined,
-): readonly WithholdFinding[] {
+): readonly GpuWithholdFinding[] {
   const ours = new Map(processes.map(({ pid, startTicks }) => [pid, startTicks]))
   return devices.flatMap((device) => findingOf(device, ours, startTicksOf) ?? [])
 }
 
 function findingOf(
-  device: Device,
+  device: SampledGpu,
   ours: ReadonlyMap<number, number>,
   startTicksOf: (pid: number) => number | undefined,
-): WithholdFinding | undefined {
+): GpuWithholdFinding | undefined {
   const uuid = readDeviceUuid(device)
   const listed = device.processes
   if ('missing' in listed) {
@@ -62,9 +62,9 @@ function findingOf(
 }
 
 /** Falls back to the device's index if the driver has not reported its uuid. */
-export function readDeviceUuid({ uuid, index }: Device): string {
+export function readDeviceUuid({ uuid, index }: SampledGpu): string {
   return 'value' in uuid ? uuid.value : `device ${index}`
 }
 
 /** Whether the finding means that the task may still be running on the GPU. False for a lost GPU, which is withheld but runs nothing. */
-export const blocksReleaseProof = ({ reason }: WithholdFinding): boolean => reason !== 'gpu_lost'
+export const mayStillRunOnGpu = ({ reason }: GpuWithholdFinding): boolean => reason !== 'gpu_lost'

@@ -6,7 +6,7 @@
  * The ledger is kept in memory. After a restart it is rebuilt from the commands that the guardian still has.
  */
 import type { ExecutionId, Reason, Resources } from '../../base/index.ts'
-import { chooseGpusForTask, type Device, findGpuObjections } from '../../placement/index.ts'
+import { chooseGpusForTask, findGpuBlockers, type PlacementGpu } from '../../placement/index.ts'
 
 interface Assignment {
   readonly execution: ExecutionId
@@ -18,7 +18,7 @@ interface Assignment {
   readonly taskId: string
 }
 
-export class DeviceLedger {
+export class GpuAssignmentTable {
   private readonly assignments = new Map<ExecutionId, Assignment>()
 
   /** Assigns GPUs to an execution until `giveBack`. @returns `undefined` on success, or the reason why no GPUs fit. */
@@ -26,13 +26,13 @@ export class DeviceLedger {
     execution: ExecutionId,
     taskId: string,
     resources: Resources,
-    devices: readonly Device[],
+    devices: readonly PlacementGpu[],
   ): Reason | undefined {
     // A CUDA process that uses a MIG instance sees no other device, so multi-GPU tasks cannot use MIG.
     const isForSeveral = (resources.gpus ?? 0) > 1
     const usable = isForSeveral ? devices.filter(({ uuid }) => !uuid.startsWith('MIG-')) : devices
     const fit = chooseGpusForTask(resources, usable)
-    if (fit === undefined) return findGpuObjections(resources, usable)[0] ?? 'gpu_missing'
+    if (fit === undefined) return findGpuBlockers(resources, usable)[0] ?? 'gpu_missing'
     this.assign(
       execution,
       taskId,

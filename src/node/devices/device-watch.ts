@@ -13,17 +13,17 @@
  */
 
 import { type BootMs, type Clock, type GpuKind, LIMITS, type Logger, type NodeId } from '../../base/index.ts'
-import type { Device, DevicePower, DriverSample } from '../../gpu/index.ts'
+import type { DriverSample, GpuPowerState, SampledGpu } from '../../gpu/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
 import {
-  blocksReleaseProof,
   findUnreleasedDevices,
-  type ReadySample,
+  type GpuWithholdFinding,
+  mayStillRunOnGpu,
+  type ReadyDriverSample,
   readDeviceUuid,
-  type WithholdFinding,
 } from './device-findings.ts'
 import { isDesktopProcess } from './gpu-users.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
@@ -33,7 +33,7 @@ export interface DeviceDriver {
   /** Whether the driver is present. Must be cheap, because it is read at the end of each execution. */
   readonly isThere: boolean
   /** The power state of the devices. Reading it is cheap and wakes no device. */
-  readonly power: DevicePower
+  readonly power: GpuPowerState
   /** Signals that no probe will come for a while, so that the devices may sleep. */
   rest(): void
   /** Probes the driver, never reusing a probe that began before this call. Never rejects. */
@@ -58,7 +58,7 @@ interface DeviceWatchInit {
   /** Called with the result of every driver probe. */
   readonly onSample: (sample: DriverSample) => void
   /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */
-  readonly onWithheld: (finding: WithholdFinding | undefined) => void
+  readonly onWithheld: (finding: GpuWithholdFinding | undefined) => void
   /** Called when a store failed. */
   readonly failed: (thrown: unknown) => void
 }
@@ -71,10 +71,10 @@ const FALLING_ASLEEP_MS = 30_000
 /** The minimum time that `prove` waits for the driver, so that at least one probe fits even if the deadline has passed. */
 const PROOF_MS_MIN = 100
 
-export type DeviceWatches = Pick<DeviceWatch, 'start' | 'stop' | 'withheld' | 'renew' | 'prove'>
+export type CombinedGpuMonitor = Pick<GpuDriverMonitor, 'start' | 'stop' | 'withheld' | 'renew' | 'prove'>
 
 /** Combines the per-driver watchers into one. They are separate so that a broken driver cannot hide the other vendor's GPUs. */
-export const combineDeviceWatches = (watches: readonly DeviceWatch[]): DeviceWatches => ({
+export const combineGpuMonitors = (watches: readonly GpuDriverMonitor[]): CombinedGpuMonitor => ({
   start: () => {
     for (const watch of watches) watch.start()
   },
@@ -87,7 +87,7 @@ export const combineDeviceWatches = (watches: readonly DeviceWatch[]): DeviceWat
     (await Promise.all(watches.map((watch) => watch.prove(processes, by)))).every(Boolean),
 })
 
-export class DeviceWatch {
+export class GpuDriverMonitor {
   private readonly init: DeviceWatchInit
   private readonly held: WithheldDevices
   /** The device uuids from the last probe that found any. */
@@ -147,14 +147,14 @@ export class DeviceWatch {
       begin + PROOF_MS_MIN,
       Math.min(by ?? Number.POSITIVE_INFINITY, begin + LIMITS.gpuReleaseMsMax),
     )
-    let seen: readonly WithholdFinding[] | undefined
+    let seen: readonly GpuWithholdFinding[] | undefined
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       const sample = this.isSilent ? undefined : await this.probeUntil(end, true)
       if (this.stopped) return false
       if (sample === undefined || sample.state === 'silent') return this.unproven(seen, processes)
       if (sample.state !== 'ready') return true
       seen = findUnreleasedDevices(sample, processes, this.init.startTicksOf)
-      const isReleased = !seen.some(blocksReleaseProof)
+      const isReleased = !seen.some(mayStillRunOnGpu)
       if (isReleased || clock.now() + pauseMs >= end) {
         this.withhold(seen, processes)
         return isReleased
@@ -202,21 +202,21 @@ export class DeviceWatch {
   }
 
   /** Findings for an unresponsive driver: they cover all known devices, because the execution may have used any of them. */
-  private silence(): readonly WithholdFinding[] {
+  private silence(): readonly GpuWithholdFinding[] {
     const devices = this.known.length > 0 ? this.known : [this.everyDevice]
     return devices.map((uuid) => ({ uuid, reason: 'gpu_driver_silent', detail: 'no answer' }))
   }
 
   /** Fails a release check because the driver did not answer. Withholds the GPUs in `seen`, or all GPUs if no probe of this check succeeded. */
   private unproven(
-    seen: readonly WithholdFinding[] | undefined,
+    seen: readonly GpuWithholdFinding[] | undefined,
     processes: readonly ProcessIdentity[],
   ): false {
     this.withhold(seen ?? this.silence(), processes)
     return false
   }
 
-  private withhold(findings: readonly WithholdFinding[], processes: readonly ProcessIdentity[]): void {
+  private withhold(findings: readonly GpuWithholdFinding[], processes: readonly ProcessIdentity[]): void {
     for (const finding of findings) if (this.held.withhold(finding, processes)) this.init.onWithheld(finding)
   }
 
@@ -259,7 +259,7 @@ export class DeviceWatch {
   }
 
   /** Releases a withheld GPU if the new probe shows no problem with it, or no longer lists it because it was unplugged. */
-  private recheckWithheld(device: WithheldDevice, sample: ReadySample): void {
+  private recheckWithheld(device: WithheldDevice, sample: ReadyDriverSample): void {
     const findings = findUnreleasedDevices(sample, device.processes, this.init.startTicksOf)
     const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
     this.withhold(about, device.processes)
@@ -268,7 +268,7 @@ export class DeviceWatch {
 }
 
 /** Whether the GPU is in use, assuming yes if processes cannot be listed. Desktop programs do not count: a display server opens every GPU but lets it sleep. */
-function isUsed({ processes, graphics }: Device, desktopMib: number): boolean {
+function isUsed({ processes, graphics }: SampledGpu, desktopMib: number): boolean {
   if ('missing' in processes || 'missing' in graphics) return true
   return [...processes.value, ...graphics.value].some(
     (one) => !isDesktopProcess(one, graphics.value, desktopMib),

@@ -15,7 +15,7 @@
  */
 import { z } from 'zod'
 import { LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
-import type { Device } from '../../gpu/index.ts'
+import type { SampledGpu } from '../../gpu/index.ts'
 
 const EVIDENCE = ['gpu_memory_errors', 'gpu_critical_error', 'gpu_slowed_down', 'gpu_not_quiet'] as const
 
@@ -31,7 +31,7 @@ const DOUBLINGS_MAX = 6
 
 const time = z.number().transform((value) => unixMs(value))
 
-export const healthEntrySchema = z.strictObject({
+export const gpuHealthEntrySchema = z.strictObject({
   uuid: z.string(),
   /** The GPU's most recent faults, oldest first. */
   evidence: z.array(z.strictObject({ reason: z.enum(EVIDENCE), detail: z.string(), atUnixMs: time })),
@@ -42,7 +42,7 @@ export const healthEntrySchema = z.strictObject({
   relapses: z.number(),
 })
 
-type Entry = Readonly<z.output<typeof healthEntrySchema>>
+type Entry = Readonly<z.output<typeof gpuHealthEntrySchema>>
 export type GpuFaultEvidence = Entry['evidence'][number]
 
 export interface GpuHealthState {
@@ -63,7 +63,7 @@ export class GpuHealth {
   }
 
   /** Checks a probe result for GPU faults. @returns whether any entry changed and needs to be saved. */
-  observe(devices: readonly Device[], now: UnixMs): boolean {
+  observe(devices: readonly SampledGpu[], now: UnixMs): boolean {
     const before = [...this.entries.values()]
     for (const device of devices) {
       if (!('value' in device.uuid)) continue
@@ -116,7 +116,7 @@ export class GpuHealth {
     return [...this.entries.values()]
   }
 
-  private checkMemory(uuid: string, { eccVolatile }: Device, now: UnixMs): void {
+  private checkMemory(uuid: string, { eccVolatile }: SampledGpu, now: UnixMs): void {
     if (!('value' in eccVolatile)) return
     const { uncorrected } = eccVolatile.value
     const seen = this.entries.get(uuid)?.memoryErrors ?? 0
@@ -129,14 +129,14 @@ export class GpuHealth {
     this.entries.set(uuid, { ...this.entryOf(uuid), memoryErrors: uncorrected })
   }
 
-  private checkErrors(uuid: string, { xids }: Device, now: UnixMs): void {
+  private checkErrors(uuid: string, { xids }: SampledGpu, now: UnixMs): void {
     if (!('value' in xids)) return
     for (const xid of xids.value)
       if (HARDWARE_FAULT_XIDS.has(xid))
         this.add(uuid, { reason: 'gpu_critical_error', detail: `Xid ${xid}`, atUnixMs: now })
   }
 
-  private checkSpeed(uuid: string, { slowdowns, temperatureC }: Device, now: UnixMs): void {
+  private checkSpeed(uuid: string, { slowdowns, temperatureC }: SampledGpu, now: UnixMs): void {
     const brakes = 'value' in slowdowns ? slowdowns.value.filter((slowdown) => BRAKES.has(slowdown)) : []
     if (brakes.length === 0) return void this.slowSince.delete(uuid)
     const since = this.slowSince.get(uuid)

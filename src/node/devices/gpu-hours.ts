@@ -2,21 +2,21 @@
  * Keeps per-minute metrics of each GPU for the last hour. It is fed by the existing driver probes, so it needs no timer or queries of its
  * own. A minute without a probe has no value.
  */
-import type { GpuHour } from '../control/views/gpu-view.ts'
-import { type Gpu, readFact } from './inventory.ts'
+import type { GpuLastHourMetrics } from '../control/views/gpu-view.ts'
+import { factValueOrUndefined, type Gpu } from './inventory.ts'
 
 const MINUTE_MS = 60_000
 const MINUTES = 60
 
 const MEASURES = {
-  gpuPercent: ({ facts }: Gpu) => readFact(facts.utilization)?.gpuPercent,
-  temperatureC: ({ facts }: Gpu) => readFact(facts.temperatureC),
+  gpuPercent: ({ facts }: Gpu) => factValueOrUndefined(facts.utilization)?.gpuPercent,
+  temperatureC: ({ facts }: Gpu) => factValueOrUndefined(facts.temperatureC),
   usedMib: ({ usedMib }: Gpu) => usedMib,
-} satisfies Record<keyof GpuHour, (gpu: Gpu) => number | undefined>
-const NAMES = Object.keys(MEASURES) as (keyof GpuHour)[]
+} satisfies Record<keyof GpuLastHourMetrics, (gpu: Gpu) => number | undefined>
+const NAMES = Object.keys(MEASURES) as (keyof GpuLastHourMetrics)[]
 
 /** Each metric's sum and sample count for one minute. */
-type Sums = Map<keyof GpuHour, { sum: number; probes: number }>
+type Sums = Map<keyof GpuLastHourMetrics, { sum: number; probes: number }>
 
 export class GpuMetricsHistory {
   /** The per-minute sums, keyed by GPU UUID and then by minute number. */
@@ -39,17 +39,17 @@ export class GpuMetricsHistory {
   }
 
   /** The GPU's per-minute averages for the last hour, or `undefined` if no probe saw it in that time. */
-  of(uuid: string, now: number): GpuHour | undefined {
+  of(uuid: string, now: number): GpuLastHourMetrics | undefined {
     const minutes = this.devices.get(uuid)
     if (minutes === undefined) return undefined
     const first = Math.floor(now / MINUTE_MS) - MINUTES + 1
-    const row = (name: keyof GpuHour): (number | undefined)[] =>
+    const row = (name: keyof GpuLastHourMetrics): (number | undefined)[] =>
       Array.from({ length: MINUTES }, (_, at) => meanOf(minutes.get(first + at)?.get(name)))
     return { gpuPercent: row('gpuPercent'), temperatureC: row('temperatureC'), usedMib: row('usedMib') }
   }
 }
 
-function add(sums: Sums, name: keyof GpuHour, value: number | undefined): void {
+function add(sums: Sums, name: keyof GpuLastHourMetrics, value: number | undefined): void {
   if (value === undefined) return
   const { sum, probes } = sums.get(name) ?? { sum: 0, probes: 0 }
   sums.set(name, { sum: sum + value, probes: probes + 1 })

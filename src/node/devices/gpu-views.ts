@@ -5,10 +5,10 @@ import type { DeviceProcess } from '../../gpu/index.ts'
 import type { MemberView } from '../../membership/index.ts'
 import { readGpuKind } from '../../placement/index.ts'
 import type { GpuLiveMetricsView, GpuView, NodeGpusView } from '../control/views/gpu-view.ts'
-import { readFact } from './inventory.ts'
+import { factValueOrUndefined } from './inventory.ts'
 import { describeDriverProblem, type MachineGpuFacts } from './machine-record.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
-import { fromRecordedGpu, listRecordedGpus, toRecordedGpu } from './recorded-gpu.ts'
+import { fromNodeRecordGpu, listNodeRecordGpus, toNodeRecordGpu } from './recorded-gpu.ts'
 
 export function buildMeshGpuViews(
   members: readonly MemberView[],
@@ -21,7 +21,7 @@ const isThere = ({ status, self }: MemberView): boolean => self || status === 'a
 
 function viewOf(member: MemberView): NodeGpusView {
   const { nodeId, self, record } = member
-  const gpus = listRecordedGpus(record ?? {})
+  const gpus = listNodeRecordGpus(record ?? {})
   const others = Math.max(0, (record?.gpu_total_count ?? 0) - gpus.length)
   // `gpu_readiness_ok` refers to NVIDIA's driver, which a machine with AMD GPUs need not have.
   const isExpected = !record?.amd_gpus?.length || Boolean(record.probe_failures?.length)
@@ -72,7 +72,7 @@ function ownView(member: MemberView, { gpus, sample, amdSample, others }: Machin
 }
 
 export const buildLocalGpuView = (gpu: OfferedGpu): GpuView => ({
-  ...fromRecordedGpu(toRecordedGpu(gpu), gpu.freeMib, readGpuKind(gpu)),
+  ...fromNodeRecordGpu(toNodeRecordGpu(gpu), gpu.freeMib, readGpuKind(gpu)),
   now: nowOf(gpu),
 })
 
@@ -80,10 +80,10 @@ function nowOf({ usedMib, facts, users, evidence }: OfferedGpu): GpuLiveMetricsV
   const { utilization, temperatureC, powerMw, slowdowns } = facts
   return {
     usedMib,
-    gpuPercent: readFact(utilization)?.gpuPercent,
-    temperatureC: readFact(temperatureC),
+    gpuPercent: factValueOrUndefined(utilization)?.gpuPercent,
+    temperatureC: factValueOrUndefined(temperatureC),
     powerW: 'value' in powerMw ? Math.round(powerMw.value / 1000) : undefined,
-    slowdowns: readFact(slowdowns) ?? [],
+    slowdowns: factValueOrUndefined(slowdowns) ?? [],
     programs: users.map(programOf),
     evidence,
   }

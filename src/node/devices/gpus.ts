@@ -21,20 +21,20 @@ import {
 import type { DeviceFile } from '../../exec/index.ts'
 import {
   type CudaCheck,
-  type Device,
   type DriverSample,
   findSystemGpus,
+  type SampledGpu,
   type SystemGpu,
 } from '../../gpu/index.ts'
 import { loadSavedItems, type MetaStore } from '../../store/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
-import type { TaskDevices } from '../worker/worker-context.ts'
-import type { WithholdFinding } from './device-findings.ts'
-import { DeviceLedger } from './device-ledger.ts'
+import type { TaskGpuAllocator } from '../worker/worker-context.ts'
+import type { GpuWithholdFinding } from './device-findings.ts'
+import { GpuAssignmentTable } from './device-ledger.ts'
 import { ForeignGpuUseTracker } from './foreign-use.ts'
-import { GpuHealth, healthEntrySchema } from './gpu-health.ts'
+import { GpuHealth, gpuHealthEntrySchema } from './gpu-health.ts'
 import { GpuMetricsHistory } from './gpu-hours.ts'
 import type { GpuProcessRules } from './gpu-users.ts'
 import {
@@ -72,13 +72,13 @@ interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
   readonly failed: (thrown: unknown) => void
 }
 
-export class GpuManager implements TaskDevices {
+export class GpuManager implements TaskGpuAllocator {
   readonly hours = new GpuMetricsHistory()
   readonly lastXids = new LastXids()
   /** The model servers on this machine. Set only while the models feature is on. */
   models: UnloadableModelServers | undefined
   private readonly init: GpusInit
-  private readonly ledger = new DeviceLedger()
+  private readonly ledger = new GpuAssignmentTable()
   private readonly health: GpuHealth
   private readonly foreign: ForeignGpuUseTracker
   private readonly samples: Partial<Record<GpuKind, DriverSample>> = {}
@@ -94,7 +94,7 @@ export class GpuManager implements TaskDevices {
   /** Loads the saved health evidence from disk. */
   constructor(init: GpusInit) {
     this.init = init
-    const entries = loadSavedItems(init.meta, KEY, healthEntrySchema, 'health of a device', init.logger)
+    const entries = loadSavedItems(init.meta, KEY, gpuHealthEntrySchema, 'health of a device', init.logger)
     this.health = new GpuHealth(init.quarantineMs, entries)
     this.foreign = new ForeignGpuUseTracker({
       ...init,
@@ -151,7 +151,7 @@ export class GpuManager implements TaskDevices {
   }
 
   /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */
-  heldChanged(finding: WithholdFinding | undefined): void {
+  heldChanged(finding: GpuWithholdFinding | undefined): void {
     if (finding?.reason === 'gpu_not_quiet') {
       this.health.notTerminated(finding.uuid, finding.detail, this.init.clock.wall())
       this.save()
@@ -313,7 +313,7 @@ export class GpuManager implements TaskDevices {
 class LastXids {
   private readonly last = new Map<string, number>()
 
-  observe(devices: readonly Device[]): void {
+  observe(devices: readonly SampledGpu[]): void {
     for (const { uuid, xids } of devices) {
       const xid = 'value' in xids ? xids.value.at(-1) : undefined
       if (xid !== undefined && 'value' in uuid) this.last.set(uuid.value, xid)

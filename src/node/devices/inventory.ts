@@ -3,8 +3,8 @@
  * by uuid, which is stable across restarts and slot changes.
  */
 import { type GpuKind, LIMITS, MiB } from '../../base/index.ts'
-import type { Device, DeviceProcess } from '../../gpu/index.ts'
-import type { ReadySample, WithholdReason } from './device-findings.ts'
+import type { DeviceProcess, SampledGpu } from '../../gpu/index.ts'
+import type { GpuWithholdReason, ReadyDriverSample } from './device-findings.ts'
 
 export interface Gpu {
   readonly uuid: string
@@ -23,12 +23,12 @@ export interface Gpu {
   readonly computing: readonly DeviceProcess[] | undefined
   readonly drawing: readonly DeviceProcess[] | undefined
   /** Everything that the driver reports about the physical device. */
-  readonly facts: Device
+  readonly facts: SampledGpu
   /** Why the device's state cannot be read, or why this account cannot access the device. */
-  readonly problem: Extract<WithholdReason, 'gpu_lost' | 'gpu_unreadable'> | 'gpu_no_access' | undefined
+  readonly problem: Extract<GpuWithholdReason, 'gpu_lost' | 'gpu_unreadable'> | 'gpu_no_access' | undefined
 }
 
-export function listAssignableGpus({ devices }: ReadySample): readonly Gpu[] {
+export function listAssignableGpus({ devices }: ReadyDriverSample): readonly Gpu[] {
   const named = devices.filter(({ uuid }) => 'value' in uuid)
   const groups = nvlinkGroups(named)
   return named
@@ -43,9 +43,9 @@ export const listProcessesOnGpu = ({ computing = [], drawing = [] }: Gpu): reado
   ...drawing.filter((one) => !computing.some(({ pid }) => pid === one.pid)),
 ]
 
-function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[] {
+function gpusOf(device: SampledGpu, nvlinkGroup: number | undefined): readonly Gpu[] {
   const { mig, amd } = device
-  const uuid = readFact(device.uuid) ?? ''
+  const uuid = factValueOrUndefined(device.uuid) ?? ''
   const whole = { device: uuid, facts: device, kind: amd === undefined ? 'nvidia' : 'amd' } as const
   const isDivided = 'value' in mig && mig.value.isEnabled
   if (!isDivided)
@@ -53,27 +53,27 @@ function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[]
       {
         ...whole,
         uuid,
-        name: readFact(device.name) ?? 'unknown',
+        name: factValueOrUndefined(device.name) ?? 'unknown',
         isPart: false,
         nvlinkGroup,
         ...memoryOf(device.memory),
-        computing: readFact(device.processes),
-        drawing: readFact(device.graphics),
+        computing: factValueOrUndefined(device.processes),
+        drawing: factValueOrUndefined(device.graphics),
         problem:
           problemOf(device.processes) ?? (amd && amd.files === undefined ? 'gpu_no_access' : undefined),
       },
     ]
   return mig.value.instances.flatMap((part) => {
-    const partUuid = readFact(part.uuid)
+    const partUuid = factValueOrUndefined(part.uuid)
     if (partUuid === undefined) return []
     return {
       ...whole,
       uuid: partUuid,
-      name: readFact(part.name) ?? 'unknown',
+      name: factValueOrUndefined(part.name) ?? 'unknown',
       isPart: true,
       nvlinkGroup: undefined,
       ...memoryOf(part.memory),
-      computing: readFact(part.processes),
+      computing: factValueOrUndefined(part.processes),
       drawing: [],
       problem: problemOf(device.processes) ?? problemOf(part.processes),
     }
@@ -81,11 +81,11 @@ function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[]
 }
 
 /** Unwraps a value reported by the GPU driver. Returns `undefined` if it is missing. */
-export const readFact = <Value>(fact: { readonly value: Value } | object): Value | undefined =>
+export const factValueOrUndefined = <Value>(fact: { readonly value: Value } | object): Value | undefined =>
   'value' in fact ? fact.value : undefined
 
-function memoryOf(memory: Device['memory']): Pick<Gpu, 'memoryMib' | 'usedMib' | 'isSystemMemory'> {
-  const { totalBytes = 0, usedBytes = 0, isSystems = false } = readFact(memory) ?? {}
+function memoryOf(memory: SampledGpu['memory']): Pick<Gpu, 'memoryMib' | 'usedMib' | 'isSystemMemory'> {
+  const { totalBytes = 0, usedBytes = 0, isSystems = false } = factValueOrUndefined(memory) ?? {}
   return {
     memoryMib: Math.floor(totalBytes / MiB),
     usedMib: Math.ceil(usedBytes / MiB),
@@ -93,7 +93,7 @@ function memoryOf(memory: Device['memory']): Pick<Gpu, 'memoryMib' | 'usedMib' |
   }
 }
 
-function problemOf(processes: Device['processes']): Gpu['problem'] {
+function problemOf(processes: SampledGpu['processes']): Gpu['problem'] {
   // A driver that does not support listing processes is not a fault of the device.
   if ('value' in processes || processes.missing === 'unsupported') return undefined
   return processes.missing === 'lost' ? 'gpu_lost' : 'gpu_unreadable'
@@ -103,11 +103,11 @@ function problemOf(processes: Device['processes']): Gpu['problem'] {
  * Devices that reach each other over NVLink, directly or through others, get the same number. A device without a link
  * gets none.
  */
-function nvlinkGroups(devices: readonly Device[]): ReadonlyMap<Device, number> {
+function nvlinkGroups(devices: readonly SampledGpu[]): ReadonlyMap<SampledGpu, number> {
   const groupAt = new Map<string, number>()
-  const linked = devices.filter((device) => (readFact(device.nvlinks) ?? []).length > 0)
+  const linked = devices.filter((device) => (factValueOrUndefined(device.nvlinks) ?? []).length > 0)
   for (const [own, device] of linked.entries()) {
-    const points = [addressOf(device), ...(readFact(device.nvlinks) ?? [])]
+    const points = [addressOf(device), ...(factValueOrUndefined(device.nvlinks) ?? [])]
     const joined = new Set(points.map((point) => groupAt.get(point)))
     for (const [point, group] of groupAt) if (joined.has(group)) groupAt.set(point, own)
     for (const point of points) groupAt.set(point, own)
@@ -117,7 +117,8 @@ function nvlinkGroups(devices: readonly Device[]): ReadonlyMap<Device, number> {
   return new Map(groups.flatMap((group, number) => group.map((device) => [device, number] as const)))
 }
 
-const addressOf = ({ pci, index }: Device): string => readFact(pci)?.address ?? `device ${index}`
+const addressOf = ({ pci, index }: SampledGpu): string =>
+  factValueOrUndefined(pci)?.address ?? `device ${index}`
 
 export type DeviceEnv = Readonly<Record<string, string>>
 

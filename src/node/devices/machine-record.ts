@@ -10,7 +10,7 @@ import type { NodeRecord } from '../../membership/index.ts'
 import { availableMemoryBytes, usableCores, usableMemoryBytes } from '../../os/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
-import { toRecordedGpu } from './recorded-gpu.ts'
+import { toNodeRecordGpu } from './recorded-gpu.ts'
 
 type Capabilities = NodeRecord['capabilities']
 
@@ -64,9 +64,9 @@ export class MachineRecordBuilder {
       ...machine,
       capabilities,
       ...countsOf(gpus, amd.length + others.length),
-      ...(amd.length > 0 && { amd_gpus: amd.map(toRecordedGpu), amd_gpu_free_mib: amd.map(this.freeMib) }),
+      ...(amd.length > 0 && { amd_gpus: amd.map(toNodeRecordGpu), amd_gpu_free_mib: amd.map(this.freeMib) }),
       ...driverFields(sample, now),
-      ...(gpus.length === 0 ? {} : { gpus: gpus.map(toRecordedGpu), gpu_free_mib: gpus.map(this.freeMib) }),
+      ...(gpus.length === 0 ? {} : { gpus: gpus.map(toNodeRecordGpu), gpu_free_mib: gpus.map(this.freeMib) }),
     }
   }
 

@@ -6,15 +6,15 @@
 import type { GpuKind, Reason } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
-import type { Device } from '../../placement/index.ts'
-import type { DeviceLedger } from './device-ledger.ts'
+import type { PlacementGpu } from '../../placement/index.ts'
+import type { GpuAssignmentTable } from './device-ledger.ts'
 import type { ForeignGpuUseTracker } from './foreign-use.ts'
 import type { GpuFaultEvidence, GpuHealthState } from './gpu-health.ts'
 import { formatGpuProcess } from './gpu-users.ts'
 import { type Gpu, listProcessesOnGpu } from './inventory.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice } from './withheld-devices.ts'
 
-export interface OfferedGpu extends Device {
+export interface OfferedGpu extends PlacementGpu {
   readonly usedMib: number
   /** True if the GPU's state is `foreign` only because of a program that uses no more than `desktopMib`. */
   readonly isHolderSmall?: boolean
@@ -39,7 +39,7 @@ export interface UnloadableModelServers {
 
 /** The inputs, besides the driver probe, that determine a GPU's state. */
 interface GpuFacts {
-  readonly ledger: DeviceLedger
+  readonly ledger: GpuAssignmentTable
   readonly withheld: readonly WithheldDevice[]
   /** Whether the driver is not answering, so that the probe result is stale. */
   readonly isSilent: (kind: GpuKind) => boolean
@@ -74,7 +74,7 @@ export function buildOfferedGpu(gpu: Gpu, facts: GpuFacts): OfferedGpu {
 }
 
 /** The GPU memory available to a new task. Memory reserved for a task counts as used, even if the task has not allocated it yet. */
-function freeMib({ uuid, memoryMib, usedMib }: Gpu, ledger: DeviceLedger): number {
+function freeMib({ uuid, memoryMib, usedMib }: Gpu, ledger: GpuAssignmentTable): number {
   const promised = ledger.holdersOf(uuid).reduce((sum, { reservedMib }) => sum + reservedMib, 0)
   return Math.max(0, memoryMib - Math.max(usedMib, promised))
 }

@@ -6,7 +6,7 @@ import type { OfferedGpu } from './offered-gpus.ts'
 
 type RecordedGpu = NonNullable<NodeRecord['gpus']>[number]
 
-export function toRecordedGpu(gpu: OfferedGpu): RecordedGpu {
+export function toNodeRecordGpu(gpu: OfferedGpu): RecordedGpu {
   const { uuid, name, memoryMib, state, reason, heldBy, nvlinkGroup, facts } = gpu
   const compute =
     'value' in facts.computeCapability ? facts.computeCapability.value : facts.amd?.rocm?.architecture
@@ -25,7 +25,7 @@ export function toRecordedGpu(gpu: OfferedGpu): RecordedGpu {
 }
 
 /** Converts a GPU entry of a node record to a `GpuView`, without the live metrics that only the GPU's own node has. */
-export function fromRecordedGpu(gpu: RecordedGpu, freeMib: number, kind: GpuKind) {
+export function fromNodeRecordGpu(gpu: RecordedGpu, freeMib: number, kind: GpuKind) {
   return {
     uuid: gpu.uuid,
     name: gpu.name,
@@ -43,9 +43,9 @@ export function fromRecordedGpu(gpu: RecordedGpu, freeMib: number, kind: GpuKind
   } satisfies Omit<GpuView, 'now'>
 }
 
-export const listRecordedGpus = (record: Partial<NodeRecord>) => [
-  ...(record.gpus ?? []).map((gpu, at) => fromRecordedGpu(gpu, record.gpu_free_mib?.[at] ?? 0, 'nvidia')),
+export const listNodeRecordGpus = (record: Partial<NodeRecord>) => [
+  ...(record.gpus ?? []).map((gpu, at) => fromNodeRecordGpu(gpu, record.gpu_free_mib?.[at] ?? 0, 'nvidia')),
   ...(record.amd_gpus ?? []).map((gpu, at) =>
-    fromRecordedGpu(gpu, record.amd_gpu_free_mib?.[at] ?? 0, 'amd'),
+    fromNodeRecordGpu(gpu, record.amd_gpu_free_mib?.[at] ?? 0, 'amd'),
   ),
 ]

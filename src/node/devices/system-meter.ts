@@ -3,15 +3,15 @@
 import { MiB } from '../../base/index.ts'
 import {
   availableMemoryBytes,
-  cpuTicks,
   isOnBattery,
   readCpuQuotaTimes,
+  readMachineCpuTicks,
   usableCores,
   usableMemoryBytes,
 } from '../../os/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { MachineMeter } from '../worker/reservations.ts'
+import type { MachineResourceMeter } from '../worker/reservations.ts'
 
 /** The CPU sampling interval. It is long so that a brief spike, such as a program starting, does not change the node record. */
 const SAMPLE_MS = 10_000
@@ -19,8 +19,8 @@ const SAMPLE_MS = 10_000
 export function createSystemMeter(
   { commandsCores, commandsMemoryMib }: Pick<NodeConfig, 'commandsCores' | 'commandsMemoryMib'>,
   scheduler: Pick<Scheduler, 'now'>,
-  executions: Pick<MachineMeter, 'usedMibOf'>,
-): MachineMeter {
+  executions: Pick<MachineResourceMeter, 'usedMibOf'>,
+): MachineResourceMeter {
   const cores = usableCores()
   const memoryMib = Math.floor(usableMemoryBytes() / MiB)
   const total = {
@@ -47,7 +47,7 @@ export function createSystemMeter(
   }
 }
 
-function cpuTimes(): ReturnType<typeof cpuTicks> {
+function cpuTimes(): ReturnType<typeof readMachineCpuTicks> {
   const quota = readCpuQuotaTimes()
-  return quota === undefined ? cpuTicks() : { busy: quota.busyMs, all: quota.totalMs }
+  return quota === undefined ? readMachineCpuTicks() : { busy: quota.busyMs, all: quota.totalMs }
 }

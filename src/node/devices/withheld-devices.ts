@@ -8,7 +8,7 @@ import type { MetaStore } from '../../store/index.ts'
 import { loadSavedItems } from '../../store/index.ts'
 import type { WithheldGpuView } from '../control/views/node-view.ts'
 import type { EventSink } from '../events/node-events.ts'
-import { WITHHOLD_REASONS, type WithholdFinding, type WithholdReason } from './device-findings.ts'
+import { GPU_WITHHOLD_REASONS, type GpuWithholdFinding, type GpuWithholdReason } from './device-findings.ts'
 
 const KEYS = { nvidia: 'withheld-devices', amd: 'withheld-amd-devices' } as const
 
@@ -20,7 +20,7 @@ const ENTRIES_MAX = LIMITS.gpuDevicesMax + 1
 
 const entrySchema = z.strictObject({
   uuid: z.string(),
-  reason: z.enum(WITHHOLD_REASONS),
+  reason: z.enum(GPU_WITHHOLD_REASONS),
   detail: z.string(),
   sinceUnixMs: z.number().transform((value) => value as UnixMs),
   /** The ended task's processes. The GPU is released once the driver lists none of them. */
@@ -61,7 +61,7 @@ export class WithheldDevices {
    * Stores the newest finding about a device, and adds `processes` to those already recorded. Devices beyond the limit are not added.
    * @returns true if the device is newly withheld or the reason has changed.
    */
-  withhold({ uuid, reason, detail }: WithholdFinding, processes: readonly ProcessIdentity[]): boolean {
+  withhold({ uuid, reason, detail }: GpuWithholdFinding, processes: readonly ProcessIdentity[]): boolean {
     const before = this.entries.get(uuid)
     if (before === undefined && this.entries.size >= ENTRIES_MAX) return false
     const all = new Map([...(before?.processes ?? []), ...processes].map((one) => [one.pid, one]))
@@ -91,7 +91,7 @@ export class WithheldDevices {
   private record(
     type: 'gpu:withheld' | 'gpu:released',
     uuid: string,
-    reason: WithholdReason,
+    reason: GpuWithholdReason,
     detail: string | undefined,
   ): void {
     this.init.events.record({ kind: 'gpu', type, node: this.init.self, reason, detail: { uuid, detail } })

@@ -3,7 +3,7 @@
  * some under load. Each event costs one addition.
  */
 import { LIMITS, type WorkType, workTypeOf } from '../../base/index.ts'
-import { cancelLatencyMs, isFinal, type TaskChange, type TaskRecord } from '../../task/index.ts'
+import { cancelLatencyMs, isFinal, type TaskHistoryEntry, type TaskRecord } from '../../task/index.ts'
 import { Histogram } from './metric-family.ts'
 
 /** The upper bounds of the histogram buckets, in seconds. */
@@ -39,7 +39,7 @@ export class EventCounts {
     return this.times
   }
 
-  taskChanged(record: TaskRecord, { state, reason }: TaskChange): void {
+  taskChanged(record: TaskRecord, { state, reason }: TaskHistoryEntry): void {
     if (!isFinal(state)) return
     this.countEnd(state, reason ?? '', record.attempt?.nodeId ?? '')
     if (record.finalResults > 1) this.doubledResults += 1

@@ -17,10 +17,10 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Clock, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
-import { LineRing } from '../../store/index.ts'
+import { RotatingLineLog } from '../../store/index.ts'
 import {
-  type EventNotice,
   type EventQuery,
+  type EventStreamItem,
   eventSchema,
   type NodeEvent,
 } from '../control/views/event-view.ts'
@@ -31,8 +31,8 @@ import type { EventSink, NewEvent } from './node-events.ts'
 /** The minimum interval between two writes to one event file. A node that is killed under load may lose the events of this interval. */
 const WRITE_PAUSE_MS = 20
 
-/** The file that stores one category of events. Implemented by `LineRing`, or by a fake in tests. */
-export interface EventFile {
+/** The file that stores one category of events. Implemented by `RotatingLineLog`, or by a fake in tests. */
+export interface EventLogFile {
   /** The lines that the file held when it was opened, oldest first. */
   readonly found: readonly string[]
   append(lines: readonly string[]): Promise<void>
@@ -43,18 +43,18 @@ interface EventLogInit {
   readonly clock: Pick<Clock, 'wall'>
   readonly logger: Logger
   /** The file for events about the mesh, such as membership and leader changes. */
-  readonly mesh: EventFile
+  readonly mesh: EventLogFile
   /** The file for high-volume events, mainly those about leases and tasks. */
-  readonly work: EventFile
+  readonly work: EventLogFile
   /** The file for the audit log. If omitted, audit events go into the `mesh` file. */
-  readonly control?: EventFile
+  readonly control?: EventLogFile
   /** Sleeps between two writes to the same file. Resolves early when `signal` aborts. */
   readonly pause: (signal: AbortSignal) => Promise<void>
 }
 
 interface Lane {
   readonly ring: EventRing
-  readonly file: EventFile
+  readonly file: EventLogFile
   /** The ring position up to which events have been written to disk. */
   written: number
   writing: Promise<void> | undefined
@@ -86,8 +86,8 @@ export class EventLog implements EventSink {
     folder: string,
     { clock, logger }: Pick<EventLogInit, 'clock' | 'logger'>,
   ): Promise<EventLog> {
-    const ring = (name: string): Promise<LineRing> =>
-      LineRing.open({
+    const ring = (name: string): Promise<RotatingLineLog> =>
+      RotatingLineLog.open({
         folder,
         name,
         linesMax: LIMITS.eventsKept,
@@ -137,7 +137,7 @@ export class EventLog implements EventSink {
    */
   async follow(
     query: EventQuery,
-    report: (notice: EventNotice) => Promise<void>,
+    report: (notice: EventStreamItem) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> {
     const cursor = new EventCursor(this.lanes.map(({ ring }) => ring))
@@ -165,7 +165,7 @@ export class EventLog implements EventSink {
     }
   }
 
-  private laneOf(file: EventFile): Lane {
+  private laneOf(file: EventLogFile): Lane {
     const ring = new EventRing()
     let unreadable = 0
     for (const line of file.found)

@@ -20,14 +20,14 @@ import {
   cancelLatencyMs,
   isFinal,
   type OfferRecord,
-  type RunChange,
-  type TaskChange,
+  type RunStateChange,
+  type TaskHistoryEntry,
   type TaskRecord,
 } from '../../task/index.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import { EventCounts } from './event-counts.ts'
 import type { EventSink, NewEvent } from './node-events.ts'
-import { arrayIndexOf, buildTaskEventDetail, nameOfWork, readCausingRules } from './task-facts.ts'
+import { arrayIndexOf, buildTaskEventDetail, defaultTaskNameOf, readCausingRules } from './task-facts.ts'
 
 type TypeOf<Kind> = { [Type in EventType]: EventKindOf<Type> extends Kind ? Type : never }[EventType]
 
@@ -56,7 +56,7 @@ const LEASE_EVENT_TYPES: Readonly<Record<LeaseOutcome, TypeOf<'lease'>>> = {
 }
 
 /** Maps task states to the run states of the legacy HTTP contract. Other task states leave the run state unchanged. */
-const RUN_STATES: Readonly<Partial<Record<TaskChange['state'], string>>> = {
+const RUN_STATES: Readonly<Partial<Record<TaskHistoryEntry['state'], string>>> = {
   running: 'start',
   completed: 'complete',
   failed: 'error',
@@ -205,7 +205,7 @@ export class EventRecorder {
     })
   }
 
-  taskChanged(record: TaskRecord, change: TaskChange): void {
+  taskChanged(record: TaskRecord, change: TaskHistoryEntry): void {
     this.counts.taskChanged(record, change)
     if (isFinal(change.state)) this.tracer?.taskEnded(record)
     const { taskId, runs } = record
@@ -249,14 +249,18 @@ export class EventRecorder {
     this.atWorker('task:cancel_requested', attempt, undefined, { runState: 'cancel_requested' })
   }
 
-  executionEnded(attempt: OfferRecord, runState: RunChange['state'], cancelMs: number | undefined): void {
+  executionEnded(
+    attempt: OfferRecord,
+    runState: RunStateChange['state'],
+    cancelMs: number | undefined,
+  ): void {
     this.tracer?.executionEnded(attempt)
     const { cause, exitCode, signal, quiet, ranMs } = attempt.outcome ?? {}
     this.atWorker('task:ended', attempt, cause, {
       exitCode,
       signal,
       quiet,
-      name: attempt.work && nameOfWork(attempt.work),
+      name: attempt.work && defaultTaskNameOf(attempt.work),
       arrayIndex: arrayIndexOf(attempt.work),
       ranMs,
       runState,

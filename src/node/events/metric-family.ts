@@ -1,10 +1,10 @@
 /** The data model for the metrics that features add to `/metrics`, before they are formatted as Prometheus text. */
 
 /** A label whose value is `undefined` is left out. */
-export type Labels = Readonly<Record<string, string | undefined>>
+export type MetricLabels = Readonly<Record<string, string | undefined>>
 
-export interface Sample {
-  readonly labels?: Labels
+export interface MetricSample {
+  readonly labels?: MetricLabels
   readonly value: number | Histogram | undefined
 }
 
@@ -14,11 +14,11 @@ export interface MetricFamily {
   readonly type: 'gauge' | 'counter' | 'histogram'
   /** The metric's one-sentence HELP text. */
   readonly help: string
-  readonly samples: readonly Sample[]
+  readonly samples: readonly MetricSample[]
 }
 export type OutcomeCounts = ReadonlyMap<string, Readonly<Record<string, number>>>
 
-export const samplesByOutcome = (label: string, all: OutcomeCounts = new Map()): readonly Sample[] =>
+export const samplesByOutcome = (label: string, all: OutcomeCounts = new Map()): readonly MetricSample[] =>
   [...all].flatMap(([name, counts]) =>
     Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
   )

@@ -1,13 +1,13 @@
 /** Builds the task details that go into events. Events may reach other machines, so the details never include command arguments. */
 import { basename } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
-import { sizeOfRanges } from '../../base/values/index.ts'
+import { countNumbersInRanges } from '../../base/values/index.ts'
 import {
   commandOf,
   computeRunDurationMs,
   isFinal,
   listIncompleteIndices,
-  type TaskChange,
+  type TaskHistoryEntry,
   type TaskRecord,
   type Work,
 } from '../../task/index.ts'
@@ -17,7 +17,7 @@ import type { NewEvent } from './node-events.ts'
 export const CAUSED_BY_VARIABLE = 'POPULI_CAUSED_BY'
 
 /** The base name of the program, or the name of the function. */
-export function nameOfWork(work: Work): string {
+export function defaultTaskNameOf(work: Work): string {
   const name = 'command' in work ? basename(work.command.argv[0]) : work.function.name
   return name.slice(0, LIMITS.taskNameCharsMax)
 }
@@ -34,15 +34,18 @@ export function arrayIndexOf(work: Work | undefined): number | undefined {
 /** Builds the `detail` of a task event. The worker's measured run time is preferred, because a suspended submitter learns of the end late. */
 export function buildTaskEventDetail(
   record: TaskRecord,
-  { state, atUnixMs }: TaskChange,
+  { state, atUnixMs }: TaskHistoryEntry,
 ): NewEvent['detail'] {
   const { work, outcome, runs } = record
   const causedBy = readCausingRules(work)
   if (!isFinal(state) && state !== 'fallback') return { causedBy }
-  const name = record.name ?? nameOfWork(work)
+  const name = record.name ?? defaultTaskNameOf(work)
   const { array } = record
   if (array !== undefined) {
-    const counts = { members: sizeOfRanges(array.indices), incomplete: listIncompleteIndices(array).length }
+    const counts = {
+      members: countNumbersInRanges(array.indices),
+      incomplete: listIncompleteIndices(array).length,
+    }
     return { name, ranMs: Math.max(0, Math.round(atUnixMs - record.createdUnixMs)), ...counts, causedBy }
   }
   const ranMs = outcome?.ranMs ?? computeRunDurationMs(runs, atUnixMs)

@@ -13,7 +13,7 @@ interface GcmParameters {
 }
 
 /** A fixed nonce, which is safe only with a key that encrypts a single message. */
-export const SINGLE_USE_KEY: GcmParameters = { iv: new Uint8Array(IV_BYTES) }
+export const ZERO_NONCE_GCM_PARAMS: GcmParameters = { iv: new Uint8Array(IV_BYTES) }
 
 export function encryptAesGcm(
   plain: Uint8Array,

@@ -10,14 +10,14 @@ import { type Scheduler, SystemScheduler } from '../transport/ports.ts'
 /** Each delay gets up to 25 % of jitter, so that clients that were refused together do not retry together. */
 const JITTER_PART = 1 / 4
 
-export interface BackOff {
+export interface BackOffOptions {
   readonly scheduler: Scheduler
   readonly random: Random
   /** Called once, before the first retry delay, with the server's error. */
   readonly onWait?: ((reason: CodedError) => void) | undefined
 }
 
-export const systemBackOff = (onWait?: BackOff['onWait']): BackOff => ({
+export const createSystemBackOff = (onWait?: BackOffOptions['onWait']): BackOffOptions => ({
   scheduler: new SystemScheduler(),
   random: new Random(randomBytes(4).readUInt32LE()),
   onWait,
@@ -43,7 +43,7 @@ export function retryAfterOf(thrown: unknown): number | undefined {
 /** @throws the error from `attempt`, if it is not retryable or the total wait would exceed `LIMITS.httpWaitMsMax`. */
 export async function withBackOff<Result>(
   attempt: () => Promise<Result>,
-  { scheduler, random, onWait }: BackOff,
+  { scheduler, random, onWait }: BackOffOptions,
   signal: AbortSignal | undefined,
 ): Promise<Result> {
   let waitedMs = 0

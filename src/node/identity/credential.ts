@@ -14,13 +14,13 @@ import {
   type NodeId,
   nodeId,
   type PeerId,
-  peerId,
+  parsePeerId,
   type Role,
   type ScopeId,
   type UnixMs,
   unixMs,
 } from '../../base/index.ts'
-import { scopeIdOfRoot } from './scope.ts'
+import { scopeIdOfRootKey } from './scope.ts'
 import { publicKeyOfPeerId, SigningKey, verifySignature } from './signing-key.ts'
 
 const role = z.enum(['admin', 'worker', 'submitter', 'mesh'])
@@ -33,7 +33,7 @@ const unixMsSchema = z.number().int().nonnegative().max(8.64e15)
 const statement = z.object({
   version: z.literal(1),
   scopeId: z.string(),
-  peerId: z.string().transform(peerId),
+  peerId: z.string().transform(parsePeerId),
   nodeId: z.string().transform(nodeId),
   roles: z.array(role).min(1).max(role.options.length),
   /** 128 random bits in hex, by which a revocation identifies the credential. */
@@ -41,7 +41,7 @@ const statement = z.object({
   notBeforeUnixMs: unixMsSchema,
   notAfterUnixMs: unixMsSchema,
   /** The machine that signed the credential. Absent in legacy credentials, which the mesh's root key signed. */
-  issuer: z.string().transform(peerId).optional(),
+  issuer: z.string().transform(parsePeerId).optional(),
 })
 export type Credential = z.output<typeof statement>
 
@@ -75,7 +75,7 @@ export function issueCredential(by: SigningKey | Issuer, fields: CredentialField
   const key = isRoot ? by : by.key
   const encoded = encode({
     version: 1,
-    scopeId: isRoot ? scopeIdOfRoot(by.publicKey) : by.scopeId,
+    scopeId: isRoot ? scopeIdOfRootKey(by.publicKey) : by.scopeId,
     peerId: fields.peerId,
     nodeId: fields.nodeId,
     roles: [...fields.roles],
@@ -93,7 +93,7 @@ export function issueCredential(by: SigningKey | Issuer, fields: CredentialField
  * check that the issuer may admit machines and that the credential has not expired.
  * @throws CodedError `credential.invalid`
  */
-export function readCredential(
+export function verifyCredentialSignature(
   rootPublicKey: Uint8Array,
   scopeId: ScopeId,
   { statement: bytes, signature }: SignedCredential,
@@ -119,7 +119,7 @@ export function verifyCredential(
   signed: SignedCredential,
   nowUnixMs: number,
 ): Credential {
-  const credential = readCredential(rootPublicKey, scopeId, signed)
+  const credential = verifyCredentialSignature(rootPublicKey, scopeId, signed)
   if (nowUnixMs < credential.notBeforeUnixMs) {
     throw clocksApart(nowUnixMs, credential.notBeforeUnixMs + LIMITS.credentialClockSkewMs)
   }

@@ -20,7 +20,7 @@ import {
 } from './credential.ts'
 import { hashEnrolRequest } from './enrol-request.ts'
 import type { Invite, InviteRecord } from './invite.ts'
-import { rootFingerprintOf, scopeIdOfRoot } from './scope.ts'
+import { rootFingerprintOf, scopeIdOfRootKey } from './scope.ts'
 import { type SigningKey, verifySignature } from './signing-key.ts'
 
 /** A credential of the roster, and the addresses at which its holder was last reachable. */
@@ -130,7 +130,7 @@ export function verifyEnrolAnswer(
 
 function isValidNow(rootPublicKey: Uint8Array, entry: SignedCredential, nowUnixMs: number): boolean {
   try {
-    verifyCredential(rootPublicKey, scopeIdOfRoot(rootPublicKey), entry, nowUnixMs)
+    verifyCredential(rootPublicKey, scopeIdOfRootKey(rootPublicKey), entry, nowUnixMs)
     return true
   } catch (cause) {
     if (cause instanceof CodedError) return false

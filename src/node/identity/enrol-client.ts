@@ -9,7 +9,11 @@ import { isIP, type Socket } from 'node:net'
 import { z } from 'zod'
 import { CodedError, type ErrorDetails, LIMITS, SystemClock, tryOrUndefined } from '../../base/index.ts'
 import { type EnrolAnswer, type EnrolRequest, errorBodySchema, ROUTES } from '../../contract/index.ts'
-import { connectThroughProxy, listProxyRoutes, type Route as ProxyRoute } from '../../net/proxy/index.ts'
+import {
+  connectThroughProxy,
+  listProxyRoutes,
+  type ProxyUrlOrDirect as ProxyRoute,
+} from '../../net/proxy/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { parseRetryAfterDetails } from './back-off.ts'
 
@@ -47,10 +51,10 @@ export const postEnrolRequest = (
   target: FacadeTarget,
   request: EnrolRequest,
   signal: AbortSignal,
-): Promise<EnrolAnswer> => postToMesh(target, ROUTES.enrol, request, signal, ENROL_BOUNDS)
+): Promise<EnrolAnswer> => postJoinRequest(target, ROUTES.enrol, request, signal, ENROL_BOUNDS)
 
 /** @throws CodedError the server's refusal, `enrol.unreachable` (with `reason`), `operation.cancelled`. */
-export async function postToMesh<Asked extends z.ZodType, Answer extends z.ZodType>(
+export async function postJoinRequest<Asked extends z.ZodType, Answer extends z.ZodType>(
   { url, proxy }: FacadeTarget,
   route: Route<Asked, Answer>,
   request: z.output<Asked>,

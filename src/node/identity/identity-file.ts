@@ -22,15 +22,15 @@ import { formatLocalTime } from '../../base/values/index.ts'
 import {
   type Credential,
   credentialExpiryOf,
-  readCredential,
   type SignedCredential,
   signedCredentialSchema,
   verifyCredential,
+  verifyCredentialSignature,
 } from './credential.ts'
 import { type RosterPeer, rosterPeerSchema } from './enrol-answer.ts'
 import { loadKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
 import { createPrivateFile, readPrivateFile } from './private-file.ts'
-import { scopeIdOfRoot } from './scope.ts'
+import { scopeIdOfRootKey } from './scope.ts'
 import { PUBLIC_KEY_BYTES, peerIdOfPublicKey, type SigningKey } from './signing-key.ts'
 
 export interface Identity {
@@ -67,8 +67,8 @@ export async function loadIdentity(dataDir: string, nowUnixMs: number): Promise<
   const bytes = await readPrivateFile(path, LIMITS.identityFileBytesMax)
   if (bytes === undefined) throw new CodedError('store.absent', { path: dataDir })
   const { rootPublicKey, credential: signedCredential, roster } = readBody(path, bytes)
-  const scopeId = scopeIdOfRoot(rootPublicKey)
-  const end = credentialExpiryOf(readCredential(rootPublicKey, scopeId, signedCredential))
+  const scopeId = scopeIdOfRootKey(rootPublicKey)
+  const end = credentialExpiryOf(verifyCredentialSignature(rootPublicKey, scopeId, signedCredential))
   if (end !== undefined && end <= nowUnixMs)
     throw new CodedError('node.ended', { path: dataDir, end: formatLocalTime(end) })
   const credential = verifyCredential(rootPublicKey, scopeId, signedCredential, nowUnixMs)
@@ -81,7 +81,7 @@ export async function loadIdentity(dataDir: string, nowUnixMs: number): Promise<
     throw corrupt(keyPath, `it is the key of ${peerId}, but the credential belongs to ${credential.peerId}`)
   }
   const rootKey = await loadKey(rootKeyPath(dataDir))
-  if (rootKey !== undefined && scopeIdOfRoot(rootKey.publicKey) !== scopeId) {
+  if (rootKey !== undefined && scopeIdOfRootKey(rootKey.publicKey) !== scopeId) {
     throw corrupt(rootKeyPath(dataDir), `it is not the root key of the mesh ${scopeId}`)
   }
   const { nodeId } = credential
@@ -104,7 +104,11 @@ export async function refuseIfEnrolled(dataDir: string, nowUnixMs: number): Prom
  * Writes the identity file, which binds the folder to the scope permanently.
  * @throws CodedError `store.exists` when another process wrote it first, `store.write_failed`
  */
-export async function commitIdentity(dataDir: string, identity: Identity, nowUnixMs: number): Promise<void> {
+export async function writeIdentityFile(
+  dataDir: string,
+  identity: Identity,
+  nowUnixMs: number,
+): Promise<void> {
   const bytes = encode({
     rootPublicKey: identity.rootPublicKey,
     credential: identity.signedCredential,

@@ -3,34 +3,40 @@
  * credentials, invites, and both sides of enrolment. It contacts no peer except the one that it enrols with, and uses
  * no database: `node/` stores what is replicated. States, failures and attacks: docs/decisions/0005-enrolment.md.
  */
-export { decryptAesGcm, encryptAesGcm, SINGLE_USE_KEY } from './aes-gcm.ts'
-export { systemBackOff, withBackOff } from './back-off.ts'
+export { decryptAesGcm, encryptAesGcm, ZERO_NONCE_GCM_PARAMS } from './aes-gcm.ts'
+export { createSystemBackOff, withBackOff } from './back-off.ts'
 export {
   type Credential,
   credentialExpiryOf,
   issueCredential,
-  readCredential,
   roleOfCredential,
   type SignedCredential,
   verifyCredential,
+  verifyCredentialSignature,
 } from './credential.ts'
 export { createEnrolAnswer, type RosterPeer } from './enrol-answer.ts'
-export { type FacadeTarget, listFacadeTargets, postToMesh } from './enrol-client.ts'
+export { type FacadeTarget, listFacadeTargets, postJoinRequest } from './enrol-client.ts'
 export { verifyEnrolRequest } from './enrol-request.ts'
 export { type Identity, loadIdentity, refuseIfEnrolled } from './identity-file.ts'
 export { initScope, nodeIdOfHost, type PrepareStores } from './init-scope.ts'
-export { createInvite, type InviteRecord, type MachineTraits, parseInvite, traitsSchema } from './invite.ts'
+export {
+  createInvite,
+  type InviteRecord,
+  type MachineTraits,
+  machineTraitsSchema,
+  parseInvite,
+} from './invite.ts'
 export { joinScope } from './join-scope.ts'
 export { nodeKeyPath, rootKeyPath } from './key-file.ts'
 export {
-  checkOwnInvite,
+  checkInviteMatchesMesh,
   describeMembership,
-  markAsLeft,
   type OwnMembership,
   readMembership,
+  writeLeftMeshMarker,
 } from './own-membership.ts'
 export { createPrivateFile, ensurePrivateFolder, syncFolder } from './private-file.ts'
-export { createOrderSigner, type RecordSigner, recordSigner } from './record-signer.ts'
-export { ResultKey } from './result-key.ts'
+export { createNodeRecordSigner, createOrderSigner, type RecordSigner } from './record-signer.ts'
+export { LegacyResultSigner } from './result-key.ts'
 export { RootKeyRequest, sealRootKey } from './sealed-root-key.ts'
 export { SigningKey } from './signing-key.ts'

@@ -2,10 +2,10 @@ import { hostname } from 'node:os'
 import { CodedError, type NodeId, nodeId } from '../../base/index.ts'
 import { parseValueOrThrow, Refused, wordKind } from '../../base/values/index.ts'
 import { issueCredential, verifyCredential } from './credential.ts'
-import { commitIdentity, type Identity, refuseIfEnrolled } from './identity-file.ts'
+import { type Identity, refuseIfEnrolled, writeIdentityFile } from './identity-file.ts'
 import { loadOrCreateKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
 import { ensurePrivateFolder } from './private-file.ts'
-import { scopeIdOfRoot } from './scope.ts'
+import { scopeIdOfRootKey } from './scope.ts'
 import { peerIdOfPublicKey } from './signing-key.ts'
 
 /** Creates the node's stores before the identity file is written. May overwrite an interrupted attempt, since the folder belongs to no mesh yet. */
@@ -32,7 +32,7 @@ export async function initScope(options: {
   const key = await loadOrCreateKey(nodeKeyPath(dataDir))
   const rootKey = await loadOrCreateKey(rootKeyPath(dataDir))
   const rootPublicKey = rootKey.publicKey
-  const scopeId = scopeIdOfRoot(rootPublicKey)
+  const scopeId = scopeIdOfRootKey(rootPublicKey)
   const peerId = peerIdOfPublicKey(key.publicKey)
   const signedCredential = issueCredential(rootKey, { peerId, nodeId: name, roles: ['mesh'], nowUnixMs })
   const credential = verifyCredential(rootPublicKey, scopeId, signedCredential, nowUnixMs)
@@ -49,7 +49,7 @@ export async function initScope(options: {
     roster,
   }
   await options.prepare(identity)
-  await commitIdentity(dataDir, identity, nowUnixMs)
+  await writeIdentityFile(dataDir, identity, nowUnixMs)
   return identity
 }
 

@@ -35,12 +35,12 @@ import {
 import { base32, rootFingerprintOf, scopeIdOfFingerprint } from './scope.ts'
 
 /** The settings that `populi invite --like` copies to the new machine. They grant no rights, so the invite text can carry them. */
-export const traitsSchema = z.object({
+export const machineTraitsSchema = z.object({
   labels: z.array(z.string().max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly(),
   /** The fleet role to copy. Never `legacy`, because the replacement for a machine that is being phased out is not legacy itself. */
   fleetRole: z.enum(['production', 'workstation']).optional().catch(undefined),
 })
-export type MachineTraits = z.output<typeof traitsSchema>
+export type MachineTraits = z.output<typeof machineTraitsSchema>
 
 const PREFIX = /^populi(\d{1,4})\./
 /** Format 1 is for a mesh with a root key, format 2 for a mesh in which each machine admits others with its own key. */
@@ -93,7 +93,7 @@ const content1 = [
   digest,
   z.number().int().nonnegative().max(8.64e15),
 ] as const
-const contents = { 1: z.tuple(content1), 2: z.tuple([...content1, digest, traitsSchema.optional()]) }
+const contents = { 1: z.tuple(content1), 2: z.tuple([...content1, digest, machineTraitsSchema.optional()]) }
 type Content = z.output<(typeof contents)[Format]>
 
 /**

@@ -7,11 +7,11 @@ import {
   nodeId,
   raceStaggered,
 } from '../../base/index.ts'
-import { type BackOff, retryAfterOf, systemBackOff, withBackOff } from './back-off.ts'
+import { type BackOffOptions, createSystemBackOff, retryAfterOf, withBackOff } from './back-off.ts'
 import { type VerifiedEnrolment, verifyEnrolAnswer } from './enrol-answer.ts'
 import { type FacadeTarget, listFacadeTargets, postEnrolRequest } from './enrol-client.ts'
 import { createEnrolRequest } from './enrol-request.ts'
-import { commitIdentity, type Identity, refuseIfEnrolled } from './identity-file.ts'
+import { type Identity, refuseIfEnrolled, writeIdentityFile } from './identity-file.ts'
 import { chooseNodeId, type PrepareStores } from './init-scope.ts'
 import { parseInvite } from './invite.ts'
 import { loadKey, loadOrCreateKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
@@ -36,7 +36,7 @@ export async function joinScope(options: {
   readonly clock: Clock
   readonly signal?: AbortSignal | undefined
   /** The retry back-off while the mesh is unavailable. */
-  readonly backOff?: BackOff
+  readonly backOff?: BackOffOptions
   readonly prepare: PrepareStores
   /** The URL of a SOCKS5 proxy. */
   readonly proxy?: string | undefined
@@ -63,8 +63,8 @@ export async function joinScope(options: {
       return verified
     }
     const targets = invite.urls.flatMap((url) => listFacadeTargets(url, options.proxy))
-    const { backOff = systemBackOff(), signal } = options
-    return withBackOff(() => tryEachUrl(targets, attempt, signal), backOff, signal)
+    const { backOff = createSystemBackOff(), signal } = options
+    return withBackOff(() => raceInviteUrls(targets, attempt, signal), backOff, signal)
   }
   // If the name is taken, try numbered variants, but only if the user did not choose the name explicitly.
   const enrolled = await (options.nodeId === undefined ? withFreeName(wanted, enrolAs) : enrolAs(wanted))
@@ -74,7 +74,7 @@ export async function joinScope(options: {
   // Check again: a concurrent `join` in this folder may have finished meanwhile, and `prepare` would overwrite its stores.
   await refuseIfEnrolled(dataDir, clock.wall())
   await options.prepare(identity)
-  await commitIdentity(dataDir, identity, clock.wall())
+  await writeIdentityFile(dataDir, identity, clock.wall())
   return identity
 }
 
@@ -118,7 +118,7 @@ async function withFreeName<Result>(name: NodeId, join: (name: NodeId) => Promis
  *
  * @throws CodedError `operation.cancelled`, or as above; `enrol.unreachable` when no address answered.
  */
-export async function tryEachUrl<Result>(
+export async function raceInviteUrls<Result>(
   targets: readonly FacadeTarget[],
   attempt: (target: FacadeTarget, signal: AbortSignal) => Promise<Result>,
   signal: AbortSignal | undefined,

@@ -50,7 +50,7 @@ export async function readMembership(
 const leftPath = (dataDir: string): string => join(dataDir, 'left')
 
 /** Writes a marker file, so that `readMembership` can see that this node has left without reading the admin orders in the store. */
-export function markAsLeft(dataDir: string): void {
+export function writeLeftMeshMarker(dataDir: string): void {
   try {
     writeFileSync(leftPath(dataDir), '', { mode: 0o600 })
   } catch {
@@ -62,7 +62,7 @@ export function markAsLeft(dataDir: string): void {
  * Checks that an invite is for the mesh that the folder already belongs to, without consuming the invite.
  * @throws CodedError `enrol.invite_malformed`; `store.exists` for another mesh; `enrol.expelled`
  */
-export async function checkOwnInvite(dataDir: string, text: string, proxy?: string): Promise<void> {
+export async function checkInviteMatchesMesh(dataDir: string, text: string, proxy?: string): Promise<void> {
   const now = new SystemClock().wall()
   const invite = parseInvite(text)
   const identity = await loadIdentity(dataDir, now)

@@ -8,7 +8,7 @@ export interface RecordSigner {
   verify(peer: PeerId, statement: Uint8Array, signature: Uint8Array): boolean
 }
 
-export const recordSigner = (key: SigningKey): RecordSigner => signerFor(key, 'node-record')
+export const createNodeRecordSigner = (key: SigningKey): RecordSigner => signerFor(key, 'node-record')
 
 export const createOrderSigner = (
   key: SigningKey,

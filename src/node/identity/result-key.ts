@@ -6,7 +6,7 @@
 import { createHmac, type KeyObject, sign } from 'node:crypto'
 import { deriveKeyPair } from './signing-key.ts'
 
-export class ResultKey {
+export class LegacyResultSigner {
   /** The raw Ed25519 public key, 32 bytes. */
   readonly publicKey: Uint8Array
   readonly #key: KeyObject

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { type ScopeId, scopeId } from '../../base/index.ts'
+import { parseScopeId, type ScopeId } from '../../base/index.ts'
 
 const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567'
 /** How much of the root key's hash forms the scope id. 128 bits make it infeasible to find a second key with the same id. */
@@ -12,10 +12,10 @@ export function rootFingerprintOf(rootPublicKey: Uint8Array): Uint8Array {
 
 /** Derives the scope id from the first bytes of the root key's fingerprint, so the two always match. */
 export function scopeIdOfFingerprint(fingerprint: Uint8Array): ScopeId {
-  return scopeId(base32(fingerprint.subarray(0, SCOPE_ID_BYTES)))
+  return parseScopeId(base32(fingerprint.subarray(0, SCOPE_ID_BYTES)))
 }
 
-export function scopeIdOfRoot(rootPublicKey: Uint8Array): ScopeId {
+export function scopeIdOfRootKey(rootPublicKey: Uint8Array): ScopeId {
   return scopeIdOfFingerprint(rootFingerprintOf(rootPublicKey))
 }
 

@@ -6,7 +6,7 @@
 
 import { createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync, type KeyObject } from 'node:crypto'
 import { CodedError, tryOrUndefined } from '../../base/index.ts'
-import { decryptAesGcm, encryptAesGcm, SINGLE_USE_KEY } from './aes-gcm.ts'
+import { decryptAesGcm, encryptAesGcm, ZERO_NONCE_GCM_PARAMS } from './aes-gcm.ts'
 import { SEED_BYTES, SigningKey } from './signing-key.ts'
 
 const SPKI_HEAD = Buffer.from('302a300506032b656e032100', 'hex')
@@ -39,7 +39,7 @@ export class RootKeyRequest {
       new CodedError('enrol.answer_invalid', { url: from, reason: 'it does not hold the root key' })
     if (sender.length !== RAW_KEY_BYTES) throw invalid()
     const key = tryOrUndefined(() => agree(this.#privateKey, sender, this.publicKey))
-    const seed = key && decryptAesGcm(box, key, SINGLE_USE_KEY)
+    const seed = key && decryptAesGcm(box, key, ZERO_NONCE_GCM_PARAMS)
     if (seed === undefined || seed.length !== SEED_BYTES) throw invalid()
     const rootKey = SigningKey.fromSeed(seed)
     if (!Buffer.from(rootKey.publicKey).equals(rootPublicKey)) throw invalid()
@@ -60,7 +60,10 @@ export function sealRootKey(rootKey: SigningKey, recipient: Uint8Array): SealedR
       { cause },
     )
   }
-  return { sender: rawOf(pair.publicKey), box: encryptAesGcm(rootKey.exportSeed(), key, SINGLE_USE_KEY) }
+  return {
+    sender: rawOf(pair.publicKey),
+    box: encryptAesGcm(rootKey.exportSeed(), key, ZERO_NONCE_GCM_PARAMS),
+  }
 }
 
 function agree(privateKey: KeyObject, publicKey: Uint8Array, recipient: Uint8Array): Uint8Array {

@@ -15,7 +15,7 @@ import {
 } from 'node:crypto'
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import { peerIdFromPublicKey, peerIdFromString } from '@libp2p/peer-id'
-import { assert, type PeerId, peerId, tryOrUndefined } from '../../base/index.ts'
+import { assert, type PeerId, parsePeerId, tryOrUndefined } from '../../base/index.ts'
 
 export const SEED_BYTES = 32
 export const PUBLIC_KEY_BYTES = 32
@@ -83,7 +83,7 @@ export function verifySignature(
 
 /** Text form of the libp2p peer id of an Ed25519 public key. */
 export function peerIdOfPublicKey(publicKey: Uint8Array): PeerId {
-  return peerId(peerIdFromPublicKey(publicKeyFromRaw(publicKey)).toString())
+  return parsePeerId(peerIdFromPublicKey(publicKeyFromRaw(publicKey)).toString())
 }
 
 /** The public key inside a peer id; `undefined` when the text is not a valid one. */

@@ -34,8 +34,8 @@ import {
 } from '../identity/index.ts'
 import type { AddressTable } from '../members/address-table.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
-import type { TraitTable } from '../members/trait-table.ts'
-import type { ExpulsionDuties } from './expulsion-duties.ts'
+import type { MachineTraitStore } from '../members/trait-table.ts'
+import type { ExpulsionEnforcer } from './expulsion-duties.ts'
 import { releaseNodeId } from './node-id-release.ts'
 
 const COMMIT_DEADLINE_MS = 5000
@@ -47,11 +47,11 @@ interface EnrolmentInit {
   readonly authority: AuthorityClient
   readonly driver: AuthorityDriver
   readonly registry: MemberRegistry
-  readonly traits: TraitTable
+  readonly traits: MachineTraitStore
   readonly members: () => readonly MemberView[]
   readonly isRetired: (peer: PeerId) => boolean
   readonly isOut: (peer: PeerId) => boolean
-  readonly expulsions: Pick<ExpulsionDuties, 'hasEnded' | 'inviting'>
+  readonly expulsions: Pick<ExpulsionEnforcer, 'hasEnded' | 'inviting'>
   readonly addresses: AddressTable
   readonly ownAddresses: () => readonly string[]
   readonly urls: () => readonly string[]
@@ -61,7 +61,7 @@ interface EnrolmentInit {
   readonly logger: Logger
 }
 
-export class Enrolment {
+export class EnrolmentService {
   private readonly init: EnrolmentInit
   /** Unexpired invites that this node created. Cached here because the Raft log may deliver them late, or never in a very large mesh. */
   private readonly made = new Map<string, InviteRecord>()

@@ -41,7 +41,7 @@ interface ExpulsionDutiesInit {
   readonly logger: Logger
 }
 
-export class ExpulsionDuties {
+export class ExpulsionEnforcer {
   private readonly init: ExpulsionDutiesInit
   /** Invites that were open when this node learned of an expulsion, newest last. */
   private readonly ended: Set<string>

@@ -2,28 +2,28 @@
 
 import { randomBytes } from 'node:crypto'
 import { CodedError, isErrorWithCode, LIMITS, SystemClock, silentLogger } from '../../base/index.ts'
-import type { SettingsOwner } from '../../base/values/index.ts'
+import type { SettingsContributor } from '../../base/values/index.ts'
 import { ROUTES } from '../../contract/index.ts'
 import { browseMdnsService } from '../../mdns/index.ts'
 import {
-  readWords,
+  type JoinWords,
+  parseJoinWords,
   SCALAR_BYTES,
   SESSION_BYTES,
   WordExchangeInitiator,
-  type Words,
 } from '../../words/index.ts'
 import { type ConfigFlags, loadConfig } from '../config/index.ts'
 import {
+  createSystemBackOff,
   decryptAesGcm,
   type FacadeTarget,
   listFacadeTargets,
-  postToMesh,
+  postJoinRequest,
   refuseIfEnrolled,
-  SINGLE_USE_KEY,
-  systemBackOff,
   withBackOff,
+  ZERO_NONCE_GCM_PARAMS,
 } from '../identity/index.ts'
-import { listOwnIpv4Addresses, parseJoinAddress, SERVICE_TYPE } from './words-places.ts'
+import { JOIN_MDNS_SERVICE_TYPE, listOwnIpv4Addresses, parseJoinAddress } from './words-places.ts'
 
 const BOUNDS = {
   attemptMsMax: LIMITS.wordsAttemptMsMax,
@@ -47,9 +47,9 @@ interface WordsOptions {
 /** @throws CodedError `store.exists`, `input.invalid`, `enrol.words_wrong`, `enrol.words_void`, `enrol.words_unanswered`, `enrol.rate_limited` */
 export async function exchangeWordsForInvite(
   { dataDir, isMember, words: typed, at, settings: flags = {} }: WordsOptions,
-  features: readonly SettingsOwner[] = [],
+  features: readonly SettingsContributor[] = [],
 ): Promise<string> {
-  const words = readWords(typed)
+  const words = parseJoinWords(typed)
   if (!isMember) await refuseIfEnrolled(dataDir, new SystemClock().wall())
   if (at === undefined) return inviteFromNetwork(words, listOwnIpv4Addresses())
   const url = parseJoinAddress(at)
@@ -77,31 +77,31 @@ export async function exchangeWordsForInvite(
  * Runs the key exchange with one machine. This side sends its proof first, so an impostor can test one guess of the words, but cannot
  * forge an invite that this side accepts.
  */
-async function inviteFrom(target: FacadeTarget, words: Words, signal: AbortSignal): Promise<string> {
+async function inviteFrom(target: FacadeTarget, words: JoinWords, signal: AbortSignal): Promise<string> {
   const typed = new WordExchangeInitiator(words, {
     session: randomBytes(SESSION_BYTES),
     scalar: randomBytes(SCALAR_BYTES),
   })
   const opening = { version: 1 as const, session: typed.session, share: typed.share }
-  const backOff = systemBackOff()
+  const backOff = createSystemBackOff()
   const { share } = await withBackOff(
-    () => postToMesh(target, ROUTES.words, opening, signal, BOUNDS),
+    () => postJoinRequest(target, ROUTES.words, opening, signal, BOUNDS),
     backOff,
     signal,
   )
   const { proof, sealKey } = typed.confirm(share)
   const { sealed } = await withBackOff(
-    () => postToMesh(target, ROUTES.wordsProof, { ...opening, proof }, signal, BOUNDS),
+    () => postJoinRequest(target, ROUTES.wordsProof, { ...opening, proof }, signal, BOUNDS),
     backOff,
     signal,
   )
-  const invite = decryptAesGcm(sealed, sealKey, SINGLE_USE_KEY)?.toString()
+  const invite = decryptAesGcm(sealed, sealKey, ZERO_NONCE_GCM_PARAMS)?.toString()
   if (invite === undefined) throw new CodedError('enrol.words_wrong')
   return invite
 }
 
 /** Finds inviting machines by mDNS and tries the words with each, because the first responder could be anybody on the network. */
-async function inviteFromNetwork(words: Words, addresses: readonly string[]): Promise<string> {
+async function inviteFromNetwork(words: JoinWords, addresses: readonly string[]): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>()
   const others = new AbortController()
   const tried = new Set<string>()
@@ -111,7 +111,7 @@ async function inviteFromNetwork(words: Words, addresses: readonly string[]): Pr
     if (isOver && failures.length === tried.size) reject(bestOf(failures))
   }
   const stop = await browseMdnsService(
-    SERVICE_TYPE,
+    JOIN_MDNS_SERVICE_TYPE,
     addresses,
     ({ address, port }) => {
       const url = `http://${address}:${port}`

@@ -14,7 +14,7 @@ import {
   type UnixMs,
   unixMs,
 } from '../../base/index.ts'
-import { knowsFeature, type MemberView } from '../../membership/index.ts'
+import { type MemberView, supportsProtocolFeature } from '../../membership/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import { readMeshCredential } from '../data-dir/folder.ts'
 import { createInvite, credentialExpiryOf, type Identity, issueCredential } from '../identity/index.ts'
@@ -74,7 +74,7 @@ function refuseIfOutdated(wanted: NodeId, { members, isRetired }: NodeIdReleaseI
       status !== 'left' &&
       record !== undefined &&
       !isRetired(peer) &&
-      !knowsFeature(record, 'reused_node_ids'),
+      !supportsProtocolFeature(record, 'reused_node_ids'),
   )
   if (outdated.length === 0) return
   const names = outdated.map((member) => member.nodeId).join(', ')

@@ -16,16 +16,21 @@ import {
   type UnixMs,
   unixMs,
 } from '../../base/index.ts'
-import type { WordsAnswer, WordsConfirmation, WordsInvite, WordsOpening } from '../../contract/index.ts'
-import type { WordsHandler } from '../../http/index.ts'
+import type {
+  WordsExchangeProof,
+  WordsExchangeReply,
+  WordsExchangeStart,
+  WordsInvite,
+} from '../../contract/index.ts'
+import type { JoinCodeHandler } from '../../http/index.ts'
 import type { answerMdnsQueries } from '../../mdns/index.ts'
-import { randomWords, SCALAR_BYTES, WordExchangeResponder } from '../../words/index.ts'
-import type { WordsRequest, WordsView } from '../control/views/words-view.ts'
-import { encryptAesGcm, parseInvite, SINGLE_USE_KEY } from '../identity/index.ts'
+import { generateJoinWords, SCALAR_BYTES, WordExchangeResponder } from '../../words/index.ts'
+import type { JoinCodeRequest, JoinCodeView } from '../control/views/words-view.ts'
+import { encryptAesGcm, parseInvite, ZERO_NONCE_GCM_PARAMS } from '../identity/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { ExpulsionDuties } from './expulsion-duties.ts'
-import { formatJoinAddresses, listMdnsEndpoints, SERVICE_TYPE } from './words-places.ts'
+import type { ExpulsionEnforcer } from './expulsion-duties.ts'
+import { formatJoinAddresses, JOIN_MDNS_SERVICE_TYPE, listMdnsEndpoints } from './words-places.ts'
 
 /** How often to check whether the three words are still valid. Discovery queries may be answered for this long after they are not. */
 const POLL_MS = 1000
@@ -51,7 +56,7 @@ interface Shown {
   readonly replaced: number
 }
 
-export class WordInviteServer implements WordsHandler {
+export class WordInviteServer implements JoinCodeHandler {
   private readonly init: ShownInviteInit
   /** The latest invite. Only one invite has words at a time, because a joining machine cannot say which invite its words are for. */
   private shown: Shown | undefined
@@ -62,7 +67,7 @@ export class WordInviteServer implements WordsHandler {
   }
 
   /** @throws CodedError `enrol.invite_malformed` */
-  async show({ invite, isNew }: WordsRequest): Promise<WordsView> {
+  async show({ invite, isNew }: JoinCodeRequest): Promise<JoinCodeView> {
     const { clock, inviteState, urls } = this.init
     const { expiresUnixMs } = inviteState(invite)
     const none = { words: undefined, joined: undefined, expiresUnixMs, addresses: [] }
@@ -78,19 +83,19 @@ export class WordInviteServer implements WordsHandler {
     return this.view(isRenewed ? await this.open({ ...shown, replaced: shown.replaced + 1 }) : shown)
   }
 
-  begin({ session, share }: WordsOpening, remoteAddress: string): WordsAnswer {
+  begin({ session, share }: WordsExchangeStart, remoteAddress: string): WordsExchangeReply {
     const answer = this.valid().words.begin({ session, share }, randomBytes(SCALAR_BYTES))
     this.init.logger.info({ remoteAddress }, 'a machine tries three words')
     return { version: 1, share: answer }
   }
 
-  confirm({ session, share, proof }: WordsConfirmation, remoteAddress: string): WordsInvite {
+  confirm({ session, share, proof }: WordsExchangeProof, remoteAddress: string): WordsInvite {
     const { logger } = this.init
     const { words, invite } = this.valid()
     try {
       const key = words.confirm({ session, share, proof })
       logger.info({ remoteAddress }, 'a machine that knows the three words got the invite')
-      return { version: 1, sealed: encryptAesGcm(Buffer.from(invite), key, SINGLE_USE_KEY) }
+      return { version: 1, sealed: encryptAesGcm(Buffer.from(invite), key, ZERO_NONCE_GCM_PARAMS) }
     } catch (thrown) {
       logger.warn({ remoteAddress }, 'a machine tried wrong words')
       throw thrown
@@ -106,11 +111,14 @@ export class WordInviteServer implements WordsHandler {
   private async open(about: Omit<Shown, 'words'>): Promise<Shown> {
     const { urls, answerSearches, scheduler, logger } = this.init
     this.stopDiscovery()
-    const shown = { ...about, words: new WordExchangeResponder(randomWords((below) => randomInt(below))) }
+    const shown = {
+      ...about,
+      words: new WordExchangeResponder(generateJoinWords((below) => randomInt(below))),
+    }
     this.shown = shown
     const name = randomBytes(NAME_BYTES).toString('hex')
     const stopAnswers = await answerSearches(
-      { type: SERVICE_TYPE, name, places: listMdnsEndpoints(urls()) },
+      { type: JOIN_MDNS_SERVICE_TYPE, name, places: listMdnsEndpoints(urls()) },
       logger,
     )
     if (this.shown !== shown) {
@@ -128,7 +136,7 @@ export class WordInviteServer implements WordsHandler {
     return shown
   }
 
-  private view(shown: Shown): WordsView {
+  private view(shown: Shown): JoinCodeView {
     const ended = this.endOf(shown)
     return {
       words: ended === undefined ? shown.words.words : undefined,
@@ -140,7 +148,7 @@ export class WordInviteServer implements WordsHandler {
   }
 
   /** Why the three words are no longer valid, or `undefined` if they still are. */
-  private endOf({ invite, until, words }: Shown): WordsView['ended'] {
+  private endOf({ invite, until, words }: Shown): JoinCodeView['ended'] {
     const { clock, inviteState } = this.init
     const { usedBy, expiresUnixMs } = inviteState(invite)
     if (usedBy !== undefined) return 'joined'
@@ -160,7 +168,7 @@ interface Known {
   readonly self: PeerId
   readonly machine: AuthorityStateMachine
   readonly registry: Pick<MemberRegistry, 'nameOf'>
-  readonly expulsions: Pick<ExpulsionDuties, 'hasEnded'>
+  readonly expulsions: Pick<ExpulsionEnforcer, 'hasEnded'>
 }
 
 interface InviteState {

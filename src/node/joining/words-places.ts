@@ -5,7 +5,7 @@ import type { MdnsEndpoint } from '../../mdns/index.ts'
 import { SETTINGS } from '../config/index.ts'
 
 /** The DNS-SD service type (RFC 6763) that a machine searches for when it joins by three words. */
-export const SERVICE_TYPE = '_populi._tcp'
+export const JOIN_MDNS_SERVICE_TYPE = '_populi._tcp'
 
 const LOOPBACK = /^(127\.|localhost$|\[::1\]$)/
 const USUAL_PORT = String(SETTINGS.facadePort.default)

@@ -6,7 +6,7 @@
 import { CodedError, REASONS, type Reason } from '../../base/index.ts'
 import { formatDuration } from '../../base/values/index.ts'
 import type { GpuView } from '../control/views/gpu-view.ts'
-import type { BannerView, NodeView, StatusView } from '../control/views/node-view.ts'
+import type { NodeView, ProblemBannerView, StatusView } from '../control/views/node-view.ts'
 import type { OrderView } from '../control/views/order-view.ts'
 
 /** An unconfirmed admin order counts as a problem after this time. Normally an order reaches a connected node within a second. */
@@ -21,7 +21,7 @@ interface MeshFacts {
   readonly orders: readonly Pick<OrderView, 'node' | 'givenUnixMs'>[]
 }
 
-export function listProblemBanners(facts: MeshFacts): readonly BannerView[] {
+export function listProblemBanners(facts: MeshFacts): readonly ProblemBannerView[] {
   const { now, status, machines, orders } = facts
   const warnings = (status.warnings ?? []).map((fault) => {
     return { code: 'warning', node: undefined, subject: undefined, fault, remedy: undefined }
@@ -51,13 +51,16 @@ export function listProblemBanners(facts: MeshFacts): readonly BannerView[] {
 const isThere = ({ self, status }: MeshMachineView): boolean =>
   self || status === 'alive' || status === 'suspect'
 
-function banner(code: Reason, node: BannerView['node'], subject?: string): BannerView {
+function banner(code: Reason, node: ProblemBannerView['node'], subject?: string): ProblemBannerView {
   const { sentence, hint } = REASONS[code]
   return { code, node, subject, fault: sentence, remedy: hint }
 }
 
 /** Names the unreachable voters if they prevent a majority; otherwise only reports that there is no leader. */
-function leaderBanner({ authority }: MeshFacts['status'], machines: readonly MeshMachineView[]): BannerView {
+function leaderBanner(
+  { authority }: MeshFacts['status'],
+  machines: readonly MeshMachineView[],
+): ProblemBannerView {
   const { voters } = authority
   const missing = voters.filter((name) => !machines.some((one) => one.nodeId === name && isThere(one)))
   if (missing.length === 0 || 2 * missing.length < voters.length)
@@ -67,7 +70,7 @@ function leaderBanner({ authority }: MeshFacts['status'], machines: readonly Mes
 }
 
 /** Builds one banner per faulty GPU. A GPU that the machine's owner is using does not count as faulty. */
-function gpuBanners({ nodeId: node, gpus, gpusWithheld }: MeshMachineView): readonly BannerView[] {
+function gpuBanners({ nodeId: node, gpus, gpusWithheld }: MeshMachineView): readonly ProblemBannerView[] {
   const faulty = gpus.flatMap(({ uuid, name, state, reason }) =>
     state === 'quarantined' || state === 'withheld' ? [{ uuid, name, reason }] : [],
   )
@@ -79,7 +82,7 @@ function gpuBanners({ nodeId: node, gpus, gpusWithheld }: MeshMachineView): read
   )
 }
 
-function orderBanners({ nodeId: node, orders }: MeshMachineView): readonly BannerView[] {
+function orderBanners({ nodeId: node, orders }: MeshMachineView): readonly ProblemBannerView[] {
   if (orders.retired) return []
   const codes = [
     ...(orders.quarantined ? (['problem.quarantine'] as const) : []),
@@ -91,7 +94,7 @@ function orderBanners({ nodeId: node, orders }: MeshMachineView): readonly Banne
 }
 
 /** Builds a banner for each GPU held by a small program, often a forgotten daemon. Large ones, such as games or training runs, are deliberate. */
-function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly BannerView[] {
+function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly ProblemBannerView[] {
   return gpus.flatMap(({ name: subject, heldBy = '', isHolderSmall }) => {
     const [, pid, program = 'without a name'] = /^(\d+)(?: (.+))?$/.exec(heldBy) ?? []
     if (isHolderSmall !== true || pid === undefined) return []
@@ -103,7 +106,10 @@ const isReason = (code: string | undefined): code is Reason =>
   code !== undefined && Object.hasOwn(REASONS, code)
 
 /** Builds banners for a faulty or degraded connection. @param travels true if either end is a laptop, for which a slower path is normal. */
-function linkBanners({ nodeId: node, link }: MeshMachineView, travels: boolean): readonly BannerView[] {
+function linkBanners(
+  { nodeId: node, link }: MeshMachineView,
+  travels: boolean,
+): readonly ProblemBannerView[] {
   if (link === undefined) return []
   const { fault, path, downgradedFrom, losesLong } = link
   return [
@@ -115,7 +121,7 @@ function linkBanners({ nodeId: node, link }: MeshMachineView, travels: boolean):
   ]
 }
 
-function clockBanners({ nodeId: node, clockAheadMs = 0 }: MeshMachineView): readonly BannerView[] {
+function clockBanners({ nodeId: node, clockAheadMs = 0 }: MeshMachineView): readonly ProblemBannerView[] {
   const seconds = Math.round(Math.abs(clockAheadMs) / 1000)
   if (seconds === 0) return []
   const clocks = `${node} is ${formatDuration(seconds * 1000)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`
@@ -123,14 +129,14 @@ function clockBanners({ nodeId: node, clockAheadMs = 0 }: MeshMachineView): read
 }
 
 /** Builds a banner if the machine's boot clock runs too slow or too fast, but not if it is only marked unreliable by configuration or WSL2. */
-function bootClockBanners({ nodeId: node, unreliableClock }: MeshMachineView): readonly BannerView[] {
+function bootClockBanners({ nodeId: node, unreliableClock }: MeshMachineView): readonly ProblemBannerView[] {
   if (unreliableClock !== 'behind' && unreliableClock !== 'ahead') return []
   const fault = unreliableClock === 'behind' ? 'has stood still or runs slowly' : 'runs fast'
   return [{ ...errorToBanner(new CodedError('problem.clock_unreliable', { node, fault })), node }]
 }
 
 /** Converts an error to a banner. Leaves `node` unset, because the error message already names the affected machines. */
-export function errorToBanner(error: CodedError): BannerView {
+export function errorToBanner(error: CodedError): ProblemBannerView {
   const { code, message, hint } = error.toShape()
   return { code, node: undefined, subject: undefined, fault: message, remedy: hint }
 }

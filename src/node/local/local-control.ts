@@ -7,7 +7,7 @@ import {
   LIMITS,
   type NodeId,
   type PeerId,
-  pickLauncher,
+  pickLauncherFields,
   type ScopeId,
   type TaskId,
   taskId,
@@ -16,19 +16,19 @@ import { findMatchingName } from '../../base/values/index.ts'
 import type { GuardianClient } from '../../exec/index.ts'
 import {
   disableSettingAfterError,
+  type FullNodeConfig,
   type NodeConfig,
   SETTINGS,
   updateLendSetting,
-  type WholeConfig,
 } from '../config/index.ts'
-import type { Handlers, Report } from '../control/call.ts'
+import type { ControlCallHandlers, EventCallback } from '../control/call.ts'
 import type { CORE_CALLS } from '../control/core-calls.ts'
-import type { EventNotice, EventQuery } from '../control/views/event-view.ts'
-import type { ExplanationView } from '../control/views/explanation-view.ts'
+import type { EventQuery, EventStreamItem } from '../control/views/event-view.ts'
+import type { PlacementExplanationView } from '../control/views/explanation-view.ts'
 import type { NodeGpusView } from '../control/views/gpu-view.ts'
 import type { LeaseView, RevokeRequest } from '../control/views/lease-view.ts'
-import type { LendRequest, LendView } from '../control/views/lend-view.ts'
-import type { AuthorityView, BannerView, NodeView, StatusView } from '../control/views/node-view.ts'
+import type { LendingStatusView, LendRequest } from '../control/views/lend-view.ts'
+import type { AuthorityView, NodeView, ProblemBannerView, StatusView } from '../control/views/node-view.ts'
 import type { OrderRequest, OrderView } from '../control/views/order-view.ts'
 import type {
   CancelOptions,
@@ -39,21 +39,21 @@ import type {
   TaskDetailView,
   TaskView,
 } from '../control/views/task-view.ts'
-import type { DeviceWatches } from '../devices/device-watch.ts'
+import type { CombinedGpuMonitor } from '../devices/device-watch.ts'
 import { buildLocalGpuView, buildMeshGpuViews } from '../devices/gpu-views.ts'
 import type { GpuManager } from '../devices/gpus.ts'
 import { buildWithheldGpuView } from '../devices/withheld-devices.ts'
 import type { EventLog } from '../events/event-log.ts'
-import type { Enrolment } from '../joining/enrolment.ts'
+import type { EnrolmentService } from '../joining/enrolment.ts'
 import type { WordInviteServer } from '../joining/shown-invite.ts'
-import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
+import { createNoSuchNodeError, type MemberRegistry } from '../members/member-registry.ts'
 import { buildOrderFromRequest, buildOrderView } from '../members/order-views.ts'
 import type { ExpulsionCommands } from '../mesh/expelling.ts'
-import type { TaskFolders } from '../mesh/hooks.ts'
+import type { TaskFolderScanner } from '../mesh/hooks.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 import type { AllowedNetworks } from '../policy/networks.ts'
 import type { SwitchControl } from '../policy/switch-control.ts'
-import type { Switches } from '../policy/switches.ts'
+import type { KillSwitches } from '../policy/switches.ts'
 import { countArrayMembers } from '../submitter/array-members.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
 import { buildExplanationView, describeTaskState } from '../submitter/explaining.ts'
@@ -62,27 +62,27 @@ import { buildBatchTaskFields, checkRestartRequest } from '../submitter/new-task
 import { checkRequestedNode, resolveFallbackPolicy } from '../submitter/placing.ts'
 import { buildRetryRequest } from '../submitter/repeated-task.ts'
 import type { Submission } from '../submitter/submission.ts'
-import { describeSubmitterDependence, untilStarted } from '../submitter/task-dependence.ts'
+import { describeSubmitterDependence, waitForTaskStart } from '../submitter/task-dependence.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
 import { readTaskLog } from '../submitter/task-log-reader.ts'
 import { encodeOutputGapNotice } from '../submitter/task-output.ts'
-import type { TaskSecrets } from '../submitter/task-secrets.ts'
-import { NO_SECRETS, withSecretsKept } from '../submitter/task-secrets.ts'
-import { taskDetailView, taskView } from '../submitter/task-views.ts'
+import type { TaskSecretStore } from '../submitter/task-secrets.ts'
+import { NO_SECRETS, storeSecretsAndSubmit } from '../submitter/task-secrets.ts'
+import { buildTaskDetailView, buildTaskView } from '../submitter/task-views.ts'
 import { buildTaskWork } from '../submitter/task-work.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
 import { errorToBanner, listProblemBanners } from './banners.ts'
 import {
-  authorityView,
+  buildLeaseViews,
+  buildLocalAuthorityView,
+  buildNodeView,
+  buildRemoteAuthorityView,
+  buildRemoteExecuteView,
   countMembers,
-  leaseViews,
   legacyNodeViews,
   listClockSkews,
   membershipExpiryWarnings,
-  nodeView,
-  remoteAuthorityView,
-  remoteExecuteView,
 } from './views.ts'
 import { listNodeWarnings } from './warnings.ts'
 
@@ -117,9 +117,9 @@ const VIEW_DEADLINE_MS = 2000
 /** If the GPU driver takes longer than this, the last probe result is shown. */
 const GPU_TIMEOUT_MS = 1000
 
-type CoreHandlers = Handlers<typeof CORE_CALLS>
+type CoreHandlers = ControlCallHandlers<typeof CORE_CALLS>
 
-const NO_FOLDERS: TaskFolders = {
+const NO_FOLDERS: TaskFolderScanner = {
   scan: async (request) => {
     if (request.folder !== undefined)
       throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
@@ -129,7 +129,7 @@ const NO_FOLDERS: TaskFolders = {
 }
 
 interface LocalControlInit {
-  readonly devices: Pick<DeviceWatches, 'withheld' | 'renew'>
+  readonly devices: Pick<CombinedGpuMonitor, 'withheld' | 'renew'>
   readonly gpus: Pick<GpuManager, 'facts' | 'release'>
   /** Returns when `node` was last seen (Unix ms), according to data from before this process started. */
   readonly seenBefore: (node: NodeId) => number | undefined
@@ -143,21 +143,21 @@ interface LocalControlInit {
   readonly listening: { warnings(): readonly CodedError[] }
   readonly facadeUrls: () => readonly string[]
   readonly peerAddresses: () => readonly string[]
-  readonly enrolment: Enrolment
+  readonly enrolment: EnrolmentService
   readonly words: WordInviteServer
   readonly expelling: ExpulsionCommands
   readonly networks: AllowedNetworks
-  readonly switches: Switches
+  readonly switches: KillSwitches
   readonly switchControl: SwitchControl
   readonly events: EventLog
   /** Reloads the configuration. Only its `remote` section takes effect while the node runs. */
-  readonly readConfig: () => WholeConfig
+  readonly readConfig: () => FullNodeConfig
   readonly scheduler: Scheduler
   readonly guardian?: Pick<GuardianClient, 'hasScope' | 'outlivesNode'>
   readonly stop: () => void
 }
 
-export class LocalControl implements CoreHandlers {
+export class CoreControlHandlers implements CoreHandlers {
   private readonly init: LocalControlInit
   private readonly readers = new TaskReaders()
   private logReaders = 0
@@ -200,7 +200,7 @@ export class LocalControl implements CoreHandlers {
           guardian.outlivesNode(executionIdOf(record)) ? [] : record.taskId,
         ),
       }),
-      remoteExecute: remoteExecuteView(config),
+      remoteExecute: buildRemoteExecuteView(config),
       gpusWithheld: this.init.devices.withheld().map(buildWithheldGpuView),
       ...listClockSkews(node),
       warnings,
@@ -219,7 +219,7 @@ export class LocalControl implements CoreHandlers {
       .map(({ says }) => buildOrderView({ says: orders.says(says.subject, says.field) ?? says }, this.nameOf))
   }
 
-  private problems(status: Pick<StatusView, 'authority' | 'warnings'>): readonly BannerView[] {
+  private problems(status: Pick<StatusView, 'authority' | 'warnings'>): readonly ProblemBannerView[] {
     const { node, gpus, clock } = this.init
     const gpusOf = new Map(
       buildMeshGpuViews(node.membership.members(), gpus.facts).map((one) => [one.nodeId, one.gpus]),
@@ -246,7 +246,7 @@ export class LocalControl implements CoreHandlers {
     const mesh = { now: clock.now(), authority, runningHere: node.worker.running, ...views }
     const machines = node.membership.members().map((member) => {
       const { state = 'not_woken' } = node.hooks.one('sleepers')?.of(member.peer)?.sleep ?? {}
-      const view = { ...nodeView(member, mesh), ...(state !== 'not_woken' && { isAsleep: true }) }
+      const view = { ...buildNodeView(member, mesh), ...(state !== 'not_woken' && { isAsleep: true }) }
       const seenUnixMs = view.lastSeenAgoMs === undefined ? this.init.seenBefore(view.nodeId) : undefined
       return seenUnixMs === undefined
         ? view
@@ -256,7 +256,7 @@ export class LocalControl implements CoreHandlers {
   }
 
   async leases(): Promise<readonly LeaseView[]> {
-    return leaseViews(await this.init.node.client.view(VIEW_DEADLINE_MS), this.nameOf)
+    return buildLeaseViews(await this.init.node.client.view(VIEW_DEADLINE_MS), this.nameOf)
   }
 
   /** Returns the state of the Raft group, omitting voters that are waiting to rejoin. The configuration lists them, but they cannot vote. */
@@ -272,17 +272,17 @@ export class LocalControl implements CoreHandlers {
     const { voters, learners } = status.configuration
     const isMember = [...voters, ...learners].includes(status.self)
     const localView = (advice?: string): AuthorityView =>
-      authorityView(status, authority.machine.appliedIndex, advice, this.nameOf)
+      buildLocalAuthorityView(status, authority.machine.appliedIndex, advice, this.nameOf)
     if (status.role === 'leader') return localView(autopilot.advice)
     if (isMember && status.leader === undefined) return localView()
     const view = await client.view(deadlineMs).catch(() => undefined)
-    return isMember ? localView(view?.advice) : remoteAuthorityView(view, this.nameOf)
+    return isMember ? localView(view?.advice) : buildRemoteAuthorityView(view, this.nameOf)
   }
 
   private readonly nameOf = (peer: PeerId): NodeId | undefined => this.init.node.orders.nameOf(peer)
 
   tasks(): readonly TaskView[] {
-    return [...this.init.node.submitter.records().map(taskView), ...this.handedTasks()]
+    return [...this.init.node.submitter.records().map(buildTaskView), ...this.handedTasks()]
   }
 
   private handedTasks(): readonly TaskView[] {
@@ -292,7 +292,7 @@ export class LocalControl implements CoreHandlers {
   async task(id: TaskId): Promise<TaskDetailView> {
     const { submitter, queue } = this.init.node
     const { task, output, moved, pull } = this.submission(id)
-    const view = taskDetailView(task.record, await output.open(), queue.surfaceOf(task.record))
+    const view = buildTaskDetailView(task.record, await output.open(), queue.surfaceOf(task.record))
     const { awayText, ...now } = countArrayMembers(task.taskId, submitter.unfinished())
     return {
       ...view,
@@ -308,7 +308,7 @@ export class LocalControl implements CoreHandlers {
     const submission = this.submission(id)
     if (submission.isEnded) throw new CodedError('task.ended', { taskId: id })
     await cancelAndWait({ ...config, scheduler, tasks: node.submitter }, submission, options)
-    return taskView(submission.task.record)
+    return buildTaskView(submission.task.record)
   }
 
   async input(id: TaskId, pieces: AsyncIterable<Uint8Array>): Promise<void> {
@@ -331,10 +331,15 @@ export class LocalControl implements CoreHandlers {
       signal.addEventListener('abort', stop, { once: true })
     })
     await Promise.race([home(), aborted])
-    return taskView(task.record)
+    return buildTaskView(task.record)
   }
 
-  async logs(id: TaskId, request: LogRequest, report: Report<LogEvent>, signal: AbortSignal): Promise<void> {
+  async logs(
+    id: TaskId,
+    request: LogRequest,
+    report: EventCallback<LogEvent>,
+    signal: AbortSignal,
+  ): Promise<void> {
     const submission = this.submission(id)
     const max = LIMITS.logReadersMax
     if (this.logReaders >= max)
@@ -365,7 +370,7 @@ export class LocalControl implements CoreHandlers {
       registry.peerOf(request.node) ??
       registry.list().find(({ peer }) => peer === request.node)?.peer ??
       node.authority.machine.peerOf(request.node)
-    if (subject === undefined) throw noSuchNode(request.node, registry.names())
+    if (subject === undefined) throw createNoSuchNodeError(request.node, registry.names())
     if (request.field === 'freeze') {
       if (!registry.isKnown(subject)) throw new CodedError('fleet.no_machine', { node: request.node })
       if (request.on || !node.orders.adminState(subject).hasFreezeOrder) node.features.refuseIfLacked('fleet')
@@ -382,7 +387,7 @@ export class LocalControl implements CoreHandlers {
     return { ...buildOrderView(order, this.nameOf), confirmed: names(true), unconfirmed: names(false) }
   }
 
-  lend({ on }: LendRequest): LendView {
+  lend({ on }: LendRequest): LendingStatusView {
     const { node, config, dataDir, readConfig, switches } = this.init
     const { remote } = config
     try {
@@ -399,7 +404,11 @@ export class LocalControl implements CoreHandlers {
     return { lends: remote.lends, because: remote.because }
   }
 
-  followEvents(query: EventQuery, report: Report<EventNotice>, signal: AbortSignal): Promise<void> {
+  followEvents(
+    query: EventQuery,
+    report: EventCallback<EventStreamItem>,
+    signal: AbortSignal,
+  ): Promise<void> {
     return this.init.events.follow(this.aboutExisting(query), report, signal)
   }
 
@@ -414,7 +423,7 @@ export class LocalControl implements CoreHandlers {
   readonly expulsionPlan: CoreHandlers['expulsionPlan'] = (request) => this.init.expelling.plan(request)
   readonly expel: CoreHandlers['expel'] = (request) => this.init.expelling.expel(request)
 
-  explain(id: TaskId): ExplanationView {
+  explain(id: TaskId): PlacementExplanationView {
     const { task, pull } = this.submission(id)
     const { record } = task
     const { plan, ahead } = this.init.node.queue.explain(record)
@@ -427,7 +436,7 @@ export class LocalControl implements CoreHandlers {
     return buildExplanationView(plan, fetches ?? describeTaskState(record) + away, ahead)
   }
 
-  async plan(asked: RunRequest): Promise<ExplanationView> {
+  async plan(asked: RunRequest): Promise<PlacementExplanationView> {
     const request = await this.folders.measure(this.accepted(asked))
     const { on, demand = {} } = request
     if (request.secretValues !== undefined) this.secrets.valuesOf(request)
@@ -449,7 +458,7 @@ export class LocalControl implements CoreHandlers {
     return buildMeshGpuViews(node.membership.members(), gpus.facts)
   }
 
-  async run(request: RunRequest, report: Report<RunEvent>, signal: AbortSignal): Promise<void> {
+  async run(request: RunRequest, report: EventCallback<RunEvent>, signal: AbortSignal): Promise<void> {
     if (request.array !== undefined) return await this.runArray(request, report, signal)
     const submission = await this.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
@@ -466,7 +475,11 @@ export class LocalControl implements CoreHandlers {
   }
 
   /** Runs a task array and streams its members' output. The members are detached, but end with the array when the client disconnects. */
-  private async runArray(request: RunRequest, report: Report<RunEvent>, signal: AbortSignal): Promise<void> {
+  private async runArray(
+    request: RunRequest,
+    report: EventCallback<RunEvent>,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { submitter } = this.init.node
     const submission = await this.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
@@ -485,7 +498,7 @@ export class LocalControl implements CoreHandlers {
     await submitter.memberOutput.read(submission, { follow: true }, pass, signal)
     await submission.done
     stopWatching()
-    await report({ type: 'result', task: taskView(submission.task.record) })
+    await report({ type: 'result', task: buildTaskView(submission.task.record) })
   }
 
   readonly stop = (): void => this.init.stop()
@@ -506,13 +519,13 @@ export class LocalControl implements CoreHandlers {
       }),
     )
     await submission.accepted
-    if (request.awaitsStart === true) await untilStarted(submission, scheduler)
+    if (request.awaitsStart === true) await waitForTaskStart(submission, scheduler)
     const { record } = submission.task
     const { voters: all } = node.core.status.committedConfiguration
     const voters = { all, there: all.filter((peer) => peer === self.peerId || node.membership.isThere(peer)) }
     const willBeBound =
       node.binder.judge(record, record.attempt?.peer ?? self.peerId, true)?.cause !== undefined
-    const view = taskView(record)
+    const view = buildTaskView(record)
     const folder = view.folder && { ...view.folder, sent }
     return {
       ...view,
@@ -531,7 +544,10 @@ export class LocalControl implements CoreHandlers {
   /** Checks a request, stores its secrets and scans its folder, before `submit` makes the task. */
   private admit<Result>(
     asked: RunRequest,
-    submit: (request: RunRequest, sent: Awaited<ReturnType<TaskFolders['scan']>>['sent']) => Promise<Result>,
+    submit: (
+      request: RunRequest,
+      sent: Awaited<ReturnType<TaskFolderScanner['scan']>>['sent'],
+    ) => Promise<Result>,
   ): Promise<Result> {
     const accepted = this.accepted(asked)
     const scanned = async (request: RunRequest): Promise<Result> => {
@@ -543,12 +559,12 @@ export class LocalControl implements CoreHandlers {
       taskId: unpredictableTaskIds.newTaskId(),
       idempotencyKey: unpredictableTaskIds.newIdempotencyKey(),
     }
-    return withSecretsKept(this.secrets, names.taskId, accepted, () =>
+    return storeSecretsAndSubmit(this.secrets, names.taskId, accepted, () =>
       scanned({ ...accepted, names, secretValues: undefined }),
     )
   }
 
-  private get secrets(): TaskSecrets {
+  private get secrets(): TaskSecretStore {
     return this.init.node.hooks.one('secrets') ?? NO_SECRETS
   }
 
@@ -556,7 +572,7 @@ export class LocalControl implements CoreHandlers {
     return this.init.node.submitter.find(taskId(id))
   }
 
-  private get folders(): TaskFolders {
+  private get folders(): TaskFolderScanner {
     return this.init.node.hooks.one('folders') ?? NO_FOLDERS
   }
 
@@ -571,7 +587,7 @@ export class LocalControl implements CoreHandlers {
     checkRestartRequest(request)
     if (asked.machines !== undefined) {
       if (!config.hasGroups) throw new CodedError('task.groups_off')
-      if (pickLauncher(asked) && !this.init.node.hooks.one('rankCommand'))
+      if (pickLauncherFields(asked) && !this.init.node.hooks.one('rankCommand'))
         throw new CodedError('wire.unknown_type', { what: 'option', got: 'launcher' })
       return validateGroupRequest(asked, known, (typed) => this.existing(typed))
     }

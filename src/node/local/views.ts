@@ -3,7 +3,7 @@ import { CodedError, type NodeId, type PeerId, type Role, type UnixMs, unixMs } 
 import { formatLocalTime } from '../../base/values/index.ts'
 import type { AdminState, MemberView, NodeRecord } from '../../membership/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
-import type { AuthorityViewBody } from '../authority/authority-protocol.ts'
+import type { AuthorityStatusReply } from '../authority/authority-protocol.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { LeaseView } from '../control/views/lease-view.ts'
 import type { AuthorityView, MemberStatus, NodeView, StatusView } from '../control/views/node-view.ts'
@@ -11,7 +11,7 @@ import type { LinkState } from '../members/link-watch.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import { buildNodeOrdersView } from '../members/order-views.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
-import type { WallClocks } from '../peers/wall-clocks.ts'
+import type { ClockSkewTracker } from '../peers/wall-clocks.ts'
 
 type NameOf = (peer: PeerId) => NodeId | undefined
 
@@ -19,7 +19,7 @@ type NameOf = (peer: PeerId) => NodeId | undefined
 const named = (peer: PeerId, nameOf: NameOf): NodeId => nameOf(peer) ?? (peer as string as NodeId)
 
 /** Builds the view of the authority from this node's own Raft state. */
-export function authorityView(
+export function buildLocalAuthorityView(
   status: RaftStatus,
   appliedIndex: number,
   advice: string | undefined,
@@ -44,7 +44,10 @@ function partIn({ role, committedConfiguration: configuration, self }: RaftStatu
 }
 
 /** The authority as its leader described it to a node outside the Raft group. `view` is `undefined` if no leader answered. */
-export function remoteAuthorityView(view: AuthorityViewBody | undefined, nameOf: NameOf): AuthorityView {
+export function buildRemoteAuthorityView(
+  view: AuthorityStatusReply | undefined,
+  nameOf: NameOf,
+): AuthorityView {
   const {
     leader,
     voters = [],
@@ -97,7 +100,7 @@ interface EndParts {
   readonly dataDir: string
 }
 
-export function leaseViews(view: AuthorityViewBody, nameOf: NameOf): readonly LeaseView[] {
+export function buildLeaseViews(view: AuthorityStatusReply, nameOf: NameOf): readonly LeaseView[] {
   return view.leases.map(({ leaseId, scopeKey, holder, ttlMs, grantedUnixMs, renewals, revoked }) => ({
     leaseId,
     scopeKey,
@@ -116,7 +119,7 @@ const reservedCoresOf = ({ reserved }: NodeRecord): number =>
 const lesserRole = (role: Role | undefined): Pick<NodeView, 'role'> =>
   role === undefined || role === 'admin' ? {} : { role }
 
-export function nodeView(
+export function buildNodeView(
   member: MemberView,
   mesh: {
     now: number
@@ -125,7 +128,7 @@ export function nodeView(
     linkOf: (peer: PeerId) => LinkState | undefined
     losesLong: (peer: PeerId) => boolean
     adminState: (peer: PeerId) => AdminState
-    clocks: Pick<WallClocks, 'aheadMs'>
+    clocks: Pick<ClockSkewTracker, 'aheadMs'>
     diskOf: (peer: PeerId) => NodeView['disk']
     updateOf: (peer: PeerId) => NodeView['update']
     registry: Pick<MemberRegistry, 'roleOf' | 'endOf'>
@@ -233,7 +236,7 @@ export function countMembers(members: readonly MemberView[]): Readonly<Record<Me
   return { alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') }
 }
 
-export function remoteExecuteView({ remote, runsNoCommands }: NodeConfig): StatusView['remoteExecute'] {
+export function buildRemoteExecuteView({ remote, runsNoCommands }: NodeConfig): StatusView['remoteExecute'] {
   const { remoteExecute, leaseGating, lends } = remote
   if (!remoteExecute) return { enabled: false, reason: 'remote_execute_disabled' }
   if (!leaseGating) return { enabled: false, reason: 'lease_gating_disabled' }

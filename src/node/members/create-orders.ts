@@ -5,7 +5,7 @@ import { createOrderSigner, type Identity } from '../identity/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
-import type { OrderKeys } from './order-judge.ts'
+import type { AdminOrderSigner } from './order-judge.ts'
 import { OrdersDriver, type OrdersDriverInit } from './orders-driver.ts'
 
 /** Creates the driver of admin orders, and connects it to the node's store and signing key. */
@@ -14,7 +14,7 @@ export function createOrdersDriver(
     readonly identity: Pick<Identity, 'scopeId' | 'key'>
     readonly registry: MemberRegistry
     readonly stores: { readonly meta: MetaStore }
-    readonly orderKeys?: OrderKeys
+    readonly orderKeys?: AdminOrderSigner
   },
   rpc: Rpc,
   legacy: LegacyOrderSubjects,

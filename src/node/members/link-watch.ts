@@ -6,11 +6,11 @@
 
 import type { Logger, NodeId, PeerId } from '../../base/index.ts'
 import type { LinkFault } from '../../membership/index.ts'
-import { isWorsePath, type LinkFacts, type LinkPath } from '../../net/index.ts'
+import { isWorsePath, type LinkPath, type PeerConnectionInfo } from '../../net/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Transport } from '../transport/ports.ts'
 
-export interface LinkState extends LinkFacts {
+export interface LinkState extends PeerConnectionInfo {
   /** The best network path to the peer since this process started. Set only if the current path is worse. */
   readonly downgradedFrom: LinkPath | undefined
 }
@@ -27,7 +27,7 @@ interface LinkWatchInit {
   readonly logger: Logger
 }
 
-export class LinkWatch {
+export class PeerLinkMonitor {
   private readonly init: LinkWatchInit
   /** The latest and the best network path of each peer. Holds only admitted peers, so the roster bounds its size. */
   private readonly paths = new Map<PeerId, Paths>()

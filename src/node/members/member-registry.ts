@@ -131,7 +131,7 @@ export class MemberRegistry {
   /** Resolves a machine name that the user entered. @throws CodedError `task.no_such_node` */
   find(typed: string): { readonly peer: PeerId; readonly nodeId: NodeId } {
     const peer = this.peerOf(findMatchingName(typed, this.names()) ?? typed)
-    if (peer === undefined) throw noSuchNode(typed, this.names())
+    if (peer === undefined) throw createNoSuchNodeError(typed, this.names())
     return { peer, nodeId: this.nameOf(peer) }
   }
 
@@ -321,7 +321,7 @@ export class MemberRegistry {
 const isSame = (one: RosterEntry, other: RosterEntry): boolean =>
   one.nodeId === other.nodeId && Buffer.compare(one.statement, other.statement) === 0
 
-export function noSuchNode(node: string, known: readonly string[]): CodedError {
+export function createNoSuchNodeError(node: string, known: readonly string[]): CodedError {
   const meant = findClosestWord(node, known)
   return new CodedError('task.no_such_node', { node, ...(meant === undefined ? {} : { meant }) })
 }

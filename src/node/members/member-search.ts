@@ -9,10 +9,10 @@ import { networkInterfaces } from 'node:os'
 import { LIMITS, type Logger, type NodeId, type PeerId, type ScopeId } from '../../base/index.ts'
 import { isLoopback } from '../../base/values/index.ts'
 import { answerMdnsQueries, browseMdnsService, type MdnsEndpoint } from '../../mdns/index.ts'
-import { parseTcpEndpoint, sharesNetwork, tcpAddress } from '../../net/index.ts'
+import { formatTcpMultiaddr, isInLocalSubnet, parseTcpEndpoint } from '../../net/index.ts'
 import { ownInterfaces } from '../../net/interfaces/index.ts'
 import { readTailnet, type Tailnet, type TailnetMachine } from '../../net/tailscale/index.ts'
-import { parseMemberAddress, SETTINGS, type WholeConfig } from '../config/index.ts'
+import { type FullNodeConfig, parseMemberAddress, SETTINGS } from '../config/index.ts'
 import { nodeIdOfHost } from '../identity/index.ts'
 import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
 import type { AddressTable } from './address-table.ts'
@@ -27,7 +27,7 @@ const ANSWER_MS = 400
 
 interface MemberSearchInit {
   readonly identity: { readonly scopeId: ScopeId; readonly peerId: PeerId }
-  readonly config: Pick<WholeConfig, 'memberAddresses' | 'proxy' | 'tailscaleSocket'>
+  readonly config: Pick<FullNodeConfig, 'memberAddresses' | 'proxy' | 'tailscaleSocket'>
   readonly registry: MemberRegistry
   readonly addresses: AddressTable
   readonly network: { missingPeers(): readonly PeerId[]; addresses(): readonly string[] }
@@ -73,7 +73,7 @@ export class PeerAddressDiscovery {
       ...this.givenAddressesOf(peer),
       ...addresses.addressesOf(peer),
       ...(found === undefined ? [] : [found]),
-      ...inTailnet.map((host) => tcpAddress(host, port)),
+      ...inTailnet.map((host) => formatTcpMultiaddr(host, port)),
       ...unused,
       ...former,
     ]
@@ -85,7 +85,9 @@ export class PeerAddressDiscovery {
     return config.memberAddresses
       .map(parseMemberAddress)
       .filter(({ name }) => name === registry.nodeIdOf(peer))
-      .map(({ host, port }) => tcpAddress(host, port === undefined ? this.portOf(peer) : Number(port)))
+      .map(({ host, port }) =>
+        formatTcpMultiaddr(host, port === undefined ? this.portOf(peer) : Number(port)),
+      )
   }
 
   /** Returns the Tailscale machines that match the peer by address or name. */
@@ -153,7 +155,7 @@ export class PeerAddressDiscovery {
       .filter((host) => isIPv4(host) && !isLoopback(host) && !local.has(host))
     const table = networkInterfaces()
     const from = [...local].flatMap(([address, name]) =>
-      hosts.some((host) => sharesNetwork(host, { [name]: table[name] })) ? address : [],
+      hosts.some((host) => isInLocalSubnet(host, { [name]: table[name] })) ? address : [],
     )
     if (from.length === 0) return
     const peers = new Map(missing.map((peer) => [this.nameOf(peer), peer]))
@@ -161,7 +163,7 @@ export class PeerAddressDiscovery {
       const peer = peers.get(name)
       if (peer === undefined) return
       peers.delete(name)
-      this.found.set(peer, tcpAddress(address, port))
+      this.found.set(peer, formatTcpMultiaddr(address, port))
       onChanged()
     }
     const stop = await browseMdnsService(this.serviceType(), from, onFound, logger)

@@ -22,6 +22,7 @@ import {
   unreachable,
 } from '../../base/index.ts'
 import {
+  type AdminOrdersMessage,
   decodeGossip,
   decodeStreamMessage,
   encodeGossip,
@@ -34,12 +35,11 @@ import {
   type MembershipOptions,
   type MemberView,
   type NodeRecord,
-  type OrdersGossip,
 } from '../../membership/index.ts'
 import type { RecordSigner } from '../identity/index.ts'
 import { DialOnDemandQueue } from '../transport/demand-queue.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
-import type { LinkWatch } from './link-watch.ts'
+import type { PeerLinkMonitor } from './link-watch.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
 /** How often to check this node's own record for changes, such as its running tasks or addresses. */
@@ -63,12 +63,12 @@ interface MembershipDriverInit {
   /** The authority's clock, which decides when time-limited memberships expire. */
   readonly authorityNow: () => UnixMs
   readonly signer: RecordSigner
-  readonly links: LinkWatch
+  readonly links: PeerLinkMonitor
   readonly ownRecord: () => NodeRecord
   /** Called when another node's record changes. The record may contain newer addresses. */
   readonly onRecord: (peer: PeerId, record: NodeRecord) => void
   /** Receives admin orders, which share the gossip topic but bypass the membership core. */
-  readonly onOrders: (from: PeerId, message: OrdersGossip) => void
+  readonly onOrders: (from: PeerId, message: AdminOrdersMessage) => void
   readonly onChanged: (change: MemberChanged) => void
   readonly fatal: (error: CodedError) => void
 }

@@ -2,7 +2,7 @@ import { CodedError, LIMITS } from '../../base/index.ts'
 import type { OrderStatement } from '../../membership/index.ts'
 
 /** An admin order that this node is asked to issue. */
-export type NewOrder = Pick<OrderStatement, 'subject' | 'on' | 'reason'> &
+export type AdminOrderDraft = Pick<OrderStatement, 'subject' | 'on' | 'reason'> &
   (
     | { readonly field: 'quarantine' | 'retire' | 'expel' | 'freeze' }
     | {
@@ -13,7 +13,7 @@ export type NewOrder = Pick<OrderStatement, 'subject' | 'on' | 'reason'> &
   )
 
 /** Rejects end times in the past, which are probably typos, and those too far in the future. */
-export function checkOrderTimes(wanted: NewOrder, now: number): void {
+export function checkOrderTimes(wanted: AdminOrderDraft, now: number): void {
   if (wanted.field !== 'maintenance') return
   for (const [field, value] of [
     ['end of the maintenance', wanted.untilUnixMs],

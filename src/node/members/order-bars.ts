@@ -15,7 +15,7 @@ const CODES = {
 } as const satisfies Record<AdminBlockReason, ErrorCode>
 
 /** Maps the error code of a refused lease to the admin order that caused it. Returns `undefined` for other errors. */
-export function blockerOfRefusal(code: ErrorCode): AdminBlockReason | undefined {
+export function adminBlockReasonOfError(code: ErrorCode): AdminBlockReason | undefined {
   return (['quarantined', 'retired', 'maintenance'] as const).find((blocker) => CODES[blocker] === code)
 }
 
@@ -31,7 +31,7 @@ interface OrdersInForce {
  * it. The check needs no quorum or log entry, because orders are not part of the replicated state.
  * @throws CodedError `lease.holder_quarantined`, `lease.holder_retired`, `lease.holder_in_maintenance`
  */
-export function refuseBarredHolder(from: PeerId, command: ClientCommand, orders: OrdersInForce): void {
+export function refuseLeaseIfNodeBlocked(from: PeerId, command: ClientCommand, orders: OrdersInForce): void {
   const refuse = (holder: string, blocker: AdminBlockReason | undefined): void => {
     if (blocker !== undefined) throw new CodedError(CODES[blocker], { holder })
   }

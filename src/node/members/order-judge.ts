@@ -9,8 +9,8 @@
 
 import { CodedError, LIMITS, type PeerId, type ScopeId } from '../../base/index.ts'
 import {
+  type DecodedAdminOrder,
   decodeAdminOrder,
-  type Order,
   type OrderStatement,
   type SignedOrder,
 } from '../../membership/index.ts'
@@ -19,7 +19,7 @@ import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
 /** Signs this node's admin orders and verifies those of any node. Injected, because simulations have no real keys. */
-export interface OrderKeys {
+export interface AdminOrderSigner {
   sign(statement: Uint8Array): Uint8Array
   verify(issuer: PeerId, statement: Uint8Array, signature: Uint8Array): boolean
 }
@@ -36,12 +36,12 @@ export interface OrderValidationContext {
   readonly scopeId: ScopeId
   readonly roster: Pick<MemberRegistry, 'isKnown' | 'roleOf'>
   readonly legacy: Pick<LegacyOrderSubjects, 'isThere'>
-  readonly keys: OrderKeys
+  readonly keys: AdminOrderSigner
 }
 
 /** @returns `strangers` if the issuer or the subject is not in the roster. */
 export function validateOrder(
-  order: Order,
+  order: DecodedAdminOrder,
   { scopeId, roster, legacy, keys }: OrderValidationContext,
 ): 'valid' | 'strangers' | InvalidOrderReason {
   const { says, signed } = order
@@ -50,12 +50,12 @@ export function validateOrder(
   const isSubject = legacy.isThere(says.subject) ?? roster.isKnown(says.subject)
   const role = roster.roleOf(says.issuer)
   if (role === undefined || !isSubject) return 'strangers'
-  if (!rolesForOrder(says).includes(role)) return 'not_admin'
+  if (!rolesAllowedToIssueOrder(says).includes(role)) return 'not_admin'
   if (!keys.verify(says.issuer, signed.statement, signed.signature)) return 'forged'
   return 'valid'
 }
 
-export function rolesForOrder({
+export function rolesAllowedToIssueOrder({
   field,
   issuer,
   subject,
@@ -64,7 +64,7 @@ export function rolesForOrder({
 }
 
 /** Decodes an admin order. Returns `undefined` if it is corrupt or of a kind that this version does not know. */
-export function tryReadOrder(signed: SignedOrder): Order | undefined {
+export function tryReadOrder(signed: SignedOrder): DecodedAdminOrder | undefined {
   try {
     return decodeAdminOrder(signed)
   } catch (thrown) {

@@ -1,10 +1,10 @@
 /** Converts admin orders to node record fields and user-facing views. */
 
 import type { NodeId, PeerId, UnixMs } from '../../base/index.ts'
-import { type AdminState, isFrozen, type NodeRecord, type Order } from '../../membership/index.ts'
+import { type AdminState, type DecodedAdminOrder, isFrozen, type NodeRecord } from '../../membership/index.ts'
 import type { NodeOrdersView } from '../control/views/node-view.ts'
 import type { OrderRequest, OrderView } from '../control/views/order-view.ts'
-import type { NewOrder } from './new-order.ts'
+import type { AdminOrderDraft } from './new-order.ts'
 
 /** Builds the node record fields that report the admin state. A retired node appears as quarantined, since legacy clients have no retired state. */
 export function buildAdminStateFields({
@@ -37,7 +37,7 @@ export function buildNodeOrdersView(adminState: AdminState, record: NodeRecord |
 }
 
 export function buildOrderView(
-  { says }: Pick<Order, 'says'>,
+  { says }: Pick<DecodedAdminOrder, 'says'>,
   nameOf: (peer: PeerId) => NodeId | undefined,
 ): OrderView {
   const { subject, issuer, field, on, reason, wallMs } = says
@@ -55,7 +55,11 @@ export function buildOrderView(
 }
 
 /** Converts durations to absolute times by the issuer's clock, so that all nodes use the same deadline. */
-export function buildOrderFromRequest(subject: PeerId, request: OrderRequest, nowUnixMs: number): NewOrder {
+export function buildOrderFromRequest(
+  subject: PeerId,
+  request: OrderRequest,
+  nowUnixMs: number,
+): AdminOrderDraft {
   const { field, on, reason, until, drainMs } = request
   if (field !== 'maintenance') return { subject, field, on, reason }
   const untilUnixMs =

@@ -21,36 +21,36 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import {
+  type AdminOrdersMessage,
+  AdminOrderTable,
   type AdminState,
+  type DecodedAdminOrder,
   decodeAdminOrder,
   type Expulsion,
   encodeGossip,
   encodeOrderStatement,
-  type Order,
   type OrderField,
   type OrderStatement,
-  type OrdersGossip,
-  OrderTable,
   orderId,
   type SignedOrder,
 } from '../../membership/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import type { WallClocks } from '../peers/wall-clocks.ts'
+import type { ClockSkewTracker } from '../peers/wall-clocks.ts'
 import type { RoleGuard } from '../roles/rights.ts'
 import { type Scheduler, type StopTimer, sleep, type Transport } from '../transport/ports.ts'
 import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
-import { checkOrderTimes, type NewOrder } from './new-order.ts'
-import { refuseBarredHolder } from './order-bars.ts'
+import { type AdminOrderDraft, checkOrderTimes } from './new-order.ts'
+import { refuseLeaseIfNodeBlocked } from './order-bars.ts'
 import {
   type InvalidOrderReason,
   type OrderValidationContext,
-  rolesForOrder,
+  rolesAllowedToIssueOrder,
   tryReadOrder,
   validateOrder,
 } from './order-judge.ts'
-import { OrdersExchange } from './orders-exchange.ts'
+import { AdminOrderSync } from './orders-exchange.ts'
 
 /** How often orders are reconciled with a random peer. Bounds the delay of a missed order to about as long as a user waits before checking again. */
 const COMPARE_EVERY_MS = 30_000
@@ -71,7 +71,7 @@ export interface OrdersDriverInit extends OrderValidationContext {
   readonly rpc: Rpc
   readonly transport: Transport
   readonly clock: Clock
-  readonly clocks: Pick<WallClocks, 'here'>
+  readonly clocks: Pick<ClockSkewTracker, 'here'>
   readonly scheduler: Scheduler
   readonly random: Random
   readonly logger: Logger
@@ -89,8 +89,8 @@ interface Invites {
 
 export class OrdersDriver {
   private readonly init: OrdersDriverInit
-  private readonly registry: OrderTable
-  private readonly exchange: OrdersExchange
+  private readonly registry: AdminOrderTable
+  private readonly exchange: AdminOrderSync
   private readonly refusals = new Map<Refusal, { count: number; saidAt: number }>()
   /** Orders to publish unless another node does so first, keyed by hex order id. */
   private readonly relays = new Map<string, SignedOrder>()
@@ -102,7 +102,7 @@ export class OrdersDriver {
 
   constructor(init: OrdersDriverInit) {
     this.init = init
-    this.registry = new OrderTable(
+    this.registry = new AdminOrderTable(
       (issuer, time) => init.clocks.here(issuer, time),
       init.transport.self,
       (peer) => init.roster.isKnown(peer),
@@ -112,7 +112,7 @@ export class OrdersDriver {
       if (order !== undefined) this.registry.merge(order)
     }
     this.expel()
-    this.exchange = new OrdersExchange({
+    this.exchange = new AdminOrderSync({
       rpc: init.rpc,
       transport: init.transport,
       logger: init.logger,
@@ -152,14 +152,14 @@ export class OrdersDriver {
 
   /**
    * Rejects a command that admin orders or the roster forbid. The leader calls this before each proposal.
-   * @throws CodedError as `refuseBarredHolder`, `ExpulsionDuties.refuseEnded` and `MemberRegistry.checkAdmission`
+   * @throws CodedError as `refuseLeaseIfNodeBlocked`, `ExpulsionEnforcer.refuseEnded` and `MemberRegistry.checkAdmission`
    */
   refuseBarred(from: PeerId, command: ClientCommand, invites: Invites): void {
     invites.refuseEnded(command)
     const { legacy, clock, roster } = this.init
     if (command.type === 'roster.admit') roster.checkAdmission(command.entry)
     const now = clock.wall()
-    refuseBarredHolder(from, command, {
+    refuseLeaseIfNodeBlocked(from, command, {
       adminState: this.adminState,
       blockerOfClaimer: (nodeId) => legacy.blockerOf(nodeId, this, now),
       nameOf: (peer) => this.nameOf(peer) ?? peer,
@@ -171,7 +171,7 @@ export class OrdersDriver {
   readonly says = (subject: PeerId, field: OrderField): OrderStatement | undefined =>
     this.registry.says(subject, field)
 
-  list(): readonly Order[] {
+  list(): readonly DecodedAdminOrder[] {
     return this.registry.list()
   }
 
@@ -194,7 +194,7 @@ export class OrdersDriver {
   }
 
   /** Receives orders from the gossip topic. */
-  hear(from: PeerId, { orders }: OrdersGossip): void {
+  hear(from: PeerId, { orders }: AdminOrdersMessage): void {
     for (const signed of orders) this.relays.delete(idText(signed))
     this.take(from, orders)
   }
@@ -203,7 +203,7 @@ export class OrdersDriver {
    * Issues an order as this node. It applies locally at once; resolves when it is persisted and sent.
    * @throws CodedError `role.not_allowed`, `input.invalid`, `limit.exceeded`, `store.write_failed`
    */
-  async give(wanted: NewOrder): Promise<Order> {
+  async give(wanted: AdminOrderDraft): Promise<DecodedAdminOrder> {
     return (await this.issue(wanted)).order
   }
 
@@ -211,7 +211,10 @@ export class OrdersDriver {
    * Like `give`; resolves when every connected peer has the order or has not answered for `timeoutMs`.
    * @returns the order, and the peers that have it.
    */
-  async giveToAll(wanted: NewOrder, timeoutMs: number): Promise<{ order: Order; having: readonly PeerId[] }> {
+  async giveToAll(
+    wanted: AdminOrderDraft,
+    timeoutMs: number,
+  ): Promise<{ order: DecodedAdminOrder; having: readonly PeerId[] }> {
     const having: PeerId[] = []
     const { order, told } = await this.issue(wanted, (peer) => having.push(peer))
     await Promise.race([told, sleep(this.init.scheduler, timeoutMs)])
@@ -227,12 +230,12 @@ export class OrdersDriver {
   }
 
   private async issue(
-    wanted: NewOrder,
+    wanted: AdminOrderDraft,
     onTaken: (peer: PeerId) => void = () => undefined,
-  ): Promise<{ order: Order; told: Promise<void> }> {
+  ): Promise<{ order: DecodedAdminOrder; told: Promise<void> }> {
     const { transport, rights, clock, scopeId, keys } = this.init
     const issuer = transport.self
-    const refusal = rights.refusalHere(rolesForOrder({ ...wanted, issuer }))
+    const refusal = rights.refusalHere(rolesAllowedToIssueOrder({ ...wanted, issuer }))
     if (refusal !== undefined) throw refusal
     const now = clock.wall()
     checkOrderTimes(wanted, now)
@@ -270,8 +273,8 @@ export class OrdersDriver {
   }
 
   /** Validates and stores orders received from a peer. @returns the orders that were new. */
-  private take(from: PeerId, orders: readonly SignedOrder[]): readonly Order[] {
-    const updates: Order[] = []
+  private take(from: PeerId, orders: readonly SignedOrder[]): readonly DecodedAdminOrder[] {
+    const updates: DecodedAdminOrder[] = []
     for (const signed of orders) {
       const outcome = this.admit(from, signed)
       // An honest peer never forwards a forged order, so drop the rest of the batch without verifying it.
@@ -294,7 +297,7 @@ export class OrdersDriver {
     } while (this.registry.judge())
   }
 
-  private admit(from: PeerId, signed: SignedOrder): Order | 'forged' | undefined {
+  private admit(from: PeerId, signed: SignedOrder): DecodedAdminOrder | 'forged' | undefined {
     const order = tryReadOrder(signed)
     if (order === undefined) return this.refuse(from, 'malformed', undefined)
     if (this.registry.holds(order)) return undefined
@@ -311,7 +314,7 @@ export class OrdersDriver {
     return order
   }
 
-  private recordAccepted({ says }: Order): void {
+  private recordAccepted({ says }: DecodedAdminOrder): void {
     const { roster, logger, events, clock } = this.init
     const { field, on, reason, subject, issuer, wallMs } = says
     const node = this.nameOf(subject)
@@ -340,7 +343,7 @@ export class OrdersDriver {
     })
   }
 
-  private refuse(from: PeerId, why: Refusal, order: Order | undefined): undefined {
+  private refuse(from: PeerId, why: Refusal, order: DecodedAdminOrder | undefined): undefined {
     const { clock, roster, logger, events } = this.init
     const refusal = this.refusals.get(why) ?? { count: 0, saidAt: Number.NEGATIVE_INFINITY }
     this.refusals.set(why, refusal)
@@ -361,7 +364,7 @@ export class OrdersDriver {
     return this.init.roster.nodeIdOf(peer) ?? (this.init.legacy.nameOf(peer) as NodeId | undefined)
   }
 
-  private relay(updates: readonly Order[]): void {
+  private relay(updates: readonly DecodedAdminOrder[]): void {
     if (updates.length === 0) return
     const { scheduler, random } = this.init
     if (this.relays.size === 0) {

@@ -12,12 +12,12 @@
  */
 
 import { z } from 'zod'
-import { bytesSchema, LIMITS, type Logger, type PeerId, peerId } from '../../base/index.ts'
+import { bytesSchema, LIMITS, type Logger, type PeerId, parsePeerId } from '../../base/index.ts'
 import {
+  type AdminOrderSummary,
+  type AdminOrderTable,
   isOrderField,
   ORDER_ID_BYTES,
-  type OrderRow,
-  type OrderTable,
   type SignedOrder,
   signedOrderSchema,
 } from '../../membership/index.ts'
@@ -31,14 +31,14 @@ const TIMEOUT_MS = 5000
 const digest = bytesSchema.refine((bytes) => bytes.length === ORDER_ID_BYTES)
 const row = z
   .tuple([
-    z.string().transform((text): PeerId => peerId(text)),
+    z.string().transform((text): PeerId => parsePeerId(text)),
     z.string().max(LIMITS.idBytesMax),
     z.number().int().nonnegative(),
     z.number().int().nonnegative(),
     digest,
   ])
   // Rows about a field that only a newer version knows are skipped.
-  .transform(([subject, field, wallMs, counter, id]): readonly OrderRow[] =>
+  .transform(([subject, field, wallMs, counter, id]): readonly AdminOrderSummary[] =>
     isOrderField(field) ? [{ subject, field, wallMs, counter, id }] : [],
   )
 const rows = z
@@ -70,12 +70,12 @@ interface OrdersExchangeInit {
   readonly rpc: Rpc
   readonly transport: Transport
   readonly logger: Logger
-  readonly registry: OrderTable
+  readonly registry: AdminOrderTable
   /** Validates and stores a peer's orders. @returns how many of them were new. */
   readonly take: (from: PeerId, orders: readonly SignedOrder[], how: 'fresh' | 'exchanged') => number
 }
 
-export class OrdersExchange {
+export class AdminOrderSync {
   private readonly init: OrdersExchangeInit
   private readonly meeting = new Set<PeerId>()
 
@@ -143,5 +143,5 @@ export class OrdersExchange {
   }
 }
 
-const packed = (list: readonly OrderRow[]): readonly z.input<typeof row>[] =>
+const packed = (list: readonly AdminOrderSummary[]): readonly z.input<typeof row>[] =>
   list.map(({ subject, field, wallMs, counter, id }) => [subject, field, wallMs, counter, id])

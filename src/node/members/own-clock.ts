@@ -1,7 +1,12 @@
 /** Reports in this node's record whether its boot clock is reliable enough for leases (ADR 0090). */
 
 import { type Clock, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
-import { ClockCheck, type ClockSample, hasUnreliableClock, type NodeRecord } from '../../membership/index.ts'
+import {
+  ClockFaultDetector,
+  type ClockSample,
+  hasUnreliableClock,
+  type NodeRecord,
+} from '../../membership/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { Transport } from '../transport/ports.ts'
 import type { MemberRegistry } from './member-registry.ts'
@@ -23,12 +28,12 @@ interface OwnClockParts {
 export class BootClockMonitor {
   private readonly init: OwnClockInit
   private readonly node: OwnClockParts
-  private readonly check: ClockCheck
+  private readonly check: ClockFaultDetector
 
   constructor(init: OwnClockInit, node: OwnClockParts) {
     this.init = init
     this.node = node
-    this.check = new ClockCheck(init.config.driftRatio)
+    this.check = new ClockFaultDetector(init.config.driftRatio)
     init.transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') this.check.lose(peer)
     })

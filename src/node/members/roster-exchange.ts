@@ -32,7 +32,7 @@ const entriesSchema = z.object({
 })
 
 /** Returns the roster entries that the requester lacks. */
-export const LIST_ROSTER = peerRequest('roster.list', {
+export const LIST_ROSTER_REQUEST = peerRequest('roster.list', {
   roles: ALL,
   input: requestSchema,
   output: entriesSchema,
@@ -50,7 +50,7 @@ export class RosterExchange {
     this.transport = init.transport
     this.registry = init.registry
     this.logger = init.logger
-    init.rpc.handle(LIST_ROSTER, ({ known, nodeIds, withTold }) => {
+    init.rpc.handle(LIST_ROSTER_REQUEST, ({ known, nodeIds, withTold }) => {
       const nodeIdOf = new Map(known.map((peer, at) => [peer, nodeIds?.[at]]))
       const isKnown = ({ peer }: RosterEntry): boolean => nodeIdOf.has(peer)
       const isRenamed = ({ peer, nodeId }: RosterEntry): boolean => (nodeIdOf.get(peer) ?? nodeId) !== nodeId
@@ -75,7 +75,7 @@ export class RosterExchange {
       for (let more = true; more; ) {
         const list = this.registry.list()
         const request = { known: list.map(({ peer }) => peer), nodeIds: list.map(({ nodeId }) => nodeId) }
-        const answer = await this.rpc.request(peer, LIST_ROSTER, request, TIMEOUT_MS)
+        const answer = await this.rpc.request(peer, LIST_ROSTER_REQUEST, request, TIMEOUT_MS)
         this.registry.add(answer.entries, peer)
         more = answer.more && this.registry.list().length > list.length
       }

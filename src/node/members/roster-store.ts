@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { rosterEntrySchema } from '../../authority/index.ts'
-import { encode, type Logger, type PeerId, peerId } from '../../base/index.ts'
+import { encode, type Logger, type PeerId, parsePeerId } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import { loadSavedItems } from '../../store/index.ts'
 import type { StoredRosterEntry } from './member-registry.ts'
@@ -10,7 +10,7 @@ const KEY = 'roster'
 const keptSchema = rosterEntrySchema.extend({
   toldBy: z
     .string()
-    .transform((text): PeerId => peerId(text))
+    .transform((text): PeerId => parsePeerId(text))
     .optional(),
 })
 

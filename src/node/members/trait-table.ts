@@ -13,13 +13,13 @@ import {
 import { findMatchingName } from '../../base/values/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import { loadSavedItems, type MetaStore } from '../../store/index.ts'
-import { type MachineTraits, traitsSchema } from '../identity/index.ts'
+import { type MachineTraits, machineTraitsSchema } from '../identity/index.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
 const KEY = 'traits'
-const savedSchema = traitsSchema.extend({ gpuKinds: z.array(z.enum(GPU_KINDS)).readonly().optional() })
+const savedSchema = machineTraitsSchema.extend({ gpuKinds: z.array(z.enum(GPU_KINDS)).readonly().optional() })
 
-export class TraitTable {
+export class MachineTraitStore {
   private readonly meta: MetaStore
   private readonly roster: MemberRegistry
   private readonly logger: Logger
@@ -70,7 +70,7 @@ export class TraitTable {
         got: typed,
         accepts: `one of ${names.join(', ')}`,
       })
-    const { data: traits } = traitsSchema.safeParse(this.known.get(entry.peer))
+    const { data: traits } = machineTraitsSchema.safeParse(this.known.get(entry.peer))
     if (traits === undefined) throw new CodedError('enrol.never_seen', { node: entry.nodeId })
     return { role: present(this.roster.roleOf(entry.peer), 'the role of a known machine'), traits }
   }

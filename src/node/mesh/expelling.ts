@@ -2,12 +2,17 @@
 
 import { expirySpanMs } from '../../authority/index.ts'
 import { type Clock, CodedError, LIMITS, type NodeId, type PeerId, type UnixMs } from '../../base/index.ts'
-import { type Expulsion, judgeExpulsions, knowsFeature, type MemberView } from '../../membership/index.ts'
+import {
+  type Expulsion,
+  type MemberView,
+  resolveExpelledPeers,
+  supportsProtocolFeature,
+} from '../../membership/index.ts'
 import type { TakeoverPlan } from '../authority/takeovers.ts'
 import type { ExpulsionPlanView, ExpulsionRequest, ExpulsionView } from '../control/views/expulsion-view.ts'
 import { readMeshCredential } from '../data-dir/folder.ts'
 import type { Identity } from '../identity/index.ts'
-import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
+import { createNoSuchNodeError, type MemberRegistry } from '../members/member-registry.ts'
 import { type Scheduler, sleep } from '../transport/ports.ts'
 import type { MeshNode } from './mesh-node.ts'
 
@@ -118,7 +123,7 @@ export class ExpulsionCommands {
         all.find(({ peer, nodeId }) => nodeId === typed && this.init.registry.isAdmitted(peer)) ??
         all.find(({ peer, nodeId }) => nodeId === typed || peer === name)
       if (entry !== undefined) return entry.peer
-      throw noSuchNode(
+      throw createNoSuchNodeError(
         name,
         all.map(({ nodeId }) => nodeId),
       )
@@ -163,8 +168,8 @@ export class ExpulsionCommands {
     const self = identity.peerId
     const known = node.orders.expulsions()
     const next = [...known, ...subjects.map((subject) => ({ issuer: self, subject }))]
-    const { out } = judgeExpulsions(next, self)
-    return this.names([...judgeExpulsions(known, self).out].filter((peer) => !out.has(peer)))
+    const { out } = resolveExpelledPeers(next, self)
+    return this.names([...resolveExpelledPeers(known, self).out].filter((peer) => !out.has(peer)))
   }
 
   private names(peers: readonly PeerId[]): NodeId[] {
@@ -217,7 +222,7 @@ export class ExpulsionCommands {
     const { node, registry } = this.init
     const known = node.orders.expulsions()
     const isOpen = (more: readonly Expulsion[]): boolean => {
-      const { undecided } = judgeExpulsions([...known, ...more])
+      const { undecided } = resolveExpelledPeers([...known, ...more])
       return subjects.some((peer) => undecided.has(peer))
     }
     if (others.length === 0 || (others.some(hasConfirmed) && !isOpen([])))
@@ -281,6 +286,6 @@ export class ExpulsionCommands {
 }
 
 const isOutdated = ({ record }: MemberView): boolean =>
-  record !== undefined && !knowsFeature(record, 'expulsions')
+  record !== undefined && !supportsProtocolFeature(record, 'expulsions')
 
 const namesOf = (members: readonly MemberView[]): readonly NodeId[] => members.map(({ nodeId }) => nodeId)

@@ -2,7 +2,7 @@ import type { Logger, PeerId, UnixMs } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
-import { ExpulsionDuties } from '../joining/expulsion-duties.ts'
+import { ExpulsionEnforcer } from '../joining/expulsion-duties.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
@@ -28,13 +28,13 @@ interface Parts {
 }
 
 /** Applies the local consequences when machines are removed from the mesh. */
-export function followExpulsions(
+export function startExpulsionHandling(
   { transport, scheduler, registry, logger, stores }: EffectsInit,
   node: Parts,
-): ExpulsionDuties {
+): ExpulsionEnforcer {
   const { client, worker, orders } = node
   const { machine } = node.authority
-  const duties = new ExpulsionDuties({
+  const duties = new ExpulsionEnforcer({
     self: transport.self,
     machine,
     client,

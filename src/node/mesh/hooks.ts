@@ -4,16 +4,16 @@ import type { Socket } from 'node:net'
 import type { AuthorityEvent } from '../../authority/index.ts'
 import { assert, type CodedError, type PeerId, type Reason, type TaskId } from '../../base/index.ts'
 import type { ExecutionSpec } from '../../exec/index.ts'
-import type { FacadeParts } from '../../http/index.ts'
+import type { FacadeDependencies } from '../../http/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
-import type { Fallback, OfferRecord, TaskRecord } from '../../task/index.ts'
+import type { FallbackPolicy, OfferRecord, TaskRecord } from '../../task/index.ts'
 import type { Call } from '../control/call.ts'
-import type { BannerView } from '../control/views/node-view.ts'
+import type { ProblemBannerView } from '../control/views/node-view.ts'
 import type { RunEvent, RunRequest, TaskView } from '../control/views/task-view.ts'
 import type { MetricFamily } from '../events/metric-family.ts'
 import type { PlacementFilter, WakeableMachines } from '../submitter/candidates.ts'
-import type { ResultDownloads, SubmitterContext } from '../submitter/submitter-context.ts'
-import type { TaskSecrets } from '../submitter/task-secrets.ts'
+import type { ResultDownloadService, SubmitterContext } from '../submitter/submitter-context.ts'
+import type { TaskSecretStore } from '../submitter/task-secrets.ts'
 import type { Executor, PrestartHook, TaskFiles } from '../worker/worker-context.ts'
 
 export interface Hooks {
@@ -40,14 +40,14 @@ export interface Hooks {
   readonly recordFields?: () => Partial<NodeRecord>
   /** Returns warning messages to show in `populi status`. */
   readonly warnings?: () => readonly string[]
-  readonly problems?: () => readonly BannerView[]
+  readonly problems?: () => readonly ProblemBannerView[]
   /** Risks that are not faults, for `populi doctor`. */
   readonly cautions?: () => readonly string[]
   readonly metrics?: () => readonly MetricFamily[]
   /** The URLs on which the feature listens. */
   readonly urls?: () => readonly string[]
   /** Routes of the HTTP façade. */
-  readonly facade?: Pick<FacadeParts, 'legacy' | 'metrics' | 'isOwnAccount' | 'refusal' | 'onRequest'>
+  readonly facade?: Pick<FacadeDependencies, 'legacy' | 'metrics' | 'isOwnAccount' | 'refusal' | 'onRequest'>
   /** Called repeatedly while a waiting task needs these GPUs of a peer. */
   readonly onGpusWanted?: (peer: PeerId, uuids: readonly string[]) => void
   readonly losesLongMessagesTo?: (peer: PeerId) => boolean
@@ -71,13 +71,17 @@ export interface Hooks {
   readonly handOver?: (request: RunRequest) => Promise<TaskView | string | undefined>
   /** Runs commands in place of `host.executor`. */
   readonly executor?: Executor
-  readonly guests?: GuestRules
+  readonly guests?: GuestSandboxPolicy
   /** Rewrites a request whose target is not a machine of the mesh, so that this node can submit it. */
-  readonly redirect?: (request: RunRequest, target: string, fallback: Fallback) => RunRequest | undefined
-  readonly folders?: TaskFolders
+  readonly redirect?: (
+    request: RunRequest,
+    target: string,
+    fallback: FallbackPolicy,
+  ) => RunRequest | undefined
+  readonly folders?: TaskFolderScanner
   readonly taskFiles?: TaskFiles
-  readonly resultDownloads?: ResultDownloads
-  readonly secrets?: TaskSecrets
+  readonly resultDownloads?: ResultDownloadService
+  readonly secrets?: TaskSecretStore
   readonly rankCommand?: SubmitterContext['rankCommand']
   readonly sleepers?: WakeableMachines
   /** Lets a feature take this machine offline: while `isCut` is true, the node neither listens nor dials. */
@@ -85,7 +89,7 @@ export interface Hooks {
 }
 
 /** Sandboxes the tasks of guest submitters, so that they do not get the privileges of the node's account. */
-export interface GuestRules {
+export interface GuestSandboxPolicy {
   /** The reason, if any, why this machine cannot run commands from `submitter`. */
   refusal(submitter: PeerId): Reason | undefined
   /** Returns `spec` with the confinement that its submitter requires. @throws CodedError `guest.*` */
@@ -97,7 +101,7 @@ export interface GuestRules {
 }
 
 /** Scans the folder of a new task. */
-export interface TaskFolders {
+export interface TaskFolderScanner {
   scan(request: RunRequest): Promise<{ request: RunRequest; sent: TaskFolderSummary | undefined }>
   /** Like `scan`, for a dry run. */
   measure(request: RunRequest): Promise<RunRequest>

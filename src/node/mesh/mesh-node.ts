@@ -9,7 +9,7 @@ import {
   decodeSnapshot,
   expirySpanMs,
   type LogFeatures,
-  type SavedState,
+  type SavedAuthorityState,
 } from '../../authority/index.ts'
 import {
   type Clock,
@@ -28,8 +28,8 @@ import {
   findNewWorkBlocker,
   hasUnreliableClock,
   isFrozen,
-  membershipTimings,
   type NodeRecord,
+  resolveMembershipPreset,
 } from '../../membership/index.ts'
 import {
   RAFT_DEFAULTS,
@@ -39,17 +39,17 @@ import {
   type SavedLog,
 } from '../../raft/index.ts'
 import type { NodeStores } from '../../store/index.ts'
-import type { Audit } from '../audit/audit.ts'
+import type { AuditRecorder } from '../audit/audit.ts'
 import { AuthorityClient } from '../authority/authority-client.ts'
 import { AuthorityDriver } from '../authority/authority-driver.ts'
-import { serveAuthority } from '../authority/authority-service.ts'
+import { registerAuthorityRpcs } from '../authority/authority-service.ts'
 import { AUTOPILOT_TICK_MS, AutopilotDriver } from '../authority/autopilot-driver.ts'
 import { DiskRollbackGuard } from '../authority/disk-history.ts'
 import { FeatureGate } from '../authority/feature-gate.ts'
 import { RaftDriver } from '../authority/raft-driver.ts'
 import { TakeoverDriver } from '../authority/takeovers.ts'
 import {
-  classifyVoterMachine,
+  classifyVoterCandidate,
   effectiveVoterPreference,
   readVoterPreference,
   type VoterPreference,
@@ -59,39 +59,39 @@ import { SuspendDetector } from '../events/absences.ts'
 import { EventRecorder } from '../events/event-sources.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Identity, RecordSigner, SigningKey } from '../identity/index.ts'
-import type { ExpulsionDuties } from '../joining/expulsion-duties.ts'
+import type { ExpulsionEnforcer } from '../joining/expulsion-duties.ts'
 import { RootKeySharing } from '../joining/root-key-sharing.ts'
 import { AddressTable } from '../members/address-table.ts'
 import { createOrdersDriver } from '../members/create-orders.ts'
 import { LegacyOrderSubjects } from '../members/legacy-subjects.ts'
-import { LinkWatch } from '../members/link-watch.ts'
+import { PeerLinkMonitor } from '../members/link-watch.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import { MembershipDriver } from '../members/membership-driver.ts'
-import type { OrderKeys } from '../members/order-judge.ts'
+import type { AdminOrderSigner } from '../members/order-judge.ts'
 import { buildAdminStateFields } from '../members/order-views.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import { BootClockMonitor } from '../members/own-clock.ts'
 import { RosterExchange } from '../members/roster-exchange.ts'
-import type { TraitTable } from '../members/trait-table.ts'
+import type { MachineTraitStore } from '../members/trait-table.ts'
 import { Rpc } from '../peers/rpc.ts'
 import { StreamRouter } from '../peers/stream-router.ts'
-import { WallClocks } from '../peers/wall-clocks.ts'
-import { WorkerClocks } from '../peers/worker-clocks.ts'
-import { Rights } from '../roles/rights.ts'
+import { ClockSkewTracker } from '../peers/wall-clocks.ts'
+import { WorkerClockCache } from '../peers/worker-clocks.ts'
+import { RoleChecker } from '../roles/rights.ts'
 import { TaskBinder } from '../submitter/binder.ts'
 import { readMachineFromRecord } from '../submitter/candidates.ts'
 import { PlacementQueue } from '../submitter/placement-queue.ts'
-import { RollCall } from '../submitter/roll-call.ts'
+import { RecoveredTaskRollCall } from '../submitter/roll-call.ts'
 import { Submitter } from '../submitter/submitter.ts'
 import { NO_RESULT_DOWNLOADS } from '../submitter/submitter-context.ts'
 import type { TaskIdGenerator } from '../submitter/task-ids.ts'
 import { NO_SECRETS } from '../submitter/task-secrets.ts'
-import { guardedTransport } from '../transport/guarded-transport.ts'
+import { createRoleCheckedTransport } from '../transport/guarded-transport.ts'
 import { listRequiredRaftPeers, RequiredConnections } from '../transport/link-wishes.ts'
 import type { ByteStreams, Scheduler, StopTimer, Transport } from '../transport/ports.ts'
-import { TaskLink } from '../transport/task-link.ts'
-import { GroupSeats } from '../worker/group-seats.ts'
-import { type MachineMeter, Reservations } from '../worker/reservations.ts'
+import { TaskMessageChannel } from '../transport/task-link.ts'
+import { WorkerRankRegistry } from '../worker/group-seats.ts'
+import { type MachineResourceMeter, ResourceReservations } from '../worker/reservations.ts'
 import { RestartingTasks } from '../worker/restarting-tasks.ts'
 import { Worker } from '../worker/worker.ts'
 import type { ContainerImages, WorkerContext } from '../worker/worker-context.ts'
@@ -99,14 +99,14 @@ import {
   type ContainerVolumes,
   type Executor,
   type FunctionExecutor,
-  NO_DEVICES,
-  NO_FILES,
   NO_FUNCTIONS,
-  type TaskDevices,
+  NO_GPU_ALLOCATOR,
+  NOOP_TASK_FILES,
+  type TaskGpuAllocator,
   TERMINATION_PROOF_MS,
 } from '../worker/worker-context.ts'
 import { dispatchAuthorityEvent } from './authority-events.ts'
-import { followExpulsions } from './expulsion-effects.ts'
+import { startExpulsionHandling } from './expulsion-effects.ts'
 import type { HookSet } from './hooks.ts'
 
 /** The injected dependencies of a node, including all I/O. */
@@ -117,7 +117,7 @@ export interface MeshNodeInit {
   readonly config: NodeConfig
   readonly stores: NodeStores
   readonly savedLog: SavedLog
-  readonly savedState: SavedState
+  readonly savedState: SavedAuthorityState
   readonly transport: Transport
   /** Raw byte streams to other nodes. Absent in a simulation. */
   readonly streams?: ByteStreams
@@ -133,9 +133,9 @@ export interface MeshNodeInit {
   readonly functions?: FunctionExecutor
   readonly volumes?: ContainerVolumes
   /** Assigns GPUs to tasks. Absent on a machine without GPUs. */
-  readonly devices?: TaskDevices
+  readonly devices?: TaskGpuAllocator
   /** Measures the machine's resources for reservations. Absent if nothing can be reserved, as in most simulations. */
-  readonly machine?: MachineMeter | undefined
+  readonly machine?: MachineResourceMeter | undefined
   /** Features add their hooks after the node is constructed. */
   readonly hooks: HookSet
   readonly clock: Clock
@@ -149,7 +149,7 @@ export interface MeshNodeInit {
   readonly logger: Logger
   readonly events: EventSink
   /** The audit log. Absent in a simulation. */
-  readonly audit?: Pick<Audit, 'record'>
+  readonly audit?: Pick<AuditRecorder, 'record'>
   /** This node's generation: a persisted counter that increases with every start. */
   readonly life: number
   /** Persists a new, higher value of the generation (`life`). */
@@ -157,10 +157,10 @@ export interface MeshNodeInit {
   readonly recordSigner: RecordSigner
   readonly registry: MemberRegistry
   /** The last known labels, fleet role and GPU kinds of each machine. Absent in a simulation. */
-  readonly traits?: TraitTable
+  readonly traits?: MachineTraitStore
   readonly ownRecord: (runningTasks: number) => NodeRecord
   /** Overrides how admin orders are signed and verified. For simulations, which have no real keys. */
-  readonly orderKeys?: OrderKeys
+  readonly orderKeys?: AdminOrderSigner
   /** Persists the root key, or deletes it when passed `undefined`. */
   readonly keepRootKey: (rootKey: SigningKey | undefined) => Promise<void>
   /** Called when the node cannot go on: a store failed, or an invariant is broken. */
@@ -174,7 +174,7 @@ const NO_STREAMS: ByteStreams = {
 
 export class MeshNode {
   readonly hooks: HookSet
-  readonly rights: Rights
+  readonly rights: RoleChecker
   readonly core: RaftCore
   readonly rpc: Rpc
   readonly streams: StreamRouter
@@ -184,28 +184,28 @@ export class MeshNode {
   readonly client: AuthorityClient
   readonly addresses: AddressTable
   readonly membership: MembershipDriver
-  readonly links: LinkWatch
+  readonly links: PeerLinkMonitor
   readonly worker: Worker
-  readonly reservations: Reservations
+  readonly reservations: ResourceReservations
   readonly submitter: Submitter
   readonly queue: PlacementQueue
   readonly binder: TaskBinder
-  readonly rollCall: RollCall
+  readonly rollCall: RecoveredTaskRollCall
   readonly rootKeys: RootKeySharing
   readonly orders: OrdersDriver
   readonly absences: SuspendDetector
-  readonly wallClocks: WallClocks
+  readonly wallClocks: ClockSkewTracker
   readonly disks: DiskRollbackGuard
-  readonly expulsions: ExpulsionDuties
+  readonly expulsions: ExpulsionEnforcer
   readonly takeovers: TakeoverDriver
   readonly events: EventRecorder
   private readonly init: MeshNodeInit
   private readonly raft: RaftDriver
-  private readonly answer: ReturnType<typeof serveAuthority>
+  private readonly answer: ReturnType<typeof registerAuthorityRpcs>
   private readonly requiredConnections: RequiredConnections
-  private readonly link: TaskLink
+  private readonly link: TaskMessageChannel
   private readonly restarting: RestartingTasks
-  private readonly clocks: WorkerClocks
+  private readonly clocks: WorkerClockCache
   private readonly ownClock: BootClockMonitor
   private cancelAutopilot: StopTimer | undefined
   private stopping = false
@@ -217,14 +217,14 @@ export class MeshNode {
     this.hooks = init.hooks
     this.rights = rights
     this.events = new EventRecorder(init.events, scheduler, (peer) => registry.nodeIdOf(peer))
-    this.link = new TaskLink(transport, scheduler, logger.child({ room: 'task' }), rights)
+    this.link = new TaskMessageChannel(transport, scheduler, logger.child({ room: 'task' }), rights)
     this.rpc = new Rpc(transport, scheduler, logger.child({ room: 'rpc' }), rights)
     this.rpc.nameOf = (peer) => init.registry.nameOf(peer)
     this.rpc.audit = (change) => init.audit?.record(change)
     this.streams = new StreamRouter(init.streams ?? NO_STREAMS, rights)
-    this.clocks = new WorkerClocks({ ...init, rpc: this.rpc })
+    this.clocks = new WorkerClockCache({ ...init, rpc: this.rpc })
     this.ownClock = new BootClockMonitor(init, this)
-    this.wallClocks = new WallClocks({ ...init, rpc: this.rpc, onSample: this.ownClock.take })
+    this.wallClocks = new ClockSkewTracker({ ...init, rpc: this.rpc, onSample: this.ownClock.take })
     this.absences = new SuspendDetector({ ...init, self: init.identity.nodeId })
     this.core = createRaftCore(init)
     this.features = new FeatureGate(init, this)
@@ -234,7 +234,7 @@ export class MeshNode {
     this.disks = new DiskRollbackGuard(init, this.diskParts())
     this.autopilot = createAutopilot(init, this, () => this.raft)
     this.takeovers = new TakeoverDriver(init, this, this.events, () => this.raft.kick())
-    this.answer = serveAuthority({
+    this.answer = registerAuthorityRpcs({
       rpc: this.rpc,
       driver: this.authority,
       autopilot: this.autopilot,
@@ -261,14 +261,14 @@ export class MeshNode {
     this.addresses = new AddressTable({ meta: init.stores.meta, roster: registry, logger })
 
     const serves = (peer: PeerId): boolean => peer === transport.self || init.config.remote.lends
-    this.reservations = new Reservations({ ...init, rpc: this.rpc, serves })
+    this.reservations = new ResourceReservations({ ...init, rpc: this.rpc, serves })
     this.restarting = this.createRestartingTasks()
     this.worker = this.createWorker()
     this.queue = this.createQueue()
     this.binder = new TaskBinder({ ...init, clocks: this.clocks }, this)
     this.rollCall = this.createRollCall()
     this.submitter = this.createSubmitter()
-    this.links = new LinkWatch({
+    this.links = new PeerLinkMonitor({
       transport,
       nameOf: (peer) => registry.nodeIdOf(peer),
       events: init.events,
@@ -284,7 +284,7 @@ export class MeshNode {
         () => this.submitter.workers(),
       ],
     })
-    this.expulsions = followExpulsions(init, this)
+    this.expulsions = startExpulsionHandling(init, this)
     this.rootKeys = new RootKeySharing({ ...init, logger: logger.child({ room: 'identity' }) }, this)
   }
 
@@ -445,16 +445,16 @@ export class MeshNode {
     return new Worker({
       ...this.init,
       functions: this.init.functions ?? NO_FUNCTIONS,
-      devices: this.init.devices ?? NO_DEVICES,
+      devices: this.init.devices ?? NO_GPU_ALLOCATOR,
       executor: { run: (...all) => (this.hooks.one('executor') ?? this.init.executor).run(...all) },
-      files: () => this.hooks.one('taskFiles') ?? NO_FILES,
+      files: () => this.hooks.one('taskFiles') ?? NOOP_TASK_FILES,
       prestartHooks: () => this.hooks.all('prestart'),
       guestRefusal: (submitter) => this.hooks.one('guests')?.refusal(submitter),
       isGuest: (peer) => this.hooks.one('guests')?.list().includes(peer) === true,
       confine: (record, spec) => this.hooks.one('guests')?.confine(record, spec) ?? spec,
       reservations: this.reservations,
       restarting: this.restarting,
-      groups: new GroupSeats({ ...this.init, rpc: this.rpc }),
+      groups: new WorkerRankRegistry({ ...this.init, rpc: this.rpc }),
       authority: this.client,
       journal: stores.workerJournal,
       outputs: stores.outputs.worker,
@@ -480,7 +480,7 @@ export class MeshNode {
       ...this.init,
       rpc: this.rpc,
       meta: this.init.stores.meta,
-      files: () => this.hooks.one('taskFiles') ?? NO_FILES,
+      files: () => this.hooks.one('taskFiles') ?? NOOP_TASK_FILES,
       runningFor: (submitter) => this.worker.runningFor(submitter),
       isExpelled: (peer) => this.init.registry.isKnown(peer) && !this.init.registry.isAdmitted(peer),
       isOver: (id) => this.submitter.get(String(id) as TaskId)?.isSettled !== false,
@@ -494,8 +494,8 @@ export class MeshNode {
     return new PlacementQueue({ ...this.init, onGpusWanted }, this)
   }
 
-  private createRollCall(): RollCall {
-    return new RollCall({
+  private createRollCall(): RecoveredTaskRollCall {
+    return new RecoveredTaskRollCall({
       ...this.init,
       rpc: this.rpc,
       meta: this.init.stores.meta,
@@ -557,7 +557,7 @@ export class MeshNode {
         this.events.memberChanged(change)
         this.queue.changed()
       },
-      ...membershipTimings(config.preset),
+      ...resolveMembershipPreset(config.preset),
       authorityNow: () => this.authorityNow,
       ownRecord: () => ({
         ...this.init.ownRecord(this.worker.running),
@@ -581,14 +581,14 @@ export class MeshNode {
 }
 
 /** Derives the peers' rights from the roster, and wraps the transport so that it enforces them. */
-function guardedInit(given: MeshNodeInit): { readonly init: MeshNodeInit; readonly rights: Rights } {
+function guardedInit(given: MeshNodeInit): { readonly init: MeshNodeInit; readonly rights: RoleChecker } {
   const { transport, registry, logger } = given
-  const rights = new Rights({
+  const rights = new RoleChecker({
     self: transport.self,
     roleOf: (peer) => registry.roleOf(peer),
     nameOf: (peer) => registry.nodeIdOf(peer),
   })
-  const guarded = guardedTransport(transport, rights, logger.child({ room: 'net' }))
+  const guarded = createRoleCheckedTransport(transport, rights, logger.child({ room: 'net' }))
   return { init: { ...given, transport: guarded }, rights }
 }
 
@@ -619,7 +619,7 @@ function createAutopilot(
     isConnected: (peer) => node.membership.isThere(peer) && node.features.canReadState(peer),
     wishOf,
     kindOf: (peer) =>
-      classifyVoterMachine(
+      classifyVoterCandidate(
         node.membership.member(peer)?.record,
         node.orders.adminState(peer),
         registry.endOf(peer) !== undefined,

@@ -3,8 +3,8 @@
 export { ignoreStreamErrors, readFirstBytes, resetConnection, spliceConnections } from './connect-ends.ts'
 export {
   EMPTY_BODY,
+  EMPTY_OBJECT_SCHEMA,
   jsonBodyCodec,
-  NO_FIELDS,
   type PeerRequest,
   peerErrorSchema,
   peerRequest,

@@ -16,7 +16,7 @@ interface Body<Sent, Received = Sent> {
 export const EMPTY_BODY: Body<void> = { encode: () => new Uint8Array(), decode: () => undefined }
 
 /** An empty CBOR map. */
-export const NO_FIELDS = z.object({})
+export const EMPTY_OBJECT_SCHEMA = z.object({})
 
 const errorText = z.string().max(LIMITS.errorTextBytesMax)
 /** The wire format of a `CodedError` sent by another node. */

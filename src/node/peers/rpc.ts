@@ -16,7 +16,7 @@ import {
   type PeerId,
   toCodedError,
 } from '../../base/index.ts'
-import { FULL_RIGHTS, type RoleGuard } from '../roles/rights.ts'
+import { ALLOW_ALL_ROLE_GUARD, type RoleGuard } from '../roles/rights.ts'
 import { DialOnDemandQueue, ON_DEMAND_DIAL_TIMEOUT_MS } from '../transport/demand-queue.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import { type PeerRequest, peerErrorSchema } from './request.ts'
@@ -64,7 +64,12 @@ export class Rpc {
   /** Writes the audit log entry of a request that declares `audit`. */
   audit: ((change: { who: string; action: string; subject: string }) => void) | undefined
 
-  constructor(transport: Transport, scheduler: Scheduler, logger: Logger, rights: RoleGuard = FULL_RIGHTS) {
+  constructor(
+    transport: Transport,
+    scheduler: Scheduler,
+    logger: Logger,
+    rights: RoleGuard = ALLOW_ALL_ROLE_GUARD,
+  ) {
     this.transport = transport
     this.scheduler = scheduler
     this.logger = logger

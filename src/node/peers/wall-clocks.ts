@@ -29,7 +29,7 @@ interface WallClocksInit {
   readonly onSample: (peer: PeerId, sample: ClockSample) => void
 }
 
-export class WallClocks {
+export class ClockSkewTracker {
   private readonly init: WallClocksInit
   /** The peer's wall clock minus this machine's monotonic boot clock. At most one entry for each machine in the roster. */
   private readonly offsets = new Map<PeerId, number>()

@@ -34,7 +34,7 @@ interface Asked {
   readonly reading: Promise<ClockReading>
 }
 
-export class WorkerClocks {
+export class WorkerClockCache {
   private readonly init: WorkerClocksInit
   private readonly known = new Map<PeerId, Asked>()
 

@@ -12,7 +12,7 @@ import {
 } from '../../membership/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventSink } from '../events/node-events.ts'
-import type { GuestRules } from '../mesh/hooks.ts'
+import type { GuestSandboxPolicy } from '../mesh/hooks.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { StreamRouter } from '../peers/stream-router.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
@@ -40,14 +40,14 @@ export interface AccessRuleContext {
 }
 
 /** The parts of the node that both ends of a forward, a copy or a model request use. */
-export interface PeerContext extends AccessRuleContext {
+export interface PeerAccessContext extends AccessRuleContext {
   readonly rpc: Rpc
   readonly transport: Transport
   readonly streams: StreamRouter
   readonly scheduler: Scheduler
   readonly events: EventSink
-  /** Whether a loopback connection may come from a sandboxed guest task (see `GuestRules`). Absent in a simulation. */
-  readonly mayBeGuest?: GuestRules['mayBeGuest']
+  /** Whether a loopback connection may come from a sandboxed guest task (see `GuestSandboxPolicy`). Absent in a simulation. */
+  readonly mayBeGuest?: GuestSandboxPolicy['mayBeGuest']
 }
 
 const HOW = {
@@ -65,7 +65,7 @@ export function findOutboundAccessError(
 ): CodedError | undefined {
   const { remote, transport } = context
   if (!remote.remoteExecute || !remote.leaseGating) return new CodedError(ERRORS[use].offHere)
-  return refusalByAdminOrder(context, use, { user: transport.self, owner }, isOpen)
+  return findAdminOrderAccessError(context, use, { user: transport.self, owner }, isOpen)
 }
 
 /** Returns an error if the peer `user` may not access this machine's ports or files. */
@@ -76,13 +76,13 @@ export function findInboundAccessError(
   isOpen: boolean,
 ): CodedError | undefined {
   const { remote, transport, nameOf } = context
-  const order = refusalByAdminOrder(context, use, { user, owner: transport.self }, isOpen)
+  const order = findAdminOrderAccessError(context, use, { user, owner: transport.self }, isOpen)
   if (order !== undefined || remote.lends) return order
   return new CodedError(ERRORS[use].notLent, { node: nameOf(transport.self) })
 }
 
 /** Checks the admin orders about both nodes. If `owner` is in maintenance, an open access may continue until the drain deadline, like a task. */
-export function refusalByAdminOrder(
+export function findAdminOrderAccessError(
   { adminState, clock, nameOf }: Omit<AccessRuleContext, 'remote'>,
   use: keyof typeof ERRORS,
   { user, owner }: { readonly user: PeerId; readonly owner: PeerId },

@@ -5,35 +5,35 @@
 
 import { resolve } from 'node:path'
 import { SystemClock } from '../../base/index.ts'
-import type { SettingsOwner } from '../../base/values/index.ts'
+import type { SettingsContributor } from '../../base/values/index.ts'
 import { updateLendSetting } from '../config/index.ts'
 import { loadOfflineConfig } from '../config/load-config.ts'
-import type { LendView, SwitchesView, SwitchRequest } from '../control/index.ts'
+import type { LendingStatusView, SwitchesView, SwitchRequest } from '../control/index.ts'
 import { checkDataDirAccess } from '../data-dir/folder-access.ts'
 import { loadIdentity } from '../identity/index.ts'
-import { Switches } from './switches.ts'
+import { KillSwitches } from './switches.ts'
 
 /** @throws CodedError `store.absent`, `store.no_access`, `config.*`, … */
-export async function lendWhileStopped(
+export async function runLendCommandOffline(
   options: { dataDir: string; on: boolean | undefined },
-  features: readonly SettingsOwner[],
-): Promise<LendView> {
+  features: readonly SettingsContributor[],
+): Promise<LendingStatusView> {
   const dataDir = await checked(options.dataDir, 'lend', options.on)
   const config = loadOfflineConfig(dataDir, features)
-  new Switches(dataDir, config).useRemote(
+  new KillSwitches(dataDir, config).useRemote(
     updateLendSetting(dataDir, options.on, () => loadOfflineConfig(dataDir, features)),
   )
   return config.remote
 }
 
-/** @throws CodedError as `lendWhileStopped`, and `switch.*` */
-export async function switchWhileStopped(
+/** @throws CodedError as `runLendCommandOffline`, and `switch.*` */
+export async function runSwitchCommandOffline(
   folder: string,
   { change }: SwitchRequest,
-  features: readonly SettingsOwner[],
+  features: readonly SettingsContributor[],
 ): Promise<SwitchesView> {
   const dataDir = await checked(folder, change ? `switch ${change.name}` : 'switch', change?.on)
-  const switches = new Switches(dataDir, loadOfflineConfig(dataDir, features))
+  const switches = new KillSwitches(dataDir, loadOfflineConfig(dataDir, features))
   if (change !== undefined) {
     switches.turn(change.name, change.on)
     switches.save()

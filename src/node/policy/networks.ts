@@ -2,25 +2,25 @@
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
-import { isLoopback, isWildcard, parseValueOrThrow } from '../../base/values/index.ts'
+import { isLoopback, isWildcardAddress, parseValueOrThrow } from '../../base/values/index.ts'
 import {
+  formatTcpMultiaddr,
+  isInLocalSubnet,
   isOverlayAddress,
   type MeshNetwork,
   parseTcpEndpoint,
-  sharesNetwork,
-  tcpAddress,
 } from '../../net/index.ts'
 import { type OwnInterface, ownInterfaces } from '../../net/interfaces/index.ts'
-import { parseMemberAddress, SETTINGS, type WholeConfig, writeSettings } from '../config/index.ts'
-import type { AllowRequest, AllowView } from '../control/views/allow-view.ts'
-import { type MemberRegistry, noSuchNode } from '../members/member-registry.ts'
+import { type FullNodeConfig, parseMemberAddress, SETTINGS, writeSettings } from '../config/index.ts'
+import type { PeerAccessRequest, PeerAccessView } from '../control/views/allow-view.ts'
+import { createNoSuchNodeError, type MemberRegistry } from '../members/member-registry.ts'
 import type { PeerAddressDiscovery } from '../members/member-search.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 
-type Listened = Pick<WholeConfig, 'peerOn' | 'peerHost' | 'peerPort'>
+type Listened = Pick<FullNodeConfig, 'peerOn' | 'peerHost' | 'peerPort'>
 
 function listensOn({ peerOn, peerHost }: Listened, { name, addresses }: OwnInterface): boolean {
-  if (peerOn.length === 0) return isWildcard(peerHost) || addresses.includes(peerHost)
+  if (peerOn.length === 0) return isWildcardAddress(peerHost) || addresses.includes(peerHost)
   return peerOn.some((entry) => entry === name || addresses.includes(entry))
 }
 
@@ -32,14 +32,14 @@ export function listUnusedOverlayAddresses(config: Listened): readonly string[] 
   if (config.peerPort === 0) return []
   return unusedOverlays(config)
     .flatMap(({ addresses }) => addresses.slice(0, 1))
-    .map((host) => tcpAddress(host, config.peerPort))
+    .map((host) => formatTcpMultiaddr(host, config.peerPort))
     .slice(0, LIMITS.addressesMax)
 }
 
 interface NetworksInit {
   readonly dataDir: string
-  readonly config: WholeConfig
-  readonly readConfig: () => WholeConfig
+  readonly config: FullNodeConfig
+  readonly readConfig: () => FullNodeConfig
   readonly identity: { readonly nodeId: NodeId }
   readonly registry: MemberRegistry
   readonly node: Pick<MeshNode, 'addresses' | 'membership'>
@@ -62,7 +62,7 @@ export class AllowedNetworks {
   }
 
   /** Adds to `peer.on` and `peer.addresses`, here and in `populi.toml`. @throws CodedError `input.invalid`, `task.no_such_node`, `config.*` */
-  async allow(request: AllowRequest): Promise<AllowView> {
+  async allow(request: PeerAccessRequest): Promise<PeerAccessView> {
     const { dataDir, config, readConfig, apply } = this.init
     const peerOn = this.withInterfaces(parseValueOrThrow(SETTINGS.peerOn.kind, '--on', request.on))
     const given = parseValueOrThrow(SETTINGS.memberAddresses.kind, '--peer-address', request.addresses)
@@ -126,7 +126,7 @@ export class AllowedNetworks {
       host !== undefined &&
       isIP(host) !== 0 &&
       !own.includes(host) &&
-      (sharesNetwork(host, table) || (isOverlayAddress(host) && own.some(isOverlayAddress)))
+      (isInLocalSubnet(host, table) || (isOverlayAddress(host) && own.some(isOverlayAddress)))
     const hostsOf = (addresses: readonly string[]): readonly (string | undefined)[] =>
       addresses.map((address) => parseTcpEndpoint(address)?.host)
     const { former, unused } = node.addresses.hintsOf(peer)
@@ -144,7 +144,7 @@ export class AllowedNetworks {
     const added = names.filter((name) => {
       const found = own.find((one) => one.name === name || one.addresses.includes(name))
       if (found !== undefined || config.peerOn.includes(name))
-        return config.peerOn.length > 0 ? !config.peerOn.includes(name) : !isWildcard(config.peerHost)
+        return config.peerOn.length > 0 ? !config.peerOn.includes(name) : !isWildcardAddress(config.peerHost)
       const present = own.flatMap((one) => (one.kind === 'loopback' ? [] : one.name)).join(', ') || 'none'
       const accepts = `an interface that has an address (this machine has ${present}); one that comes later belongs into \`peer.on\` in populi.toml`
       throw new CodedError('input.invalid', { field: '--on', got: name, accepts })
@@ -159,7 +159,7 @@ export class AllowedNetworks {
     const { config, registry, identity } = this.init
     const names = given.map((entry) => parseMemberAddress(entry).name)
     const others = registry.names().filter((name) => name !== identity.nodeId)
-    for (const name of names) if (!others.includes(name as NodeId)) throw noSuchNode(name, others)
+    for (const name of names) if (!others.includes(name as NodeId)) throw createNoSuchNodeError(name, others)
     return [
       ...config.memberAddresses.filter((entry) => !names.includes(parseMemberAddress(entry).name)),
       ...given,
@@ -168,7 +168,7 @@ export class AllowedNetworks {
 }
 
 /** The listen address to copy into `peer.on`, because setting `peer.on` disables `peer.host` and `facade.host`. */
-function hostsToKeep({ peerHost, facadeHost }: WholeConfig): readonly string[] {
+function hostsToKeep({ peerHost, facadeHost }: FullNodeConfig): readonly string[] {
   if (isLoopback(facadeHost) || facadeHost === peerHost) return isLoopback(peerHost) ? [] : [peerHost]
   throw new CodedError('config.invalid', {
     key: SETTINGS.peerOn.key,

@@ -1,7 +1,7 @@
 /** Toggles the kill switches of a running node and applies each change immediately. */
 
 import type { NodeId } from '../../base/index.ts'
-import type { Audit } from '../audit/audit.ts'
+import type { AuditRecorder } from '../audit/audit.ts'
 import {
   SWITCH_NAMES,
   type SwitchChange,
@@ -10,15 +10,15 @@ import {
 } from '../control/views/switch-view.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { RoleGuard } from '../roles/rights.ts'
-import { SWITCH_ORDER, SwitchOrders, type SwitchOrdersInit } from './switch-orders.ts'
-import type { Switches, SwitchOrder } from './switches.ts'
+import { SWITCH_ORDER_REQUEST, SwitchOrderSync, type SwitchOrderSyncInit } from './switch-orders.ts'
+import type { KillSwitches, SwitchOrder } from './switches.ts'
 
-export interface SwitchControlInit extends Omit<SwitchOrdersInit, 'known' | 'obey'> {
+export interface SwitchControlInit extends Omit<SwitchOrderSyncInit, 'known' | 'obey'> {
   readonly self: NodeId
-  readonly switches: Switches
+  readonly switches: KillSwitches
   readonly rights: RoleGuard
   readonly events: EventSink
-  readonly audit: Pick<Audit, 'record'>
+  readonly audit: Pick<AuditRecorder, 'record'>
   /** Propagates the switch states to placement, the worker and the other machines. */
   readonly followWork: () => void
   /** Applies the `mesh` switch by opening or closing listeners and connections. */
@@ -29,17 +29,17 @@ export interface SwitchControlInit extends Omit<SwitchOrdersInit, 'known' | 'obe
 
 export class SwitchControl {
   private readonly init: SwitchControlInit
-  private readonly orders: SwitchOrders
+  private readonly orders: SwitchOrderSync
 
   constructor(init: SwitchControlInit) {
     this.init = init
-    this.orders = new SwitchOrders({ ...init, known: () => init.switches.order, obey: this.obey })
+    this.orders = new SwitchOrderSync({ ...init, known: () => init.switches.order, obey: this.obey })
   }
 
   async ask({ change }: SwitchRequest): Promise<SwitchesView> {
     const { switches, rights, self } = this.init
     if (change?.name === 'remote' && change.everywhere === true) {
-      const refusal = rights.refusalHere(SWITCH_ORDER.roles)
+      const refusal = rights.refusalHere(SWITCH_ORDER_REQUEST.roles)
       if (refusal !== undefined) throw refusal
       const told = await this.orders.give({ by: self, on: change.on, now: change.now === true })
       if (change.on) await this.turn(change)

@@ -16,7 +16,7 @@ import { type SwitchOrder, switchOrderSchema } from './switches.ts'
 const TIMEOUT_MS = 5000
 
 /** Sends a mesh-wide switch order to a peer, which responds with the newest order that it knows. */
-export const SWITCH_ORDER = peerRequest('switch.order', {
+export const SWITCH_ORDER_REQUEST = peerRequest('switch.order', {
   roles: ADMIN,
   input: switchOrderSchema,
   output: switchOrderSchema,
@@ -28,7 +28,7 @@ type Answer = Omit<Told['machines'][number], 'node'> & {
   readonly newerSerial?: number
 }
 
-export interface SwitchOrdersInit {
+export interface SwitchOrderSyncInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly transport: Pick<Transport, 'self' | 'onPeer' | 'connectedPeers'>
   readonly registry: Pick<MemberRegistry, 'list' | 'isAdmin'>
@@ -39,12 +39,12 @@ export interface SwitchOrdersInit {
   readonly obey: (order: SwitchOrder) => Promise<void>
 }
 
-export class SwitchOrders {
-  private readonly init: SwitchOrdersInit
+export class SwitchOrderSync {
+  private readonly init: SwitchOrderSyncInit
 
-  constructor(init: SwitchOrdersInit) {
+  constructor(init: SwitchOrderSyncInit) {
     this.init = init
-    init.rpc.handle(SWITCH_ORDER, async (order) => {
+    init.rpc.handle(SWITCH_ORDER_REQUEST, async (order) => {
       if (isNewer(order, init.known()))
         await init.obey(order).finally(() => this.passOn(init.transport.connectedPeers()))
       return init.known() ?? order
@@ -90,7 +90,7 @@ export class SwitchOrders {
   private async tell(peer: PeerId, order: SwitchOrder): Promise<Answer> {
     const { rpc, registry, clock, isTooOld } = this.init
     try {
-      const theirs = await rpc.request(peer, SWITCH_ORDER, order, TIMEOUT_MS)
+      const theirs = await rpc.request(peer, SWITCH_ORDER_REQUEST, order, TIMEOUT_MS)
       if (!isNewer(theirs, order)) return { outcome: 'obeyed', error: undefined, obeyedAt: clock.now() }
       const error = `it follows a newer order of ${theirs.by}`
       return { outcome: 'failed', error, newerSerial: registry.isAdmin(peer) ? theirs.serial : 0 }

@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
-import { replaceFile, SETTINGS, type WholeConfig } from '../config/index.ts'
+import { type FullNodeConfig, replaceFile, SETTINGS } from '../config/index.ts'
 import { SWITCH_NAMES, type SwitchesView, type SwitchName } from '../control/views/switch-view.ts'
 import { fromJson } from '../transport/json.ts'
 
@@ -29,14 +29,14 @@ const stateSchema = z.object({
 })
 type State = z.infer<typeof stateSchema>
 
-type SwitchedConfig = Pick<WholeConfig, 'remote' | 'isScored' | 'meshEnabled'> & {
-  readonly facade: Pick<WholeConfig['facade'], 'legacy' | 'join'>
+type SwitchedConfig = Pick<FullNodeConfig, 'remote' | 'isScored' | 'meshEnabled'> & {
+  readonly facade: Pick<FullNodeConfig['facade'], 'legacy' | 'join'>
 }
 
 /** Maps a switch to its parent. A switch is off whenever its parent is. */
 const PART_OF: Readonly<Partial<Record<SwitchName, SwitchName>>> = { remote: 'mesh', join: 'clients' }
 
-export class Switches {
+export class KillSwitches {
   private readonly path: string
   /** The node's live configuration. Its `remote` and `isScored` are updated in place when a switch changes. */
   private readonly config: SwitchedConfig
@@ -76,7 +76,7 @@ export class Switches {
   }
 
   /** Applies changed settings for remote work. */
-  useRemote(remote: Partial<WholeConfig['remote']>): void {
+  useRemote(remote: Partial<FullNodeConfig['remote']>): void {
     Object.assign(this.settings.remote, remote)
     this.apply()
   }

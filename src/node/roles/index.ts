@@ -1,3 +1,3 @@
 /** node/roles: defines and enforces which role may send which message. */
-export { Rights, type RoleGuard } from './rights.ts'
+export { RoleChecker, type RoleGuard } from './rights.ts'
 export { ADMIN, ALL, EXECUTING_ROLES, ROLE_TABLE, type Roles, SUBMITTING_ROLES } from './role-table.ts'

@@ -3,10 +3,10 @@ import { CodedError, type PeerId, type Role } from '../../base/index.ts'
 import type { Roles } from './role-table.ts'
 
 /** The role checks that message handlers need. */
-export type RoleGuard = Pick<Rights, 'refusal' | 'refusalHere'>
+export type RoleGuard = Pick<RoleChecker, 'refusal' | 'refusalHere'>
 
 /** A guard that allows everything, as if all machines were admins. */
-export const FULL_RIGHTS: RoleGuard = { refusal: () => undefined, refusalHere: () => undefined }
+export const ALLOW_ALL_ROLE_GUARD: RoleGuard = { refusal: () => undefined, refusalHere: () => undefined }
 
 interface RightsInit {
   readonly self: PeerId
@@ -15,7 +15,7 @@ interface RightsInit {
   readonly nameOf: (peer: PeerId) => string | undefined
 }
 
-export class Rights {
+export class RoleChecker {
   private readonly init: RightsInit
 
   constructor(init: RightsInit) {

@@ -18,8 +18,8 @@ import { sleep } from '../transport/ports.ts'
 import { describeTaskState } from './explaining.ts'
 import { buildArrayMemberTask } from './member-task.ts'
 import type { NewTask } from './new-task.ts'
-import type { MemberReservation } from './placing.ts'
-import { chooseMemberReservation, SMALL_MESH_ARRAY_CONCURRENCY, withOneCoreReserved } from './placing.ts'
+import type { ArrayReservationMode } from './placing.ts'
+import { chooseArrayReservationMode, SMALL_MESH_ARRAY_CONCURRENCY, withOneCoreReserved } from './placing.ts'
 import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
@@ -95,7 +95,7 @@ export class TaskArrayDriver {
       !context.isStopped()
     )
       await sleep(context.scheduler, SPACE_AGAIN_MS)
-    let kind: MemberReservation | undefined
+    let kind: ArrayReservationMode | undefined
     while (
       !context.isStopped() &&
       hasMembersToCreate(this.record, context.clock.wall()) &&
@@ -113,8 +113,8 @@ export class TaskArrayDriver {
     if (this.record.array?.open.length === 0) array.handle({ type: 'members-checked' })
   }
 
-  private kindOfNext(): MemberReservation {
-    return chooseMemberReservation(this.record, this.context.coresFor)
+  private kindOfNext(): ArrayReservationMode {
+    return chooseArrayReservationMode(this.record, this.context.coresFor)
   }
 
   /** Whether an array member is waiting for capacity. Members that wait for a retry or for a specific machine do not count. */
@@ -137,7 +137,7 @@ export class TaskArrayDriver {
   }
 
   /** Resolves when the array member exists or its creation has failed. */
-  private async make(position: number, kind: MemberReservation): Promise<void> {
+  private async make(position: number, kind: ArrayReservationMode): Promise<void> {
     const member = await this.memberAt(position, kind === 'filler')
     if (member !== undefined) void this.follow(position, member)
   }

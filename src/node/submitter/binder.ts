@@ -6,19 +6,19 @@
 import type { PeerId } from '../../base/index.ts'
 import { hasUnreliableClock } from '../../membership/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
-import { type Binding, decideBindCause, needsNewPlacement, type TaskRecord } from '../../task/index.ts'
+import { type BindDecision, decideBindCause, needsNewPlacement, type TaskRecord } from '../../task/index.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
-import type { WorkerClocks } from '../peers/worker-clocks.ts'
-import type { Rights } from '../roles/rights.ts'
+import type { WorkerClockCache } from '../peers/worker-clocks.ts'
+import type { RoleChecker } from '../roles/rights.ts'
 import { type Scheduler, type StopTimer, sleep, type Transport } from '../transport/ports.ts'
 import type { PlacementQueue } from './placement-queue.ts'
-import type { RollCall } from './roll-call.ts'
+import type { RecoveredTaskRollCall } from './roll-call.ts'
 import type { Submission } from './submission.ts'
-import { PEER_SETTLING_MS } from './submitter-context.ts'
+import { PEER_CONNECT_GRACE_MS } from './submitter-context.ts'
 
 /** The longest interval between checks for tasks to bind. Short leases are checked more often, since a task must be bound before its lease expires. */
 const REVIEW_MS_MAX = 1000
@@ -32,7 +32,7 @@ interface BinderInit {
   readonly transport: Pick<Transport, 'self' | 'isConnected' | 'canReach'>
   readonly scheduler: Scheduler
   readonly registry: Pick<MemberRegistry, 'isAdmitted'>
-  readonly clocks: WorkerClocks
+  readonly clocks: WorkerClockCache
 }
 
 /** Parts of the node that are created after the binder. */
@@ -42,8 +42,8 @@ interface BinderParts {
   readonly features: Pick<FeatureGate, 'knows'>
   readonly membership: Pick<MembershipDriver, 'member' | 'isThere'>
   readonly queue: Pick<PlacementQueue, 'mayRunOn'>
-  readonly rights: Pick<Rights, 'role'>
-  readonly rollCall: Pick<RollCall, 'isSettled'>
+  readonly rights: Pick<RoleChecker, 'role'>
+  readonly rollCall: Pick<RecoveredTaskRollCall, 'isSettled'>
   readonly submitter: { unfinished(): readonly Submission[] }
 }
 
@@ -63,7 +63,7 @@ export class TaskBinder {
   }
 
   /** Decides whether to bind the task to `worker`, and why. @returns `undefined` if binding to that worker is impossible. */
-  judge(record: TaskRecord, worker: PeerId, hasLeader: boolean): Binding | undefined {
+  judge(record: TaskRecord, worker: PeerId, hasLeader: boolean): BindDecision | undefined {
     if (!this.canBind(record, worker)) return undefined
     const { membership } = this.node
     const voters = this.voters.map((peer) => {
@@ -89,7 +89,7 @@ export class TaskBinder {
     const { transport, scheduler } = this.init
     const { leader } = this.node.authority
     const { voters } = this
-    if (voters.length === 0 || scheduler.now() - this.startedAt < PEER_SETTLING_MS) return false
+    if (voters.length === 0 || scheduler.now() - this.startedAt < PEER_CONNECT_GRACE_MS) return false
     if (leader !== undefined && leader !== transport.self && transport.canReach(leader)) return false
     return 2 * voters.filter((peer) => this.isThere(peer)).length <= voters.length
   }
@@ -157,7 +157,7 @@ export class TaskBinder {
     submission.handle({ type: 'reviewed', worker, bindCause: this.causeFor(submission) })
   }
 
-  private causeFor({ task: { record } }: Submission): Binding['cause'] {
+  private causeFor({ task: { record } }: Submission): BindDecision['cause'] {
     const { attempt, state } = record
     if (attempt?.canBind !== true || attempt.bound !== undefined || state === 'fallback') return undefined
     const hasLeader = this.voters.length === 0 || this.node.authority.leader !== undefined

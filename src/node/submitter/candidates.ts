@@ -7,32 +7,32 @@ import {
   addAmounts,
   GPU_KINDS,
   LIMITS,
-  NO_AMOUNT,
   type PeerId,
   REASONS,
   type Reason,
   type Resources,
+  ZERO_RESOURCES,
 } from '../../base/index.ts'
 import {
   type AdminState,
   findNewWorkBlocker,
   hasUnreliableClock,
   isFrozen,
-  knowsFeature,
   type MemberView,
   type NodeRecord,
+  supportsProtocolFeature,
 } from '../../membership/index.ts'
 import type {
   Candidate,
   Capacity,
   ConnectionKind,
-  Machine,
+  MachineCapabilities,
   MachineSleepState,
 } from '../../placement/index.ts'
-import { listRecordedGpus } from '../devices/recorded-gpu.ts'
+import { listNodeRecordGpus } from '../devices/recorded-gpu.ts'
 import { ALL_DEVICES_PLACEHOLDER } from '../devices/withheld-devices.ts'
 import type { LinkState } from '../members/link-watch.ts'
-import type { TraitTable } from '../members/trait-table.ts'
+import type { MachineTraitStore } from '../members/trait-table.ts'
 import { abbreviatePeerId } from '../worker/reservations.ts'
 
 /** The offline machines that can be woken. */
@@ -47,7 +47,7 @@ export interface WakeableMachines {
 export type PlacementFilter = (resources: Resources, machine: NodeRecord) => string | undefined
 
 /** Everything that a node knows of the mesh when it places a task. */
-export interface MeshFacts {
+export interface PlacementMeshState {
   readonly members: readonly MemberView[]
   /** Whether the peer is connected or can be dialled on demand. */
   readonly canReach: (peer: PeerId) => boolean
@@ -63,10 +63,10 @@ export interface MeshFacts {
   readonly isSubmitter: (peer: PeerId) => boolean
   readonly hasWorkerRole: (peer: PeerId) => boolean
   readonly sleepers?: WakeableMachines | undefined
-  readonly traits?: Pick<TraitTable, 'gpuKindsOf'> | undefined
+  readonly traits?: Pick<MachineTraitStore, 'gpuKindsOf'> | undefined
 }
 
-export function buildPlacementCandidates(mesh: MeshFacts): readonly Candidate[] {
+export function buildPlacementCandidates(mesh: PlacementMeshState): readonly Candidate[] {
   return mesh.members.map((member): Candidate => {
     const { peer, nodeId, self, status, rttMs } = member
     const sleeper = mesh.sleepers?.of(peer)
@@ -91,14 +91,16 @@ export function buildPlacementCandidates(mesh: MeshFacts): readonly Candidate[] 
       isRemoteOff: record?.remote_off === true,
       runningTasks: self ? mesh.runningHere : (record?.running_tasks ?? 0),
       commandBytesMax:
-        self || knowsFeature(record, 'large_commands') ? LIMITS.commandBytesMax : LIMITS.commandBytesOldMax,
-      hasTerminals: self || knowsFeature(record, 'terminals'),
-      joinsGroups: self || knowsFeature(record, 'groups'),
+        self || supportsProtocolFeature(record, 'large_commands')
+          ? LIMITS.commandBytesMax
+          : LIMITS.commandBytesOldMax,
+      hasTerminals: self || supportsProtocolFeature(record, 'terminals'),
+      joinsGroups: self || supportsProtocolFeature(record, 'groups'),
       hasUnreliableClock: hasUnreliableClock(record),
       needsLeases: record?.needs_leases === true,
-      knowsImages: self || knowsFeature(record, 'images'),
-      takesSecrets: self || knowsFeature(record, 'secrets'),
-      takesFiles: self || knowsFeature(record, 'files'),
+      knowsImages: self || supportsProtocolFeature(record, 'images'),
+      takesSecrets: self || supportsProtocolFeature(record, 'secrets'),
+      takesFiles: self || supportsProtocolFeature(record, 'files'),
       filesFreeBytes: record?.files_room_bytes ?? undefined,
       functions: self ? mesh.functionsHere : (record?.functions ?? []),
       surface: self ? 'local' : surfaceOf(record, mesh.linkOf(peer)),
@@ -112,7 +114,10 @@ export function buildPlacementCandidates(mesh: MeshFacts): readonly Candidate[] 
   })
 }
 
-function guestBlocker(record: NodeRecord | undefined, { self, isSubmitter }: MeshFacts): Reason | undefined {
+function guestBlocker(
+  record: NodeRecord | undefined,
+  { self, isSubmitter }: PlacementMeshState,
+): Reason | undefined {
   const refusal = record?.no_guests
   if (!refusal || self === undefined || !isSubmitter(self)) return undefined
   return refusal.trusted.includes(abbreviatePeerId(self))
@@ -136,8 +141,8 @@ function capacityOf(record: NodeRecord, self: PeerId | undefined): Capacity | un
     isCounted: typeof capacity?.cores === 'number',
     total: { ...amountOf(capacity), cores },
     otherUse: amountOf(other_use),
-    reserved: others.map(amountOf).reduce((sum, one) => addAmounts(sum, one), NO_AMOUNT),
-    overbooked: NO_AMOUNT,
+    reserved: others.map(amountOf).reduce((sum, one) => addAmounts(sum, one), ZERO_RESOURCES),
+    overbooked: ZERO_RESOURCES,
     reservingTasks: tasksIn(others),
     plainTasks: Math.max(0, (record.running_tasks ?? 0) - tasksIn(all)),
     isContested: others.length > 0,
@@ -152,23 +157,29 @@ function surfaceOf(record: NodeRecord | undefined, link: LinkState | undefined):
   return path === 'loopback' || path === 'lan' ? 'lan' : 'overlay'
 }
 
-const NO_MACHINE: Machine = { gpus: [], driver: undefined, cuda: undefined, cpus: undefined, labels: [] }
+const NO_MACHINE: MachineCapabilities = {
+  gpus: [],
+  driver: undefined,
+  cuda: undefined,
+  cpus: undefined,
+  labels: [],
+}
 
 /** Caches `readMachineFromRecord`: records are immutable, and every placement needs the result. */
-const machines = new WeakMap<NodeRecord, Machine>()
+const machines = new WeakMap<NodeRecord, MachineCapabilities>()
 
-export function readMachineFromRecord(record: NodeRecord): Machine {
+export function readMachineFromRecord(record: NodeRecord): MachineCapabilities {
   const known = machines.get(record)
   if (known !== undefined) return known
   const { capabilities } = record
-  const gpus = listRecordedGpus(record).map((gpu) => ({ ...gpu, reason: parseKnownReason(gpu.reason) }))
+  const gpus = listNodeRecordGpus(record).map((gpu) => ({ ...gpu, reason: parseKnownReason(gpu.reason) }))
   const problemOf = (kind: GpuKind): Reason | undefined =>
     parseKnownReason(record.gpus_withheld?.find(({ uuid }) => uuid === ALL_DEVICES_PLACEHOLDER[kind])?.reason)
   const has = (kind: GpuKind): boolean =>
     gpus.some((gpu) => gpu.kind === kind) ||
     problemOf(kind) !== undefined ||
     (kind === 'nvidia' && (record.probe_failures ?? []).length > 0)
-  const machine: Machine = {
+  const machine: MachineCapabilities = {
     gpus,
     gpuKinds: GPU_KINDS.filter(has),
     driver: record.nvidia_driver_version ?? undefined,

@@ -1,10 +1,10 @@
 /** Describes a task's state to the user in one sentence. */
 
 import { REASONS, unreachable } from '../../base/index.ts'
-import { formatLocalTime, sizeOfRanges } from '../../base/values/index.ts'
+import { countNumbersInRanges, formatLocalTime } from '../../base/values/index.ts'
 import type { PlacementPlan } from '../../placement/index.ts'
 import { BIND_CAUSES, describeTaskHold, formatGroupMachines, type TaskRecord } from '../../task/index.ts'
-import type { ExplanationView } from '../control/views/explanation-view.ts'
+import type { PlacementExplanationView } from '../control/views/explanation-view.ts'
 
 export function describeTaskState(record: TaskRecord): string {
   const { state, attempt, error, fallback, cancelRequested, history } = record
@@ -64,7 +64,7 @@ function whyBound({ attempt }: TaskRecord): string {
 
 function failureText({ error, outcome, attempt, array, reason }: TaskRecord, why: string): string {
   if (array !== undefined && reason === 'array_ended')
-    return `has failed, because ${sizeOfRanges(array.failed)} of its ${sizeOfRanges(array.indices)} members did not complete`
+    return `has failed, because ${countNumbersInRanges(array.failed)} of its ${countNumbersInRanges(array.indices)} members did not complete`
   const code = outcome?.exitCode === undefined ? undefined : `exit code ${outcome.exitCode}`
   const message = error ?? outcome?.error
   // Omit `why`: it holds the placement reason, which is unrelated to the command's failure.
@@ -77,7 +77,7 @@ export function buildExplanationView(
   plan: PlacementPlan,
   now: string | undefined,
   ahead: number | undefined,
-): ExplanationView {
+): PlacementExplanationView {
   const isPlaced = plan.surface !== 'none'
   return {
     now,

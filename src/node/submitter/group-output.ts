@@ -1,5 +1,5 @@
 /** Forwards each rank's output to its group task, in whole lines prefixed with the machine's name. */
-import { LIMITS, pickLauncher, type TaskId } from '../../base/index.ts'
+import { LIMITS, pickLauncherFields, type TaskId } from '../../base/index.ts'
 import { readGroupRankInfo, type TaskRecord } from '../../task/index.ts'
 import type { Submission } from './submission.ts'
 import type { RunEventListener } from './task-reader.ts'
@@ -11,13 +11,14 @@ export function createRankOutputReader(
 ): RunEventListener | undefined {
   const membership = readGroupRankInfo(work)
   if (membership === undefined) return undefined
-  const lines = { stdout: new LabelledLines(`[${on}] `), stderr: new LabelledLines(`[${on}] `) }
+  const lines = { stdout: new LinePrefixer(`[${on}] `), stderr: new LinePrefixer(`[${on}] `) }
   return async (event) => {
     const group = find(membership.taskId)
     if (event.type === 'output') {
       const { stream, chunk } = event
       // With a launcher only rank 0 runs the command, so its standard output needs no labels.
-      const isPlain = stream === 'stdout' && membership.rank === 0 && pickLauncher(group?.task.record.group)
+      const isPlain =
+        stream === 'stdout' && membership.rank === 0 && pickLauncherFields(group?.task.record.group)
       await group?.print(stream, isPlain ? chunk : lines[stream].take(chunk))
     }
     if (event.type === 'result')
@@ -29,7 +30,7 @@ export function createRankOutputReader(
 }
 
 /** Prefixes each line with a label. Latin-1 preserves every byte. A carriage return also ends a line, so that progress bars update. */
-export class LabelledLines {
+export class LinePrefixer {
   private readonly label: string
   private open = ''
   private isAfterReturn = false

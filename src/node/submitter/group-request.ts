@@ -1,9 +1,9 @@
 /** Turns a request for several machines into a group task and one task for each rank. */
 
-import { CodedError, LIMITS, nodeId, pickLauncher, present } from '../../base/index.ts'
+import { CodedError, LIMITS, nodeId, pickLauncherFields, present } from '../../base/index.ts'
 import { commandOf, listGroupRanks, type TaskRecord } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
-import { nameOfWork } from '../events/task-facts.ts'
+import { defaultTaskNameOf } from '../events/task-facts.ts'
 import type { NewTask } from './new-task.ts'
 import { checkRequestedNode } from './placing.ts'
 import type { SubmitterContext } from './submitter-context.ts'
@@ -50,13 +50,13 @@ export function buildGroupTaskFields(request: RunRequest): Partial<NewTask> {
       on: on === undefined ? undefined : namesIn(on).map(nodeId),
       rounds: 0,
       members: [],
-      ...pickLauncher(request),
+      ...pickLauncherFields(request),
     },
   }
 }
 
 export function buildRankTask({ rankCommand }: SubmitterContext, group: TaskRecord, rank: number): NewTask {
-  const { attached, deadlineUnixMs, folder, name = nameOfWork(group.work) } = group
+  const { attached, deadlineUnixMs, folder, name = defaultTaskNameOf(group.work) } = group
   const members = listGroupRanks(group)
   const { taskId, nodeId: on } = present(members[rank], 'a member')
   const typed = present(commandOf(group.work), 'the command of a group')

@@ -4,15 +4,15 @@ import { LIMITS, present, toCodedError } from '../../base/index.ts'
 import {
   findRankBlocker,
   type GroupMember,
+  type GroupStartFailure,
   hasActiveGroupRound,
   isInInterruptGracePeriod,
   listGroupRanks,
   type RankStatusAnswer,
-  type RoundBlocker,
   type TaskRecord,
 } from '../../task/index.ts'
 import { sleep } from '../transport/ports.ts'
-import { LEAD_RANK_RPC, requestRankStatus } from '../worker/group-seat.ts'
+import { POLL_OR_START_RANK_RPC, requestRankStatus } from '../worker/group-seat.ts'
 import type { SubmissionTable } from './array-members.ts'
 import { buildRankTask } from './group-request.ts'
 import type { Submission } from './submission.ts'
@@ -23,7 +23,7 @@ const PAUSE_MS_MIN = 10
 const PAUSE_MS_MAX = 500
 
 /** Runs rounds of the group until it ends. @param isRecovered whether the group was restored from the journal after a restart. */
-export async function driveGroup(
+export async function runGroupRounds(
   context: SubmitterContext,
   tasks: SubmissionTable,
   group: Submission,
@@ -77,7 +77,7 @@ class GroupRound {
   }
 
   /** Starts the ranks if all have agreed and cancels them otherwise, then waits for them to end. */
-  async finish(blocker?: RoundBlocker): Promise<void> {
+  async finish(blocker?: GroupStartFailure): Promise<void> {
     if (this.record.state !== 'running') this.cancel()
     else void this.followCancel()
     await Promise.all(Array.from(this.made, ([member, submission]) => this.follow(member, submission)))
@@ -85,7 +85,7 @@ class GroupRound {
   }
 
   /** Acquires the machines one by one, in the same order on all submitters. This prevents livelock: if two groups want the same GPUs, one gets them all. */
-  private async gather(): Promise<RoundBlocker | undefined> {
+  private async gather(): Promise<GroupStartFailure | undefined> {
     const ranks = listGroupRanks(this.record)
     const missing = ranks.toSorted((one, other) => (one.peer < other.peer ? -1 : 1))
     const heardAt = new Map<GroupMember, number>()
@@ -110,14 +110,14 @@ class GroupRound {
 
   private async ask(): Promise<ReadonlyMap<GroupMember, RankStatusAnswer | undefined>> {
     const askOne = async (member: GroupMember) =>
-      [member, await requestRankStatus(this.context.rpc, LEAD_RANK_RPC, member)] as const
+      [member, await requestRankStatus(this.context.rpc, POLL_OR_START_RANK_RPC, member)] as const
     return new Map(await Promise.all(Array.from(this.made.keys(), askOne)))
   }
 
   private blockerIn(
     answers: ReadonlyMap<GroupMember, RankStatusAnswer | undefined>,
     heardAt: Map<GroupMember, number>,
-  ): RoundBlocker | undefined {
+  ): GroupStartFailure | undefined {
     const now = this.context.scheduler.now()
     for (const [member, answer] of answers) {
       const { peer, nodeId } = member
@@ -143,7 +143,8 @@ class GroupRound {
     const meeting = this.record.group?.meeting
     if (meeting === undefined) return
     while (this.isWanted && !submission.isEnded && !submission.task.record.cancelRequested) {
-      if ((await requestRankStatus(this.context.rpc, LEAD_RANK_RPC, member, meeting)) !== undefined) return
+      if ((await requestRankStatus(this.context.rpc, POLL_OR_START_RANK_RPC, member, meeting)) !== undefined)
+        return
       await this.pause()
     }
   }

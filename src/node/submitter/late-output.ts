@@ -2,11 +2,11 @@
 import type { TaskId } from '../../base/index.ts'
 import type { EarlierAttempt, OutputLog, OutputLogs, OutputPiece } from '../../task/index.ts'
 
-export const lateLogKey = (taskId: TaskId, { number }: EarlierAttempt): string => `${taskId}-${number}`
+export const lateOutputLogKey = (taskId: TaskId, { number }: EarlierAttempt): string => `${taskId}-${number}`
 
 export type ReadableLog = Pick<OutputLog, 'begin' | 'end' | 'read'>
 
-export class LateOutput {
+export class EarlierAttemptOutput {
   private readonly logs: OutputLogs
   private readonly taskId: TaskId
   /** Resolves when all writes so far have completed or failed; `undefined` before the first write. */
@@ -20,7 +20,7 @@ export class LateOutput {
   /** Appends a chunk of late output, skipping bytes that are already stored. @returns the total bytes of the attempt's output that this node has. */
   take(of: EarlierAttempt, { stream, offset, chunk }: OutputPiece): Promise<number> {
     const taken = Promise.resolve(this.kept).then(async () => {
-      const log = await this.logs.open(lateLogKey(this.taskId, of))
+      const log = await this.logs.open(lateOutputLogKey(this.taskId, of))
       const from = Math.max(offset, of.outputBytes, log.end)
       if (from > log.end) await log.skip(from - log.end)
       if (from < offset + chunk.length) await log.append(stream, chunk.subarray(from - offset))
@@ -32,7 +32,7 @@ export class LateOutput {
 
   /** All output of the attempt: its part of the task's log, followed by its late output. */
   async whole(of: EarlierAttempt, main: ReadableLog): Promise<ReadableLog> {
-    const late = await this.logs.open(lateLogKey(this.taskId, of))
+    const late = await this.logs.open(lateOutputLogKey(this.taskId, of))
     const { outputBase: base, outputBytes: early } = of
     const read: ReadableLog['read'] = async (from, bytesMax) => {
       const pieces = from < early ? await main.read(base + from, bytesMax) : []

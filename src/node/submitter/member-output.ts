@@ -16,7 +16,7 @@ import {
 import type { LogEvent, LogRequest } from '../control/views/task-view.ts'
 import { type Scheduler, sleep } from '../transport/ports.ts'
 import { describeTaskState } from './explaining.ts'
-import { LabelledLines } from './group-output.ts'
+import { LinePrefixer } from './group-output.ts'
 import type { Submission } from './submission.ts'
 import { readNextLogPart } from './task-log-reader.ts'
 
@@ -247,7 +247,7 @@ function skipping(bytes: number, report: Report): Report {
 function labelled(label: string, report: Report): { readonly report: Report; end(): Promise<void> } {
   // Convert the label to Latin-1, because the lines are processed in that encoding to preserve every byte.
   const start = Buffer.from(`[${label}] `).toString('latin1')
-  const lines = { stdout: new LabelledLines(start), stderr: new LabelledLines(start) }
+  const lines = { stdout: new LinePrefixer(start), stderr: new LinePrefixer(start) }
   const pass = async (stream: 'stdout' | 'stderr', chunk: Uint8Array): Promise<void> => {
     if (chunk.length > 0) await report({ type: 'output', stream, chunk })
   }

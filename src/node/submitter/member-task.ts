@@ -9,7 +9,7 @@ import {
   deriveMemberTaskId,
   type TaskRecord,
 } from '../../task/index.ts'
-import { nameOfWork } from '../events/task-facts.ts'
+import { defaultTaskNameOf } from '../events/task-facts.ts'
 import type { NewTask } from './new-task.ts'
 import { resolveFallbackPolicy } from './placing.ts'
 import type { FolderGitState } from './submitter-context.ts'
@@ -21,7 +21,7 @@ export function buildArrayMemberTask(
   self: NodeId,
 ): NewTask {
   const { on, demand, fallback, mayBind, deadlineUnixMs, retries, isFiller } = whole
-  const name = whole.name ?? nameOfWork(whole.work)
+  const name = whole.name ?? defaultTaskNameOf(whole.work)
   const array = present(whole.array, 'the members of an array')
   const index = arrayIndexAt(array, position)
   const machine = array.machines?.[index - 1]

@@ -3,7 +3,7 @@
 import type { TaskId } from '../../base/index.ts'
 import { CodedError, restartsAlways } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
-import { newArray, runsInSessionOrder, type TaskSpec } from '../../task/index.ts'
+import { createTaskArrayState, runsInSessionOrder, type TaskSpec } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import { SMALL_MESH_ARRAY_CONCURRENCY } from './placing.ts'
 
@@ -56,7 +56,7 @@ function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): Tas
   // Whether array members may each reserve a core. Not if they must be able to fall back to this node, which tasks with a reservation never do.
   const mayFill = on === undefined || fallback !== 'local' || mayBind === true
   const atOnce = array.atOnce ?? machines?.length ?? (mayFill ? undefined : SMALL_MESH_ARRAY_CONCURRENCY)
-  return newArray({
+  return createTaskArrayState({
     indices,
     ...(atOnce && { atOnce }),
     ...(lines && { lines }),

@@ -3,7 +3,7 @@
 import type { PeerId, TaskId } from '../../base/index.ts'
 import {
   type Candidate,
-  type Device,
+  type PlacementGpu,
   type PlacementTask,
   withReservation,
   withTaskGpusTaken,
@@ -11,7 +11,7 @@ import {
 import { isPastPlacement, listGroupRanks, readGroupRankInfo, type TaskRecord } from '../../task/index.ts'
 
 /** @param except a task to treat as not yet placed. */
-export function withPlacedTasks(
+export function applyOwnPlacements(
   candidates: readonly Candidate[],
   unfinished: readonly TaskRecord[],
   taskOf: (record: TaskRecord) => PlacementTask,
@@ -83,7 +83,7 @@ function placesOf(
   return listGroupRanks(record).filter((member) => !unfinished.some((one) => one.taskId === member.taskId))
 }
 
-const isHeldBy = ({ state, heldBy }: Device, taskId: TaskId): boolean =>
+const isHeldBy = ({ state, heldBy }: PlacementGpu, taskId: TaskId): boolean =>
   (state === 'leased' || state === 'shared') && heldBy?.split(' ').includes(taskId) === true
 
 /** Returns a copy of the node with the task's GPUs marked as free. */

@@ -41,7 +41,7 @@ import {
   type SessionShare,
   type TaskAwaitingPlacement,
 } from '../../placement/index.ts'
-import type { Shortage } from '../../task/index.ts'
+import type { WorkerResourceShortage } from '../../task/index.ts'
 import {
   describeTaskHold,
   findSessionPredecessors,
@@ -54,7 +54,7 @@ import {
 } from '../../task/index.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
-import type { LinkWatch } from '../members/link-watch.ts'
+import type { PeerLinkMonitor } from '../members/link-watch.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
@@ -62,14 +62,14 @@ import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
-import type { MeshFacts } from './candidates.ts'
+import type { PlacementMeshState } from './candidates.ts'
 import { buildPlacementCandidates, type PlacementFilter, type WakeableMachines } from './candidates.ts'
 import { CapacityClaims, CLAIM_AFTER_MS } from './claims.ts'
-import { withPlacedTasks } from './placed-tasks.ts'
+import { applyOwnPlacements } from './placed-tasks.ts'
 import {
   buildPlacementPolicy,
   buildPlacementTask,
-  chooseMemberReservation,
+  chooseArrayReservationMode,
   excludeFailedNodes,
   type PlacementFields,
   withOneCoreReserved,
@@ -92,7 +92,7 @@ interface Refusal {
   readonly until: number
 }
 
-interface PlacementQueueInit extends Pick<MeshFacts, 'traits'> {
+interface PlacementQueueInit extends Pick<PlacementMeshState, 'traits'> {
   readonly config: NodeConfig
   readonly clock: Clock
   readonly transport: { readonly self: PeerId }
@@ -111,7 +111,7 @@ interface PlacementParts {
   readonly rpc: Rpc
   readonly submitter: Submitter
   readonly membership: MembershipDriver
-  readonly links: LinkWatch
+  readonly links: PeerLinkMonitor
   readonly worker: Worker
   readonly orders: OrdersDriver
   readonly features: FeatureGate
@@ -125,7 +125,7 @@ export class PlacementQueue {
   private readonly node: PlacementParts
   private readonly refusals = new Map<TaskId, ReadonlyMap<PeerId, Refusal>>()
   /** Workers that have refused a task for lack of free cores or memory. */
-  private readonly shortages = new Map<PeerId, Refusal & Shortage>()
+  private readonly shortages = new Map<PeerId, Refusal & WorkerResourceShortage>()
   private readonly claims: CapacityClaims
   /** Maps each reserved node to the long-waiting task for which it is kept free. */
   private reserved: ReadonlyMap<PeerId, TaskId> = new Map()
@@ -151,7 +151,7 @@ export class PlacementQueue {
   }
 
   /** Tries to place a task, and returns the outcome as an event for the task's state machine. */
-  place(record: TaskRecord, exclude: readonly PeerId[], short?: Shortage): SubmitterEvent {
+  place(record: TaskRecord, exclude: readonly PeerId[], short?: WorkerResourceShortage): SubmitterEvent {
     if (short !== undefined) {
       this.shortages.set(short.peer, { ...short, ...this.refusalOf(short.peer) })
       this.claims.refused(short.peer)
@@ -372,7 +372,7 @@ export class PlacementQueue {
 
   private taskOf(about: PlacementFields): PlacementTask {
     // An array is evaluated with the requirements of its next member.
-    const isFiller = chooseMemberReservation(about, (member) => this.coresFor(member)) === 'filler'
+    const isFiller = chooseArrayReservationMode(about, (member) => this.coresFor(member)) === 'filler'
     const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
     const task = this.applyFilters(buildPlacementTask(isFiller ? withOneCoreReserved(judged) : judged))
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
@@ -497,7 +497,7 @@ export class PlacementQueue {
         capacity: capacity && { ...capacity, ...updates },
       }
     })
-    return withPlacedTasks(nodes, this.records(), (record) => this.taskOf(record), except)
+    return applyOwnPlacements(nodes, this.records(), (record) => this.taskOf(record), except)
   }
 }
 

@@ -9,16 +9,16 @@ import {
 } from '../../placement/index.ts'
 import {
   asksForResources,
-  type Fallback,
-  functionOf,
+  type FallbackPolicy,
+  functionCallOf,
   hasSecrets,
   isInteractiveOrNested,
-  readUploadedFolder,
   type TaskRecord,
+  uploadedFolderOf,
 } from '../../task/index.ts'
 import type { NodeConfig } from '../config/index.ts'
-import { noSuchNode } from '../members/member-registry.ts'
-import { workBytes } from './task-work.ts'
+import { createNoSuchNodeError } from '../members/member-registry.ts'
+import { serializedWorkBytes } from './task-work.ts'
 
 /** The part of the record that placement needs. */
 export type PlacementFields = Pick<
@@ -55,16 +55,16 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
     group,
     ...(typedOn && { typedOn }),
     ...(isFiller && { isFiller }),
-    function: functionOf(work)?.name,
+    function: functionCallOf(work)?.name,
     workType: workTypeOf(demand),
     ...(demand.adminsOnly && { adminsOnly: true }),
     resources,
-    commandBytes: 'command' in work ? workBytes(work) : 0,
+    commandBytes: 'command' in work ? serializedWorkBytes(work) : 0,
     isForNow: isInteractiveOrNested(work),
     moves: movesOf(about),
     ...(hasSecrets(work) && { hasSecrets: true }),
-    hasFiles: readUploadedFolder(work) !== undefined,
-    filesBytes: readUploadedFolder(work)?.bytes ?? 0,
+    hasFiles: uploadedFolderOf(work) !== undefined,
+    filesBytes: uploadedFolderOf(work)?.bytes ?? 0,
   }
 }
 
@@ -96,7 +96,7 @@ export function resolveFallbackPolicy(
     on,
     demand = {},
     fallback,
-  }: Partial<Pick<PlacementFields, 'on' | 'demand'>> & { fallback?: Fallback | undefined },
+  }: Partial<Pick<PlacementFields, 'on' | 'demand'>> & { fallback?: FallbackPolicy | undefined },
   self: NodeId,
 ): Pick<TaskRecord, 'fallback' | 'mayBind'> {
   const usual = on === undefined || on === self || asksForResources({ demand }) ? 'local' : 'none'
@@ -105,20 +105,20 @@ export function resolveFallbackPolicy(
 
 /** @throws CodedError `task.no_such_node`, `input.invalid`. */
 export function checkRequestedNode(on: string | undefined, known: readonly NodeId[]): void {
-  if (on !== undefined && !known.includes(nodeId(on.toLowerCase()))) throw noSuchNode(on, known)
+  if (on !== undefined && !known.includes(nodeId(on.toLowerCase()))) throw createNoSuchNodeError(on, known)
 }
 
 /** How many array members run at once on a mesh with fewer cores than this. Exceeding the cores pays off, since many tasks wait for I/O. */
 export const SMALL_MESH_ARRAY_CONCURRENCY = 4
 
 /** How an array member reserves resources. `asked`: as requested. `filler`: one core on top of that. `few`: no core, as the mesh is too small. */
-export type MemberReservation = 'asked' | 'filler' | 'few'
+export type ArrayReservationMode = 'asked' | 'filler' | 'few'
 
 /** Decides what the next array member reserves. Members with exclusive GPUs are already limited by the number of GPUs. */
-export function chooseMemberReservation(
+export function chooseArrayReservationMode(
   whole: PlacementFields,
   coresFor: (member: PlacementFields) => number,
-): MemberReservation {
+): ArrayReservationMode {
   const { array, demand } = whole
   const { resources = {} } = demand
   const hasOwnGpus = (resources.gpus ?? 0) > 0 && resources.share_gpu !== true

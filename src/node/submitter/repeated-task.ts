@@ -1,5 +1,5 @@
 /** `populi retry`: the request for a new task with the command and options of one that has ended. */
-import { CodedError, LAUNCHER_TOKEN, pickLauncher } from '../../base/index.ts'
+import { CodedError, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields } from '../../base/index.ts'
 import { collapseToRanges, expandRanges } from '../../base/values/index.ts'
 import { type Command, commandOf, listIncompleteIndices, type TaskRecord } from '../../task/index.ts'
 import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
@@ -23,7 +23,7 @@ export function buildRetryRequest(
   if (onlyFailed && record.state === 'completed') throw refused('it has completed')
   const { argv, cwd, env, timeout_ms: timeoutMs, files } = command
   // Drop the launcher token from the secrets, because the new task gets a fresh one.
-  const { [LAUNCHER_TOKEN]: _, ...secrets } = command.secrets ?? {}
+  const { [LAUNCHER_TOKEN_VARIABLE]: _, ...secrets } = command.secrets ?? {}
   const { inside, setup, checkpoint } = files ?? {}
   return {
     argv,
@@ -35,7 +35,7 @@ export function buildRetryRequest(
     demand,
     fallback,
     ...(Object.keys(secrets).length > 0 && { secrets, secretValues }),
-    ...pickLauncher(group),
+    ...pickLauncherFields(group),
     keeper: record.keeper,
     ...(group && { machines: group.size, on: group.on?.join(',') }),
     ...(record.typedOn && { typedOn: record.typedOn }),

@@ -11,8 +11,8 @@ import {
   hasEndlessAttempts,
   isFinal,
   listAttemptsWithUnfetchedFiles,
-  readUploadedFolder,
   type TaskRecord,
+  uploadedFolderOf,
 } from '../../task/index.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
@@ -26,7 +26,7 @@ interface ResultDownloadInit {
 }
 
 /** Whether the folder is scanned again before the task is placed. */
-export const needsNewScan = ({ folder, attempts }: TaskRecord): boolean =>
+export const needsFolderRescan = ({ folder, attempts }: TaskRecord): boolean =>
   folder?.followsChanges === true && attempts > 0
 
 /** A task with `--restart always` that has ended between two attempts has files at its worker, although no outcome counts them. */
@@ -57,7 +57,7 @@ export class ResultDownload {
   /** Earlier attempts whose files may include other array members' results, because they may have been the last users of a shared folder copy. */
   get sharedAttempts(): readonly EarlierAttempt[] {
     const { work, earlier = [] } = this.init.record()
-    if (readUploadedFolder(work)?.shared === undefined) return []
+    if (uploadedFolderOf(work)?.shared === undefined) return []
     return earlier.filter(
       ({ outcome, home }) => home === undefined && (outcome === undefined || outcome.files?.files),
     )
@@ -86,7 +86,7 @@ export class ResultDownload {
     const mayHaveAny =
       isAsked || checkpoint !== undefined || [...earlier, record()].some(({ outcome }) => outcome?.files)
     const isOutdated = home?.state === 'home' || checkpoint?.home !== undefined || state === 'completed'
-    if (readUploadedFolder(work)?.checkpoint === undefined || !isFinal(state) || !mayHaveAny || isOutdated)
+    if (uploadedFolderOf(work)?.checkpoint === undefined || !isFinal(state) || !mayHaveAny || isOutdated)
       return this.placingCheckpoints ?? Promise.resolve(undefined)
     this.placingCheckpoints ??= context
       .resultDownloads()
@@ -262,7 +262,7 @@ function chooseStateWithoutDownload(
   // A cancel skips the download, so that the prompt returns at once. After Ctrl-C, small results are downloaded, because the command may have saved its work.
   const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
   const isKept = bytes > (outcome.cause === 'cancelled' ? cancelledMax : LIMITS.resultDownloadBytesMax)
-  return isKept && !isAsked && readUploadedFolder(work)?.shared === undefined ? 'kept' : undefined
+  return isKept && !isAsked && uploadedFolderOf(work)?.shared === undefined ? 'kept' : undefined
 }
 
 function shapeOf(error: CodedError): NonNullable<DownloadState['error']> {

@@ -6,7 +6,7 @@
 
 import { z } from 'zod'
 import { LIMITS, type PeerId, type TaskId } from '../../base/index.ts'
-import { sizeOfRanges } from '../../base/values/index.ts'
+import { countNumbersInRanges } from '../../base/values/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
@@ -14,7 +14,7 @@ import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { SUBMITTING_ROLES } from '../roles/role-table.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import { PEER_SETTLING_MS } from './submitter-context.ts'
+import { PEER_CONNECT_GRACE_MS } from './submitter-context.ts'
 
 const ANSWER_MS = 2000
 /** The time within which a second process with this node's identity is noticed. The two displace each other's connections until one exits (ADR 0027). */
@@ -42,7 +42,7 @@ interface RollCallInit {
   readonly failed: (thrown: unknown) => void
 }
 
-export class RollCall {
+export class RecoveredTaskRollCall {
   private readonly init: RollCallInit
   /** The id range of each task recovered from the journal. The ids of array members directly follow the array's id. */
   private inherited: readonly (readonly [number, number])[] = []
@@ -68,7 +68,7 @@ export class RollCall {
       .filter(({ mayBind, on }) => mayBind === true && on === undefined)
       .map(({ taskId, array }) => [
         Number(taskId),
-        Number(taskId) + (array ? sizeOfRanges(array.indices) : 0),
+        Number(taskId) + (array ? countNumbersInRanges(array.indices) : 0),
       ])
   }
 
@@ -82,7 +82,7 @@ export class RollCall {
   isSettled(task: TaskId): boolean {
     if (!this.isInherited(task)) return true
     const sinceMs = this.init.scheduler.now() - this.startedAt
-    return sinceMs >= (this.hasLostConnection ? COPY_NOTICED_MS : PEER_SETTLING_MS)
+    return sinceMs >= (this.hasLostConnection ? COPY_NOTICED_MS : PEER_CONNECT_GRACE_MS)
   }
 
   /** @returns a message that explains why a new attempt of the task must wait, or `undefined` if it may start. */

@@ -20,9 +20,9 @@ import {
   type Attempt,
   addMemberDownload,
   arrayMemberPosition,
-  attemptFields,
+  buildAttemptIdFields,
   commandOf,
-  copyAttemptFields,
+  copyAttemptIdFields,
   type DownloadState,
   encodeTaskRows,
   hasSecrets,
@@ -35,18 +35,18 @@ import {
   type SubmittedTask,
   type SubmitterEffect,
   type SubmitterEvent,
-  type TaskChange,
+  type TaskHistoryEntry,
   type TaskMessage,
   type TaskRecord,
 } from '../../task/index.ts'
 import type { FileTransferProgress, WindowSize } from '../control/views/task-view.ts'
 import type { StopTimer } from '../transport/ports.ts'
-import { LateOutput, type ReadableLog } from './late-output.ts'
-import { needsNewScan, ResultDownload } from './result-download.ts'
+import { EarlierAttemptOutput, type ReadableLog } from './late-output.ts'
+import { needsFolderRescan, ResultDownload } from './result-download.ts'
 import {
   connectToWorker,
   maySendTaskMessage,
-  PEER_SETTLING_MS,
+  PEER_CONNECT_GRACE_MS,
   type SubmitterContext,
   scheduleSpanOverEvent,
 } from './submitter-context.ts'
@@ -55,7 +55,7 @@ import { TaskLease } from './task-lease.ts'
 import { encodeOutputGapNotice, TaskOutput, type TaskOutputChunk } from './task-output.ts'
 import { type RunEventListener, TaskReader } from './task-reader.ts'
 import { secretsOfTask } from './task-secrets.ts'
-import { taskView } from './task-views.ts'
+import { buildTaskView } from './task-views.ts'
 
 /** The parts of the node that a submission uses, and a callback to its submitter. */
 export interface SubmissionContext extends SubmitterContext {
@@ -75,7 +75,7 @@ const canBeMadeAgain = ({ partOf, work, attempts, folder, state }: TaskRecord): 
 export class Submission {
   readonly task: SubmittedTask
   readonly output: TaskOutput
-  readonly lateOutput: LateOutput
+  readonly lateOutput: EarlierAttemptOutput
   /** Standard input for the command; `undefined` when it reads from `/dev/null`. */
   readonly input: TaskInput | undefined
   readonly resultDownload: ResultDownload
@@ -125,7 +125,7 @@ export class Submission {
       key: taskId,
       grown: () => this.tellFollowers(),
     })
-    this.lateOutput = new LateOutput(context.outputs, taskId)
+    this.lateOutput = new EarlierAttemptOutput(context.outputs, taskId)
     const command = commandOf(task.record.work)
     this.isTyped = command?.terminal?.streams.includes('stdin') === true
     this.input = command?.input === true ? new TaskInput(this.isTyped, task.record.inputRead) : undefined
@@ -247,7 +247,7 @@ export class Submission {
   ): void {
     const { idempotencyKey, attempt } = this.task.record
     if (attempt === undefined || this.isEnded) return
-    this.context.link.send(attempt.peer, { ...message, ...attemptFields(idempotencyKey, attempt) })
+    this.context.link.send(attempt.peer, { ...message, ...buildAttemptIdFields(idempotencyKey, attempt) })
   }
 
   /** Starts or restarts the timeout that cancels a terminal task with no client attached. */
@@ -425,9 +425,9 @@ export class Submission {
   private place({ exclude, patient, short }: Extract<SubmitterEffect, { type: 'place' }>): void {
     const poll = (): void =>
       this.handle(this.missingSecret() ?? this.context.place(this.task.record, exclude, short))
-    if (patient) this.context.scheduler.after(PEER_SETTLING_MS, poll)
+    if (patient) this.context.scheduler.after(PEER_CONNECT_GRACE_MS, poll)
     // A failed rescan is ignored here, because the attempt then fails with an error about the folder.
-    else if (needsNewScan(this.task.record)) this.rescan().then(poll, poll)
+    else if (needsFolderRescan(this.task.record)) this.rescan().then(poll, poll)
     else poll()
   }
 
@@ -470,7 +470,7 @@ export class Submission {
     const acknowledge = (bytes: number): void =>
       this.context.link.send(of.peer, {
         type: 'remote_task_output_ack',
-        ...copyAttemptFields(message),
+        ...copyAttemptIdFields(message),
         bytes,
       })
     this.lateOutput
@@ -484,7 +484,7 @@ export class Submission {
     // Skip the check for terminals: they are placed only on workers that support input, and after a restart the worker's record may be missing.
     if (!hasTerminal(this.task.record.work) && !takesInput(peer))
       return void this.reader.say({ type: 'input-unused', node: nodeId })
-    const attempt = attemptFields(this.task.record.idempotencyKey, to)
+    const attempt = buildAttemptIdFields(this.task.record.idempotencyKey, to)
     this.input?.begin((piece) => link.send(peer, { type: 'remote_task_input', ...attempt, ...piece }))
   }
 
@@ -492,7 +492,7 @@ export class Submission {
    * Ordinary changes are logged at debug level only, because the task's history and the event log have them all, and a
    * log line for each would cost a busy submitter a tenth of its time.
    */
-  private logChange(change: TaskChange): void {
+  private logChange(change: TaskHistoryEntry): void {
     const isOrdinary = change.state !== 'failed' && change.state !== 'fallback'
     this.logger[isOrdinary ? 'debug' : 'info'](
       { state: change.state, on: change.node, leaseId: change.leaseId, reason: change.reason },
@@ -506,7 +506,7 @@ export class Submission {
     void this.reader.say({ type: 'files', ...moved })
   }
 
-  private tell(change: TaskChange): void {
+  private tell(change: TaskHistoryEntry): void {
     const { taskId } = this.task
     const { state, atUnixMs, node, leaseId, reason, detail } = change
     void this.reader.say({ type: 'state', taskId, state, atUnixMs, node, leaseId, reason, detail })
@@ -521,7 +521,8 @@ export class Submission {
     // Release the lease here only if the worker holds it until the result is acknowledged. Otherwise the worker releases it (`worker-attempt.ts`).
     const isKept = outcome?.quiet === true && (outcome.cause !== 'cancelled' || outcome.isCancelledHere)
     if (isKept && attempt?.leaseId !== undefined) this.lease.giveBack(attempt.leaseId)
-    const sayResult = (): void => void this.reader.say({ type: 'result', task: taskView(this.task.record) })
+    const sayResult = (): void =>
+      void this.reader.say({ type: 'result', task: buildTaskView(this.task.record) })
     const { record } = this.task
     if (record.folder === undefined) sayResult()
     else {

@@ -8,35 +8,35 @@ import {
   type TaskId,
 } from '../../base/index.ts'
 import type {
-  Binding,
+  BindDecision,
   Command,
   DownloadState,
   EarlierAttempt,
   FilesProgress,
   JournalStore,
   OutputLogs,
-  Shortage,
   SubmitterEvent,
   TaskMessage,
   TaskRecord,
+  WorkerResourceShortage,
 } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { EventRecorder } from '../events/event-sources.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import type { WorkerClocks } from '../peers/worker-clocks.ts'
+import type { WorkerClockCache } from '../peers/worker-clocks.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import type { TaskLink } from '../transport/task-link.ts'
+import type { TaskMessageChannel } from '../transport/task-link.ts'
 import type { LeaseReleaseBatcher } from './lease-returns.ts'
 import type { PlacementFields } from './placing.ts'
-import type { TaskSecrets } from './task-secrets.ts'
+import type { TaskSecretStore } from './task-secrets.ts'
 
 /** How long a newly started node waits for its peers' connections and records. Any that take longer are unlikely to come soon. */
-export const PEER_SETTLING_MS = 3000
+export const PEER_CONNECT_GRACE_MS = 3000
 
 export type FolderGitState = NonNullable<TaskRecord['folder']>['git']
 
 /** Downloads the files that tasks have made or changed. */
-export interface ResultDownloads {
+export interface ResultDownloadService {
   /** Runs `callback` after the download retry delay, unless the node stops first. */
   later(callback: () => void): void
   /** Downloads the result files. @param of an earlier attempt to use instead of the final one. @throws CodedError */
@@ -70,7 +70,7 @@ export interface ResultDownloads {
 
 /** The methods of `TaskBinder` that submissions use to decide whether a task is bound to its worker. */
 interface Bindings {
-  judge(record: TaskRecord, worker: PeerId, hasLeader: boolean): Binding | undefined
+  judge(record: TaskRecord, worker: PeerId, hasLeader: boolean): BindDecision | undefined
   canBind(record: TaskRecord, worker: PeerId): boolean
   readonly isMajorityAway: boolean
   watch(): void
@@ -84,10 +84,10 @@ export interface SubmitterContext {
   readonly journal: JournalStore
   /** Logs of output, by task id. */
   readonly outputs: OutputLogs
-  readonly link: TaskLink
+  readonly link: TaskMessageChannel
   readonly rpc: Rpc
   readonly clock: Clock
-  readonly clocks: WorkerClocks
+  readonly clocks: WorkerClockCache
   /** How long this machine was recently suspended, if at all (see `SuspendDetector.recentMs`). */
   readonly sleptMs: () => number | undefined
   readonly scheduler: Scheduler
@@ -96,15 +96,19 @@ export interface SubmitterContext {
   readonly leaseTtlMs: number
   readonly returns: LeaseReleaseBatcher
   /** Asks placement where the task should run. */
-  readonly place: (record: TaskRecord, exclude: readonly PeerId[], short?: Shortage) => SubmitterEvent
+  readonly place: (
+    record: TaskRecord,
+    exclude: readonly PeerId[],
+    short?: WorkerResourceShortage,
+  ) => SubmitterEvent
   /** Counts the cores, busy or not, of all machines that are eligible to run the task. */
   readonly coresFor: (about: PlacementFields) => number
   readonly isRemoteOff: () => boolean
   /** Whether the peer's version supports passing standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean
   readonly runsSchedulesOf: (author: PeerId) => boolean
-  readonly resultDownloads: () => ResultDownloads
-  readonly secrets: () => TaskSecrets
+  readonly resultDownloads: () => ResultDownloadService
+  readonly secrets: () => TaskSecretStore
   /** Replaces the command of one rank of a group, before it is sent to its node. */
   readonly rankCommand?: (group: TaskRecord, command: Command, node: string) => Command | undefined
   readonly binder: Bindings
@@ -132,7 +136,7 @@ export function maySendTaskMessage(
 }
 
 /** A stub for nodes without the `files` feature. Their tasks have no folder, so there is nothing to download. */
-export const NO_RESULT_DOWNLOADS: ResultDownloads = {
+export const NO_RESULT_DOWNLOADS: ResultDownloadService = {
   bringHome: async () => present<never>(undefined, 'the feature files'),
   bringSoFar: async () => undefined,
   bringCheckpoints: async () => undefined,
@@ -157,12 +161,12 @@ export function scheduleSpanOverEvent({ clock, scheduler }: SubmitterContext, at
   poll()
 }
 
-/** Emits `peer-connected` if the peer is connected. Otherwise dials it, and emits `peer-lost` if that takes over `PEER_SETTLING_MS`. */
+/** Emits `peer-connected` if the peer is connected. Otherwise dials it, and emits `peer-lost` if that takes over `PEER_CONNECT_GRACE_MS`. */
 export function connectToWorker({ transport, scheduler }: SubmitterContext, peer: PeerId, tell: Tell): void {
   const isThere = (): boolean => peer === transport.self || transport.isConnected(peer)
   if (isThere()) return tell({ type: 'peer-connected', peer })
-  transport.want(peer, PEER_SETTLING_MS)
-  scheduler.after(PEER_SETTLING_MS, () => {
+  transport.want(peer, PEER_CONNECT_GRACE_MS)
+  scheduler.after(PEER_CONNECT_GRACE_MS, () => {
     if (!isThere()) tell({ type: 'peer-lost', peer })
   })
 }

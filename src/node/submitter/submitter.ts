@@ -15,12 +15,12 @@ import {
 } from '../../base/index.ts'
 import {
   buildTaskRowDeletions,
-  copyAttemptFields,
+  copyAttemptIdFields,
   decodeJournalTasks,
   hasTerminal,
   isGroupRankWork,
-  isReplaced,
-  knownOutputEndOf,
+  isReplacedByNewerTask,
+  minJournalledOutputEnd,
   newTaskRecord,
   newTraceparent,
   parseTraceId,
@@ -31,21 +31,21 @@ import {
   type Work,
 } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
-import type { Rights } from '../roles/rights.ts'
+import type { RoleChecker } from '../roles/rights.ts'
 import { TaskArrayDriver } from './array-members.ts'
 import { EndedTasks } from './ended-tasks.ts'
 import { createRankOutputReader } from './group-output.ts'
 import { buildGroupTaskFields } from './group-request.ts'
-import { driveGroup } from './group-round.ts'
-import { lateLogKey } from './late-output.ts'
+import { runGroupRounds } from './group-round.ts'
+import { lateOutputLogKey } from './late-output.ts'
 import { LeaseReleaseBatcher } from './lease-returns.ts'
 import { ArrayMemberOutput, hasMemberOutput, parseArrayIdFromLogKey } from './member-output.ts'
 import { buildBatchTaskFields, type NewTask } from './new-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
-import { PEER_SETTLING_MS, type SubmitterContext } from './submitter-context.ts'
+import { PEER_CONNECT_GRACE_MS, type SubmitterContext } from './submitter-context.ts'
 import type { TaskIdGenerator } from './task-ids.ts'
 import type { RunEventListener } from './task-reader.ts'
-import { buildTaskWork, checkFunctionResources, checkWorkSize, workBytes } from './task-work.ts'
+import { buildTaskWork, checkFunctionResources, checkWorkSize, serializedWorkBytes } from './task-work.ts'
 
 /** Key prefix of logs copied from other machines. The feature that copies them also removes them. */
 export const COPIED_LOG_PREFIX = 'copy-'
@@ -57,7 +57,7 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'f
   readonly random: Random
   /** How long to wait before a lease with this TTL has certainly expired, allowing for clock drift (see `expirySpanMs`). */
   readonly spanMs: (ttlMs: number) => number
-  readonly rights: Pick<Rights, 'role'>
+  readonly rights: Pick<RoleChecker, 'role'>
   readonly runsNoCommands?: boolean | undefined
   readonly sharesTasks?: boolean
   readonly withGpuKind: (record: TaskRecord) => TaskRecord
@@ -67,7 +67,7 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'f
 }
 
 const lateLogsOf = ({ taskId, earlier = [] }: TaskRecord): readonly string[] =>
-  earlier.map((attempt) => lateLogKey(taskId, attempt))
+  earlier.map((attempt) => lateOutputLogKey(taskId, attempt))
 
 export class Submitter {
   private readonly init: SubmitterInit
@@ -125,7 +125,7 @@ export class Submitter {
     for (const record of records) {
       for (const key of lateLogsOf(record)) logs.delete(key)
       const submission = this.adopt(record, undefined)
-      const known = knownOutputEndOf(record)
+      const known = minJournalledOutputEnd(record)
       const hasOutput = logs.delete(record.taskId) || known > 0
       const outputEnd = hasOutput ? await submission.output.recover(known) : 0
       if (submission.isEnded) continue
@@ -134,7 +134,7 @@ export class Submitter {
       if (hasTerminal(record.work)) submission.endUnseen()
     }
     for (const key of logs) if (this.submissions.has(parseArrayIdFromLogKey(key) as TaskId)) logs.delete(key)
-    for (const submission of this.unfinished()) this.awaitOthers(submission, PEER_SETTLING_MS)
+    for (const submission of this.unfinished()) this.awaitOthers(submission, PEER_CONNECT_GRACE_MS)
     if (this.open.size > 0) this.init.binder.watch()
     await Promise.all([...logs].map((key) => outputs.remove(key)))
   }
@@ -321,7 +321,7 @@ export class Submitter {
    * @throws CodedError `task.too_large` when unfinished tasks use up the space.
    */
   private freeSpaceFor(work: Work): void {
-    const max = LIMITS.commandsKeptBytesMax - workBytes(work)
+    const max = LIMITS.commandsKeptBytesMax - serializedWorkBytes(work)
     while (this.commandBytes > max) {
       const oldest = this.over.takeOldest()
       if (oldest.length === 0) break
@@ -329,7 +329,7 @@ export class Submitter {
     }
     if (this.commandBytes <= max) return
     const what = 'the task, together with the other unfinished tasks,'
-    const got = this.commandBytes + workBytes(work)
+    const got = this.commandBytes + serializedWorkBytes(work)
     throw new CodedError('task.too_large', { what, got, max: LIMITS.commandsKeptBytesMax })
   }
 
@@ -338,7 +338,7 @@ export class Submitter {
     const { session, queue } = newer.demand
     if (session === undefined) throw new CodedError('task.no_session', { mode: `${queue}` })
     for (const older of this.unfinished())
-      if (isReplaced(older.task.record, newer))
+      if (isReplacedByNewerTask(older.task.record, newer))
         older.handle({ type: 'cancel-requested', replacedBy: newer.taskId })
   }
 
@@ -347,7 +347,7 @@ export class Submitter {
     const { after = [], array, group } = submission.task.record
     for (const one of after) void followDependency(this.context, submission, one, this)
     if (group !== undefined)
-      driveGroup(this.context, this, submission, settlingMs > 0).catch((thrown: unknown) =>
+      runGroupRounds(this.context, this, submission, settlingMs > 0).catch((thrown: unknown) =>
         this.init.fatal(toCodedError(thrown)),
       )
     if (array === undefined) return
@@ -370,7 +370,7 @@ export class Submitter {
       reader ?? createRankOutputReader(record, (id) => this.get(id)),
     )
     this.submissions.set(record.taskId, submission)
-    this.commandBytes += workBytes(record.work)
+    this.commandBytes += serializedWorkBytes(record.work)
     this.byKey.set(record.idempotencyKey, submission)
     if (submission.isEnded) this.over.add(submission)
     else this.open.set(record.taskId, submission)
@@ -390,7 +390,7 @@ export class Submitter {
 
   /** Answers a message about a task that is no longer in the journal, so that the worker stops and discards it too. */
   private dismiss(from: PeerId, message: TaskMessage): void {
-    const attempt = copyAttemptFields(message)
+    const attempt = copyAttemptIdFields(message)
     if (message.type === 'remote_task_result') {
       this.init.link.send(from, { type: 'remote_task_result_ack', ...attempt })
     } else if (
@@ -418,7 +418,7 @@ export class Submitter {
 
   /** Drops ended tasks. An array member is dropped only after its output is copied to its array. */
   private forget(oldest: readonly Submission[]): void {
-    for (const { task } of oldest) this.commandBytes -= workBytes(task.record.work)
+    for (const { task } of oldest) this.commandBytes -= serializedWorkBytes(task.record.work)
     const kept = oldest.filter(({ task: { record } }) => isOfArray(record) && hasMemberOutput(record))
     this.drop(oldest.filter((one) => !kept.includes(one)))
     if (kept.length === 0) return

@@ -32,7 +32,7 @@ export function describeSubmitterDependence(
 }
 
 /** Resolves when the task runs, uploads its folder, or has to wait for something. */
-export async function untilStarted(submission: Submission, scheduler: Scheduler): Promise<void> {
+export async function waitForTaskStart(submission: Submission, scheduler: Scheduler): Promise<void> {
   const late = Promise.withResolvers<'late'>()
   const stopTimer = scheduler.after(START_MS_MAX, () => late.resolve('late'))
   while (isStarting(submission.task.record))

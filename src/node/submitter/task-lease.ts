@@ -13,7 +13,7 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import type { LeaseTerms, SubmitterEvent, TaskRecord } from '../../task/index.ts'
-import { blockerOfRefusal } from '../members/order-bars.ts'
+import { adminBlockReasonOfError } from '../members/order-bars.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
 /** The timeout for a lease request, longer than a Raft election. After it, a task that was never offered may run on the submitting node. */
@@ -134,7 +134,7 @@ export class TaskLease {
         return await this.heldByWorker(holder, detail)
       if (code === 'lease.held' || code === 'lease.cooling') return { type: 'lease-held' }
       if (code === 'schedule.changed' || code === 'schedule.unknown') return barredRun('run_withdrawn')
-      const reason = blockerOfRefusal(code)
+      const reason = adminBlockReasonOfError(code)
       if (reason !== undefined) return { type: 'holder-barred', reason, detail }
       return await this.unavailable(holder, detail)
     }

@@ -5,13 +5,13 @@ import { commandOf, type SecretValues, type TaskRecord } from '../../task/index.
 import type { RunRequest } from '../control/views/task-view.ts'
 
 /** The secret-related fields of a request, plus the task id if the task already exists. */
-export type SecretsOwner = Pick<RunRequest, 'secrets' | 'secretValues'> & { readonly taskId?: TaskId }
+export type SecretsLookup = Pick<RunRequest, 'secrets' | 'secretValues'> & { readonly taskId?: TaskId }
 
-export interface TaskSecrets {
+export interface TaskSecretStore {
   /** Whether `populi secret set` has stored this name. */
   has(name: string): boolean
   /** @throws CodedError `secret.unknown`, `secret.not_kept`, `limit.exceeded` */
-  valuesOf(owner: SecretsOwner): SecretValues
+  valuesOf(owner: SecretsLookup): SecretValues
   /**
    * Stores the values that came with a request, durably.
    * @returns whether there were any. @throws as `valuesOf`, and CodedError `store.write_failed`
@@ -21,13 +21,13 @@ export interface TaskSecrets {
   release(taskId: TaskId): void
 }
 
-function refuseAny({ secrets = {} }: SecretsOwner): SecretValues {
+function refuseAny({ secrets = {} }: SecretsLookup): SecretValues {
   if (Object.keys(secrets).length === 0) return {}
   throw new CodedError('wire.unknown_type', { what: 'option', got: 'secrets' })
 }
 
 /** A stub for nodes without the `secrets` feature. It rejects any request that has secrets. */
-export const NO_SECRETS: TaskSecrets = {
+export const NO_SECRETS: TaskSecretStore = {
   has: () => false,
   valuesOf: refuseAny,
   keep: async (_, request) => {
@@ -39,7 +39,7 @@ export const NO_SECRETS: TaskSecrets = {
 
 /** Looks up a task's secret values, returning any `CodedError` instead of throwing it. Array members and ranks use their parent's secrets. */
 export function secretsOfTask(
-  store: TaskSecrets,
+  store: TaskSecretStore,
   { taskId, partOf, work }: TaskRecord,
 ): SecretValues | CodedError {
   try {
@@ -51,8 +51,8 @@ export function secretsOfTask(
 }
 
 /** Persists a new task's secret values, then calls `submit`. Destroys the values if `submit` fails. */
-export async function withSecretsKept<Result>(
-  store: TaskSecrets,
+export async function storeSecretsAndSubmit<Result>(
+  store: TaskSecretStore,
   taskId: TaskId,
   request: RunRequest,
   submit: () => Promise<Result>,

@@ -1,4 +1,4 @@
-import { pickLauncher } from '../../base/index.ts'
+import { pickLauncherFields } from '../../base/index.ts'
 import {
   attemptLabel,
   cancelLatencyMs,
@@ -11,14 +11,14 @@ import {
   listAttemptsWithUnfetchedFiles,
   mayBeRunning,
   type OutputLog,
-  readUploadedFolder,
   type TaskRecord,
   timeoutMsOf,
+  uploadedFolderOf,
 } from '../../task/index.ts'
 import type { TaskDetailView, TaskView } from '../control/views/task-view.ts'
 
 /** Converts a task record to the summary that is shown to the user. */
-export function taskView(record: TaskRecord): TaskView {
+export function buildTaskView(record: TaskRecord): TaskView {
   const { attempt, outcome, partOf, typedOn, array } = record
   const usage = array?.usage ?? outcome?.usage
   const secrets = commandOf(record.work)?.secrets
@@ -41,7 +41,7 @@ export function taskView(record: TaskRecord): TaskView {
     ...(record.group && {
       members: record.group.members.map(({ taskId, nodeId: node }) => ({ taskId, node })),
     }),
-    ...pickLauncher(record.group),
+    ...pickLauncherFields(record.group),
     leaseId: attempt?.leaseId,
     ...(attempt?.bound && record.state !== 'queued' && { bound: attempt.bound }),
     ...(attempt?.awaySinceUnixMs &&
@@ -69,7 +69,7 @@ function folderView(
   const last =
     isFinal(record.state) && files === undefined ? listAttemptsWithUnfetchedFiles(record).at(-1) : undefined
   const left = last?.outcome?.files
-  const { inside, owner } = readUploadedFolder(record.work) ?? {}
+  const { inside, owner } = uploadedFolderOf(record.work) ?? {}
   return {
     ...(owner && { isCopy: true }),
     ...(record.folder?.deletes && { deletes: true }),
@@ -86,13 +86,13 @@ function folderView(
   }
 }
 
-export function taskDetailView(
+export function buildTaskDetailView(
   record: TaskRecord,
   output: Pick<OutputLog, 'begin' | 'end'>,
   surface: TaskDetailView['surface'],
 ): TaskDetailView {
   return {
-    ...taskView(record),
+    ...buildTaskView(record),
     history: record.history.map(({ atUnixMs, state, node, leaseId, reason, detail }) => ({
       atUnixMs,
       state,

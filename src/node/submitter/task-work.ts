@@ -2,7 +2,14 @@
 
 import { createHash } from 'node:crypto'
 import { basename } from 'node:path'
-import { CodedError, type Demand, hasLimits, KiB, LIMITS, refuseUnstorable } from '../../base/index.ts'
+import {
+  CodedError,
+  type Demand,
+  hasResourceLimits,
+  KiB,
+  LIMITS,
+  requireEncodableData,
+} from '../../base/index.ts'
 import type { Command, UploadedFolder, Work } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 
@@ -34,7 +41,7 @@ export function buildTaskWork(
       got: '',
       accepts: 'a program and its arguments',
     })
-  refuseUnstorable({ argv: request.argv, cwd: request.cwd, env: request.env }, 'task')
+  requireEncodableData({ argv: request.argv, cwd: request.cwd, env: request.env }, 'task')
   const command: Command = {
     argv: [program, ...rest],
     env: { ...request.env },
@@ -60,7 +67,7 @@ export function buildTaskWork(
 const sizes = new WeakMap<Work, number>()
 
 /** The size of the work as JSON, its wire format. Cached, because work is immutable and every placement needs the size. */
-export function workBytes(work: Work): number {
+export function serializedWorkBytes(work: Work): number {
   const known = sizes.get(work) ?? Buffer.byteLength(JSON.stringify(work))
   sizes.set(work, known)
   return known
@@ -70,12 +77,12 @@ export function workBytes(work: Work): number {
 export function checkWorkSize(work: Work): void {
   if ('command' in work) checkArguments(work.command)
   const max = 'command' in work ? LIMITS.commandBytesMax : CALL_BYTES_MAX
-  checkBytes('the task', workBytes(work), max)
+  checkBytes('the task', serializedWorkBytes(work), max)
 }
 
 /** @throws CodedError `input.invalid` for a function with limits or an image. */
 export function checkFunctionResources(work: Work, { resources }: Demand): void {
-  if ('command' in work || !(hasLimits(resources) || resources?.image !== undefined)) return
+  if ('command' in work || !(hasResourceLimits(resources) || resources?.image !== undefined)) return
   throw new CodedError('input.invalid', {
     field: 'demand.resources',
     got:

@@ -1,18 +1,18 @@
 /** The task options of the core, in the order of `--help`. */
 
 import { LIMITS, MiB, QUEUE_MODES, WORK_TYPES } from '../../base/index.ts'
-import { decimalKind, durationKind, integerKind, sizeKind } from '../../base/values/index.ts'
+import { byteSizeKind, decimalKind, durationKind, integerKind } from '../../base/values/index.ts'
 import {
   ARRAY_CONCURRENCY_KIND,
   IMAGE_NAME_KIND,
-  parseArray,
+  parseArrayOption,
   parseDependencies,
-  parseEach,
+  parseEachOption,
+  parseEnvOption,
   parseGpuKind,
   parseLabels,
   parsePathNames,
   parseSecrets,
-  parseVariable,
   SESSION_NAME_KIND,
   TASK_NAME_KIND,
   VERSION_NUMBER_KIND,
@@ -58,7 +58,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'set an environment variable for the command; a name alone takes the value from this shell and treats it as a secret; can be repeated',
     field: 'secrets',
     entries: [...DEFAULT_ENTRIES, 'exec'],
-    parse: parseVariable,
+    parse: parseEnvOption,
     isDerived: true,
     isUsed: hasSource('shell'),
     usedAs: '--env NAME',
@@ -213,7 +213,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     flag: '--min-vram <size>',
     help: 'free memory that each GPU must have, such as 20GiB (GiB and G are 1024³ bytes, GB is 1000³); this option and the next four ask for one GPU if --gpus is missing',
     field: 'demand.resources.min_vram_mib',
-    kind: sizeKind({ unitBytes: MiB }),
+    kind: byteSizeKind({ unitBytes: MiB }),
     tool: { type: 'text', help: 'free memory that each GPU must have, such as 20GiB' },
   },
   {
@@ -251,7 +251,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     flag: '--memory <size>',
     help: 'reserve this much memory, such as 24GiB, and wait until it is free',
     field: 'demand.resources.memory_mib',
-    kind: sizeKind({ unitBytes: MiB, min: 1, max: LIMITS.commandMemoryMibMax }),
+    kind: byteSizeKind({ unitBytes: MiB, min: 1, max: LIMITS.commandMemoryMibMax }),
     since: '0.3',
     needs: 'reservations',
     tool: { type: 'text', help: 'memory to reserve, such as 8GiB' },
@@ -266,7 +266,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     flag: '--max-memory <size>',
     help: 'end the command if its processes together need more memory than this, such as 8GiB; only a node that runs as a service can enforce this option and the next',
     field: 'demand.resources.max_memory_mib',
-    kind: sizeKind({ unitBytes: MiB, min: LIMITS.commandMemoryMibMin, max: LIMITS.commandMemoryMibMax }),
+    kind: byteSizeKind({ unitBytes: MiB, min: LIMITS.commandMemoryMibMin, max: LIMITS.commandMemoryMibMax }),
     since: '0.2',
   },
   {
@@ -330,7 +330,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'run the command once for each number, such as 1-100, 3,7-9 or 0-90:10, with %N for --at-once N; it finds its number in $POPULI_ARRAY_INDEX',
     field: 'array',
     entries: ['run', 'submit'],
-    parse: parseArray,
+    parse: parseArrayOption,
     isDerived: true,
     since: '0.2',
   },
@@ -339,7 +339,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'run the command once for each line of this file, or with - of standard input; the line replaces {} in the command, or becomes its last argument',
     field: 'array.lines',
     entries: ['run', 'submit'],
-    parse: parseEach,
+    parse: parseEachOption,
     isDerived: true,
     since: '0.3',
   },

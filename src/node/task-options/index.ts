@@ -15,16 +15,16 @@ export {
   findUsedOptions,
   optionName,
   requiredFeature,
-  type TaskEntry,
+  type TaskEntryPoint,
   type TaskOption,
   writeOptionField,
 } from './task-option.ts'
 
-export interface TaskOptionsOwner {
+export interface TaskOptionsProvider {
   readonly taskOptions?: readonly TaskOption[]
 }
 
-export const allTaskOptions = (features: readonly TaskOptionsOwner[]): readonly TaskOption[] => [
+export const allTaskOptions = (features: readonly TaskOptionsProvider[]): readonly TaskOption[] => [
   ...CORE_TASK_OPTIONS,
   ...features.flatMap(({ taskOptions = [] }) => taskOptions),
 ]

@@ -1,19 +1,19 @@
 /** Parsers for the values of task options. Each throws CodedError `input.invalid`. */
 
-import { CodedError, GPU_KIND_CHOICES, IMAGE_NAME, LIMITS } from '../../base/index.ts'
+import { CodedError, GPU_KIND_CHOICES, IMAGE_NAME_PATTERN, LIMITS } from '../../base/index.ts'
 import {
   choiceKind,
+  type IntegerRanges,
   integerKind,
+  integerRangesKind,
   labelsKind,
   parseValueOrThrow,
   pathNamesKind,
-  type Ranges,
   Refused,
-  rangesKind,
   textKind,
   wordKind,
 } from '../../base/values/index.ts'
-import { secretName } from '../control/views/task-view.ts'
+import { secretNameSchema } from '../control/views/task-view.ts'
 
 export const TASK_NAME_KIND = textKind(`1 to ${LIMITS.taskNameCharsMax} characters`, LIMITS.taskNameCharsMax)
 export const SESSION_NAME_KIND = textKind(`1 to ${LIMITS.sessionCharsMax} characters`, LIMITS.sessionCharsMax)
@@ -31,7 +31,8 @@ export const IMAGE_NAME_KIND = wordKind(
   'the name of an image, such as pytorch/pytorch or ghcr.io/team/app:1.2',
   (text) => {
     const name = text.replace(/^docker:\/\//, '')
-    const isValid = name.length <= LIMITS.imageNameCharsMax && IMAGE_NAME.test(name) && REFERENCE.test(name)
+    const isValid =
+      name.length <= LIMITS.imageNameCharsMax && IMAGE_NAME_PATTERN.test(name) && REFERENCE.test(name)
     return isValid
       ? name
       : new Refused(/[A-Z]/.test(name) ? 'only a tag may have capital letters' : undefined)
@@ -61,16 +62,16 @@ export function parsePathNames(text: string, before: readonly string[] = []): re
 
 /** @throws CodedError `input.invalid`, which does not echo the text, because the text could be a secret value. */
 export function parseSecretName(field: string, text: string): string {
-  if (secretName.safeParse(text).success) return text
+  if (secretNameSchema.safeParse(text).success) return text
   const accepts = 'the name of a variable, such as HF_TOKEN'
   throw new CodedError('input.invalid', { field, got: '…', accepts })
 }
 
-export function parseVariable(
+export function parseEnvOption(
   text: string,
   before: Readonly<Record<string, string | null>> = {},
 ): Readonly<Record<string, string | null>> {
-  if (secretName.safeParse(text).success) return { ...before, [text]: null }
+  if (secretNameSchema.safeParse(text).success) return { ...before, [text]: null }
   const at = text.indexOf('=')
   if (at > 0) return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
   throw new CodedError('input.invalid', { field: '--env', got: '…', accepts: 'NAME=VALUE or NAME' })
@@ -81,7 +82,7 @@ export const parseSecrets = (text: string, before: readonly string[] = []): read
   parseSecretName('--secret', text),
 ]
 
-export function parseEach(file: string, before: string | undefined): string {
+export function parseEachOption(file: string, before: string | undefined): string {
   if (before === undefined) return file
   throw new CodedError('input.invalid', {
     field: '--each',
@@ -91,13 +92,13 @@ export function parseEach(file: string, before: string | undefined): string {
 }
 
 export interface ArrayIndices {
-  readonly indices: Ranges
+  readonly indices: IntegerRanges
   readonly atOnce: number | undefined
 }
 
-export function parseArray(text: string): ArrayIndices {
+export function parseArrayOption(text: string): ArrayIndices {
   const [, numbers = text, atOnce] = /^(.*)%\s*(\d+)\s*$/.exec(text) ?? []
-  const indices = parseValueOrThrow(rangesKind(LIMITS.arrayMembersMax), '--array', numbers)
+  const indices = parseValueOrThrow(integerRangesKind(LIMITS.arrayMembersMax), '--array', numbers)
   return {
     indices,
     atOnce: atOnce === undefined ? undefined : parseValueOrThrow(ARRAY_CONCURRENCY_KIND, '--at-once', atOnce),

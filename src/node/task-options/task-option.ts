@@ -4,9 +4,9 @@ import { featureNameForOption, type ProtocolFeature } from '../../base/index.ts'
 import type { ValueKind } from '../../base/values/index.ts'
 
 /** An entry point through which tasks are started. The Python package counts as `submit`, and `mesh.toml` as `schedule`. */
-export type TaskEntry = 'run' | 'submit' | 'shell' | 'schedule' | 'mcp' | 'exec'
+export type TaskEntryPoint = 'run' | 'submit' | 'shell' | 'schedule' | 'mcp' | 'exec'
 
-export const DEFAULT_ENTRIES: readonly TaskEntry[] = ['run', 'submit', 'shell', 'schedule', 'mcp']
+export const DEFAULT_ENTRIES: readonly TaskEntryPoint[] = ['run', 'submit', 'shell', 'schedule', 'mcp']
 
 export interface TaskOption {
   /** The command-line flag with its value placeholder, such as `--gpus <n>`. */
@@ -15,7 +15,7 @@ export interface TaskOption {
   /** The path of the option's value in a request. New options use `demand.resources.extra.NAME`, which needs no schema change. */
   readonly field: string
   /** The entry points that accept this option. Defaults to `DEFAULT_ENTRIES`. */
-  readonly entries?: readonly TaskEntry[]
+  readonly entries?: readonly TaskEntryPoint[]
   /** `kind`, `choices` or `parse` parses the value. Without any of them, the value stays a string. */
   readonly kind?: ValueKind<unknown>
   readonly choices?: readonly string[]
@@ -40,8 +40,10 @@ export interface TaskOption {
 /** Returns the option's flag without dashes or placeholder: `gpus` for `--gpus <n>`. */
 export const optionName = ({ flag }: TaskOption): string => flag.slice(2).replace(/ .*/, '')
 
-export const entryAcceptsOption = (entry: TaskEntry, { entries = DEFAULT_ENTRIES }: TaskOption): boolean =>
-  entries.includes(entry)
+export const entryAcceptsOption = (
+  entry: TaskEntryPoint,
+  { entries = DEFAULT_ENTRIES }: TaskOption,
+): boolean => entries.includes(entry)
 
 export function requiredFeature({ field, needs }: TaskOption): string | undefined {
   const [, name] = field.split('.extra.')

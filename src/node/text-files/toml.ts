@@ -72,14 +72,14 @@ const MARK = 'marked-by-populi-'
  * The line number of a key, or else of its nearest table. The parser reports no positions, so each occurrence of the word is renamed in
  * turn until the parser finds the new name in the right table. Matches in comments, strings and other tables are thus ignored.
  */
-export function lineOfKey(text: string, keys: readonly string[]): number | undefined {
+export function findTomlKeyLine(text: string, keys: readonly string[]): number | undefined {
   const [tables, key] = [keys.slice(0, -1), keys.at(-1)]
   if (key === undefined) return undefined
   const word = new RegExp(String.raw`(?<![\w-])${key.replace(/\W/g, '.')}["']?[ \t]*[=.\]]`, 'g')
   for (const { index } of [...text.matchAll(word)].slice(0, LIMITS.keyOccurrencesTriedMax))
     if (hasKey(text.slice(0, index) + MARK + text.slice(index), [...tables, MARK + key]))
       return text.slice(0, index).split('\n').length
-  return lineOfKey(text, tables)
+  return findTomlKeyLine(text, tables)
 }
 
 function hasKey(text: string, keys: readonly string[]): boolean {

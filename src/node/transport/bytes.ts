@@ -18,7 +18,7 @@ export async function readUpTo(
 const HEADER_BYTES = 5
 
 /** Encodes the header that precedes a frame's payload: kind (1 byte), then length (4 bytes, big-endian). */
-export function frameHeader(code: number, length: number): Buffer {
+export function encodeFrameHeader(code: number, length: number): Buffer {
   const header = Buffer.allocUnsafe(HEADER_BYTES)
   header.writeUInt32BE(length, header.writeUInt8(code))
   return header
@@ -28,7 +28,7 @@ export function frameHeader(code: number, length: number): Buffer {
  * Returns a function that takes the chunks of a stream and yields its frames. It holds at most one frame and one chunk.
  * @param kindOf throws for an unknown code or too long a frame.
  */
-export function frameSplitter<Kind>(
+export function createBinaryFrameParser<Kind>(
   kindOf: (code: number, length: number) => Kind,
 ): (chunk: Uint8Array) => Generator<{ readonly kind: Kind; readonly payload: Buffer }> {
   let unread: Buffer[] = []

@@ -4,7 +4,11 @@ import { ROLE_TABLE } from '../roles/role-table.ts'
 import type { Transport } from './ports.ts'
 
 /** Wraps a transport to drop messages that the sender's role does not allow. These messages have no reply, so refusals are only logged. */
-export function guardedTransport(transport: Transport, rights: RoleGuard, logger: Logger): Transport {
+export function createRoleCheckedTransport(
+  transport: Transport,
+  rights: RoleGuard,
+  logger: Logger,
+): Transport {
   const isRefused = (peer: PeerId, refusal: CodedError | undefined): boolean => {
     if (refusal !== undefined) logger.debug({ peer, err: refusal }, 'a message was refused')
     return refusal !== undefined

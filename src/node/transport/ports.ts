@@ -1,7 +1,7 @@
 /** The drivers' interfaces to the network and timers, which a simulation replaces with virtual ones. `MeshNetwork` in `net/` implements `Transport` directly. */
 import type { Duplex } from 'node:stream'
 import type { PeerId } from '../../base/index.ts'
-import type { LinkFacts, PeerEvent, Protocol, SendResult } from '../../net/index.ts'
+import type { PeerConnectionInfo, PeerEvent, Protocol, SendResult } from '../../net/index.ts'
 
 export type { PeerEvent, SendResult }
 
@@ -28,7 +28,7 @@ export interface Transport {
   doubt?(peer: PeerId): void
   onPeer(handler: (event: PeerEvent) => void): void
   /** Returns the network path and addresses of the peer's connection. `undefined` if disconnected, or if the transport has no addresses. */
-  linkOf(peer: PeerId): LinkFacts | undefined
+  linkOf(peer: PeerId): PeerConnectionInfo | undefined
   publish(message: Uint8Array): Promise<void>
   onGossip(handler: (from: PeerId, message: Uint8Array) => void): void
 }

@@ -8,7 +8,7 @@
 
 import type { CodedError, Logger, PeerId, Reason } from '../../base/index.ts'
 import { decodeTaskMessage, encodeTaskMessage, type TaskMessage } from '../../task/index.ts'
-import { FULL_RIGHTS, type RoleGuard } from '../roles/rights.ts'
+import { ALLOW_ALL_ROLE_GUARD, type RoleGuard } from '../roles/rights.ts'
 import { ROLE_TABLE } from '../roles/role-table.ts'
 import { DialOnDemandQueue, ON_DEMAND_DIAL_TIMEOUT_MS } from './demand-queue.ts'
 import type { Scheduler, Transport } from './ports.ts'
@@ -19,7 +19,7 @@ const HOLD_MS = 10
 
 type TaskMessageHandler = (from: PeerId, message: TaskMessage) => void
 
-export class TaskLink {
+export class TaskMessageChannel {
   private readonly transport: Transport
   private readonly scheduler: Scheduler
   private readonly dialQueue: DialOnDemandQueue
@@ -32,7 +32,12 @@ export class TaskLink {
   private readonly opened = Promise.withResolvers<void>()
   private isOpen = false
 
-  constructor(transport: Transport, scheduler: Scheduler, logger: Logger, rights: RoleGuard = FULL_RIGHTS) {
+  constructor(
+    transport: Transport,
+    scheduler: Scheduler,
+    logger: Logger,
+    rights: RoleGuard = ALLOW_ALL_ROLE_GUARD,
+  ) {
     this.transport = transport
     this.scheduler = scheduler
     this.logger = logger

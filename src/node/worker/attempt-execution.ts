@@ -8,8 +8,8 @@ import type {
   ExecutionEnd,
   ExecutionSpec,
   OutputReader,
-  SurvivalTerms,
-  Survivor,
+  RestartSurvivalOptions,
+  SurvivingCommandState,
 } from '../../exec/index.ts'
 import { NO_DEADLINE } from '../../exec/index.ts'
 import type { ImagePullProgress } from '../../task/index.ts'
@@ -17,7 +17,7 @@ import {
   type Command,
   commandOf,
   encodeReattachState,
-  functionOf,
+  functionCallOf,
   isGroupRankWork,
   listSecretValues,
   type OfferRecord,
@@ -30,7 +30,7 @@ import type { StopTimer } from '../transport/ports.ts'
 import type { AttemptFiles } from './attempt-files.ts'
 import type { AttemptInput } from './attempt-input.ts'
 import type { AttemptLeases } from './attempt-leases.ts'
-import type { AttemptWatch } from './attempt-watch.ts'
+import type { AttemptStopMonitor } from './attempt-watch.ts'
 import {
   buildAttemptOutcome,
   buildCommandSpec,
@@ -40,8 +40,8 @@ import {
   formatEnvOverrideNotices,
   formatOutcomeError,
 } from './execution-spec.ts'
-import type { GroupSeat } from './group-seat.ts'
-import type { ReplayedOutput } from './replayed-output.ts'
+import type { WorkerGroupRank } from './group-seat.ts'
+import type { RestartSafeOutput } from './replayed-output.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { type PrestartHook, renumberRocmDevices } from './worker-context.ts'
 
@@ -64,7 +64,7 @@ const URGENT_STOP_CAUSES: ReadonlySet<StopCause> = new Set([
 interface AttemptExecutionInit {
   readonly context: WorkerContext
   readonly logger: Logger
-  readonly output: Pick<ReplayedOutput, 'totalBytes' | 'take' | 'notify'> & {
+  readonly output: Pick<RestartSafeOutput, 'totalBytes' | 'take' | 'notify'> & {
     readonly longestSecretBytes?: number
   }
   readonly isDetached: boolean
@@ -74,7 +74,7 @@ interface AttemptExecutionInit {
   readonly input: AttemptInput | undefined
   /** The leases that limit the execution. `undefined` if the task runs without a lease on its own submitter, until that node ends it. */
   readonly leases: AttemptLeases | undefined
-  readonly watch: AttemptWatch
+  readonly watch: AttemptStopMonitor
   /** The task's uploaded folder and result files, or `undefined` if the task has no folder. */
   readonly files: AttemptFiles | undefined
   readonly onPull: (pull: ImagePullProgress) => void
@@ -90,7 +90,7 @@ export class AttemptExecution {
   private fetching: AbortController | undefined
   private imageId: string | undefined
   private readonly prepared: ReturnType<PrestartHook>[] = []
-  private seat: GroupSeat | undefined
+  private seat: WorkerGroupRank | undefined
   private started: Promise<void> = Promise.resolve()
   /** Lines for the user, which precede the output of the command. */
   private notices = ''
@@ -206,7 +206,7 @@ export class AttemptExecution {
   /** Reattaches to a command that kept running while the node process restarted. */
   resume(
     record: OfferRecord,
-    { deadline, endedAt }: Survivor,
+    { deadline, endedAt }: SurvivingCommandState,
     { startedAt, copy, notices }: ReattachState,
   ): void {
     const { context, input, output, leases, stop } = this.init
@@ -327,7 +327,7 @@ export class AttemptExecution {
     const around = this.around(record)
     const work = present(record.work, 'the work of what starts')
     const reader: OutputReader = (stream, chunk) => this.passOn(stream, chunk)
-    const call = functionOf(work)
+    const call = functionCallOf(work)
     logger.debug({ function: call?.name, command: commandOf(work)?.argv[0] }, 'execution starts')
     if (call !== undefined)
       return context.functions.run(
@@ -352,7 +352,7 @@ export class AttemptExecution {
   private survivalTerms(
     record: OfferRecord,
     timeoutMs = Number.POSITIVE_INFINITY,
-  ): SurvivalTerms | undefined {
+  ): RestartSurvivalOptions | undefined {
     const { context, output, isDetached } = this.init
     if (!isDetached || context.survivors === undefined) return undefined
     const startedAt = context.clock.now()

@@ -7,8 +7,8 @@ import {
   type FilesProgress,
   type OfferRecord,
   type Outcome,
-  readUploadedFolder,
   type StopCause,
+  uploadedFolderOf,
 } from '../../task/index.ts'
 import type { WorkerContext } from './worker-context.ts'
 
@@ -41,7 +41,7 @@ export function createAttemptFiles(
   record: OfferRecord,
   report: AttemptFilesInit['report'],
 ): AttemptFiles | undefined {
-  const hasFiles = record.work !== undefined && readUploadedFolder(record.work) !== undefined
+  const hasFiles = record.work !== undefined && uploadedFolderOf(record.work) !== undefined
   return hasFiles ? new AttemptFiles({ context, record, report }) : undefined
 }
 

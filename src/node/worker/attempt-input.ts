@@ -4,7 +4,7 @@
  */
 
 import { LIMITS } from '../../base/index.ts'
-import type { CommandInputSink, InputSource, Survivor, WindowSize } from '../../exec/index.ts'
+import type { CommandInputSink, InputSource, SurvivingCommandState, WindowSize } from '../../exec/index.ts'
 import type { TaskMessage } from '../../task/index.ts'
 
 type Piece = Pick<Extract<TaskMessage, { type: 'remote_task_input' }>, 'offset' | 'chunk' | 'end'>
@@ -23,7 +23,7 @@ export class AttemptInput implements InputSource {
     this.tell = tell
   }
 
-  resume({ takenBytes, readBytes, isEnded }: Survivor['input']): void {
+  resume({ takenBytes, readBytes, isEnded }: SurvivingCommandState['input']): void {
     this.takenBytes = takenBytes
     this.readBytes = readBytes
     this.isEnded = isEnded

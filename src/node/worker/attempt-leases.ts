@@ -11,7 +11,7 @@
  * number, which gives the start of the new TTL. A number that was never sent is either in the past and harmless, or in the future and
  * dropped.
  */
-import { HeldLease, planLease, RETRY_TTL_FRACTION, type StopBudget } from '../../authority/index.ts'
+import { HeldLease, planLeaseDeadlines, RETRY_TTL_FRACTION, type StopBudget } from '../../authority/index.ts'
 import {
   type BootMs,
   bootMs,
@@ -76,7 +76,7 @@ export class AttemptLeases {
   begin({ clockMs, ttlMs }: LeaseStart, fullTtlMs: number): void {
     const { leaseId, attachedTtlMs, now, driftRatio, stopBudget } = this.init
     const isShort = ttlMs < fullTtlMs
-    if (this.isBound) this.staleAt = planLease(clockMs, ttlMs, driftRatio, stopBudget).termAt
+    if (this.isBound) this.staleAt = planLeaseDeadlines(clockMs, ttlMs, driftRatio, stopBudget).termAt
     if (leaseId !== undefined)
       this.authority = this.held(clockMs, ttlMs, isShort ? bootMs(now() + FULL_LEASE_AFTER_MS) : undefined)
     if (attachedTtlMs !== undefined) this.submitter = this.held(clockMs, attachedTtlMs)
@@ -95,7 +95,7 @@ export class AttemptLeases {
     if (this.isBound) this.overdue = { ttlMs, tryAt: now() }
     else
       this.authority = this.held(
-        bootMs(killAt - planLease(bootMs(0), ttlMs, driftRatio, stopBudget).killAt),
+        bootMs(killAt - planLeaseDeadlines(bootMs(0), ttlMs, driftRatio, stopBudget).killAt),
         ttlMs,
         now(),
       )

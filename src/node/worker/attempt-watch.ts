@@ -4,13 +4,13 @@
  */
 
 import type { BootMs, Clock } from '../../base/index.ts'
-import { type AdminState, isDrainOver } from '../../membership/index.ts'
+import { type AdminState, isPastDrainDeadline } from '../../membership/index.ts'
 import { hasTerminal, type OfferedTask, type OfferRecord, type StopCause } from '../../task/index.ts'
 import { NEVER_DUE } from './attempt-leases.ts'
 
 type OrderedEnd = 'drain-deadline' | 'quarantined'
 
-export class AttemptWatch {
+export class AttemptStopMonitor {
   private readonly clock: Clock
   private readonly adminState: () => AdminState
   /** The task's deadline. `tick` need not be called earlier, unless an admin order arrives. */
@@ -35,7 +35,7 @@ export class AttemptWatch {
 
   /** The admin order, if any, that currently forbids work on this node: a passed drain deadline, or quarantine. */
   private get barredBy(): OrderedEnd | undefined {
-    if (isDrainOver(this.adminState(), this.clock.wall())) return 'drain-deadline'
+    if (isPastDrainDeadline(this.adminState(), this.clock.wall())) return 'drain-deadline'
     return this.mayRenew ? undefined : 'quarantined'
   }
 

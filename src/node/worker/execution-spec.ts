@@ -2,13 +2,13 @@
 
 import {
   CodedError,
-  type ErrorShape,
   type ExecutionId,
   formatMemory,
-  hasLimits,
+  hasResourceLimits,
   LIMITS,
   type Resources,
   restartsAlways,
+  type SerializedError,
 } from '../../base/index.ts'
 import type { DeviceFile } from '../../exec/index.ts'
 import {
@@ -23,12 +23,12 @@ import {
 import {
   type AttemptName,
   attemptLabel,
+  buildAttemptTraceparent,
   type Command,
   type FunctionCall,
   listSecretValues,
   type OfferRecord,
   type Outcome,
-  runTraceparent,
 } from '../../task/index.ts'
 
 /** The id of the single execution that an attempt can have. */
@@ -47,7 +47,7 @@ export function buildCommandSpec(
   given: Readonly<Record<string, string>>,
   input: InputSource | undefined,
 ): ExecutionSpec {
-  const traceparent = runTraceparent(record)
+  const traceparent = buildAttemptTraceparent(record)
   const { resources = {} } = record
   const { cores } = resources
   return {
@@ -68,7 +68,7 @@ export function buildCommandSpec(
     deadline: deadline ?? NO_DEADLINE,
     input,
     terminal: command.terminal,
-    ...(hasLimits(resources) && {
+    ...(hasResourceLimits(resources) && {
       limits: { memoryMib: resources.max_memory_mib, cores: resources.max_cores },
     }),
   }
@@ -131,7 +131,7 @@ export function buildFunctionSpec(
     inputJson: call.input_json,
     taskId: String(record.taskId),
     fencingToken: record.leaseId,
-    traceparent: runTraceparent(record),
+    traceparent: buildAttemptTraceparent(record),
     env: devices,
     hasDevices: (record.resources?.gpus ?? 0) > 0,
     deadline: deadline ?? NO_DEADLINE,
@@ -192,5 +192,5 @@ function remainingText(remaining: readonly UnkillableProcess[]): string {
 }
 
 /** Container errors include their hint, because only the worker knows which container engine it uses. */
-export const formatOutcomeError = ({ code, message, hint }: ErrorShape): string =>
+export const formatOutcomeError = ({ code, message, hint }: SerializedError): string =>
   (code.startsWith('container.') ? `${message}; ${hint}` : message).slice(0, LIMITS.errorTextBytesMax)

@@ -11,7 +11,7 @@ interface Finished {
  * Keys of finished attempts, so that a late duplicate of an offer starts nothing. Attempts with a result stay on disk for
  * `LIMITS.finishedOfferKeptMs`. Refused attempts are not stored; a restarted node refuses their duplicates because the lease is too old.
  */
-export class FinishedOffers {
+export class FinishedOfferCache {
   private readonly journal: OfferJournal
   /** Finished attempts by key, oldest first. */
   private readonly keys = new Map<string, Finished>()

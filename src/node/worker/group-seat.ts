@@ -4,7 +4,7 @@
  */
 
 import { CodedError, LIMITS, type PeerId, present } from '../../base/index.ts'
-import type { LinkFacts } from '../../net/index.ts'
+import type { PeerConnectionInfo } from '../../net/index.ts'
 import {
   type GroupMember,
   type GroupRankInfo,
@@ -24,7 +24,7 @@ import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 const POLL_MS = 1000
 const ANSWER_MS = 5000
 
-export interface SeatContext {
+export interface GroupRankContext {
   readonly rpc: Rpc
   readonly transport: Transport
   readonly scheduler: Scheduler
@@ -32,14 +32,14 @@ export interface SeatContext {
 
 const ABOUT_SEAT = { input: rankStatusRequestSchema, output: rankStatusAnswerSchema }
 /** Sent by the group's submitter to poll or start a rank. */
-export const LEAD_RANK_RPC = peerRequest('group.lead', { roles: SUBMITTING_ROLES, ...ABOUT_SEAT })
+export const POLL_OR_START_RANK_RPC = peerRequest('group.lead', { roles: SUBMITTING_ROLES, ...ABOUT_SEAT })
 /** Sent by the worker of another rank to check this rank's state. */
 export const WATCH_RANK_RPC = peerRequest('group.watch', { roles: EXECUTING_ROLES, ...ABOUT_SEAT })
 
 /** @returns `undefined` when the worker does not answer. */
 export async function requestRankStatus(
   rpc: Rpc,
-  request: typeof LEAD_RANK_RPC,
+  request: typeof POLL_OR_START_RANK_RPC,
   { peer, taskId }: GroupMember,
   meeting?: GroupRendezvous,
 ): Promise<RankStatusAnswer | undefined> {
@@ -51,11 +51,11 @@ export async function requestRankStatus(
   }
 }
 
-export class GroupSeat {
+export class WorkerGroupRank {
   readonly submitter: PeerId
   /** The command's environment variables; `undefined` until the group starts. */
   variables: Readonly<Record<string, string>> | undefined
-  private readonly context: SeatContext
+  private readonly context: GroupRankContext
   private readonly membership: GroupRankInfo
   private readonly gpus: number
   private readonly stop: (cause: StopCause) => void
@@ -65,9 +65,9 @@ export class GroupSeat {
   private readonly others: Map<GroupMember, number>
   private ledAt: number
   private launch: (() => void) | undefined
-  private agreedEnd: LinkFacts['local']
+  private agreedEnd: PeerConnectionInfo['local']
 
-  constructor(context: SeatContext, record: OfferRecord, stop: (cause: StopCause) => void) {
+  constructor(context: GroupRankContext, record: OfferRecord, stop: (cause: StopCause) => void) {
     this.context = context
     this.submitter = record.submitter
     this.membership = present(record.work && readGroupRankInfo(record.work), 'the group of a member')
@@ -99,7 +99,7 @@ export class GroupSeat {
   agree(port: number): RankStatusAnswer {
     const { scheduler, transport } = this.context
     this.ledAt = scheduler.now()
-    const links: LinkFacts[] = []
+    const links: PeerConnectionInfo[] = []
     for (const { peer, nodeId } of this.others.keys()) {
       const link = transport.linkOf(peer)
       if (link === undefined)

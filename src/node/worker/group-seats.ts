@@ -2,34 +2,39 @@
 
 import { LIMITS, type PeerId } from '../../base/index.ts'
 import type { GroupRendezvous, OfferRecord, RankStatusAnswer, StopCause } from '../../task/index.ts'
-import { GroupSeat, LEAD_RANK_RPC, type SeatContext, WATCH_RANK_RPC } from './group-seat.ts'
+import {
+  type GroupRankContext,
+  POLL_OR_START_RANK_RPC,
+  WATCH_RANK_RPC,
+  WorkerGroupRank,
+} from './group-seat.ts'
 
 /** The default port of `torchrun`, used in simulations, which have no sockets. */
 const USUAL_PORT = 29_500
 
-interface GroupSeatsInit extends SeatContext {
+interface GroupSeatsInit extends GroupRankContext {
   readonly freePort?: () => Promise<number>
 }
 
-export class GroupSeats {
+export class WorkerRankRegistry {
   private readonly init: GroupSeatsInit
   /** The ranks on this worker by task id. The id is unique here because a rank is offered only once. */
-  private readonly seats = new Map<string, GroupSeat>()
+  private readonly seats = new Map<string, WorkerGroupRank>()
   private readonly completed = new Set<string>()
 
   constructor(init: GroupSeatsInit) {
     this.init = init
-    init.rpc.handle(LEAD_RANK_RPC, ({ taskId, meeting }, from) => this.led(from, taskId, meeting))
+    init.rpc.handle(POLL_OR_START_RANK_RPC, ({ taskId, meeting }, from) => this.led(from, taskId, meeting))
     init.rpc.handle(WATCH_RANK_RPC, ({ taskId }) => this.stateOf(taskId))
   }
 
-  take(record: OfferRecord, stop: (cause: StopCause) => void): GroupSeat {
-    const seat = new GroupSeat(this.init, record, stop)
+  take(record: OfferRecord, stop: (cause: StopCause) => void): WorkerGroupRank {
+    const seat = new WorkerGroupRank(this.init, record, stop)
     this.seats.set(String(record.taskId), seat)
     return seat
   }
 
-  leave(seat: GroupSeat, isCompleted: boolean): void {
+  leave(seat: WorkerGroupRank, isCompleted: boolean): void {
     seat.close()
     const [taskId] = [...this.seats].find(([, one]) => one === seat) ?? []
     if (taskId === undefined) return

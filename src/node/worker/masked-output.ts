@@ -3,7 +3,7 @@
 import { LIMITS } from '../../base/index.ts'
 import type { Outcome, OutputPiece } from '../../task/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import type { ReplayedOutput } from './replayed-output.ts'
+import type { RestartSafeOutput } from './replayed-output.ts'
 import { maskSecretsInText, SecretMask, type SecretPattern } from './secret-mask.ts'
 
 type Stream = OutputPiece['stream']
@@ -12,7 +12,7 @@ const STREAMS = ['stdout', 'stderr'] as const
 const LINE_FEED = 0x0a
 
 export class MaskedOutput {
-  private readonly output: ReplayedOutput
+  private readonly output: RestartSafeOutput
   private readonly patterns: readonly SecretPattern[]
   private readonly scheduler: Pick<Scheduler, 'after'>
   private readonly masks: Readonly<Record<Stream, SecretMask>>
@@ -22,7 +22,7 @@ export class MaskedOutput {
   private isLineOpen = false
 
   constructor(
-    output: ReplayedOutput,
+    output: RestartSafeOutput,
     patterns: readonly SecretPattern[],
     scheduler: Pick<Scheduler, 'after'>,
   ) {

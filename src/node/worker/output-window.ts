@@ -8,7 +8,7 @@ import { SendWindow } from './send-window.ts'
  * repeated after a reconnect. When the window is full, the command's pipe fills and the command waits: a slow reader
  * slows the writer.
  */
-export class OutputWindow implements AttemptOutput {
+export class InMemoryAttemptOutput implements AttemptOutput {
   private readonly send: SendOutput
   private readonly window: SendWindow
   private readonly unacknowledged: OutputPiece[] = []

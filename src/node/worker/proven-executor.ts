@@ -16,7 +16,7 @@ import type {
 import type { ProcessIdentity } from '../../os/index.ts'
 import type { Executor } from './worker-context.ts'
 
-/** Confirms that the GPU driver has released the given processes (see `DeviceWatch`). */
+/** Confirms that the GPU driver has released the given processes (see `GpuDriverMonitor`). */
 interface DeviceRelease {
   prove(processes: readonly ProcessIdentity[], by: BootMs | undefined): Promise<boolean>
 }

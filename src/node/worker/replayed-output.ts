@@ -6,10 +6,10 @@
 import { KiB } from '../../base/index.ts'
 import {
   FIRST_OUTPUT_SPAN,
-  findSpanAt,
+  findOutputSpanAt,
   type OutputProgress,
   type OutputSpan,
-  type Survivor,
+  type SurvivingCommandState,
 } from '../../exec/index.ts'
 import type { OutputPiece } from '../../task/index.ts'
 import type { AttemptOutput } from './attempt-output.ts'
@@ -17,7 +17,7 @@ import type { AttemptOutput } from './attempt-output.ts'
 /** Progress is reported to the guardian each time this many more bytes are stored, so that it can free its copy of them. */
 const REPORT_BYTES = 64 * KiB
 
-export class ReplayedOutput {
+export class RestartSafeOutput {
   /** The names of the secrets masked so far, including before a node restart. */
   readonly masked = new Set<string>()
   private readonly output: AttemptOutput
@@ -36,9 +36,9 @@ export class ReplayedOutput {
     return this.output.totalBytes
   }
 
-  async resume({ storedBytes, spans, replayFrom, masked }: Survivor['output']): Promise<void> {
+  async resume({ storedBytes, spans, replayFrom, masked }: SurvivingCommandState['output']): Promise<void> {
     await this.output.resumeAt(storedBytes)
-    this.next = findSpanAt(spans, this.output.totalBytes)
+    this.next = findOutputSpanAt(spans, this.output.totalBytes)
     this.skipped = {
       stdout: this.next.stdout - replayFrom.stdout,
       stderr: this.next.stderr - replayFrom.stderr,
@@ -65,7 +65,7 @@ export class ReplayedOutput {
     if (source !== next.source) this.tell([span])
     else if (output.storedBytes - reported.storedBytes >= REPORT_BYTES || this.masked.size > reported.masked)
       this.tell([])
-    this.next = findSpanAt([span], span.offset + chunk.length)
+    this.next = findOutputSpanAt([span], span.offset + chunk.length)
     return output.take(source === 'node' ? 'stderr' : source, chunk)
   }
 

@@ -9,11 +9,11 @@
 
 import {
   addAmounts,
-  findShortResource,
-  NO_AMOUNT,
+  findInsufficientResource,
   type PeerId,
   type ResourceAmount,
   subtractAmounts,
+  ZERO_RESOURCES,
 } from '../../base/index.ts'
 
 interface Request {
@@ -76,7 +76,7 @@ export class ReservationQueue {
   take(ticket: ReservationTicket, available: ResourceAmount): 'cores' | 'memory' | undefined {
     const { ready, free } = this.position(available, ticket)
     this.leave(ticket)
-    if (!ready.has(ticket)) return findShortResource(ticket.need, free) ?? 'cores'
+    if (!ready.has(ticket)) return findInsufficientResource(ticket.need, free) ?? 'cores'
     this.holders.add(ticket)
     return undefined
   }
@@ -88,11 +88,11 @@ export class ReservationQueue {
     let free = subtractAmounts(available, this.heldBefore(Number.POSITIVE_INFINITY))
     for (const ticket of this.waiting) {
       const { need, turn } = ticket
-      if (findShortResource(need, free) === undefined) ready.add(ticket)
+      if (findInsufficientResource(need, free) === undefined) ready.add(ticket)
       if (ticket === last) break
       if (
         !ready.has(ticket) &&
-        findShortResource(need, subtractAmounts(available, this.heldBefore(turn))) !== undefined
+        findInsufficientResource(need, subtractAmounts(available, this.heldBefore(turn))) !== undefined
       )
         continue
       heldBack.set(ticket, need)
@@ -109,7 +109,7 @@ export class ReservationQueue {
   }
 
   private heldBefore(turn: number): ResourceAmount {
-    let sum = NO_AMOUNT
+    let sum = ZERO_RESOURCES
     for (const holder of this.holders) if (holder.turn < turn) sum = addAmounts(sum, holder.need)
     return sum
   }

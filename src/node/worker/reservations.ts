@@ -8,13 +8,13 @@ import { z } from 'zod'
 import {
   addAmounts,
   type ExecutionId,
-  findShortResource,
+  findInsufficientResource,
   LIMITS,
-  NO_AMOUNT,
   type PeerId,
   type Reason,
   type ResourceAmount,
   reservationOf,
+  ZERO_RESOURCES,
 } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
@@ -52,7 +52,7 @@ export const CLAIM_CAPACITY_RPC = peerRequest('worker.claim', {
 /** The abbreviated peer id that identifies a submitter in node records. */
 export const abbreviatePeerId = (peer: PeerId): string => peer.slice(-12)
 
-export interface MachineMeter {
+export interface MachineResourceMeter {
   /** The cores and memory that the machine offers to tasks. */
   readonly total: ResourceAmount
   /** The memory that is currently available to a new process. */
@@ -65,7 +65,7 @@ export interface MachineMeter {
 }
 
 interface ReservationsInit {
-  readonly machine?: MachineMeter | undefined
+  readonly machine?: MachineResourceMeter | undefined
   readonly rpc: Rpc
   readonly scheduler: Scheduler
   /** Whether this node runs tasks of that submitter. */
@@ -79,7 +79,7 @@ interface Claimant {
   readonly answer: (ready: ReadonlySet<ReservationTicket>, isLast: boolean) => void
 }
 
-export class Reservations {
+export class ResourceReservations {
   private readonly init: ReservationsInit
   private readonly line = new ReservationQueue()
   private readonly tickets = new Map<ExecutionId, ReservationTicket>()
@@ -87,7 +87,7 @@ export class Reservations {
   private readonly offers = new Map<ReservationTicket, () => void>()
   private readonly claimants = new Map<PeerId, Claimant>()
   private stopPoll: StopTimer | undefined
-  private otherUse = NO_AMOUNT
+  private otherUse = ZERO_RESOURCES
 
   constructor(init: ReservationsInit) {
     this.init = init
@@ -129,7 +129,7 @@ export class Reservations {
     if (need === undefined) return undefined
     const ticket = this.ticketOf(record)
     if (ticket === undefined)
-      return `${findShortResource(need, this.init.machine?.total ?? NO_AMOUNT) ?? 'cores'}_missing`
+      return `${findInsufficientResource(need, this.init.machine?.total ?? ZERO_RESOURCES) ?? 'cores'}_missing`
     const lack = this.line.take(ticket, this.available)
     return lack && `${lack}_taken`
   }
@@ -167,7 +167,7 @@ export class Reservations {
     const add = (name: string | undefined, need: ResourceAmount, tasks: number): void => {
       const isListed = entries.has(name) || entries.size < LIMITS.recordedSubmittersMax
       const by = isListed ? name : undefined
-      const before = entries.get(by) ?? { ...NO_AMOUNT, tasks: 0 }
+      const before = entries.get(by) ?? { ...ZERO_RESOURCES, tasks: 0 }
       entries.set(by, { ...addAmounts(before, need), tasks: before.tasks + tasks })
     }
     for (const { submitter, need } of this.line.held)
@@ -199,7 +199,10 @@ export class Reservations {
   private ticketOf(record: OfferRecord): ReservationTicket | undefined {
     const { submitter, taskId, resources, priority = LIMITS.taskPriorityDefault } = record
     const need = reservationOf(resources)
-    if (need === undefined || findShortResource(need, this.init.machine?.total ?? NO_AMOUNT) !== undefined)
+    if (
+      need === undefined ||
+      findInsufficientResource(need, this.init.machine?.total ?? ZERO_RESOURCES) !== undefined
+    )
       return undefined
     const execution = executionIdOf(record)
     const ticket = this.tickets.get(execution) ?? this.line.join({ submitter, taskId, need, priority })
@@ -209,7 +212,7 @@ export class Reservations {
 
   /** The total available for reservations. Free memory is measured only while a queued task needs memory. */
   private get available(): ResourceAmount {
-    const { total = NO_AMOUNT } = this.init.machine ?? {}
+    const { total = ZERO_RESOURCES } = this.init.machine ?? {}
     const isAsked = this.line.tickets.some(({ need }) => need.memoryMib > 0)
     return isAsked ? { ...total, memoryMib: this.usableMib } : total
   }

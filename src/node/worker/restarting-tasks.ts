@@ -5,7 +5,7 @@
 import { z } from 'zod'
 import { decode, encode, LIMITS, type Logger, type PeerId, restartsAlways } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
-import { type OfferRecord, readUploadedFolder } from '../../task/index.ts'
+import { type OfferRecord, uploadedFolderOf } from '../../task/index.ts'
 import { peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { EXECUTING_ROLES } from '../roles/role-table.ts'
@@ -73,7 +73,7 @@ export class RestartingTasks {
   /** Registers the task of an offer, if it leaves anything behind. @returns false if the list is full. */
   admit(record: OfferRecord): boolean {
     const { submitter, taskId, idempotencyKey, work, resources } = record
-    const hasFolder = work !== undefined && readUploadedFolder(work) !== undefined
+    const hasFolder = work !== undefined && uploadedFolderOf(work) !== undefined
     const hasImage = resources?.image !== undefined
     if (!restartsAlways(resources) || !(hasFolder || hasImage)) return true
     if (this.entries.some((entry) => volumeKeyOf(entry) === volumeKeyOf(record))) return true

@@ -2,12 +2,12 @@
 
 import type { Logger } from '../../base/index.ts'
 import { tryOrUndefined } from '../../base/index.ts'
-import { NO_DEADLINE, type Survivor, type Survivors } from '../../exec/index.ts'
+import { NO_DEADLINE, type SurvivingCommandControl, type SurvivingCommandState } from '../../exec/index.ts'
 import { attemptKey, decodeReattachState, type OfferRecord, type ReattachState } from '../../task/index.ts'
 
 interface SurvivingAttempt {
   readonly record: OfferRecord
-  readonly survivor: Survivor
+  readonly survivor: SurvivingCommandState
   readonly state: ReattachState
 }
 
@@ -21,12 +21,12 @@ const keyOf = (record: OfferRecord): string => attemptKey(record.idempotencyKey,
  */
 export function findSurvivingAttempts(
   journal: readonly OfferRecord[],
-  survivors: Survivors | undefined,
+  survivors: SurvivingCommandControl | undefined,
   logger: Logger,
-): { surviving: SurvivingAttempt[]; others: OfferRecord[]; unreadable: Survivor[] } {
+): { surviving: SurvivingAttempt[]; others: OfferRecord[]; unreadable: SurvivingCommandState[] } {
   const records = new Map(journal.map((record) => [keyOf(record), record]))
   const surviving: SurvivingAttempt[] = []
-  const unreadable: Survivor[] = []
+  const unreadable: SurvivingCommandState[] = []
   for (const survivor of survivors?.takeSurvivors() ?? []) {
     const { executionId, deadline } = survivor
     const state = tryOrUndefined(() => decodeReattachState(survivor.state))

@@ -14,11 +14,11 @@ import {
   toCodedError,
   unreachable,
 } from '../../base/index.ts'
-import type { Survivor, WindowSize } from '../../exec/index.ts'
+import type { SurvivingCommandState, WindowSize } from '../../exec/index.ts'
 import {
-  type AttemptFields,
-  attemptFields,
+  type AttemptIdFields,
   attemptKey,
+  buildAttemptIdFields,
   commandOf,
   encodeOfferRecord,
   hasSecrets,
@@ -40,12 +40,12 @@ import { createAttemptFiles } from './attempt-files.ts'
 import { AttemptInput } from './attempt-input.ts'
 import { AttemptLeases, type LeaseRenewal, NEVER_DUE } from './attempt-leases.ts'
 import type { AttemptOutput, SendOutput } from './attempt-output.ts'
-import { AttemptWatch } from './attempt-watch.ts'
+import { AttemptStopMonitor } from './attempt-watch.ts'
 import { executionIdOf } from './execution-spec.ts'
 import { MaskedOutput } from './masked-output.ts'
 import { OutputSpool } from './output-spool.ts'
-import { OutputWindow } from './output-window.ts'
-import { ReplayedOutput } from './replayed-output.ts'
+import { InMemoryAttemptOutput } from './output-window.ts'
+import { RestartSafeOutput } from './replayed-output.ts'
 import { buildSecretPatterns } from './secret-mask.ts'
 import type { WorkerContext } from './worker-context.ts'
 
@@ -67,7 +67,7 @@ export class WorkerAttempt {
   readonly key: string
   private readonly context: AttemptContext
   private readonly logger: Logger
-  private readonly watch: AttemptWatch
+  private readonly watch: AttemptStopMonitor
   private readonly leases: AttemptLeases | undefined
   private readonly output: AttemptOutput
   private readonly input: AttemptInput | undefined
@@ -75,7 +75,7 @@ export class WorkerAttempt {
   private readonly masked: MaskedOutput | undefined
   private readonly execution: AttemptExecution
   private chain: Promise<void> = Promise.resolve()
-  private readonly replayed: ReplayedOutput
+  private readonly replayed: RestartSafeOutput
   /** The command's start and end times from before a node restart. Empty unless the attempt was resumed. */
   private earlier: { readonly startedAt?: BootMs; readonly endedAt?: BootMs | undefined } = {}
   private isSuspended = false
@@ -95,14 +95,14 @@ export class WorkerAttempt {
       leaseId: record.leaseId,
       ...(traceId === undefined ? {} : { traceId }),
     })
-    this.watch = new AttemptWatch(context.clock, context.adminState, record)
+    this.watch = new AttemptStopMonitor(context.clock, context.adminState, record)
     this.leases = (record.leaseId ?? record.serial) === undefined ? undefined : this.createLeases()
     // Terminal output is not spooled: keystroke echo must not wait for the disk, and nobody reads the output later.
     const isKept = this.isDetached && !this.hasTerminal
     this.spool = isKept || hasSpool ? this.createSpool(hasSpool) : undefined
-    const output = this.spool ?? new OutputWindow(this.sendOutput, context.clock)
+    const output = this.spool ?? new InMemoryAttemptOutput(this.sendOutput, context.clock)
     this.output = output
-    this.replayed = new ReplayedOutput(output, (progress) => {
+    this.replayed = new RestartSafeOutput(output, (progress) => {
       if (this.isDetached) context.survivors?.reportOutput(executionIdOf(record), progress)
     })
     this.masked = this.createMask(this.replayed)
@@ -152,7 +152,7 @@ export class WorkerAttempt {
   }
 
   /** Reattaches to the attempt's command, which kept running while the node restarted. */
-  async resume(survivor: Survivor, state: ReattachState): Promise<void> {
+  async resume(survivor: SurvivingCommandState, state: ReattachState): Promise<void> {
     this.earlier = { startedAt: state.startedAt, endedAt: survivor.endedAt }
     // Resume inside the event queue, so that a stop event is not handled before the execution exists.
     this.chain = this.chain.then(async () => {
@@ -375,9 +375,9 @@ export class WorkerAttempt {
     this.send({ type: 'remote_task_input_read', ...this.names(), bytes })
   }
 
-  private names(): AttemptFields {
+  private names(): AttemptIdFields {
     const { record } = this.task
-    return attemptFields(record.idempotencyKey, record)
+    return buildAttemptIdFields(record.idempotencyKey, record)
   }
 
   private async renew(deadlineMs: number): Promise<LeaseRenewal> {
@@ -491,7 +491,7 @@ export class WorkerAttempt {
   }
 
   /** Creates the filter that masks secrets in the output, if any. A command inside another task also has that task's secrets masked. */
-  private createMask(output: ReplayedOutput): MaskedOutput | undefined {
+  private createMask(output: RestartSafeOutput): MaskedOutput | undefined {
     const { work, submitter } = this.task.record
     const inside = work && commandOf(work)?.inside
     const around = inside === undefined ? undefined : this.context.taskAround(inside, submitter)

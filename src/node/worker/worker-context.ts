@@ -14,9 +14,9 @@ import type {
   Execution,
   ExecutionSpec,
   FunctionSpec,
-  LoginPath,
+  LoginShellPathCache,
   OutputReader,
-  Survivors,
+  SurvivingCommandControl,
 } from '../../exec/index.ts'
 import type { AdminState } from '../../membership/index.ts'
 import type {
@@ -32,8 +32,8 @@ import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventRecorder } from '../events/event-sources.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import type { TaskLink } from '../transport/task-link.ts'
-import type { GroupSeats } from './group-seats.ts'
+import type { TaskMessageChannel } from '../transport/task-link.ts'
+import type { WorkerRankRegistry } from './group-seats.ts'
 import type { OfferJournal } from './offer-journal.ts'
 
 /** Runs commands: the guardian, or its replacement in a simulation. */
@@ -66,7 +66,7 @@ export const NO_FUNCTIONS: FunctionExecutor = {
 }
 
 /** Assigns the GPUs of this machine to attempts. */
-export interface TaskDevices {
+export interface TaskGpuAllocator {
   /** Settles when the GPU state that `take` reads is up to date; `undefined` if there is nothing to wait for. */
   renewFor?(record: OfferRecord): Promise<void> | undefined
   /** Assigns devices to the attempt until `giveBack`. @returns the reason if they are unavailable, otherwise `undefined`. */
@@ -92,7 +92,7 @@ export function renumberRocmDevices(env: Readonly<Record<string, string>>): Read
 }
 
 /** For a machine without GPUs. */
-export const NO_DEVICES: TaskDevices = {
+export const NO_GPU_ALLOCATOR: TaskGpuAllocator = {
   take: ({ resources }) => ((resources?.gpus ?? 0) > 0 ? 'gpu_missing' : undefined),
   giveBack: () => undefined,
   environmentOf: () => ({}),
@@ -144,7 +144,7 @@ export type PrestartHook = (task: {
 }
 
 /** For a node without the feature `files`, such as one in a simulation. */
-export const NO_FILES: TaskFiles = {
+export const NOOP_TASK_FILES: TaskFiles = {
   bring: async () => [],
   inFolder: (_record, _around, command) => command,
   foldersOf: () => [],
@@ -156,27 +156,27 @@ export const NO_FILES: TaskFiles = {
 export interface WorkerContext {
   readonly executor: Executor
   /** Lets commands keep running across a node restart. If absent, every command ends when the node stops. */
-  readonly survivors?: Survivors | undefined
+  readonly survivors?: SurvivingCommandControl | undefined
   /** Pulls container images. Absent in a simulation. */
   readonly images?: ContainerImages | undefined
   /** Provides the `PATH` of the owner's login shell. Absent in a simulation, or if the owner has configured `PATH`. */
-  readonly loginPath?: Pick<LoginPath, 'refresh' | 'markStale'> | undefined
+  readonly loginPath?: Pick<LoginShellPathCache, 'refresh' | 'markStale'> | undefined
   readonly isGuest?: (submitter: PeerId) => boolean
   /** Confines a command, as the last step before it starts. @throws CodedError */
   readonly confine?: (record: OfferRecord, spec: ExecutionSpec) => ExecutionSpec
   readonly functions: FunctionExecutor
-  readonly devices: TaskDevices
+  readonly devices: TaskGpuAllocator
   readonly reservations: { readonly hasWorkAhead: boolean }
   readonly files: () => TaskFiles
   readonly prestartHooks?: () => readonly PrestartHook[]
   readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv' | 'runsNoCommands'>
-  readonly groups?: GroupSeats
+  readonly groups?: WorkerRankRegistry
   readonly authority: AuthorityClient
   readonly journal: OfferJournal
   /** Output of detached attempts, by execution id. */
   readonly outputs: OutputLogs
   readonly transport: Transport
-  readonly link: TaskLink
+  readonly link: TaskMessageChannel
   readonly clock: Clock
   /** The node's incarnation number, which rises with every restart. */
   readonly life: number

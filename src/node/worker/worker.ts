@@ -16,30 +16,30 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import { isFunctionHost, type LeftoverExecution } from '../../exec/index.ts'
-import { findNewWorkBlocker, isDrainOver } from '../../membership/index.ts'
+import { findNewWorkBlocker, isPastDrainDeadline } from '../../membership/index.ts'
 import {
   attemptKey,
-  copyAttemptFields,
+  buildCancelledOfferRecord,
+  copyAttemptIdFields,
   deadlineLeftMs,
   decodeOfferRecord,
-  type Envelope,
-  functionOf,
+  decodeReadableRecords,
+  functionCallOf,
   type JournalStore,
   OfferedTask,
   type OfferRecord,
-  offerFromCancel,
-  offerFromEnvelope,
+  parseOfferEnvelope,
   readAttemptName,
-  readableRecords,
   type StopCause,
   type TaskMessage,
+  type TaskOfferEnvelope,
 } from '../../task/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { AttemptTable } from './attempt-table.ts'
 import { executionIdOf } from './execution-spec.ts'
-import { FinishedOffers } from './finished-offers.ts'
+import { FinishedOfferCache } from './finished-offers.ts'
 import { OfferJournal } from './offer-journal.ts'
-import type { Reservations } from './reservations.ts'
+import type { ResourceReservations } from './reservations.ts'
 import type { RestartingTasks } from './restarting-tasks.ts'
 import { findSurvivingAttempts } from './surviving-attempts.ts'
 import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
@@ -62,7 +62,7 @@ const GIVEN_UP: ReadonlyMap<string, StopCause> = new Map([
 interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget' | 'taskAround'> {
   readonly journal: JournalStore
   readonly scope: string
-  readonly reservations: Reservations
+  readonly reservations: ResourceReservations
   readonly restarting?: Pick<RestartingTasks, 'admit'>
   readonly limitBlockers?: readonly Reason[]
   /** Whether this node accepts work from other nodes; read again for each offer (promise P7). */
@@ -79,7 +79,7 @@ export class Worker {
   private readonly journal: OfferJournal
   private readonly context: AttemptContext
   readonly attemptTable = new AttemptTable()
-  private readonly finished: FinishedOffers
+  private readonly finished: FinishedOfferCache
   /** Offers that wait for the GPU driver or for cores, each with the messages that came after it. */
   private readonly deferred = new Map<
     string,
@@ -96,7 +96,7 @@ export class Worker {
   constructor(init: WorkerInit) {
     this.init = init
     this.journal = new OfferJournal(init.journal)
-    this.finished = new FinishedOffers(this.journal)
+    this.finished = new FinishedOfferCache(this.journal)
     this.context = {
       ...init,
       journal: this.journal,
@@ -142,7 +142,7 @@ export class Worker {
     this.unterminated = leftovers.filter(({ quiet }) => !quiet)
     const { journal, logger, clock } = this.init
     const unreadable: string[] = []
-    const records = readableRecords(await journal.load(), decodeOfferRecord, (attempt, { message }) => {
+    const records = decodeReadableRecords(await journal.load(), decodeOfferRecord, (attempt, { message }) => {
       unreadable.push(attempt)
       logger.error(
         { attempt, reason: message },
@@ -309,7 +309,8 @@ export class Worker {
     const { clock } = this.init
     const now = clock.now()
     const adminState = this.init.adminState()
-    const isBarred = adminState.isQuarantined || adminState.isRetired || isDrainOver(adminState, clock.wall())
+    const isBarred =
+      adminState.isQuarantined || adminState.isRetired || isPastDrainDeadline(adminState, clock.wall())
     const { timed } = this.attemptTable
     for (const attempt of timed) {
       if (!attempt.isTimed) timed.delete(attempt)
@@ -367,7 +368,7 @@ export class Worker {
   }
 
   /** Accepts, defers or refuses a task offer. @param waited the offer's record, if it was deferred and is being handled a second time. */
-  private onEnvelope(from: PeerId, envelope: Envelope, waited?: OfferRecord): void {
+  private onEnvelope(from: PeerId, envelope: TaskOfferEnvelope, waited?: OfferRecord): void {
     const known = this.attemptOf(from, envelope)
     if (known !== undefined) return void known.handle({ type: 'offered' })
     const finished = this.finished.get(keyOf(envelope))
@@ -378,7 +379,7 @@ export class Worker {
     const record = waited ?? this.recordOf(from, envelope)
     if (record === undefined) return this.refuse(from, envelope, 'cannot_start')
     const { functions, devices, reservations, limitBlockers } = this.init
-    const call = record.work && functionOf(record.work)
+    const call = record.work && functionCallOf(record.work)
     if (call !== undefined && !functions.names.includes(call.name))
       return this.refuse(from, envelope, 'function_not_registered')
     const noSandbox = call === undefined ? this.init.guestRefusal?.(from) : undefined
@@ -399,10 +400,10 @@ export class Worker {
   }
 
   /** Decodes an offer. Returns `undefined` if it is unreadable, as from a newer version; it is then refused so the submitter can try another node. */
-  private recordOf(from: PeerId, envelope: Envelope): OfferRecord | undefined {
+  private recordOf(from: PeerId, envelope: TaskOfferEnvelope): OfferRecord | undefined {
     const { clock, logger } = this.init
     try {
-      return offerFromEnvelope(envelope, from, { wall: clock.wall(), boot: clock.now() })
+      return parseOfferEnvelope(envelope, from, { wall: clock.wall(), boot: clock.now() })
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
       logger.warn({ peer: from, err: thrown }, 'an offered task cannot be read and was ignored')
@@ -417,7 +418,11 @@ export class Worker {
       : count >= LIMITS.workerReservationsMax
   }
 
-  private async defer(envelope: Envelope, record: OfferRecord, waits: Promise<unknown>): Promise<void> {
+  private async defer(
+    envelope: TaskOfferEnvelope,
+    record: OfferRecord,
+    waits: Promise<unknown>,
+  ): Promise<void> {
     const { submitter, resources } = record
     const key = `${submitter} ${keyOf(envelope)}`
     const execution = executionIdOf(record)
@@ -440,7 +445,7 @@ export class Worker {
     this.init.reservations.giveBack(execution)
   }
 
-  private refuse(from: PeerId, envelope: Envelope, reason: Reason): void {
+  private refuse(from: PeerId, envelope: TaskOfferEnvelope, reason: Reason): void {
     this.init.logger.info({ peer: from, task: envelope.task_id, reason }, 'an offered task was refused')
     const { task_id: taskId, exec_lease_id: leaseId } = envelope
     this.init.events.offerRefused({ submitter: from, taskId, leaseId }, reason)
@@ -458,13 +463,13 @@ export class Worker {
   private sendRefusal(to: PeerId, message: TaskMessage, detail: Reason): void {
     this.init.link.send(to, {
       type: 'remote_task_ack',
-      ...copyAttemptFields(message),
+      ...copyAttemptIdFields(message),
       accepted: false,
       detail,
     })
   }
 
-  private refusal(from: PeerId, envelope: Envelope): Reason | undefined {
+  private refusal(from: PeerId, envelope: TaskOfferEnvelope): Reason | undefined {
     const remote = from !== this.init.transport.self
     const { exec_lease_id: leaseId } = envelope
     if (envelope.populi_scope_id !== this.init.scope) return 'wrong_scope'
@@ -486,25 +491,29 @@ export class Worker {
     return this.stage === 'running' ? undefined : 'worker_full'
   }
 
-  private isExecutionTaken(from: PeerId, envelope: Envelope): boolean {
+  private isExecutionTaken(from: PeerId, envelope: TaskOfferEnvelope): boolean {
     const id = executionIdOf({ taskId: envelope.task_id, ...readAttemptName(envelope) })
     return [...this.attemptTable.live].some(
       ({ task }) => task.submitter !== from && executionIdOf(task.record) === id,
     )
   }
 
-  private isLeasedEnough({ bound, exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean {
+  private isLeasedEnough({
+    bound,
+    exec_lease_id: leaseId,
+    attempt_serial: serial,
+  }: TaskOfferEnvelope): boolean {
     if (bound !== true) return leaseId !== undefined
     return this.init.config.bindsTasks && (leaseId ?? serial) !== undefined
   }
 
   /** Whether the offer predates this node's restart, or its lease starts at a time that this node's clock has not reached. */
-  private hasInvalidLeaseStart({ lease_start: start }: Envelope): boolean {
+  private hasInvalidLeaseStart({ lease_start: start }: TaskOfferEnvelope): boolean {
     return start?.life !== this.init.life || start.clockMs > this.init.clock.now()
   }
 
   /** Whether an attempt without a journal record may still be running from before the restart. If so, a refusal would falsely say that it is not. */
-  private mayBeLeft(message: Envelope | CancelMessage): boolean {
+  private mayBeLeft(message: TaskOfferEnvelope | CancelMessage): boolean {
     const id = executionIdOf({ taskId: message.task_id, ...readAttemptName(message) })
     return this.unterminated.some(({ executionId }) => executionId === id || isFunctionHost(executionId))
   }
@@ -523,7 +532,7 @@ export class Worker {
     const finished = this.finished.get(keyOf(cancel))
     if (finished !== undefined) return this.answerFinished(from, cancel, finished)
     if (this.mayBeLeft(cancel)) return
-    void this.adopt(offerFromCancel(cancel, from)).stop('cancelled')
+    void this.adopt(buildCancelledOfferRecord(cancel, from)).stop('cancelled')
   }
 
   private adopt(record: OfferRecord, hasSpool = false): WorkerAttempt {
@@ -567,14 +576,14 @@ export class Worker {
 
 /** Whether the attempt may have processes left from before the restart. For a function call, any surviving host counts, as its call is unknown. */
 function isLeft(record: OfferRecord, unterminated: readonly LeftoverExecution[]): boolean {
-  const isCall = record.work !== undefined && functionOf(record.work) !== undefined
+  const isCall = record.work !== undefined && functionCallOf(record.work) !== undefined
   return unterminated.some(({ executionId }) =>
     isCall ? isFunctionHost(executionId) : executionId === executionIdOf(record),
   )
 }
 
 /** Whether the offer has a lease or serial number. Such an offer becomes invalid when this node restarts. */
-const isOfOneGeneration = ({ exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean =>
+const isOfOneGeneration = ({ exec_lease_id: leaseId, attempt_serial: serial }: TaskOfferEnvelope): boolean =>
   (leaseId ?? serial) !== undefined
 
 function keyOf(message: TaskMessage): string {

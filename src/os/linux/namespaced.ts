@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { readProcessFile, tryReadProcFile } from './processes.ts'
 
 /** Whether any mount path of the process contains `part`. */
-export function hasMount(pid: number, part: string): boolean {
+export function processHasMount(pid: number, part: string): boolean {
   try {
     return tryReadProcFile(() => readFileSync(`/proc/${pid}/mountinfo`, 'latin1'))?.includes(part) === true
   } catch (error) {

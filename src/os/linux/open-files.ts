@@ -7,10 +7,10 @@ import { listKernelFolder } from './kernel-files.ts'
 const ACCESS_MODE = 0o3
 
 /** Maps the path of each file that is open for writing to its write mode. */
-export type OpenFiles = ReadonlyMap<string, 'writes' | 'appends'>
+export type WriteModeByPath = ReadonlyMap<string, 'writes' | 'appends'>
 
 /** Lists files under `folder` that are open for writing. Sees only this account's processes, on Linux; use modification times for other writers. */
-export function filesOpenForWriting(folder: string): OpenFiles {
+export function filesOpenForWriting(folder: string): WriteModeByPath {
   const real = realpathSync(folder)
   const open = new Map<string, 'writes' | 'appends'>()
   for (const pid of listKernelFolder('/proc').filter((name) => /^\d+$/.test(name)))

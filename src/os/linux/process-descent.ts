@@ -12,7 +12,7 @@ interface Ancestor {
 }
 
 /** The process and its ancestors, nearest first. The service manager is left out, because everything descends from it. */
-export function ancestryOf(pid: number): readonly Ancestor[] {
+export function listProcessAncestry(pid: number): readonly Ancestor[] {
   const found: Ancestor[] = []
   for (let at = pid; at > 1 && !found.some((one) => one.pid === at); at = readProcess(at)?.parent ?? 0) {
     const name = readProcessStatus(at)?.name
@@ -23,7 +23,7 @@ export function ancestryOf(pid: number): readonly Ancestor[] {
 }
 
 /** Whether the process has the socket with this inode open. Always false for another account's process, whose descriptors are unreadable. */
-export function hasSocket(pid: number, inode: string): boolean {
+export function processHasSocket(pid: number, inode: string): boolean {
   const files = listKernelFolder(`/proc/${pid}/fd`)
   return files.some(
     (file) => tryOrUndefined(() => readlinkSync(`/proc/${pid}/fd/${file}`)) === `socket:[${inode}]`,
@@ -36,19 +36,19 @@ export function canSeeSocketsOf(pid: number): boolean {
 }
 
 /** Translates a path as process `pid` sees it (with its own working directory and root) into a path that we can open. */
-export const pathSeenBy = (pid: number, path: string): string =>
+export const resolvePathInProcess = (pid: number, path: string): string =>
   `/proc/${pid}/${path.startsWith('/') ? 'root' : 'cwd/'}${path}`
 
 /** The fixed id of the host's initial pid namespace (`PROC_PID_INIT_INO` in the Linux kernel). */
 const FIRST_PID_NAMESPACE = 'pid:[4026531836]'
 
 /** Whether this process is in the host's initial pid namespace. Only then do the pids reported by the GPU driver match ours. */
-export const isInFirstPidNamespace = (): boolean => readlinkSync('/proc/self/ns/pid') === FIRST_PID_NAMESPACE
+export const isInHostPidNamespace = (): boolean => readlinkSync('/proc/self/ns/pid') === FIRST_PID_NAMESPACE
 
 /** Builds a shell command that fails if the process is alive; a zombie counts as dead. @param pid a shell expression. */
 export const buildProcessGoneCheck = (pid: string): string =>
   `! grep -qs "^State:.[^Z]" "/proc/${pid}/status"`
 
 /** The raw bytes of this process's arguments, including invalid UTF-8. */
-export const ownArgumentBytes = (): Buffer | undefined =>
+export const readRawCommandLine = (): Buffer | undefined =>
   process.platform === 'linux' ? readFileSync('/proc/self/cmdline') : undefined

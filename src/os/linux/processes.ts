@@ -74,7 +74,7 @@ function listFew(since: readonly number[]): ProcessInfo[] | undefined {
     if (last < Math.max(pid, ...since) || last - first > FEW_PIDS_MAX) return undefined
     for (; pid <= last; pid++) {
       const stat = existsSync(`/proc/${pid}`) ? readProcessFile(pid, 'stat') : undefined
-      if (stat !== undefined && !isThread(stat)) found.push(parseStat(stat))
+      if (stat !== undefined && !isThread(stat)) found.push(parseProcStat(stat))
     }
   }
   return found
@@ -103,7 +103,7 @@ const LISTINGS_MAX = 20
 export function readProcess(pid: number | string): ProcessInfo | undefined {
   // Read as text, which is twice as fast as bytes in Node and matters across all processes. A non-UTF-8 name is garbled, but no caller uses it.
   const stat = readProcessFile(pid, 'stat')
-  return stat === undefined ? undefined : parseStat(stat)
+  return stat === undefined ? undefined : parseProcStat(stat)
 }
 
 /** Whether this process is alive, and its pid was not reused for another. */
@@ -154,7 +154,7 @@ export function readProcessVariables(pid: number, prefix: string): readonly stri
 }
 
 /** Whether this process's main thread has running or unreaped children. Assumes true on kernels built without `CONFIG_PROC_CHILDREN`. */
-export function hasChildren(): boolean {
+export function hasChildProcesses(): boolean {
   const children = tryReadProcFile(() => readFileSync(`/proc/self/task/${process.pid}/children`))
   return children === undefined || children.length > 0
 }
@@ -168,7 +168,7 @@ export function bootId(): string {
  * Parses `/proc/PID/stat` (proc(5)). The program name in field 2 may contain spaces and parentheses, so fields are
  * counted after it.
  */
-export function parseStat(stat: string): ProcessInfo {
+export function parseProcStat(stat: string): ProcessInfo {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const field = (number: number): number => Number(fields[number - 3])
   const state = fields[0] ?? ''
@@ -223,7 +223,7 @@ export function isSignalForbidden(pid: number): boolean {
 }
 
 /** Identifies a folder by device and inode. Unlike a path, this also works across containers that share processes but not files. */
-export function folderIdentity(path: string): string {
+export function readFolderInodeId(path: string): string {
   const { dev, ino } = statSync(path)
   return `${dev}:${ino}`
 }

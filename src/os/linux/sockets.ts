@@ -50,7 +50,7 @@ function rowsOf(table: string): readonly TcpSocket[] {
 }
 
 /** The inodes of the sockets that listen on loopback, by port; `undefined` if the socket table is unavailable. */
-export async function listeningPorts(): Promise<ReadonlyMap<number, string> | undefined> {
+export async function listLoopbackListeners(): Promise<ReadonlyMap<number, string> | undefined> {
   const listening = (await tcpSockets())?.filter(
     ({ state, local }) => state === LISTENS && LOOPBACK.has(local.address),
   )
@@ -58,7 +58,7 @@ export async function listeningPorts(): Promise<ReadonlyMap<number, string> | un
 }
 
 /** Whether a port has no listener, listeners on loopback only, or listeners on other addresses. */
-export async function listenScopeOf(port: number): Promise<'not' | 'on_loopback' | 'beyond_loopback'> {
+export async function readPortExposure(port: number): Promise<'not' | 'on_loopback' | 'beyond_loopback'> {
   const addresses = ((await tcpSockets()) ?? [])
     .filter(({ state, local }) => state === LISTENS && local.port === port)
     .map(({ local }) => local.address)

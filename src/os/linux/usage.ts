@@ -7,7 +7,7 @@ import { readKernelFile } from './kernel-files.ts'
 const MS_PER_TICK = 10
 
 /** CPU ticks since boot, summed over all cores; zeros if `/proc/stat` is unavailable. */
-export function cpuTicks(): { readonly busy: number; readonly all: number } {
+export function readMachineCpuTicks(): { readonly busy: number; readonly all: number } {
   const [user = 0, nice = 0, system = 0, idle = 0, waiting = 0, ...more] = readKernelFile('/proc/stat')
     .split(/\s+/, 9)
     .slice(1)

@@ -4,7 +4,7 @@ import { cacheProgramOutput, isMacos } from './programs.ts'
 const vmStat = cacheProgramOutput('vm_stat', [])
 
 /** The memory that a new program can get. On macOS, `freemem` counts only unused pages, of which the file cache leaves almost none. */
-export const machineAvailableBytes = (): number =>
+export const hostAvailableMemoryBytes = (): number =>
   (isMacos() ? parseVmStatAvailableBytes(vmStat()) : undefined) ?? freemem()
 
 /** @param text the output of `vm_stat`. */

@@ -6,7 +6,7 @@ import { LIMITS } from '../../base/index.ts'
 import { isMacos } from './programs.ts'
 
 /** On macOS, checks before listening that no other program serves this loopback port. @throws an EADDRINUSE error, as `listen` does on Linux. */
-export async function refusePortShadowing(host: string, port: number): Promise<void> {
+export async function assertPortFreeOnMacos(host: string, port: number): Promise<void> {
   if (!isMacos() || port === 0 || !/^(127\.|::1$|localhost$)/.test(host)) return
   const socket = process
     .getBuiltinModule('node:net')

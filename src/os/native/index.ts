@@ -2,7 +2,7 @@
 
 export { CLibrary, type Pipe, type ProcessExit, SystemCallError } from './c-library.ts'
 export { FolderWatch } from './folder-watch.ts'
-export { NotifySocket } from './notify-socket.ts'
-export { OwnProcess } from './own-process.ts'
+export { SystemdNotifySocket } from './notify-socket.ts'
+export { CurrentProcessSyscalls } from './own-process.ts'
 export { enableRawMode } from './raw-terminal.ts'
-export { bindRename, type NativeRename } from './rename.ts'
+export { loadNativeRename, type NativeRename } from './rename.ts'

@@ -11,7 +11,7 @@ const FAMILY_BYTES = 2
 
 type Call = (...args: readonly unknown[]) => number
 
-export class NotifySocket {
+export class SystemdNotifySocket {
   private readonly send: (message: Buffer) => void
 
   /** @param path as in `NOTIFY_SOCKET`: a path, or `@` and an abstract name. @throws when the system has no FFI. */

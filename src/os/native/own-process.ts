@@ -12,7 +12,7 @@ const SIG_IGN = 1
 const [LANDLOCK_CREATE_RULESET, LANDLOCK_RESTRICT_SELF] = [444, 446]
 const LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET = 1n
 
-export class OwnProcess {
+export class CurrentProcessSyscalls {
   private readonly library = koffi.load(null)
 
   /**

@@ -9,7 +9,7 @@ const [RENAME_SWAP, RENAME_EXCL] = [2, 4]
 export type NativeRename = (from: string, to: string, how: 'new' | 'exchange') => string | undefined
 
 /** Binds the C library's rename call. The returned function yields the errno name on failure and `undefined` on success. */
-export function bindRename(): NativeRename {
+export function loadNativeRename(): NativeRename {
   try {
     const library = koffi.load(null)
     const call =

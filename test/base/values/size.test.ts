@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MiB } from '../../../src/base/index.ts'
-import { sizeKind } from '../../../src/base/values/index.ts'
+import { byteSizeKind } from '../../../src/base/values/index.ts'
 import { readAs } from './support.ts'
 
-const mebibytes = sizeKind({ unitBytes: MiB })
+const mebibytes = byteSizeKind({ unitBytes: MiB })
 
 test.each([
   ['20GiB', 20_480],
@@ -38,7 +38,7 @@ test.each([
 })
 
 test('where the unit is known, a number alone counts it', () => {
-  const bytes = sizeKind({ min: 2048, max: 8 * MiB, unitBytes: 1, takes: 'bytes' })
+  const bytes = byteSizeKind({ min: 2048, max: 8 * MiB, unitBytes: 1, takes: 'bytes' })
   expect(readAs(bytes, '4096')).toBe(4096)
   expect(readAs(bytes, '4KiB')).toBe(4096)
   expect(readAs(bytes, '4KB')).toBe(4000)

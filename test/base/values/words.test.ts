@@ -2,13 +2,13 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
 import {
+  byteSizeKind,
   choiceKind,
   durationKind,
   findMatchingName,
   integerKind,
   labelsKind,
   parseValueOrThrow,
-  sizeKind,
   timeKind,
 } from '../../../src/base/values/index.ts'
 import { readAs } from './support.ts'
@@ -67,7 +67,7 @@ const KINDS = [
   choiceKind(['a', 'b']),
   durationKind({ maxMs: 1e9 }),
   labelsKind,
-  sizeKind({ unitBytes: 1 }),
+  byteSizeKind({ unitBytes: 1 }),
   timeKind({ now: 0 }),
   integerKind(0, 10),
 ]

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { dataDirOfUnit, renderSystemdUnit, type UnitSpec } from '../../../src/cli/service/unit.ts'
+import { dataDirOfUnit, renderSystemdUnit, type SystemdUnitSpec } from '../../../src/cli/service/unit.ts'
 
-const SPEC: UnitSpec = {
+const SPEC: SystemdUnitSpec = {
   kind: 'user',
   program: { argv: ['/usr/bin/populi'], env: {} },
   dataDir: '/home/ada/.local/share/populi',

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
-import { proposedInterfaces } from '../../../src/cli/setup/proposed-interfaces.ts'
+import { proposeListenInterfaces } from '../../../src/cli/setup/proposed-interfaces.ts'
 import { askSetupQuestions, type UserPrompter } from '../../../src/cli/setup/questions.ts'
 import type { OwnInterface } from '../../../src/net/interfaces/index.ts'
 
@@ -103,7 +103,7 @@ test('network cards, overlays and the way to the internet are proposed, and no b
     isDefault,
     addresses,
   })
-  const found = proposedInterfaces([
+  const found = proposeListenInterfaces([
     own('lo', 'loopback', false, '127.0.0.1'),
     own('enp3s0', 'hardware', true, '2001:db8::5', '192.168.1.5'),
     own('docker0', 'containers', false, '172.17.0.1'),

@@ -10,12 +10,12 @@ import { CodedError } from '../../../src/base/index.ts'
 import type { CliDeps } from '../../../src/cli/index.ts'
 import { FEATURES } from '../../../src/features/index.ts'
 import {
-  checkOwnInvite,
+  checkInviteMatchesMesh,
   createInvite,
   loadIdentity,
-  markAsLeft,
   readMembership,
   SigningKey,
+  writeLeftMeshMarker,
 } from '../../../src/node/identity/index.ts'
 import { archiveDataDir, initNode, saveSettingsFromFlags } from '../../../src/node/index.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'
@@ -49,7 +49,7 @@ function populi(words: readonly string[], setup: Setup = {}): Promise<Ended> {
     start,
     service,
     readMembership,
-    checkOwnInvite,
+    checkOwnInvite: checkInviteMatchesMesh,
     keepSettings: async (path, settings) => saveSettingsFromFlags(path, settings, FEATURES),
     archiveDataDir: async (path) => archiveDataDir(path),
     ...setup.deps,
@@ -199,7 +199,7 @@ test('an expelled machine that gets a new invite is told to use a new key', asyn
 test('the advice for a stopped node names its folder, and that for a machine that has left names a new key', async () => {
   notRunning()
   expect((await populi(['status'])).err).toContain(`start it with \`populi up --data-dir ${dataDir}\``)
-  markAsLeft(dataDir)
+  writeLeftMeshMarker(dataDir)
   const { code, out } = await populi(['status', '--json'])
   const hint = expect.stringContaining(`\`populi up --new-key --data-dir ${dataDir}\``)
   expect([code, JSON.parse(out)]).toMatchObject([5, { error: { code: 'node.not_running', hint } }])
@@ -207,7 +207,7 @@ test('the advice for a stopped node names its folder, and that for a machine tha
 })
 
 test('on a terminal, `up` offers a new key to a machine that has left, and reads an invite in its folder', async () => {
-  markAsLeft(dataDir)
+  writeLeftMeshMarker(dataDir)
   const file = await inviteFile()
   const invite = readFileSync(file, 'utf8')
   const joined = vi
@@ -223,14 +223,14 @@ test('on a terminal, `up` offers a new key to a machine that has left, and reads
 })
 
 test('after the offer of a new key, the questions of the setup can be answered', async () => {
-  markAsLeft(dataDir)
+  writeLeftMeshMarker(dataDir)
   start.mockRejectedValueOnce(new CodedError('store.absent', { path: dataDir }))
   const { code, err } = await populi(['up'], { ...TERMINAL, stdin: ['\n', '\n', '\n', '\n'] })
   expect([code, err]).toEqual([0, expect.stringContaining('May they run commands here')])
 })
 
 test('a machine that has left gets no service', async () => {
-  markAsLeft(dataDir)
+  writeLeftMeshMarker(dataDir)
   const { out } = await populi(['service', 'install', '--json'])
   expect([JSON.parse(out).error?.code, service.calls]).toEqual(['node.left', []])
 })

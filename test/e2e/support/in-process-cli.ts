@@ -7,9 +7,9 @@ import { type CliCall, type CliResult, DemoNode } from '../../../bootstrap/testb
 import manifest from '../../../package.json' with { type: 'json' }
 import { type CliDeps, type CliIo, main } from '../../../src/cli/index.ts'
 import { createProcessIo } from '../../../src/cli/io.ts'
-import { streamedInput } from '../../../src/cli/passed-input.ts'
+import { forwardStdinAsStream } from '../../../src/cli/passed-input.ts'
 import { FEATURES } from '../../../src/features/index.ts'
-import { connect } from '../../../src/node/control/index.ts'
+import { createControlClient } from '../../../src/node/control/index.ts'
 
 const CLIENT_COMMANDS =
   `admin artifacts audit cancel cp drain events exec explain files gpus guests invite leases logs models nodes
@@ -19,7 +19,7 @@ const { account, interfaces, hasBattery, now, pause } = createProcessIo()
 
 const deps: Partial<CliDeps> = {
   version: manifest.version,
-  connect,
+  connect: createControlClient,
   readMembership: async (dataDir) =>
     (await import('../../../src/node/identity/index.ts')).readMembership(dataDir),
 }
@@ -37,7 +37,7 @@ async function call({ dataDir, args, cwd = process.cwd(), env }: CliCall): Promi
     account,
     commandLine: () => undefined,
     stdin: Readable.from([]),
-    passedInput: async () => streamedInput(Readable.from([])),
+    passedInput: async () => forwardStdinAsStream(Readable.from([])),
     hasUnreadInput: async () => false,
     isStdinTerminal: false,
     terminal: {

@@ -1,12 +1,12 @@
 import { expect, test, vi } from 'vitest'
 import type { ContainerPlan } from '../../../src/exec/containers/arguments.ts'
-import type { EngineCall } from '../../../src/exec/containers/engine.ts'
+import type { EngineCliRunner } from '../../../src/exec/containers/engine.ts'
 import { planNamedVolumes, removeNamedVolumes } from '../../../src/exec/containers/volumes.ts'
 
 const answering = (stdout: string) => ({
   engine: { name: 'podman', path: 'podman' } as const,
   owner: 'desk',
-  call: vi.fn<EngineCall>(async () => ({ isOk: true, stdout, stderr: '' })),
+  call: vi.fn<EngineCliRunner>(async () => ({ isOk: true, stdout, stderr: '' })),
 })
 
 function plan(volumeKey: string | undefined) {

@@ -4,7 +4,11 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { StartedContainers, wrappersFolder, writeWrappers } from '../../../src/exec/containers/wrappers.ts'
+import {
+  engineWrappersFolder,
+  TaskStartedContainers,
+  writeEngineWrapperScripts,
+} from '../../../src/exec/containers/wrappers.ts'
 
 const MARKS = ['--env=POPULI_EXECUTION_ID', '--env=POPULI_EXECUTION_OWNER']
 const added = (verb: string) => ['--label=populi.execution=abc-7-1', `--label=populi.verb=${verb}`, ...MARKS]
@@ -17,14 +21,14 @@ function machine() {
   writeFileSync(join(real, 'docker'), '#!/bin/sh\n[ -z "$DOWN" ] || exit 1\nprintf "%s\\0" "$@"\n', {
     mode: 0o755,
   })
-  writeWrappers(directory, 'abc', { PATH: real })
+  writeEngineWrapperScripts(directory, 'abc', { PATH: real })
   const calls: (readonly string[])[] = []
-  const started = new StartedContainers(directory, 'abc', async (argv) => {
+  const started = new TaskStartedContainers(directory, 'abc', async (argv) => {
     calls.push(argv)
     return { isOk: true, stdout: '', stderr: '' }
   })
   const docker = (args: readonly string[], env = {}) => {
-    const PATH = `${wrappersFolder(directory)}:${real}:${process.env['PATH']}`
+    const PATH = `${engineWrappersFolder(directory)}:${real}:${process.env['PATH']}`
     const all = { PATH, POPULI_EXECUTION_OWNER: 'abc', POPULI_EXECUTION_ID: '7-1', ...env }
     return spawnSync('docker', args, { env: all, encoding: 'utf8' }).stdout.split('\0').slice(0, -1)
   }
@@ -75,7 +79,7 @@ test('an engine that was out of reach need not confirm the end', () => {
 test('the note stays while the engine does not answer', async () => {
   const { docker, directory } = machine()
   docker(['run', 'x'])
-  const started = new StartedContainers(directory, 'abc', async () => ({
+  const started = new TaskStartedContainers(directory, 'abc', async () => ({
     isOk: false,
     stdout: '',
     stderr: '',
@@ -85,7 +89,10 @@ test('the note stays while the engine does not answer', async () => {
 
 test('only an installed engine has a wrapper', () => {
   const { directory } = machine()
-  const exists = (name: string) => existsSync(join(wrappersFolder(directory), name))
+  const exists = (name: string) => existsSync(join(engineWrappersFolder(directory), name))
   expect([exists('docker'), exists('podman')]).toEqual([true, false])
-  expect([writeWrappers(directory, 'abc', { PATH: '/nowhere' }), exists('docker')]).toEqual([false, false])
+  expect([writeEngineWrapperScripts(directory, 'abc', { PATH: '/nowhere' }), exists('docker')]).toEqual([
+    false,
+    false,
+  ])
 })

@@ -2,8 +2,8 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { decode, LIMITS, silentLogger } from '../../../src/base/index.ts'
 import type { ExecutionWithInput } from '../../../src/exec/execution.ts'
 import { encodePipeFrame } from '../../../src/exec/frames.ts'
-import { callSchema } from '../../../src/exec/functions/host-protocol.ts'
-import { ModuleCall } from '../../../src/exec/functions/module-call.ts'
+import { functionCallMessageSchema } from '../../../src/exec/functions/host-protocol.ts'
+import { HostedFunctionCall } from '../../../src/exec/functions/module-call.ts'
 import {
   type ExecutionDeadline,
   type ExecutionEnd,
@@ -180,7 +180,10 @@ describe('output of a host', () => {
     const lines = new Set<string>()
     const read: OutputReader = async (_, chunk) => void lines.add(Buffer.from(chunk).toString())
     for (let calls = 0; calls < 3000; calls++)
-      await new ModuleCall(callOf('orders', {}), read, silentLogger).take('stdout', Buffer.from('begun\n'))
+      await new HostedFunctionCall(callOf('orders', {}), read, silentLogger).take(
+        'stdout',
+        Buffer.from('begun\n'),
+      )
     expect([...lines]).toEqual(['begun\n'])
   })
 
@@ -316,7 +319,7 @@ function fakeHosts(): { readonly registry: FunctionRegistry; readonly hosts: Fak
       isEnding: false,
       answer: async () => {
         const bytes = host.fed?.bytes ?? expect.unreachable('it has a call')
-        const mark = Buffer.from(decode(callSchema, bytes.subarray(4), 'call').mark, 'hex')
+        const mark = Buffer.from(decode(functionCallMessageSchema, bytes.subarray(4), 'call').mark, 'hex')
         await reader('stderr', mark)
         await reader(
           'stdout',

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { LIMITS, type NodeId, Random, taskId, unixMs } from '../../../src/base/index.ts'
-import { matchesTaskQuery, newestFirst } from '../../../src/features/anywhere/listing.ts'
+import { compareTasksNewestFirst, matchesTaskQuery } from '../../../src/features/anywhere/listing.ts'
 import { TaskHistory } from '../../../src/features/anywhere/node/history.ts'
 import type { TaskQuery, TaskView } from '../../../src/node/control/index.ts'
 
@@ -85,7 +85,7 @@ test.each([1, 7, 60, 61])(
     // The order of the ids differs from the order in which the tasks are added.
     const tasks = Array.from({ length: 180 }, (_, at) => task(1 + ((at * 77) % 181), NOW - (at % 3)))
     history.add(tasks)
-    const expected = idsOf(tasks.toSorted(newestFirst))
+    const expected = idsOf(tasks.toSorted(compareTasksNewestFirst))
     expect(listed(history, { limit })).toEqual(expected)
     expect(listed(history, { limit, text: 'true' })).toEqual(expected)
   },
@@ -141,7 +141,7 @@ test.each([1, 2, 3])('random queries list exactly the tasks that fit, seed %i', 
       idPrefix: maybe(0.15, pick(tasks).taskId.slice(0, random.integer(1, 4))),
       limit: random.integer(10, 60),
     }
-    const expected = idsOf(tasks.filter((one) => matchesTaskQuery(one, query)).sort(newestFirst))
+    const expected = idsOf(tasks.filter((one) => matchesTaskQuery(one, query)).sort(compareTasksNewestFirst))
     expect(listed(history, query), JSON.stringify(query)).toEqual(expected)
     withResults += Number(expected.length > 0)
   }

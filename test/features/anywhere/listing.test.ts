@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { LIMITS, taskId } from '../../../src/base/index.ts'
 import {
   abridgeTaskView,
+  compareTasksNewestFirst,
   mergeTaskPages,
-  newestFirst,
   selectTaskPage,
 } from '../../../src/features/anywhere/listing.ts'
 import { findTask } from '../../../src/features/anywhere/node/task-names.ts'
@@ -29,7 +29,7 @@ test('the pages of three machines list each task once and in order, also when on
     before = page.next
   } while (before !== undefined)
 
-  expect(listed).toEqual(machines.flat().sort(newestFirst))
+  expect(listed).toEqual(machines.flat().sort(compareTasksNewestFirst))
 })
 
 test('of two views of a task, that of its submitter is listed', () => {

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { encode, LIMITS, silentLogger, taskId } from '../../../src/base/index.ts'
-import { Artifacts } from '../../../src/features/artifacts/node/artifacts.ts'
+import { ArtifactService } from '../../../src/features/artifacts/node/artifacts.ts'
 import { ArtifactStore } from '../../../src/features/artifacts/node/kept-artifacts.ts'
 import { readArtifact } from '../../../src/features/artifacts/read-artifact.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
@@ -29,7 +29,7 @@ async function start() {
   const at = async (name: string) => {
     const { node, peer: peerId } = scene.mesh.get(name)
     const init = { dataDir: newFolder(), identity: { peerId }, clock: time, scheduler: time, events }
-    const artifacts = new Artifacts({ ...init, logger: silentLogger }, node)
+    const artifacts = new ArtifactService({ ...init, logger: silentLogger }, node)
     await artifacts.start()
     return artifacts
   }

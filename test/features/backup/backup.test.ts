@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { AuthorityStateMachine } from '../../../src/authority/index.ts'
-import { featureFormat, inviteFormat } from '../../../src/authority/rows.ts'
+import { inviteFormat, logFeatureRowFormat } from '../../../src/authority/rows.ts'
 import { encode, unixMs } from '../../../src/base/index.ts'
-import { fingerprintMeshState, type MeshCopy } from '../../../src/features/backup/file/contents.ts'
+import { type BackupMeshState, fingerprintMeshState } from '../../../src/features/backup/file/contents.ts'
 import { type Backup, readBackup } from '../../../src/features/backup/file/index.ts'
 import { prepareRestore } from '../../../src/features/backup/node/restore.ts'
 import { initNode } from '../../../src/library/index.ts'
@@ -36,7 +36,7 @@ beforeAll(async () => {
   })
   const madeUnixMs = unixMs(Date.now())
   const invite = { inviteId: 'open', derivedKey: new Uint8Array(32), expiresUnixMs: madeUnixMs }
-  const mesh: MeshCopy = {
+  const mesh: BackupMeshState = {
     scopeId,
     madeUnixMs,
     rootPublicKey: new Uint8Array(32),
@@ -108,7 +108,7 @@ it('a file that was cut or changed counts as damaged, whatever the passphrase', 
 })
 
 it('the digest depends on each key, value and order, and not on the sequence of the rows', () => {
-  const digest = (rows: Record<string, string>, orders: MeshCopy['orders'] = []): string =>
+  const digest = (rows: Record<string, string>, orders: BackupMeshState['orders'] = []): string =>
     fingerprintMeshState({
       records: Object.entries(rows).map(([key, value]) => [key, Buffer.from(value)]),
       orders,
@@ -143,10 +143,10 @@ it('a restore with another digest leaves the folder empty', async () => {
   expect(await readdir(at('third'))).toEqual([])
 })
 
-it.each<[string, string, Partial<MeshCopy>]>([
+it.each<[string, string, Partial<BackupMeshState>]>([
   ['backup.folder_used', 'desk', {}],
   ['backup.clock_behind', 'new', { madeUnixMs: unixMs(Date.now() + 30 * 86_400_000) }],
-  ['backup.too_new', 'new', { records: [['feature/teleport', featureFormat.encode(true)]] }],
+  ['backup.too_new', 'new', { records: [['feature/teleport', logFeatureRowFormat.encode(true)]] }],
 ])('a restore is refused with %s', async (code, name, changed) => {
   await expect(
     prepareRestore(at(name), { ...backup, mesh: { ...backup.mesh, ...changed } }),

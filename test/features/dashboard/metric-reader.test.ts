@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
-import { MetricReader } from '../../../src/features/dashboard/node/metric-reader.ts'
+import { TrainingMetricParser } from '../../../src/features/dashboard/node/metric-reader.ts'
 import { LineSplitter } from '../../../src/features/dashboard/node/task-output.ts'
 
-function curvesOf(format: ConstructorParameters<typeof MetricReader>[0], text: string) {
-  const reader = new MetricReader(format)
+function curvesOf(format: ConstructorParameters<typeof TrainingMetricParser>[0], text: string) {
+  const reader = new TrainingMetricParser(format)
   const splitter = new LineSplitter((line) => reader.add(line))
   for (const piece of text.match(/[\s\S]{1,7}/g) ?? []) splitter.add(Buffer.from(piece))
   splitter.end()

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type BootMs, encode, LIMITS, type PeerId, unixMs } from '../../../src/base/index.ts'
-import { CallBacks } from '../../../src/features/doctor/node/call-backs.ts'
+import { TwoWayPeerProber } from '../../../src/features/doctor/node/call-backs.ts'
 import type { MemberView } from '../../../src/membership/index.ts'
 
 const BOX = 'box' as PeerId
@@ -13,7 +13,7 @@ class Asked {
   private readonly handlers = new Map<string, (from: PeerId, body: Uint8Array) => Promise<unknown>>()
 
   constructor() {
-    new CallBacks({
+    new TwoWayPeerProber({
       rpc: {
         handle: ({ name, input }, handler) =>
           void this.handlers.set(name, async (from, body) => handler(input.decode(body, name), from)),

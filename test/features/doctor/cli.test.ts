@@ -10,7 +10,7 @@ import * as atRest from '../../../src/features/doctor/node/at-rest.ts'
 import type {
   AddressProbeView,
   DoctorView,
-  ExaminedMember,
+  PeerDiagnostics,
   WslView,
 } from '../../../src/features/doctor/spec.ts'
 import type { NodeView } from '../../../src/node/control/index.ts'
@@ -29,7 +29,7 @@ const WORKS: AddressProbeView = {
 }
 const trial = (fields: Partial<AddressProbeView>): AddressProbeView => ({ ...WORKS, ...fields })
 const SILENT = trial({ outcome: 'silent', via: undefined })
-const MEMBER: ExaminedMember = { node: ATTIC, there: [WORKS], back: { trials: [WORKS] }, isTooOld: false }
+const MEMBER: PeerDiagnostics = { node: ATTIC, there: [WORKS], back: { trials: [WORKS] }, isTooOld: false }
 
 const attic = (fields: Partial<NodeView>): NodeView => ({
   ...present(NODES[1], 'attic'),
@@ -38,7 +38,7 @@ const attic = (fields: Partial<NodeView>): NodeView => ({
 })
 
 interface Case {
-  readonly member?: Partial<ExaminedMember>
+  readonly member?: Partial<PeerDiagnostics>
   readonly view?: Partial<NodeView>
   readonly examination?: Partial<DoctorView>
   readonly here?: Partial<NodeView>

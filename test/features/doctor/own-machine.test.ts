@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { findFirewall } from '../../../src/features/doctor/node/firewall.ts'
-import { askTailscale } from '../../../src/features/doctor/node/tailscale.ts'
+import { readTailscaleView } from '../../../src/features/doctor/node/tailscale.ts'
 import { switchesIdleTimeoutOff } from '../../../src/features/doctor/node/wsl.ts'
 
 /** Plays the service of Tailscale. */
@@ -40,7 +40,7 @@ const PEERS = {
 test('Tailscale tells which machines it reaches through a relay, and when its key expires', async () => {
   const self = { KeyExpiry: '2027-01-02T03:04:05Z' }
   const path = await tailscaled(JSON.stringify({ BackendState: 'Running', Self: self, Peer: PEERS }))
-  expect(await askTailscale(path)).toEqual({
+  expect(await readTailscaleView(path)).toEqual({
     keyExpiresUnixMs: Date.parse('2027-01-02T03:04:05Z'),
     relayed: [
       { host: '100.64.0.3', relay: 'fra' },
@@ -53,18 +53,18 @@ test('Tailscale tells which machines it reaches through a relay, and when its ke
 test('Tailscale waits for a login, and a relay of the own tailnet is no detour', async () => {
   const peers = { near: { ...PEERS.relayed, PeerRelay: '100.64.0.9:7777:vni:1' } }
   const path = await tailscaled(JSON.stringify({ BackendState: 'NeedsLogin', Peer: peers }))
-  expect(await askTailscale(path)).toMatchObject({ state: 'NeedsLogin', relayed: [] })
+  expect(await readTailscaleView(path)).toMatchObject({ state: 'NeedsLogin', relayed: [] })
 })
 
 test.each(['{"BackendState":"Stopped"}', '{"BackendState":', '[]'])(
   'Tailscale answers %s: nothing is known of it',
   async (answer) => {
-    expect(await askTailscale(await tailscaled(answer))).toBeUndefined()
+    expect(await readTailscaleView(await tailscaled(answer))).toBeUndefined()
   },
 )
 
 test('no Tailscale on this machine', async () => {
-  expect(await askTailscale('/nowhere/tailscaled.sock')).toBeUndefined()
+  expect(await readTailscaleView('/nowhere/tailscaled.sock')).toBeUndefined()
 })
 
 const chain = (family: string, table: string, name: string, hook: string, policy = 'drop') => ({

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Schedule } from '../../../src/authority/index.ts'
-import { withEndedRuns } from '../../../src/features/fleet/node/due-count.ts'
+import { tallyEndedScheduleRuns } from '../../../src/features/fleet/node/due-count.ts'
 import { summarizeTasksAfterAbsence } from '../../../src/features/fleet/node/kept-work.ts'
 import type { ObservedAbsence } from '../../../src/features/fleet/node/verdict.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
@@ -27,7 +27,7 @@ test.each([
 ])('%s is counted once', (_, run, all, ran) => {
   const ended = [{ dueUnixMs: 0, beganUnixMs: 0, result: { state: 'completed' }, ...run }]
   const rows = [{ name: 'job', runs: run.number, ended } as unknown as Schedule]
-  const { dueTimes, troubles } = withEndedRuns(withEndedRuns(WATCH, rows), rows)
+  const { dueTimes, troubles } = tallyEndedScheduleRuns(tallyEndedScheduleRuns(WATCH, rows), rows)
   expect(dueTimes).toEqual({ all, ran })
   expect(troubles.length > 0).toBe(ran < all)
 })

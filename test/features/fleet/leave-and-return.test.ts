@@ -2,13 +2,13 @@
 
 import { expect, it } from 'vitest'
 import { CodedError, unixMs } from '../../../src/base/index.ts'
-import type { Need } from '../../../src/features/fleet/spec.ts'
+import type { NodeDependent } from '../../../src/features/fleet/spec.ts'
 import type { StatusView } from '../../../src/node/control/index.ts'
 import { FakeService } from '../../cli/service/fake-service.ts'
 import { cli } from '../../cli/support.ts'
 import { DONE, FakeControl, INVITE, STATUS } from '../../node/control/fake-control.ts'
 
-function neededFor(kind: Need['kind']): FakeControl {
+function neededFor(kind: NodeDependent['kind']): FakeControl {
   const control = new FakeControl()
   const need = { kind, name: 'photos', when: 'removed', message: 'it ends', hint: 'move it' } as const
   control.depends = async () => ({ node: STATUS.nodeId, needs: [need], more: 0, unasked: [] })

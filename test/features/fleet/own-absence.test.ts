@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import { silentLogger as logger, nodeId, unixMs } from '../../../src/base/index.ts'
-import { OwnAbsence } from '../../../src/features/fleet/node/own-absence.ts'
+import { LocalAbsenceTest } from '../../../src/features/fleet/node/own-absence.ts'
 import { VirtualTime } from '../../node/support/virtual-time.ts'
 
 /** A machine that has been away for 5 of 60 seconds. */
@@ -15,10 +15,10 @@ async function away() {
     scheduler: time,
     clock: { now: () => time.now(), wall: () => unixMs(time.wall() + wall.aheadMs) },
   }
-  const absence = new OwnAbsence(init)
+  const absence = new LocalAbsenceTest(init)
   await absence.begin({ node: nodeId('laptop'), observer: nodeId('desk'), forMs: 60_000 })
   await time.run(5000)
-  expect([absence.isCut, new OwnAbsence(init).isCut]).toEqual([true, true])
+  expect([absence.isCut, new LocalAbsenceTest(init).isCut]).toEqual([true, true])
   return { time, wall, init, absence }
 }
 
@@ -30,13 +30,13 @@ test.each([
   const { time, wall, init, absence } = await away()
   wall.aheadMs = aheadMs
   await time.run(withinMs)
-  expect([absence.isCut, new OwnAbsence(init).isCut]).toEqual([false, false])
+  expect([absence.isCut, new LocalAbsenceTest(init).isCut]).toEqual([false, false])
 })
 
 test('a damaged record keeps no machine away', async () => {
   const { init } = await away()
   await init.meta.put('own-absence', Uint8Array.of(255))
-  expect(new OwnAbsence(init).isCut).toBe(false)
+  expect(new LocalAbsenceTest(init).isCut).toBe(false)
 })
 
 test('the machine comes back although its disk takes no write', async () => {

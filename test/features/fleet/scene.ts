@@ -1,8 +1,8 @@
 /** A virtual mesh on whose machines the commands about the fleet are typed. */
 import { silentLogger as logger, nodeId, present } from '../../../src/base/index.ts'
 import { AbsenceControl } from '../../../src/features/fleet/node/absence-control.ts'
-import { Dependents } from '../../../src/features/fleet/node/dependents.ts'
-import { OwnAbsence } from '../../../src/features/fleet/node/own-absence.ts'
+import { NodeDependentsFinder } from '../../../src/features/fleet/node/dependents.ts'
+import { LocalAbsenceTest } from '../../../src/features/fleet/node/own-absence.ts'
 import { RecentClients } from '../../../src/features/legacy/node/recent-clients.ts'
 import type { ModelView } from '../../../src/features/models/spec.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
@@ -61,10 +61,14 @@ export class Fleet {
       self: { peer, nodeId: nodeId(name) },
     }
     const clients = new RecentClients(time)
-    const dependents = new Dependents({ ...context, clients: clients.list, models: async () => this.models })
+    const dependents = new NodeDependentsFinder({
+      ...context,
+      clients: clients.list,
+      models: async () => this.models,
+    })
     const control = new FakeControl()
     const parts = { ...context, meta, scheduler: time, logger }
-    const ownAbsence = new OwnAbsence(parts)
+    const ownAbsence = new LocalAbsenceTest(parts)
     transport.mayConnect = () => !ownAbsence.isCut || this.leaks
     const absence = new AbsenceControl({
       ...parts,

@@ -23,7 +23,7 @@ import { PROTOCOLS } from '../../../src/net/protocols.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { StreamRouter, spliceToLoopbackPort } from '../../../src/node/peers/stream-router.ts'
-import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
+import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/rights.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
 import { SCOPE, seeds, WAIT } from '../../net/support.ts'
@@ -179,7 +179,7 @@ export class Scene {
     for (const protocol of PROTOCOLS) if (protocol !== 'rpc') network.onMessage(protocol, () => undefined)
     const events: NewEvent[] = []
     const remote = { remoteExecute: true, leaseGating: true, lends: false, because: [] }
-    const streams = new StreamRouter(network.streams, FULL_RIGHTS)
+    const streams = new StreamRouter(network.streams, ALLOW_ALL_ROLE_GUARD)
     streams.handle(FILES_STREAM, (_, stream) => spliceToLoopbackPort(stream, this.filesPort))
     const forwards = new Forwards({
       rpc,

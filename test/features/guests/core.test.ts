@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { mountOptions, type SandboxMounts } from '../../../src/features/guests/core/mounts.ts'
-import { keyringFilter } from '../../../src/features/guests/core/system-calls.ts'
+import { buildKeyringSeccompFilter } from '../../../src/features/guests/core/system-calls.ts'
 import { renumberGpus, unwrapVariables, wrapVariables } from '../../../src/features/guests/core/variables.ts'
 
 const same = (path: string) => ({ path, real: path })
@@ -47,7 +47,7 @@ test.each([
 
 /** Runs the four kinds of instructions that the filter has. */
 function isAllowed(processor: string, architecture: number, call: number): boolean {
-  const program = Buffer.from(keyringFilter(processor) ?? [])
+  const program = Buffer.from(buildKeyringSeccompFilter(processor) ?? [])
   for (let at = 0, value = 0; ; at += 8) {
     const [operation, operand] = [program.readUInt16LE(at), program.readUInt32LE(at + 4)]
     if (operation === 0x06) return operand === 0x7fff_0000

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { readArtifactPieces } from '../../../src/features/artifacts/node/piece.ts'
 import { wrapWithSetup } from '../../../src/features/files/node/setup.ts'
 import { findCopyChanges } from '../../../src/features/files/process/copies/changes.ts'
-import { returnResults } from '../../../src/features/files/process/copies/returned.ts'
+import { restoreResultsToCopy } from '../../../src/features/files/process/copies/returned.ts'
 import { confinedPathTree } from '../../../src/features/files/process/transfer/path-tree.ts'
 import { walk } from '../../../src/features/files/process/walk.ts'
 import { temporaryFolder, write } from '../files/process/support.ts'
@@ -49,7 +49,7 @@ test('results are not put back through a link that a later command has made', ()
     stateFile: (name: string) => join(root, 'notes', name),
   }
   const files = walk(join(root, 'held')).filter((one) => one.kind === 'file')
-  expect(returnResults(workspace, join(root, 'held'), files)).toEqual([])
+  expect(restoreResultsToCopy(workspace, join(root, 'held'), files)).toEqual([])
   expect(readdirSync(owner)).toEqual(['node'])
 })
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { unixMs } from '../../../src/base/index.ts'
-import { readHub } from '../../../src/features/legacy/node/hub-files.ts'
+import { readLegacyHubFiles } from '../../../src/features/legacy/node/hub-files.ts'
 
 const NOW = unixMs(1_770_000_000_000)
 
@@ -61,7 +61,7 @@ describe('the stores of a hub', () => {
       ],
     })
     await write('dispatch-store.json', { '1a': { success: true } })
-    const { items, leftOut } = await readHub(folder, NOW)
+    const { items, leftOut } = await readLegacyHubFiles(folder, NOW)
     expect(items).toMatchObject([
       { kind: 'quarantine', nodeId: 'n1' },
       { kind: 'lease', scopeKey: 'task:7', holder: 'n1', record: { id: 'n1' } },
@@ -79,9 +79,9 @@ describe('the stores of a hub', () => {
   })
 
   it('a missing store is an empty one; a folder without any is none of a hub', async () => {
-    await expect(readHub(folder, NOW)).rejects.toMatchObject({ code: 'input.invalid' })
+    await expect(readLegacyHubFiles(folder, NOW)).rejects.toMatchObject({ code: 'input.invalid' })
     await write('a2a-store.json', [])
-    expect(await readHub(folder, NOW)).toEqual({ items: [], leftOut: [] })
+    expect(await readLegacyHubFiles(folder, NOW)).toEqual({ items: [], leftOut: [] })
   })
 
   it.each([
@@ -90,7 +90,7 @@ describe('the stores of a hub', () => {
     ['an id that is no number', [row(1, { id: 'x' })]],
   ])('a store that is %s is named and not guessed at', async (_, value) => {
     await write('a2a-store.json', value)
-    await expect(readHub(folder, NOW)).rejects.toMatchObject({
+    await expect(readLegacyHubFiles(folder, NOW)).rejects.toMatchObject({
       code: 'input.invalid',
       message: expect.stringContaining('a2a-store.json'),
     })

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { CodedError, unixMs } from '../../../src/base/index.ts'
 import { HubImport } from '../../../src/features/legacy/node/hub-import.ts'
-import type { HubItem } from '../../../src/features/legacy/spec.ts'
+import type { LegacyHubImportItem } from '../../../src/features/legacy/spec.ts'
 import { legacyMeshAt, outcome } from '../../node/support/legacy-mesh.ts'
 import { TEST_CONFIG, VirtualMesh } from '../../node/support/virtual-mesh.ts'
 
@@ -19,7 +19,10 @@ afterEach(() => {
   expect(mesh.failures).toEqual([])
 })
 
-const messageItem = (id: number, more: Partial<Extract<HubItem, { kind: 'message' }>> = {}): HubItem => ({
+const messageItem = (
+  id: number,
+  more: Partial<Extract<LegacyHubImportItem, { kind: 'message' }>> = {},
+): LegacyHubImportItem => ({
   kind: 'message',
   id,
   createdUnixMs: unixMs(id),
@@ -40,7 +43,11 @@ const messageItem = (id: number, more: Partial<Extract<HubItem, { kind: 'message
   ...more,
 })
 
-async function take(name: string, items: readonly HubItem[], isTrial = false): Promise<readonly string[]> {
+async function take(
+  name: string,
+  items: readonly LegacyHubImportItem[],
+  isTrial = false,
+): Promise<readonly string[]> {
   const { node, time } = mesh.get(name)
   const hub = new HubImport({
     node,
@@ -73,7 +80,7 @@ describe('what a hub kept', () => {
   })
 
   it('a lease keeps others from its key until its time, and its holder may have it again', async () => {
-    const lease: HubItem = {
+    const lease: LegacyHubImportItem = {
       kind: 'lease',
       scopeKey: 'task:7',
       holder: 'n1',
@@ -95,7 +102,7 @@ describe('what a hub kept', () => {
   })
 
   it('a used token stays used, and a node in quarantine stays there', async () => {
-    const items: HubItem[] = [
+    const items: LegacyHubImportItem[] = [
       { kind: 'token', key: 'jwt:x', forgetUnixMs: unixMs(mesh.time.wall() + 60_000) },
       { kind: 'quarantine', nodeId: 'n1', record: { id: 'n1', provider: 'p' } },
     ]

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { dcgmFamilies } from '../../../src/features/metrics/node/dcgm-series.ts'
+import { buildDcgmMetrics } from '../../../src/features/metrics/node/dcgm-series.ts'
 import { formatPrometheusText } from '../../../src/features/metrics/node/text-format.ts'
 import type { DriverSample } from '../../../src/gpu/index.ts'
 import { memory, played, ready } from '../../node/devices/fake-sample.ts'
@@ -11,7 +11,7 @@ const MiB = 1024 ** 2
 const machine = { hostname: 'desk.home', hostLabel: 'Hostname', lastXidOf: () => 79 } as const
 
 const scrape = (sample: DriverSample, more: object = {}) =>
-  parseStrictly(formatPrometheusText(dcgmFamilies(sample as Ready, { ...machine, ...more })))
+  parseStrictly(formatPrometheusText(buildDcgmMetrics(sample as Ready, { ...machine, ...more })))
 
 const busy = played(0, {
   pci: { value: { address: '00000000:01:00.0', id: '10de:2684' } },

@@ -5,7 +5,7 @@ import { MeshMetrics } from '../../../src/features/metrics/node/mesh-metrics.ts'
 import type { MeshStats } from '../../../src/features/metrics/node/mesh-series.ts'
 import type { MemberView } from '../../../src/membership/index.ts'
 import { EventCounts } from '../../../src/node/events/event-counts.ts'
-import type { TaskChange, TaskRecord } from '../../../src/task/index.ts'
+import type { TaskHistoryEntry, TaskRecord } from '../../../src/task/index.ts'
 import { parseStrictly } from './strict-parser.ts'
 
 type Handler = (input: never, from: PeerId) => unknown
@@ -117,7 +117,7 @@ describe('counted tasks', () => {
       runs: [at('start', 3000), at('start', 5000), at('cancel_requested', 8500), at('cancelled', 9000)],
       ...more,
     }) as never
-  const ended = (reason?: string): TaskChange => ({ state: 'cancelled', reason }) as never
+  const ended = (reason?: string): TaskHistoryEntry => ({ state: 'cancelled', reason }) as never
 
   it('have their times: until the first start, of the last run, and from the cancel to the end', () => {
     const counts = new EventCounts()

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { silentLogger, unixMs } from '../../../src/base/index.ts'
 import { OtelExport } from '../../../src/features/otel/node/otel-export.ts'
-import { otelOptions } from '../../../src/features/otel/node/otel-options.ts'
+import { resolveOtelOptions } from '../../../src/features/otel/node/otel-options.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
 import { VirtualTime } from '../../node/support/virtual-time.ts'
 import { newRecord } from '../../task/support.ts'
@@ -87,7 +87,7 @@ test.each<[Environment, string | undefined]>([
   [{ OTEL_SDK_DISABLED: 'True' }, undefined],
   [{ OTEL_TRACES_EXPORTER: 'none' }, undefined],
 ])('with %j traces go to %s, and the audit log stays here', (env, url) => {
-  const { traces, logs } = otelOptions(CONFIG, '', { ...BASE, ...env })
+  const { traces, logs } = resolveOtelOptions(CONFIG, '', { ...BASE, ...env })
   expect([traces?.url.href, logs]).toEqual([url, undefined])
 })
 
@@ -100,7 +100,7 @@ test.each([
   ['OTEL_EXPORTER_OTLP_CERTIFICATE', 'no-such.pem'],
   ['OTEL_TRACES_SAMPLER', 'xray'],
 ])('%s=%s gives one warning, without a secret', (name, value) => {
-  const { warnings } = otelOptions({ ...CONFIG, audit: true }, '', { ...BASE, [name]: value })
+  const { warnings } = resolveOtelOptions({ ...CONFIG, audit: true }, '', { ...BASE, [name]: value })
   expect(warnings).toEqual([expect.stringContaining(name)])
   expect(warnings.join()).not.toContain('hunter2')
 })
@@ -109,7 +109,7 @@ test('the settings win over the variables; headers come from a file as Windows s
   const folder = await mkdtemp(join(tmpdir(), 'populi-otel-'))
   onTestFinished(() => rm(folder, { recursive: true }))
   const config = { endpoint: 'http://own.test', headersFile: 'headers', audit: true }
-  const read = () => otelOptions(config, folder, { ...BASE, OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc' }).logs
+  const read = () => resolveOtelOptions(config, folder, { ...BASE, OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc' }).logs
   expect(read).toThrow('otel.headersFile')
   await writeFile(join(folder, 'headers'), '\ufeff# lab\r\nAuthorization: Bearer a:b\r\n\r\n')
   expect([read()?.url.href, read()?.headers]).toEqual([

@@ -5,19 +5,19 @@ import { LOG_FEATURES, type LogFeatures } from '../../../src/authority/index.ts'
 import { type CodedError, LIMITS, type Role, type TaskId, toCodedError } from '../../../src/base/index.ts'
 import { create } from '../../../src/features/overview/node/index.ts'
 import type { OVERVIEW_CALLS, OverviewView } from '../../../src/features/overview/spec.ts'
-import type { Handlers } from '../../../src/node/control/call.ts'
+import type { ControlCallHandlers } from '../../../src/node/control/call.ts'
 import type { RunRequest } from '../../../src/node/control/index.ts'
 import { GpuMetricsHistory } from '../../../src/node/devices/gpu-hours.ts'
 import type { Host } from '../../../src/node/host.ts'
-import { LocalControl } from '../../../src/node/local/local-control.ts'
-import type { Device } from '../../../src/placement/index.ts'
+import { CoreControlHandlers } from '../../../src/node/local/local-control.ts'
+import type { PlacementGpu } from '../../../src/placement/index.ts'
 import { raw } from '../../node/support/rpc-pair.ts'
 import { TEST_CONFIG, VirtualMesh } from '../../node/support/virtual-mesh.ts'
 
 /** Stands for version 0.1, which knows no feature. */
 const OLD: LogFeatures = { ...LOG_FEATURES, known: new Set() }
 
-const GPU: Device = {
+const GPU: PlacementGpu = {
   uuid: 'GPU-1',
   name: 'RTX 4090',
   memoryMib: 24_000,
@@ -50,12 +50,12 @@ async function start(
 }
 
 /** Only the parts that the overview needs. */
-function controlOf(name: string): Handlers<typeof OVERVIEW_CALLS> {
+function controlOf(name: string): ControlCallHandlers<typeof OVERVIEW_CALLS> {
   const { node, time, peer, registry } = mesh.get(name)
   const gpus = { facts: { gpus: [], poll: undefined, others: [] }, hours: new GpuMetricsHistory() }
   const self = { peerId: peer, nodeId: name, scopeId: 'scope' }
   const parts = { node, clock: time, scheduler: time, self, gpus, registry, config: TEST_CONFIG }
-  const core = new LocalControl({
+  const core = new CoreControlHandlers({
     ...parts,
     version: 'x',
     dataDir: '/data',
@@ -65,7 +65,7 @@ function controlOf(name: string): Handlers<typeof OVERVIEW_CALLS> {
     facadeUrls: () => [],
     peerAddresses: () => [],
     devices: { withheld: () => [] },
-  } as unknown as ConstructorParameters<typeof LocalControl>[0])
+  } as unknown as ConstructorParameters<typeof CoreControlHandlers>[0])
   return create({ ...parts, identity: self, core, dataDir: '/data' } as unknown as Host).handlers
 }
 

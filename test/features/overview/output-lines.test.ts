@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { OutputLines } from '../../../src/features/overview/output-lines.ts'
+import { TaskOutputLineBuffer } from '../../../src/features/overview/output-lines.ts'
 
 test('a progress bar that was drawn a thousand times shows its last state', () => {
-  const output = new OutputLines()
+  const output = new TaskOutputLineBuffer()
   output.add(Buffer.from(`${Array.from({ length: 1000 }, (_, at) => `\rstep ${at}`).join('')}\ndone`))
   expect(output.lines).toEqual(['step 999', 'done'])
 })

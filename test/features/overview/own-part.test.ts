@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { LIMITS, type PeerId, type TaskId, unixMs } from '../../../src/base/index.ts'
-import { buildLocalOverviewPart } from '../../../src/features/overview/node/own-part.ts'
-import { overviewPartSchema } from '../../../src/features/overview/spec.ts'
+import { buildNodeOverviewReport } from '../../../src/features/overview/node/own-part.ts'
+import { nodeOverviewReportSchema } from '../../../src/features/overview/spec.ts'
 import { toJson } from '../../../src/node/transport/json.ts'
 import type { PlacementPlan } from '../../../src/placement/index.ts'
 import { newTaskRecord, type TaskRecord } from '../../../src/task/index.ts'
@@ -36,13 +36,13 @@ const FACTS = {
 
 it('a task is told by its name, else by its program, and never with what may be secret', () => {
   const lost = { state: 'fallback', error: 'cannot start in /home/ada/secret-folder' } as const
-  const part = buildLocalOverviewPart({
+  const part = buildNodeOverviewReport({
     ...FACTS,
     tasks: [record(1), record(2, { name: 'scene 7' }), record(3, lost)],
   })
   expect(part.tasks.map(({ name }) => name).sort()).toEqual(['render', 'render', 'scene 7'])
   expect(toJson(part)).not.toMatch(/secret-folder|password|TOKEN/)
-  expect(overviewPartSchema.parse(JSON.parse(toJson(part))).tasks).toHaveLength(3)
+  expect(nodeOverviewReportSchema.parse(JSON.parse(toJson(part))).tasks).toHaveLength(3)
 })
 
 it('a guest is told by the name that its submitter has given it', () => {
@@ -53,7 +53,7 @@ it('a guest is told by the name that its submitter has given it', () => {
     runs: [],
     shared: { name: 'scene 7' },
   }
-  expect(buildLocalOverviewPart({ ...FACTS, tasks: [], guests: [guest as never] }).guests).toMatchObject([
+  expect(buildNodeOverviewReport({ ...FACTS, tasks: [], guests: [guest as never] }).guests).toMatchObject([
     { name: 'scene 7' },
   ])
 })
@@ -67,14 +67,14 @@ it('a kept array that has failed is told with its owner, and the number of its f
     typedOn: 'laptop',
     array,
   } as never)
-  expect(buildLocalOverviewPart({ ...FACTS, tasks: [failed] }).ended).toMatchObject([
+  expect(buildNodeOverviewReport({ ...FACTS, tasks: [failed] }).ended).toMatchObject([
     { typedOn: 'laptop', now: 'has failed, because 1 of its 5 members did not complete' },
   ])
 })
 
 it('of too many tasks the running ones are told, and the others counted', () => {
   const waiting = Array.from({ length: 300 }, (_, at) => record(at))
-  const { tasks, moreTasks } = buildLocalOverviewPart({
+  const { tasks, moreTasks } = buildNodeOverviewReport({
     ...FACTS,
     tasks: [...waiting, record(999, { state: 'running' })],
   })
@@ -86,7 +86,7 @@ it('tasks with long reasons are left out until the others fit', () => {
   const verdicts = [{ nodeId: 'attic', eligible: false, reasons: ['gpu_leased'], conditions }]
   const tasks = Array.from({ length: 100 }, (_, at) => record(at))
   const waiting = tasks.map(({ taskId }) => ({ taskId, plan: { verdicts } as unknown as PlacementPlan }))
-  const part = buildLocalOverviewPart({ ...FACTS, tasks, waiting })
+  const part = buildNodeOverviewReport({ ...FACTS, tasks, waiting })
   expect(Buffer.byteLength(toJson(part))).toBeLessThanOrEqual(LIMITS.overviewBytesMax)
   expect(part.tasks.length).toBeGreaterThan(10)
   expect(part.tasks.length + part.moreTasks).toBe(100)
@@ -96,7 +96,7 @@ it('tasks that have ended lately are told, the newest first, and older ones are 
   const ended = (at: number, agoMs: number): TaskRecord =>
     record(at, { state: 'completed', endedUnixMs: unixMs(NOW - agoMs) })
   const tasks = [ended(1, 5000), ended(2, 1000), ended(3, LIMITS.overviewEndedMsMax), record(4)]
-  const part = buildLocalOverviewPart({ ...FACTS, tasks })
+  const part = buildNodeOverviewReport({ ...FACTS, tasks })
   expect([part.tasks, part.ended].map((list) => list.map(({ taskId }) => taskId))).toEqual([
     ['4'],
     ['2', '1'],

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { rayCommand, splitRayCommand } from '../../../src/features/ray/node/command.ts'
+import { splitRayCommand, wrapInRayLauncher } from '../../../src/features/ray/node/command.ts'
 
 describe('the Python that starts Ray', () => {
   it.each([
@@ -41,7 +41,7 @@ describe('the resources of Ray', () => {
       { gpus: 0, cores: 4, memoryBytes: 100 * 2 ** 20, objectStoreBytes: 80 * 2 ** 20 },
     ],
   ])('follow those of the task: %j', (resources, settings) => {
-    const { argv } = rayCommand({ argv: ['python'], env: {} }, 'desk', resources)
+    const { argv } = wrapInRayLauncher({ argv: ['python'], env: {} }, 'desk', resources)
     expect(JSON.parse(argv[3] ?? '')).toEqual({ node: 'desk', waitSeconds: 1800, ...settings })
   })
 })

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { deliverMessage } from '../../../src/features/reactions/node/deliver.ts'
-import type { Channel } from '../../../src/features/reactions/node/rule.ts'
+import type { NotificationChannel } from '../../../src/features/reactions/node/rule.ts'
 import { event, Receiver } from './support.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'populi-deliver-'))
@@ -21,7 +21,7 @@ afterAll(() => {
 
 const text = '-"größe $(echo x) <b>" has failed.'
 const name = 'phone'
-const send = (channel: Channel, signal = new AbortController().signal): Promise<void> =>
+const send = (channel: NotificationChannel, signal = new AbortController().signal): Promise<void> =>
   deliverMessage(channel, { id: '1', text, rule: 'long', event: event(1, 'task:failed', 'attic') }, signal)
 
 test('a webhook and ntfy get the text as JSON, with their credentials', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { RuleJudge, replayRuleEvents } from '../../../src/features/reactions/node/judge.ts'
+import { RuleEvaluator, replayRuleEvents } from '../../../src/features/reactions/node/judge.ts'
 import { formatRuleOrderReason, type RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
 import { event, MINUTE, rulesOf } from './support.ts'
 
@@ -142,10 +142,10 @@ test('a higher priority goes first, and a cooldown survives a restart with reord
     rule('on = "task:failed"', 'priority = 5'),
   ]
   const around = { self: 'desk', isLaptop, isAlone: () => false }
-  const before = new RuleJudge(around)
+  const before = new RuleEvaluator(around)
   before.use(rulesOf(low + high).rules)
   expect(before.hear(failed(1), MINUTE).map(({ rule }) => rule.name)).toEqual(['rule-2', 'rule-1'])
-  const after = new RuleJudge(around, before.state)
+  const after = new RuleEvaluator(around, before.state)
   after.use(rulesOf(high + low).rules)
   expect(after.hear(failed(2), 2 * MINUTE).map(({ outcome }) => outcome)).toEqual(['fired', 'cooldown'])
 })

@@ -7,7 +7,7 @@ import { readRules } from '../../../src/features/reactions/node/read-rules.ts'
 import type { RuleSet } from '../../../src/features/reactions/node/rule.ts'
 import type { RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
 import { type ReactionsView, RULE_TABLES } from '../../../src/features/reactions/spec.ts'
-import { tomlValues } from '../../../src/node/config/toml-file.ts'
+import { parseTomlToDottedKeys } from '../../../src/node/config/toml-file.ts'
 
 export const NO_REACTIONS: ReactionsView = {
   path: 'populi.toml',
@@ -21,7 +21,7 @@ export const NO_REACTIONS: ReactionsView = {
 export const MINUTE = 60_000
 
 export const rulesOf = (text: string, role: Role = 'admin', path = 'populi.toml'): RuleSet =>
-  readRules({ path, text, values: tomlValues(text, new Set(RULE_TABLES)) }, role)
+  readRules({ path, text, values: parseTomlToDottedKeys(text, new Set(RULE_TABLES)) }, role)
 
 export function event(
   minute: number,

@@ -4,17 +4,17 @@ import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { CodedError, LIMITS } from '../../../src/base/index.ts'
-import { answerPageCall } from '../../../src/features/dashboard/node/page-calls.ts'
-import type { BrowserView } from '../../../src/features/dashboard/spec.ts'
+import { handleDashboardCall } from '../../../src/features/dashboard/node/page-calls.ts'
+import type { BrowserSessionView } from '../../../src/features/dashboard/spec.ts'
 import { ALL_CALLS } from '../../../src/features/index.ts'
 import { RuleActionRunner } from '../../../src/features/reactions/node/deeds.ts'
 import { WEEK_MS } from '../../../src/features/rollout/node/gates.ts'
-import { exposedUrls } from '../../../src/features/rollout/node/machine-evidence.ts'
-import { isReaction, ROLLOUT_CALLS } from '../../../src/features/rollout/spec.ts'
-import { Control } from '../../../src/node/control/control.ts'
+import { listPlaintextUrlWarnings } from '../../../src/features/rollout/node/machine-evidence.ts'
+import { isRuleActionAuditEntry, ROLLOUT_CALLS } from '../../../src/features/rollout/spec.ts'
+import { ControlDispatcher } from '../../../src/node/control/control.ts'
 import { CORE_CALLS } from '../../../src/node/control/core-calls.ts'
 import { ListenerManager } from '../../../src/node/listening.ts'
-import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
+import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/rights.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'
 import { controlOf } from '../../node/control/harness.ts'
@@ -62,7 +62,9 @@ it('ports: an interface is missing, and a key is readable for all', async () => 
 it('ports: tokens may cross loopback, an overlay and TLS', () => {
   const urls = ['http://[::1]:1', 'http://[fd00::1]:1', 'https://192.168.1.2:1', 'http://192.168.1.2:1']
   const overlay = { name: 'wg0', kind: 'overlay', isDefault: false, addresses: ['fd00::1'] } as const
-  expect(exposedUrls(urls, [overlay])).toEqual([expect.stringContaining('http://192.168.1.2:1 takes tokens')])
+  expect(listPlaintextUrlWarnings(urls, [overlay])).toEqual([
+    expect.stringContaining('http://192.168.1.2:1 takes tokens'),
+  ])
 })
 
 it('owner and secrets: without a rollout, a no-go switches nothing off', async () => {
@@ -156,11 +158,11 @@ it('reactions: one that is marked twice counts once, and does not stand in the w
     return scene.verdict('reactions', 'reactions')
   }
   expect([await after(0), await after(19), await after(1)]).toEqual(['not_yet', 'not_yet', 'go'])
-  const calls = new Control(audit)
+  const calls = new ControlDispatcher(audit)
   calls.add(ROLLOUT_CALLS, { rollout: (request) => rollout.ask(request) })
   const control = calls.as('command line', ROLLOUT_CALLS)
   const entries = events.query({ kinds: ['control'], node: undefined, sinceUnixMs: undefined, limit: 1 })
-  const id = entries.find(isReaction)?.sequence ?? 0
+  const id = entries.find(isRuleActionAuditEntry)?.sequence ?? 0
   await control.rollout({ does: 'wrong', id })
   await control.rollout({ does: 'wrong', id })
   await expect(control.rollout({ does: 'wrong', id: id + 1 })).rejects.toThrow('no reaction')
@@ -180,16 +182,16 @@ it('speech: it fails with and without a channel for the text', async () => {
 
 it('companions: one of 100 returns may be late', async () => {
   const { at, verdict } = await switchScene()
-  const browser = { id: 1, on: 'wg0', may: [] } as unknown as BrowserView
+  const browser = { id: 1, on: 'wg0', may: [] } as unknown as BrowserSessionView
   const asked = {
     ...at.a,
     browser,
     control: controlOf(new FakeControl()).as('page', ALL_CALLS),
-    rights: FULL_RIGHTS,
+    rights: ALLOW_ALL_ROLE_GUARD,
   }
   const after = async (count: number, backAfterMs: number) => {
     for (let done = 0; done < count; done++)
-      await answerPageCall('look', { ...asked, body: JSON.stringify({ backAfterMs }) })
+      await handleDashboardCall('look', { ...asked, body: JSON.stringify({ backAfterMs }) })
     return verdict('companions', 'companions')
   }
   expect([await after(99, 900), await after(1, 11_000), await after(1, 11_000)]).toEqual([

@@ -3,16 +3,19 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { nodeId, present, silentLogger } from '../../../src/base/index.ts'
-import { Artifacts } from '../../../src/features/artifacts/node/artifacts.ts'
+import { ArtifactService } from '../../../src/features/artifacts/node/artifacts.ts'
 import { FEATURES } from '../../../src/features/index.ts'
-import { exposedFiles, readDrill } from '../../../src/features/rollout/node/machine-evidence.ts'
+import {
+  listReadableSecretWarnings,
+  readDrillResult,
+} from '../../../src/features/rollout/node/machine-evidence.ts'
 import { Rollout } from '../../../src/features/rollout/node/rollout.ts'
 import { DRILL_FILE, type GatedFeature } from '../../../src/features/rollout/spec.ts'
-import { Audit } from '../../../src/node/audit/audit.ts'
+import { AuditRecorder } from '../../../src/node/audit/audit.ts'
 import { loadConfig } from '../../../src/node/config/index.ts'
 import type { SwitchChange, SwitchesView } from '../../../src/node/control/index.ts'
 import { EventLog } from '../../../src/node/events/event-log.ts'
-import { Switches } from '../../../src/node/policy/switches.ts'
+import { KillSwitches } from '../../../src/node/policy/switches.ts'
 import { createSwitchControl } from '../../../src/node/policy/switching.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
 import { temporaryFolder } from '../../node/control/harness.ts'
@@ -27,14 +30,14 @@ const NO_FILE = { found: [], append: async () => undefined, close: async () => u
 
 async function boot(mesh: VirtualMesh, name: Name, dataDir: string) {
   const config = loadConfig({ features: FEATURES, dataDir, env: {}, flags: { lend: true } })
-  const switches = new Switches(dataDir, config)
+  const switches = new KillSwitches(dataDir, config)
   const files = { mesh: NO_FILE, work: NO_FILE, pause: async () => undefined }
   const events = new EventLog({ clock: mesh.time, logger: silentLogger, ...files })
   mesh.get(name).log = events
   await mesh.boot(name, { remote: config.remote })
   const { node, transport, registry, time, meta, peer } = mesh.get(name)
   const identity = { nodeId: nodeId(name), peerId: peer }
-  const audit = new Audit(events, identity.nodeId)
+  const audit = new AuditRecorder(events, identity.nodeId)
   const opened = { dataDir, config, switches, events, audit, identity, registry, clock: time }
   const switching = { switchControl: createSwitchControl(opened, node, transport, async () => undefined) }
   const parts = {
@@ -46,7 +49,7 @@ async function boot(mesh: VirtualMesh, name: Name, dataDir: string) {
     scheduler: time,
     logger: silentLogger,
   }
-  const artifacts = new Artifacts(parts, node)
+  const artifacts = new ArtifactService(parts, node)
   const said = {
     version: '0.2.0',
     gatesOpen: false,
@@ -56,8 +59,8 @@ async function boot(mesh: VirtualMesh, name: Name, dataDir: string) {
   }
   const surroundings = async () => ({
     ...said,
-    drill: await readDrill(dataDir),
-    exposures: exposedFiles([join(dataDir, 'identity.key')]),
+    drill: await readDrillResult(dataDir),
+    exposures: listReadableSecretWarnings([join(dataDir, 'identity.key')]),
     tasksWithArtifacts: await artifacts.countTasks(),
   })
   return { ...parts, said, artifacts, rollout: new Rollout({ ...parts, secrets: [TOKEN], surroundings }) }

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
 import {
+  buildFirstCanaryStage,
+  buildNextCanaryStage,
   canaryIncludesTask,
-  firstCanary,
   minCanaryShareOf,
-  nextCanary,
 } from '../../../src/features/rollout/node/canary.ts'
-import type { Canary } from '../../../src/features/rollout/spec.ts'
+import type { CanarySelection } from '../../../src/features/rollout/spec.ts'
 import { switchScene } from './scene.ts'
 
 const USUAL = { sessions: [], channels: [] }
@@ -21,16 +21,19 @@ it('the usual stages take in about their share, drop no task, and open the other
   ])
   const counts: number[] = []
   let before: typeof all = []
-  let canary: Canary | undefined = firstCanary({ sessions: ['session 1'], channels: ['cli'] })
-  for (; canary !== undefined; canary = nextCanary(canary, USUAL)) {
+  let canary: CanarySelection | undefined = buildFirstCanaryStage({
+    sessions: ['session 1'],
+    channels: ['cli'],
+  })
+  for (; canary !== undefined; canary = buildNextCanaryStage(canary, USUAL)) {
     const isIn = canaryIncludesTask.bind(undefined, canary)
     expect(before.every(isIn)).toBe(true)
     before = all.filter(isIn)
     counts.push(before.length)
   }
   expect(counts).toEqual([1, expect.closeTo(100, -2), expect.closeTo(500, -2), 1000, 2000])
-  expect(() => firstCanary(USUAL)).toThrow('needs the tasks')
-  expect(() => nextCanary({ ...USUAL, share: 50 }, { ...USUAL, share: 10 })).toThrow(
+  expect(() => buildFirstCanaryStage(USUAL)).toThrow('needs the tasks')
+  expect(() => buildNextCanaryStage({ ...USUAL, share: 50 }, { ...USUAL, share: 10 })).toThrow(
     'at least the present 50',
   )
 })

@@ -1,16 +1,16 @@
 /** A whole feature in one file, as docs/ARCHITECTURE.md describes it: a call, a request between peers, a setting, a command and a task option. */
 import { z } from 'zod'
-import { setting, textKind } from '../../../src/base/values/index.ts'
+import { defineSetting, textKind } from '../../../src/base/values/index.ts'
 import { addCommand } from '../../../src/cli/index.ts'
 import { defineFeature } from '../../../src/features/feature.ts'
 import { readFeatureSettings } from '../../../src/node/config/index.ts'
-import { call } from '../../../src/node/control/index.ts'
+import { defineCall } from '../../../src/node/control/index.ts'
 import type { FeatureParts, Host } from '../../../src/node/index.ts'
 import { peerRequest } from '../../../src/node/peers/index.ts'
 import { ALL, SUBMITTING_ROLES } from '../../../src/node/roles/index.ts'
 
 const SETTINGS = {
-  greeting: setting({
+  greeting: defineSetting({
     key: 'greet.word',
     env: ['POPULI_GREET_WORD'],
     flag: 'greet-word',
@@ -21,7 +21,7 @@ const SETTINGS = {
 }
 
 export const GREET_CALLS = {
-  greet: call({
+  greet: defineCall({
     route: 'POST /v1/greet',
     roles: SUBMITTING_ROLES,
     input: z.object({ node: z.string() }),

@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
-import { parseScheduleSettings, signSettings } from '../../../src/features/schedules/node/schedule-text.ts'
+import {
+  parseScheduleSettings,
+  signScheduleSettings,
+} from '../../../src/features/schedules/node/schedule-text.ts'
 import { done } from '../../node/support/expelling.ts'
 import { standInKeys } from '../../node/support/order-keys.ts'
 import { Scene } from './scene.ts'
@@ -74,7 +77,7 @@ it('the first Sunday of a month means that in a new schedule, and a stored one k
     /next on Sun 2023-12-03 .*\nThen on Sun 2024-01-07 09:00, Sun 2024-02-04/,
   )
   const { node, peer } = scene.mesh.get('desk')
-  const signed = signSettings(standInKeys(peer), 'job', {
+  const signed = signScheduleSettings(standInKeys(peer), 'job', {
     ...parseScheduleSettings(scene.row().versions[0].text),
     cron,
   })

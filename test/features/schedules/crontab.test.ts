@@ -5,7 +5,11 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { Random } from '../../../src/base/index.ts'
 import { Refused } from '../../../src/base/values/index.ts'
-import { applyCrontabDayRule, STRICT_CRON, Timetable } from '../../../src/features/schedules/timetable.ts'
+import {
+  applyCrontabDayRule,
+  STRICT_CRON_PATTERN_KIND,
+  Timetable,
+} from '../../../src/features/schedules/timetable.ts'
 import { ROOT } from '../../tidy/repository.ts'
 
 const PYTHON = join(ROOT, 'node_modules/.cache/python/bin/python')
@@ -76,7 +80,7 @@ it.skipIf(!existsSync(PYTHON))('10,000 random patterns are due when cronsim says
   let compared = 0
   const different = asked.flatMap(([pattern, after], at) => {
     const [stored, expected] = [applyCrontabDayRule(pattern), theirs[at]]
-    if (STRICT_CRON.read(pattern) instanceof Refused) return []
+    if (STRICT_CRON_PATTERN_KIND.read(pattern) instanceof Refused) return []
     compared += 1
     const timetable = new Timetable(stored, 'UTC')
     let due = after

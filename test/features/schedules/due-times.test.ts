@@ -5,9 +5,9 @@
 import { expect, it } from 'vitest'
 import { applyScheduleCommand } from '../../../src/authority/schedule-commands.ts'
 import type { ScheduleCommand } from '../../../src/authority/schedule-rows.ts'
-import { Tables } from '../../../src/authority/tables.ts'
+import { AuthorityTables } from '../../../src/authority/tables.ts'
 import { logIndex, type PeerId, present, Random, taskId, term, unixMs } from '../../../src/base/index.ts'
-import { decideDueStep } from '../../../src/features/schedules/node/due-times.ts'
+import { decideRunOrMiss } from '../../../src/features/schedules/node/due-times.ts'
 import type { ScheduleSettings } from '../../../src/features/schedules/node/schedule-text.ts'
 import { Timetable } from '../../../src/features/schedules/timetable.ts'
 
@@ -21,7 +21,7 @@ const reading = {
 
 it('100,000 due times under changing leaders: none begins two runs, and each that could run does', () => {
   const random = new Random(1)
-  const tables = new Tables()
+  const tables = new AuthorityTables()
   const row = () => present(tables.schedules.get(name), name)
   const begun: number[] = []
   let missed = 0
@@ -37,7 +37,7 @@ it('100,000 due times under changing leaders: none begins two runs, and each tha
   }
   apply({ type: 'schedule.put', name, replaces: 0, signed: { json: '{}', signature: new Uint8Array(1) } })
   const stepAt = (now: number) =>
-    decideDueStep(row(), reading, {
+    decideRunOrMiss(row(), reading, {
       now: unixMs(now),
       blocker: undefined,
       isHeldUp: () => false,

@@ -2,7 +2,7 @@ import { link, readdir, readFile, rename, stat, writeFile } from 'node:fs/promis
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { LIMITS, nodeId, silentLogger, taskId, unixMs } from '../../../src/base/index.ts'
-import { SealedFiles } from '../../../src/features/secrets/node/sealed-files.ts'
+import { EncryptedFileStore } from '../../../src/features/secrets/node/sealed-files.ts'
 import { Vault } from '../../../src/features/secrets/node/vault.ts'
 import { temporaryFolder } from '../../node/control/harness.ts'
 
@@ -20,7 +20,7 @@ const requestWith = (value: string) => ({
 
 async function opened(given?: string, key = 'key of desk') {
   const folder = given ?? join(await temporaryFolder(), 'secrets')
-  const files = new SealedFiles(folder, Buffer.from(key))
+  const files = new EncryptedFileStore(folder, Buffer.from(key))
   const vault = new Vault({
     files,
     self: nodeId('desk'),

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { FEATURES } from '../../../src/features/index.ts'
 import { initNode } from '../../../src/library/index.ts'
-import { connect } from '../../../src/node/control/index.ts'
+import { createControlClient } from '../../../src/node/control/index.ts'
 import { startNode } from '../../../src/node/index.ts'
 import { cli } from '../../cli/support.ts'
 import { temporaryFolder } from '../../node/control/harness.ts'
@@ -15,7 +15,8 @@ async function aloneWith(flags: Readonly<Record<string, string>> = {}) {
   const { stop } = await startNode({ features: FEATURES, dataDir, flags: { ...LOOPBACK_FLAGS, ...flags } })
   onTestFinished(() => stop())
   return {
-    populi: (line: string) => cli([...line.split(' '), '--data-dir', dataDir], { deps: { connect } }),
+    populi: (line: string) =>
+      cli([...line.split(' '), '--data-dir', dataDir], { deps: { connect: createControlClient } }),
     file: () => readFile(join(dataDir, 'populi.toml'), 'utf8'),
   }
 }

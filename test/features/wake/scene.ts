@@ -3,8 +3,8 @@ import { expect, onTestFinished } from 'vitest'
 import { nodeId, present, type Role, silentLogger } from '../../../src/base/index.ts'
 import { subnetContainsHost } from '../../../src/features/wake/core/magic-packet.ts'
 import type { WakeSystem } from '../../../src/features/wake/node/system.ts'
-import { createWaking, type WakeSettings } from '../../../src/features/wake/node/waking.ts'
-import type { WakeNotice } from '../../../src/features/wake/spec.ts'
+import { createWakeFeature, type WakeSettings } from '../../../src/features/wake/node/waking.ts'
+import type { WakeProgressEvent } from '../../../src/features/wake/spec.ts'
 import type { NodeEvent, RunRequest } from '../../../src/node/control/index.ts'
 import { resolveFallbackPolicy } from '../../../src/node/index.ts'
 import { done } from '../../node/support/expelling.ts'
@@ -21,7 +21,7 @@ export class Machine {
   isLoggedIn = false
   refusesSuspend = false
   suspends = 0
-  parts: ReturnType<typeof createWaking> | undefined
+  parts: ReturnType<typeof createWakeFeature> | undefined
   readonly mac: string
 
   constructor(number: number) {
@@ -62,7 +62,7 @@ export class WakeScene {
     return present(this.machines.get(name), 'a machine')
   }
 
-  parts(name: string): ReturnType<typeof createWaking> {
+  parts(name: string): ReturnType<typeof createWakeFeature> {
     return present(this.machine(name).parts, 'the feature')
   }
 
@@ -94,9 +94,9 @@ export class WakeScene {
     })
   }
 
-  async wake(node: string): Promise<readonly WakeNotice[]> {
-    const notices: WakeNotice[] = []
-    const report = async (notice: WakeNotice): Promise<void> => void notices.push(notice)
+  async wake(node: string): Promise<readonly WakeProgressEvent[]> {
+    const notices: WakeProgressEvent[] = []
+    const report = async (notice: WakeProgressEvent): Promise<void> => void notices.push(notice)
     const { wake } = this.parts('rover').handlers
     await done(this.mesh, Promise.resolve(wake({ node }, report, new AbortController().signal)))
     return notices
@@ -112,7 +112,7 @@ export class WakeScene {
         for (const tell of listeners) tell(event as NodeEvent)
       },
     }
-    machine.parts = createWaking(
+    machine.parts = createWakeFeature(
       {
         ...entry,
         self: entry.peer,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { encode, LIMITS } from '../../../src/base/index.ts'
-import { SEND_PACKET } from '../../../src/features/wake/node/messages.ts'
+import { SEND_WAKE_PACKET } from '../../../src/features/wake/node/messages.ts'
 import type { Submission } from '../../../src/node/index.ts'
 import { done } from '../../node/support/expelling.ts'
 import { raw } from '../../node/support/rpc-pair.ts'
@@ -182,6 +182,6 @@ it('4 nodes, of which two sleep and fit: one task wakes one of them', async () =
 async function ask({ mesh }: WakeScene, request: object): Promise<unknown> {
   const asked = mesh
     .get('rover')
-    .node.rpc.request(mesh.get('nas').peer, raw(SEND_PACKET.name), encode(request), 1000)
-  return SEND_PACKET.output.decode(await done(mesh, asked), 'the answer')
+    .node.rpc.request(mesh.get('nas').peer, raw(SEND_WAKE_PACKET.name), encode(request), 1000)
+  return SEND_WAKE_PACKET.output.decode(await done(mesh, asked), 'the answer')
 }

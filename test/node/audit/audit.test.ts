@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { CodedError, LIMITS, SystemClock, silentLogger } from '../../../src/base/index.ts'
 import { ALL_CALLS } from '../../../src/features/index.ts'
-import { Audit } from '../../../src/node/audit/audit.ts'
+import { AuditRecorder } from '../../../src/node/audit/audit.ts'
 import { EventLog } from '../../../src/node/events/event-log.ts'
 import { ATTIC, DESK, DONE, FakeControl, INVITE } from '../control/fake-control.ts'
 import { controlOf } from '../control/harness.ts'
@@ -22,7 +22,7 @@ async function scene() {
   const open = () => EventLog.open(folder, { clock: new SystemClock(), logger: silentLogger })
   const log = await open()
   onTestFinished(() => log.close().then(() => rm(folder, { recursive: true })))
-  const [audit, fake] = [new Audit(log, DESK), new FakeControl()]
+  const [audit, fake] = [new AuditRecorder(log, DESK), new FakeControl()]
   return { log, open, audit, fake, control: controlOf(fake, audit).as('page', ALL_CALLS) }
 }
 

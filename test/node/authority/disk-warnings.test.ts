@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { NodeId, PeerId } from '../../../src/base/index.ts'
-import { buildDiskWarnings } from '../../../src/node/authority/disk-warnings.ts'
+import { buildDataDirWarnings } from '../../../src/node/authority/disk-warnings.ts'
 
 const DESK = 'desk' as PeerId
 const ATTIC = 'attic' as PeerId
@@ -8,7 +8,7 @@ const ATTIC = 'attic' as PeerId
 function warnings(...peers: readonly PeerId[]): string {
   const members = peers.map((peer) => ({ peer, rejoins: peer === DESK ? ('lost' as const) : undefined }))
   const nameOf = (peer: PeerId) => peer as string as NodeId
-  return buildDiskWarnings({
+  return buildDataDirWarnings({
     self: DESK,
     nameOf,
     isOldAndAlone: false,

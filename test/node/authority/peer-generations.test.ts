@@ -1,11 +1,14 @@
 import { expect, it } from 'vitest'
 import { type CodedError, type PeerId, silentLogger } from '../../../src/base/index.ts'
-import type { Introduction, IntroductionReply } from '../../../src/node/authority/introduction-messages.ts'
-import { type DuplicatedPeer, PeerGenerations } from '../../../src/node/authority/peer-generations.ts'
+import type {
+  IntroductionReply,
+  ProcessIntroduction,
+} from '../../../src/node/authority/introduction-messages.ts'
+import { type DuplicatedPeer, PeerProcessHistory } from '../../../src/node/authority/peer-generations.ts'
 import type { Rpc } from '../../../src/node/peers/rpc.ts'
 import type { PeerEvent, Transport } from '../../../src/node/transport/ports.ts'
 import { NO_CONFIGURATION } from '../../../src/raft/configuration.ts'
-import { NO_PLEDGE, Pledges, type RaftStatus } from '../../../src/raft/index.ts'
+import { DurabilityPledgeTable, NO_PLEDGE, type RaftStatus } from '../../../src/raft/index.ts'
 import type { MetaStore } from '../../../src/store/index.ts'
 import { ids } from '../support/raft-group.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
@@ -21,8 +24,8 @@ class Desk {
   /** The process of attic that holds the connection. */
   there = ''
   private readonly kept = new Map<string, Uint8Array>()
-  private pledges = new Pledges()
-  private introduce: (introduction: Introduction, from: PeerId) => Promise<IntroductionReply> = () =>
+  private pledges = new DurabilityPledgeTable()
+  private introduce: (introduction: ProcessIntroduction, from: PeerId) => Promise<IntroductionReply> = () =>
     Promise.reject()
   private tellPeer: (event: PeerEvent) => void = () => undefined
   private lives = this.start()
@@ -45,8 +48,8 @@ class Desk {
     return this.introduce({ process, upMs, addresses: [`/at/${process}`] }, attic)
   }
 
-  private start(): PeerGenerations {
-    this.pledges = new Pledges()
+  private start(): PeerProcessHistory {
+    this.pledges = new DurabilityPledgeTable()
     const rpc = {
       handle: (_: unknown, handler: typeof this.introduce) => {
         this.introduce = handler
@@ -61,7 +64,7 @@ class Desk {
       put: async (key, value) => void this.kept.set(key, value),
     }
     const status = { configuration: NO_CONFIGURATION, configurationIndex: 0, commitIndex: 0 }
-    return new PeerGenerations({
+    return new PeerProcessHistory({
       rpc,
       meta,
       scheduler: this.time,

@@ -7,7 +7,7 @@ import {
   type SnapshotFrame,
   SnapshotReceiver,
 } from '../../../src/node/authority/snapshot-frames.ts'
-import { decodeMessages } from '../../../src/raft/index.ts'
+import { decodeRaftFrame } from '../../../src/raft/index.ts'
 import { type Frame, gate, ids, RaftGroup } from '../support/raft-group.ts'
 
 const texts = (count: number, from = 0): readonly string[] =>
@@ -17,7 +17,7 @@ const SMALL = { compactEntriesMax: 20 }
 function appendsIn(frames: readonly Frame[]): readonly number[] {
   return frames
     .filter(({ protocol }) => protocol === 'raft')
-    .map(({ bytes }) => decodeMessages(bytes).filter(({ type }) => type === 'append-request').length)
+    .map(({ bytes }) => decodeRaftFrame(bytes).filter(({ type }) => type === 'append-request').length)
     .filter((count) => count > 0)
 }
 

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { RaftTicks } from '../../../src/node/authority/raft-ticks.ts'
+import { RaftTickTimer } from '../../../src/node/authority/raft-ticks.ts'
 
 const TICK_MS = 25
 
 /** A core that acts when it has not been reset for `period` ticks, one timer, and a clock that the test moves. */
 class World {
-  readonly ticks: RaftTicks
+  readonly ticks: RaftTickTimer
   now = 1000
   elapsed = 0
   wakeUps = 0
@@ -21,7 +21,7 @@ class World {
   constructor(period: number, judges = true) {
     this.period = period
     this.judges = judges
-    this.ticks = new RaftTicks({
+    this.ticks = new RaftTickTimer({
       core: this,
       scheduler: {
         now: () => this.now,

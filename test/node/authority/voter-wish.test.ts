@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { AdminState, NodeRecord } from '../../../src/membership/index.ts'
-import { classifyVoterMachine } from '../../../src/node/authority/voter-wish.ts'
+import { classifyVoterCandidate } from '../../../src/node/authority/voter-wish.ts'
 
 const IN_SERVICE = { isQuarantined: false, isRetired: false, maintenance: undefined } as AdminState
 const record = (fields: Partial<NodeRecord>) => ({ features: ['laptop_votes'], ...fields }) as NodeRecord
@@ -15,11 +15,11 @@ test.for<[string, Partial<NodeRecord>, string]>([
   ['a witness', { witness: true }, 'other'],
   ['a laptop of an older version', { laptop: true, features: ['models'] }, 'outdated'],
 ])('the kind of %s', ([, fields, kind]) => {
-  expect(classifyVoterMachine(record(fields), IN_SERVICE, false)).toBe(kind)
+  expect(classifyVoterCandidate(record(fields), IN_SERVICE, false)).toBe(kind)
 })
 
 test('a machine that is unknown, quarantined or a member for some time takes no votes from laptops', () => {
-  expect(classifyVoterMachine(undefined, IN_SERVICE, false)).toBe('other')
-  expect(classifyVoterMachine(record({}), { ...IN_SERVICE, isQuarantined: true }, false)).toBe('other')
-  expect(classifyVoterMachine(record({}), IN_SERVICE, true)).toBe('other')
+  expect(classifyVoterCandidate(undefined, IN_SERVICE, false)).toBe('other')
+  expect(classifyVoterCandidate(record({}), { ...IN_SERVICE, isQuarantined: true }, false)).toBe('other')
+  expect(classifyVoterCandidate(record({}), IN_SERVICE, true)).toBe('other')
 })

@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { LIMITS, silentLogger } from '../../../src/base/index.ts'
 import { KeepAwake } from '../../../src/node/awake/keep-awake.ts'
-import type { LockKind, LockListener } from '../../../src/node/awake/sleep-locks.ts'
+import type { SleepLockKind, SleepLockListener } from '../../../src/node/awake/sleep-locks.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
 const POLL_MS = LIMITS.sleepLockPollMsMax
@@ -11,8 +11,8 @@ const IDLE_AGAIN_MS = LIMITS.sleepLockLingerMsMax + POLL_MS
 function scene(isOn = true) {
   const time = new VirtualTime()
   const facts = { runs: false, isOpen: false, waits: false, isOnBattery: false }
-  const locks = new Map<LockKind, LockListener>()
-  const taken: LockKind[] = []
+  const locks = new Map<SleepLockKind, SleepLockListener>()
+  const taken: SleepLockKind[] = []
   const beforeSleep = vi.fn(async (): Promise<void> => undefined)
   const hasWaitingTasks = vi.fn(() => facts.waits)
   const whileDenied = vi.fn()

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
 import { FEATURES } from '../../../src/features/index.ts'
 import { loadConfig } from '../../../src/node/config/load-config.ts'
-import { loadSecrets, SECRETS } from '../../../src/node/config/secrets.ts'
+import { loadSecrets, SECRET_ENV_VARIABLES } from '../../../src/node/config/secrets.ts'
 
 let dataDir: string
 beforeEach(() => {
@@ -91,7 +91,7 @@ describe('secrets', () => {
   test('come from the environment, trimmed, or from files that it names', () => {
     const path = join(dataDir, 'token')
     writeFileSync(path, ' from-file\n')
-    const env = Object.fromEntries(Object.keys(SECRETS).map((name) => [name, ` ${name} `]))
+    const env = Object.fromEntries(Object.keys(SECRET_ENV_VARIABLES).map((name) => [name, ` ${name} `]))
     expect(loadSecrets(env)).toEqual({
       tokens: {
         mesh: 'VOX_MESH_TOKEN',
@@ -150,7 +150,7 @@ describe('secrets', () => {
     writeFileSync(join(dataDir, 'populi.toml'), '[facade]\ntoken = "SECRET"\n')
     expect(() => load()).toThrow(expect.objectContaining({ code: 'config.unknown_key' }))
     rmSync(join(dataDir, 'populi.toml'))
-    const env = Object.fromEntries(Object.keys(SECRETS).map((name) => [name, 'SECRET']))
+    const env = Object.fromEntries(Object.keys(SECRET_ENV_VARIABLES).map((name) => [name, 'SECRET']))
     expect(JSON.stringify(loadConfig({ features: FEATURES, dataDir, env, flags: {} }))).not.toContain(
       'SECRET',
     )

@@ -6,7 +6,7 @@ import { CodedError } from '../../../src/base/index.ts'
 import { FEATURES } from '../../../src/features/index.ts'
 import { convertSettingsToFlags, type NodeSettings } from '../../../src/library/settings.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig } from '../../../src/node/config/load-config.ts'
-import { PRESETS } from '../../../src/node/config/timings.ts'
+import { TIMING_PRESETS } from '../../../src/node/config/timings.ts'
 
 let dataDir: string
 beforeEach(() => {
@@ -63,7 +63,7 @@ describe('layers', () => {
       facadePort: 9847,
       announceUrls: [],
       preset: 'lan',
-      timings: PRESETS.lan,
+      timings: TIMING_PRESETS.lan,
       leaseTtlMs: 120_000,
       driftRatio: 0.01,
       stopGraceMs: 2000,
@@ -104,7 +104,7 @@ describe('layers', () => {
     const config = load({ toml, env, flags: { peerPort: '1003' } })
     expect(config.peerPort).toBe(1003)
     expect(config.logLevel).toBe('error')
-    expect(config.timings).toBe(PRESETS.wan)
+    expect(config.timings).toBe(TIMING_PRESETS.wan)
     expect(config.facadePort).toBe(9847)
   })
 
@@ -208,7 +208,7 @@ describe('values', () => {
     })
   })
 
-  test.each(Object.keys(PRESETS))('the preset %s can be chosen, in any case', (preset) => {
+  test.each(Object.keys(TIMING_PRESETS))('the preset %s can be chosen, in any case', (preset) => {
     expect(load({ flags: { preset } }).preset).toBe(preset)
     expect(load({ flags: { preset: preset.toUpperCase() } }).preset).toBe(preset)
   })

@@ -3,7 +3,7 @@ import { silentLogger } from '../../../src/base/index.ts'
 import { FEATURES } from '../../../src/features/index.ts'
 import { warnAboutUnusedVariables } from '../../../src/node/config/index.ts'
 import { allSettings } from '../../../src/node/config/settings.ts'
-import { REPLACED_VARIABLES } from '../../../src/node/config/variables.ts'
+import { OBSOLETE_ENV_VARIABLES } from '../../../src/node/config/variables.ts'
 
 function toldOf(env: Readonly<Record<string, string>>): readonly unknown[] {
   const told: unknown[] = []
@@ -12,15 +12,15 @@ function toldOf(env: Readonly<Record<string, string>>): readonly unknown[] {
 }
 
 test('a variable of the older orchestrator that has no effect is told, when it is set', () => {
-  const [first = '', second = ''] = Object.keys(REPLACED_VARIABLES)
+  const [first = '', second = ''] = Object.keys(OBSOLETE_ENV_VARIABLES)
   expect(toldOf({ [first]: 'true', [second]: ' ', PATH: '/bin' })).toEqual([
-    [{ variable: first, instead: REPLACED_VARIABLES[first] }, 'this variable has no effect any more'],
+    [{ variable: first, instead: OBSOLETE_ENV_VARIABLES[first] }, 'this variable has no effect any more'],
   ])
 })
 
 test('none of them is the name of a setting', () => {
   const settings = new Set(Object.values(allSettings(FEATURES)).flatMap(({ env }) => env))
-  expect(Object.keys(REPLACED_VARIABLES).filter((name) => settings.has(name))).toEqual([])
+  expect(Object.keys(OBSOLETE_ENV_VARIABLES).filter((name) => settings.has(name))).toEqual([])
 })
 
 test('a misspelt variable is told once, with the setting that was meant', () => {

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
 import { unixMs } from '../../../src/base/index.ts'
-import { type EventNotice, type EventQuery, toJson } from '../../../src/node/control/index.ts'
+import { type EventQuery, type EventStreamItem, toJson } from '../../../src/node/control/index.ts'
 import { encodeFrame } from '../../../src/node/control/run-frames.ts'
 import { abortOf, EVENTS, NOW } from './fake-control.ts'
 import { impostor, loopTurns, started, temporaryFolder } from './harness.ts'
@@ -30,9 +30,9 @@ test('a query that is none is refused', async () => {
 
 test('followed events arrive one by one, each before the next one happens', async () => {
   const { client, control } = await started()
-  const seen: EventNotice[] = []
-  const notices: EventNotice[] = [
-    ...EVENTS.map((event): EventNotice => ({ type: 'event', event })),
+  const seen: EventStreamItem[] = []
+  const notices: EventStreamItem[] = [
+    ...EVENTS.map((event): EventStreamItem => ({ type: 'event', event })),
     { type: 'missed', count: 3 },
   ]
   control.onFollow = async (_, report) => {
@@ -47,7 +47,7 @@ test('followed events arrive one by one, each before the next one happens', asyn
 
 test('a node that stops ends the stream, and what it had said before arrives', async () => {
   const { client, control, server } = await started()
-  const seen: EventNotice[] = []
+  const seen: EventStreamItem[] = []
   control.onFollow = async (_, report, signal) => {
     await abortOf(signal)
     for (const event of EVENTS) await report({ type: 'event', event })
@@ -105,7 +105,7 @@ test('a connection that breaks is control.interrupted, not the end', async () =>
       socket.write('\r\n', () => socket.destroy())
     })
   })
-  const seen: EventNotice[] = []
+  const seen: EventStreamItem[] = []
   const following = controlClient(folder).followEvents(
     OPEN,
     async (notice) => void seen.push(notice),

@@ -1,16 +1,24 @@
 import { CodedError, nodeId, present, type TaskId, taskId, unixMs } from '../../../src/base/index.ts'
 import { selectTaskPage } from '../../../src/features/anywhere/listing.ts'
-import type { BrowsersRequest, BrowserView, PageLinkRequest } from '../../../src/features/dashboard/spec.ts'
-import type { CopyNotice, CopyRequestView, KeptRequest, KeptView } from '../../../src/features/files/spec.ts'
+import type {
+  BrowserSessionView,
+  BrowsersRequest,
+  SignInLinkRequest,
+} from '../../../src/features/dashboard/spec.ts'
+import type {
+  CopyNotice,
+  CopyRequestView,
+  StoredFilesRequest,
+  StoredFilesView,
+} from '../../../src/features/files/spec.ts'
 import type { ForwardRequest } from '../../../src/features/forward/spec.ts'
 import type { ALL_CALLS } from '../../../src/features/index.ts'
-import type { HubImportRequest, HubOutcome } from '../../../src/features/legacy/spec.ts'
+import type { HubImportOutcome, HubImportRequest } from '../../../src/features/legacy/spec.ts'
 import type { CancelRequest, OverviewView } from '../../../src/features/overview/spec.ts'
-import type { Handlers, Report } from '../../../src/node/control/call.ts'
+import type { ControlCallHandlers, EventCallback } from '../../../src/node/control/call.ts'
 import type {
-  EventNotice,
   EventQuery,
-  ExplanationView,
+  EventStreamItem,
   InviteRequest,
   InviteView,
   LogRequest,
@@ -18,6 +26,7 @@ import type {
   NodeView,
   OrderRequest,
   OrderView,
+  PlacementExplanationView,
   RevokeRequest,
   RunRequest,
   StatusView,
@@ -25,7 +34,7 @@ import type {
   TaskView,
   WindowSize,
 } from '../../../src/node/control/index.ts'
-import type { LendRequest, LendView } from '../../../src/node/control/views/lend-view.ts'
+import type { LendingStatusView, LendRequest } from '../../../src/node/control/views/lend-view.ts'
 import type { LogEvent } from '../../../src/node/control/views/task-view.ts'
 import { NO_REACTIONS } from '../../features/reactions/support.ts'
 import { SOUND_EXAMINATION } from './fake-examination.ts'
@@ -54,7 +63,7 @@ import {
 export * from './sample-views.ts'
 
 /** The handlers of all calls. */
-export type NodeControl = Handlers<typeof ALL_CALLS>
+export type NodeControl = ControlCallHandlers<typeof ALL_CALLS>
 type Run = NodeControl['run']
 
 /** A node that answers with the sample views and remembers its requests. */
@@ -73,7 +82,7 @@ export class FakeControl implements NodeControl {
   readonly eventQueries: EventQuery[] = []
   readonly expulsion = new FakeExpulsion()
   readonly shownWords = new FakeWords()
-  lending: LendView = { lends: false, because: [] }
+  lending: LendingStatusView = { lends: false, because: [] }
   currentStatus: StatusView = STATUS
   currentNodes: readonly NodeView[] = NODES
   examination = SOUND_EXAMINATION
@@ -89,7 +98,7 @@ export class FakeControl implements NodeControl {
   /** What `copy` reports. */
   copyNotices: readonly CopyNotice[] = []
   onRun: Run = async (_, report) => report(result())
-  onLogs = async (_: LogRequest, report: Report<LogEvent>, _signal: AbortSignal): Promise<void> => {
+  onLogs = async (_: LogRequest, report: EventCallback<LogEvent>, _signal: AbortSignal): Promise<void> => {
     await report({ type: 'output', stream: 'stdout', chunk: Buffer.from('step 1\n') })
   }
   onWait: NodeControl['wait'] = async (id) => ({ ...DONE, taskId: id })
@@ -125,8 +134,8 @@ export class FakeControl implements NodeControl {
     for (const notice of this.copyNotices) await report(notice)
   }
 
-  readonly keptRequests: KeptRequest[] = []
-  kept = async (request: KeptRequest): Promise<KeptView> => {
+  readonly keptRequests: StoredFilesRequest[] = []
+  kept = async (request: StoredFilesRequest): Promise<StoredFilesView> => {
     this.keptRequests.push(request)
     return KEPT
   }
@@ -140,11 +149,11 @@ export class FakeControl implements NodeControl {
     this.stops += 1
   }
 
-  explain(_: TaskId): ExplanationView {
+  explain(_: TaskId): PlacementExplanationView {
     return EXPLANATION
   }
 
-  async plan(request: RunRequest): Promise<ExplanationView> {
+  async plan(request: RunRequest): Promise<PlacementExplanationView> {
     this.runs.push(request)
     return { ...EXPLANATION, now: undefined, ahead: undefined }
   }
@@ -210,7 +219,7 @@ export class FakeControl implements NodeControl {
 
   followEvents(
     query: EventQuery,
-    report: (notice: EventNotice) => Promise<void>,
+    report: (notice: EventStreamItem) => Promise<void>,
     signal: AbortSignal,
   ): void | Promise<void> {
     this.eventQueries.push(query)
@@ -239,16 +248,16 @@ export class FakeControl implements NodeControl {
   })
   currentOverview: OverviewView = OVERVIEW
   readonly cancelledAt: CancelRequest[] = []
-  readonly linksAsked: PageLinkRequest[] = []
+  readonly linksAsked: SignInLinkRequest[] = []
 
   artifacts: NodeControl['artifacts'] = async () => ({ artifacts: [], trouble: undefined })
 
-  async pageLink(request: PageLinkRequest) {
+  async pageLink(request: SignInLinkRequest) {
     const url = request.via ?? 'http://127.0.0.1:9848/'
     return { url, link: `${url}#code=${this.linksAsked.push(request)}`, port: 9848 }
   }
 
-  async browsers({ signOut }: BrowsersRequest): Promise<readonly BrowserView[]> {
+  async browsers({ signOut }: BrowsersRequest): Promise<readonly BrowserSessionView[]> {
     const times = { signedInUnixMs: unixMs(NOW), usedUnixMs: unixMs(NOW) }
     return signOut === undefined
       ? [{ id: 1, name: 'Firefox on Android', on: 'wg0', may: ['see'], ...times }]
@@ -282,7 +291,7 @@ export class FakeControl implements NodeControl {
   expulsionPlan: NodeControl['expulsionPlan'] = async () => this.expulsion.plan
   expel: NodeControl['expel'] = (request) => this.expulsion.give(request)
 
-  lend({ on = this.lending.lends }: LendRequest): LendView {
+  lend({ on = this.lending.lends }: LendRequest): LendingStatusView {
     if (this.lending.because.length === 0) this.lending = { lends: on, because: [] }
     return this.lending
   }
@@ -311,7 +320,7 @@ export class FakeControl implements NodeControl {
     }
   }
 
-  async importHub(request: HubImportRequest): Promise<readonly HubOutcome[]> {
+  async importHub(request: HubImportRequest): Promise<readonly HubImportOutcome[]> {
     this.imported.push(request)
     return request.items.map(({ kind }) => (kind === 'lease' ? 'lease.held' : 'taken'))
   }

@@ -1,7 +1,7 @@
 import { nodeId, taskId } from '../../../src/base/index.ts'
-import type { KeptView } from '../../../src/features/files/spec.ts'
+import type { StoredFilesView } from '../../../src/features/files/spec.ts'
 
-export const KEPT: KeptView = {
+export const KEPT: StoredFilesView = {
   node: nodeId('attic'),
   copies: [
     { name: 'thesis', of: nodeId('desk'), files: 214, bytes: 3_100_000, unusedMs: 7_200_000, isTaken: false },

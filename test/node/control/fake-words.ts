@@ -1,8 +1,8 @@
 import { unixMs } from '../../../src/base/index.ts'
-import type { WordsRequest, WordsView } from '../../../src/node/control/index.ts'
+import type { JoinCodeRequest, JoinCodeView } from '../../../src/node/control/index.ts'
 
 /** The words of a node until 2027. */
-export const WORDS: WordsView = {
+export const WORDS: JoinCodeView = {
   words: 'tiger maple canoe',
   ended: undefined,
   joined: undefined,
@@ -12,11 +12,11 @@ export const WORDS: WordsView = {
 
 /** Three words for an invite. */
 export class FakeWords {
-  readonly asked: WordsRequest[] = []
+  readonly asked: JoinCodeRequest[] = []
   /** The next answers, and then `WORDS`. */
-  readonly next: WordsView[] = []
+  readonly next: JoinCodeView[] = []
 
-  async show(request: WordsRequest): Promise<WordsView> {
+  async show(request: JoinCodeRequest): Promise<JoinCodeView> {
     this.asked.push(request)
     return this.next.shift() ?? WORDS
   }

@@ -6,11 +6,11 @@ import { onTestFinished } from 'vitest'
 import { type ControlClient, controlClient } from '../../../bootstrap/testbeds/control-client.ts'
 import { type InvariantError, silentLogger } from '../../../src/base/index.ts'
 import { ALL_CALLS } from '../../../src/features/index.ts'
-import { Audit } from '../../../src/node/audit/audit.ts'
-import { Control } from '../../../src/node/control/control.ts'
+import { AuditRecorder } from '../../../src/node/audit/audit.ts'
+import { ControlDispatcher } from '../../../src/node/control/control.ts'
 import { ControlServer } from '../../../src/node/control/control-server.ts'
 import type { RunRequest } from '../../../src/node/control/index.ts'
-import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
+import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/rights.ts'
 import { DESK, FakeControl } from './fake-control.ts'
 
 export const REQUEST: RunRequest = {
@@ -35,8 +35,8 @@ export interface Started {
   readonly fatal: InvariantError[]
 }
 
-export function controlOf(fake: FakeControl, audit = new Audit(NO_EVENTS, DESK)): Control {
-  const control = new Control(audit)
+export function controlOf(fake: FakeControl, audit = new AuditRecorder(NO_EVENTS, DESK)): ControlDispatcher {
+  const control = new ControlDispatcher(audit)
   control.add(ALL_CALLS, fake)
   return control
 }
@@ -45,13 +45,13 @@ const NO_EVENTS = { listen: () => () => undefined, record: () => undefined }
 
 export function serverOn(
   dataDir: string,
-  fake: FakeControl | Control,
+  fake: FakeControl | ControlDispatcher,
   fatal: InvariantError[] = [],
 ): ControlServer {
-  const server = new ControlServer(fake instanceof Control ? fake : controlOf(fake), {
+  const server = new ControlServer(fake instanceof ControlDispatcher ? fake : controlOf(fake), {
     dataDir,
     logger: silentLogger,
-    rights: FULL_RIGHTS,
+    rights: ALLOW_ALL_ROLE_GUARD,
     onFatal: (error) => fatal.push(error),
   })
   onTestFinished(() => server.stop())

@@ -9,7 +9,6 @@ import {
   unixMs,
 } from '../../../src/base/index.ts'
 import type {
-  ExplanationView,
   GpuView,
   InviteView,
   LeaseView,
@@ -18,6 +17,7 @@ import type {
   NodeOrdersView,
   NodeView,
   OrderView,
+  PlacementExplanationView,
   RunEvent,
   StatusView,
   TaskDetailView,
@@ -244,7 +244,7 @@ export const DETAIL: TaskDetailView = {
   outputBytesKept: 2048,
 }
 
-export const EXPLANATION: ExplanationView = {
+export const EXPLANATION: PlacementExplanationView = {
   now: 'waits until a node can take it (attic: a GPU of the node has too little free memory)',
   ahead: 2,
   surface: 'none',

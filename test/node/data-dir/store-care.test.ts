@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { encode, logIndex, type PeerId, term } from '../../../src/base/index.ts'
 import { initNode } from '../../../src/library/index.ts'
 import { storePath } from '../../../src/node/data-dir/folder.ts'
-import { checkStore, rejoinStore } from '../../../src/node/data-dir/store-care.ts'
+import { checkStore, resetStoreForRejoin } from '../../../src/node/data-dir/store-care.ts'
 import { openStores } from '../../../src/store/index.ts'
 
 const OTHERS = ['b', 'c'].map((name) => `12D3KooW${name.repeat(44)}` as PeerId)
@@ -23,16 +23,16 @@ describe('`populi store rejoin`', () => {
 
   it('refuses a sound store, also a second time, and changes nothing in it', async () => {
     await voters([self, ...OTHERS])
-    await expect(rejoinStore(dataDir)).rejects.toMatchObject({ code: 'store.sound' })
+    await expect(resetStoreForRejoin(dataDir)).rejects.toMatchObject({ code: 'store.sound' })
     expect(await checkStore(dataDir)).toMatchObject({ isRejoining: false, log: { lastIndex: 3 } })
-    await rejoinStore(dataDir, { force: true })
-    await expect(rejoinStore(dataDir)).rejects.toMatchObject({ code: 'store.sound' })
+    await resetStoreForRejoin(dataDir, { force: true })
+    await expect(resetStoreForRejoin(dataDir)).rejects.toMatchObject({ code: 'store.sound' })
   })
 
   it('refuses the damaged store of the only voter: nobody could take it back', async () => {
     await damage()
-    await expect(rejoinStore(dataDir)).rejects.toMatchObject({ code: 'store.needs_this_vote' })
-    await expect(rejoinStore(dataDir, { force: true })).resolves.toMatchObject({
+    await expect(resetStoreForRejoin(dataDir)).rejects.toMatchObject({ code: 'store.needs_this_vote' })
+    await expect(resetStoreForRejoin(dataDir, { force: true })).resolves.toMatchObject({
       store: { isRejoining: true },
     })
   })
@@ -40,12 +40,14 @@ describe('`populi store rejoin`', () => {
   it('takes the damaged store of one of three voters', async () => {
     await voters([self, ...OTHERS])
     await damage()
-    await expect(rejoinStore(dataDir)).resolves.toMatchObject({ store: { isRejoining: true, damage: [] } })
+    await expect(resetStoreForRejoin(dataDir)).resolves.toMatchObject({
+      store: { isRejoining: true, damage: [] },
+    })
   })
 
   it('takes a store of which nothing is left: only the others know whether they need this node', async () => {
     await rm(storePath(dataDir), { recursive: true })
-    await expect(rejoinStore(dataDir)).resolves.toMatchObject({ store: { isRejoining: true } })
+    await expect(resetStoreForRejoin(dataDir)).resolves.toMatchObject({ store: { isRejoining: true } })
   })
 
   async function voters(list: readonly PeerId[]): Promise<void> {

@@ -2,8 +2,8 @@
 
 import { describe, expect, it } from 'vitest'
 import { bootMs, LIMITS, nodeId, silentLogger } from '../../../src/base/index.ts'
-import type { Device, DevicePower, DriverSample } from '../../../src/gpu/index.ts'
-import { type DeviceDriver, DeviceWatch } from '../../../src/node/devices/device-watch.ts'
+import type { DriverSample, GpuPowerState, SampledGpu } from '../../../src/gpu/index.ts'
+import { type DeviceDriver, GpuDriverMonitor } from '../../../src/node/devices/device-watch.ts'
 import {
   ALL_DEVICES_PLACEHOLDER,
   buildWithheldRecordFields,
@@ -25,7 +25,7 @@ class PlayedDriver implements DeviceDriver {
   isThere = true
   samples = 0
   isStopped = false
-  power: DevicePower = 'always-on'
+  power: GpuPowerState = 'always-on'
   rests = 0
   private now: DriverSample | undefined = ready([])
   private readonly waiting: ((sample: DriverSample) => void)[] = []
@@ -52,12 +52,12 @@ class PlayedDriver implements DeviceDriver {
 }
 
 /** Two devices; the first one has these processes. */
-function ready(pids: readonly number[], more: Partial<Device> = {}): DriverSample {
+function ready(pids: readonly number[], more: Partial<SampledGpu> = {}): DriverSample {
   const processes = { value: pids.map((pid) => process(pid, 3)) }
   return readySample([played(0, { processes, ...more }), played(1)])
 }
 
-const absent = (missing: 'lost' | 'failed' | 'unsupported'): Partial<Device> => ({
+const absent = (missing: 'lost' | 'failed' | 'unsupported'): Partial<SampledGpu> => ({
   processes: { missing, reason: 'GPU is lost (15)' },
 })
 
@@ -71,7 +71,7 @@ class World {
   readonly changes: (string | undefined)[] = []
   readonly living = new Map<number, number>()
   readonly meta: MetaStore
-  watch: DeviceWatch
+  watch: GpuDriverMonitor
 
   constructor() {
     const saved = new Map<string, Uint8Array>()
@@ -83,9 +83,9 @@ class World {
   }
 
   /** Restarts the node over the same folder. */
-  begin(): DeviceWatch {
+  begin(): GpuDriverMonitor {
     const { time, driver, meta } = this
-    this.watch = new DeviceWatch({
+    this.watch = new GpuDriverMonitor({
       kind: 'nvidia',
       driver,
       clock: time,

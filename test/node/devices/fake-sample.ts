@@ -1,11 +1,11 @@
 /** Samples of a driver, as a test needs them. */
 import { buildDeviceWithoutFacts } from '../../../src/gpu/driver-sample.ts'
-import type { Device, DeviceProcess, DriverSample } from '../../../src/gpu/index.ts'
+import type { DeviceProcess, DriverSample, SampledGpu } from '../../../src/gpu/index.ts'
 
 const MiB = 1024 ** 2
 
 /** `GPU-0` and so on, with 24 GiB, and no process on them. */
-export function played(index: number, more: Partial<Device> = {}): Device {
+export function played(index: number, more: Partial<SampledGpu> = {}): SampledGpu {
   return {
     ...buildDeviceWithoutFacts(index, { missing: 'unsupported', reason: 'not played' }),
     uuid: { value: `GPU-${index}` },
@@ -18,7 +18,7 @@ export function played(index: number, more: Partial<Device> = {}): Device {
   }
 }
 
-export const memory = (totalMib: number, usedMib: number): Device['memory'] => ({
+export const memory = (totalMib: number, usedMib: number): SampledGpu['memory'] => ({
   value: { totalBytes: totalMib * MiB, usedBytes: usedMib * MiB },
 })
 
@@ -28,7 +28,7 @@ export const process = (pid: number, usedMib: number, name?: string): DeviceProc
   ...(name === undefined ? {} : { name }),
 })
 
-export const ready = (devices: readonly Device[]): DriverSample => ({
+export const ready = (devices: readonly SampledGpu[]): DriverSample => ({
   state: 'ready',
   driverVersion: { value: '550.54.14' },
   nvmlVersion: { value: '12.550' },

@@ -5,8 +5,8 @@
 import { describe, expect, it } from 'vitest'
 import { type LeaseId, nodeId, type PeerId, type Resources, silentLogger } from '../../../src/base/index.ts'
 import type { ProcessOwner } from '../../../src/exec/index.ts'
-import type { Device } from '../../../src/gpu/index.ts'
-import type { WithholdFinding } from '../../../src/node/devices/device-findings.ts'
+import type { SampledGpu } from '../../../src/gpu/index.ts'
+import type { GpuWithholdFinding } from '../../../src/node/devices/device-findings.ts'
 import { GpuManager } from '../../../src/node/devices/gpus.ts'
 import type { WithheldDevice } from '../../../src/node/devices/withheld-devices.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
@@ -64,11 +64,11 @@ class Machine {
     return this.gpus
   }
 
-  sample(...devices: readonly Partial<Device>[]): void {
+  sample(...devices: readonly Partial<SampledGpu>[]): void {
     this.gpus.observe(ready(devices.map((more, index) => played(index, more))), 'nvidia')
   }
 
-  async after(ms: number, ...devices: readonly Partial<Device>[]): Promise<void> {
+  async after(ms: number, ...devices: readonly Partial<SampledGpu>[]): Promise<void> {
     await this.time.run(ms)
     this.sample(...devices)
   }
@@ -145,7 +145,7 @@ describe('a machine with 2 GPUs', () => {
 
   it('joined by NVLink, over a switch or straight: they are one group, and a third one is none', () => {
     const machine = new Machine()
-    const at = (address: string, ...ends: readonly string[]): Partial<Device> => ({
+    const at = (address: string, ...ends: readonly string[]): Partial<SampledGpu> => ({
       pci: { value: { address, id: '10de:2684' } },
       nvlinks: { value: ends },
     })
@@ -320,7 +320,7 @@ describe('the owner of a machine', () => {
 })
 
 describe('evidence against a GPU', () => {
-  const errors = (uncorrected: number): Partial<Device> => ({
+  const errors = (uncorrected: number): Partial<SampledGpu> => ({
     eccVolatile: { value: { corrected: 5, uncorrected } },
   })
 
@@ -381,7 +381,7 @@ describe('evidence against a GPU', () => {
 
   it('a task that it did not let go of: probation the first time, quarantine the second', () => {
     const machine = new Machine()
-    const finding: WithholdFinding = { uuid: 'GPU-0', reason: 'gpu_not_quiet', detail: 'pid 4242' }
+    const finding: GpuWithholdFinding = { uuid: 'GPU-0', reason: 'gpu_not_quiet', detail: 'pid 4242' }
     machine.sample({})
     machine.gpus.heldChanged(finding)
     expect(machine.offers).toEqual(['probation'])
@@ -414,7 +414,7 @@ describe('evidence against a GPU', () => {
 })
 
 describe('AMD beside NVIDIA', () => {
-  const amd = (index: number, isIntegrated = false): Device =>
+  const amd = (index: number, isIntegrated = false): SampledGpu =>
     played(index, {
       uuid: { value: `amd-${index}` },
       pci: { value: { address: '0000:03:00.0', id: '1002:744c' } },
@@ -465,7 +465,7 @@ describe('AMD beside NVIDIA', () => {
 
   it('an APU is offered only without a card', () => {
     const machine = new Machine()
-    const offered = (...devices: Device[]) => {
+    const offered = (...devices: SampledGpu[]) => {
       machine.gpus.observe(ready(devices), 'amd')
       return machine.gpus.inventory.map(({ uuid }) => uuid)
     }

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { CodedError, LIMITS, type Logger, nodeId, silentLogger, unixMs } from '../../../src/base/index.ts'
-import type { EventNotice, EventQuery } from '../../../src/node/control/index.ts'
+import type { EventQuery, EventStreamItem } from '../../../src/node/control/index.ts'
 import type { NodeEvent } from '../../../src/node/control/views/event-view.ts'
-import { type EventFile, EventLog } from '../../../src/node/events/event-log.ts'
+import { EventLog, type EventLogFile } from '../../../src/node/events/event-log.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 
 const ATTIC = nodeId('attic')
@@ -20,7 +20,7 @@ const DEAD: NewEvent = { kind: 'member', type: 'member:dead', node: ATTIC, reaso
 const QUEUED: NewEvent = { kind: 'task', type: 'task:queued', node: nodeId('desk') }
 
 /** The disk of one lane. */
-class MemoryFile implements EventFile {
+class MemoryFile implements EventLogFile {
   readonly found: readonly string[]
   readonly lines: string[] = []
   appends = 0
@@ -66,8 +66,12 @@ const fill = (log: EventLog, count: number): void => {
 }
 
 /** A follower of `log`, and everything that it has received so far. */
-function following(log: EventLog, query: EventQuery = ALL, report?: (notice: EventNotice) => Promise<void>) {
-  const told: EventNotice[] = []
+function following(
+  log: EventLog,
+  query: EventQuery = ALL,
+  report?: (notice: EventStreamItem) => Promise<void>,
+) {
+  const told: EventStreamItem[] = []
   const abort = new AbortController()
   const ended = log.follow(
     query,

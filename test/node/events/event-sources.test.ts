@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { AuthorityEvent } from '../../../src/authority/index.ts'
-import { incarnation, type LeaseId, LIMITS, nodeId, type PeerId, unixMs } from '../../../src/base/index.ts'
+import { asIncarnation, type LeaseId, LIMITS, nodeId, type PeerId, unixMs } from '../../../src/base/index.ts'
 import { EventRecorder } from '../../../src/node/events/event-sources.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import type { RaftStatus } from '../../../src/raft/index.ts'
@@ -22,7 +22,7 @@ const status = (leader: PeerId | undefined, term: number, committedConfiguration
   ({ leader, term, committedConfiguration }) as unknown as RaftStatus
 
 describe('members', () => {
-  const change = { type: 'changed', peer: A, nodeId: nodeId('attic'), incarnation: incarnation(7) } as const
+  const change = { type: 'changed', peer: A, nodeId: nodeId('attic'), incarnation: asIncarnation(7) } as const
 
   test.each([
     [undefined, 'unseen', 'member:joined'],

@@ -9,7 +9,7 @@ import {
   SigningKey,
   verifyCredential,
 } from '../../../src/node/identity/index.ts'
-import { base32, scopeIdOfRoot } from '../../../src/node/identity/scope.ts'
+import { base32, scopeIdOfRootKey } from '../../../src/node/identity/scope.ts'
 import {
   peerIdOfPublicKey,
   publicKeyOfPeerId,
@@ -18,7 +18,7 @@ import {
 import { codeOf, NOW } from './fixtures.ts'
 
 const rootKey = SigningKey.generate()
-const scopeId = scopeIdOfRoot(rootKey.publicKey)
+const scopeId = scopeIdOfRootKey(rootKey.publicKey)
 const peerId = peerIdOfPublicKey(SigningKey.generate().publicKey)
 const signed = issueCredential(rootKey, {
   peerId,
@@ -64,7 +64,7 @@ describe('credential', () => {
 
   it('is refused when it is by another root, for another scope, cut off or too long', () => {
     const other = SigningKey.generate()
-    const otherScope = scopeIdOfRoot(other.publicKey)
+    const otherScope = scopeIdOfRootKey(other.publicKey)
     expect(reasonOf(() => verifyCredential(other.publicKey, otherScope, signed, NOW))).toContain(
       'it was not signed with the root key',
     )

@@ -15,7 +15,7 @@ import {
   SigningKey,
   verifyEnrolRequest,
 } from '../../../src/node/identity/index.ts'
-import { scopeIdOfRoot } from '../../../src/node/identity/scope.ts'
+import { scopeIdOfRootKey } from '../../../src/node/identity/scope.ts'
 import { peerIdOfPublicKey } from '../../../src/node/identity/signing-key.ts'
 
 export const NOW = Date.UTC(2026, 10, 20)
@@ -45,7 +45,7 @@ export class TestMesh {
   }
 
   get scopeId() {
-    return scopeIdOfRoot(this.rootKey.publicKey)
+    return scopeIdOfRootKey(this.rootKey.publicKey)
   }
 
   invite(urls: readonly string[] = ['http://127.0.0.1:1'], ttlMs = HOUR): string {

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { CodedError, LIMITS } from '../../../src/base/index.ts'
 import { createInvite, parseInvite, SigningKey } from '../../../src/node/identity/index.ts'
-import { rootFingerprintOf, scopeIdOfRoot } from '../../../src/node/identity/scope.ts'
+import { rootFingerprintOf, scopeIdOfRootKey } from '../../../src/node/identity/scope.ts'
 import { codeOf, forgeInvite, HOUR, NOW, packInvite } from './fixtures.ts'
 
 const rootPublicKey = SigningKey.generate().publicKey
@@ -26,7 +26,7 @@ describe('invite', () => {
     const { text, record } = create(['http://192.168.1.5:9847', 'https://mesh.example/ignored?x=1'])
     expect(parseInvite(text)).toEqual({
       urls: ['http://192.168.1.5:9847', 'https://mesh.example'],
-      scopeId: scopeIdOfRoot(rootPublicKey),
+      scopeId: scopeIdOfRootKey(rootPublicKey),
       rootFingerprint: rootFingerprintOf(rootPublicKey),
       inviteId: record.inviteId,
       derivedKey: record.derivedKey,

@@ -13,7 +13,7 @@ import {
   loadIdentity,
   type PrepareStores,
 } from '../../../src/node/identity/index.ts'
-import { tryEachUrl } from '../../../src/node/identity/join-scope.ts'
+import { raceInviteUrls } from '../../../src/node/identity/join-scope.ts'
 import { LogCapture } from '../../http/support/fixtures.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 import {
@@ -404,7 +404,7 @@ describe('of several failures', () => {
   const told = (codes: ErrorCode[]) => {
     const left = [...codes]
     return codeOf(() =>
-      tryEachUrl(
+      raceInviteUrls(
         codes.map((url) => ({ url, proxy: undefined })),
         async () => {
           throw new CodedError(left.shift() ?? 'internal', { reason: 'r' })

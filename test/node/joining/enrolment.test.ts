@@ -16,9 +16,9 @@ import {
 import { verifyEnrolAnswer } from '../../../src/node/identity/enrol-answer.ts'
 import { createEnrolRequest } from '../../../src/node/identity/enrol-request.ts'
 import { type Identity, issueCredential, parseInvite, SigningKey } from '../../../src/node/identity/index.ts'
-import { scopeIdOfRoot } from '../../../src/node/identity/scope.ts'
+import { scopeIdOfRootKey } from '../../../src/node/identity/scope.ts'
 import { peerIdOfPublicKey } from '../../../src/node/identity/signing-key.ts'
-import { Enrolment } from '../../../src/node/joining/enrolment.ts'
+import { EnrolmentService } from '../../../src/node/joining/enrolment.ts'
 import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { verifyRosterEntry } from '../../../src/node/open-node.ts'
 import { TestClock } from '../identity/fixtures.ts'
@@ -29,7 +29,7 @@ const DAY = 24 * 60 * MINUTE
 interface Host {
   readonly identity: Identity
   readonly registry: MemberRegistry
-  readonly enrolment: Enrolment
+  readonly enrolment: EnrolmentService
 }
 
 class Mesh {
@@ -48,7 +48,7 @@ class Mesh {
     const fields = { peerId, nodeId: nodeId('desk'), roles: ['mesh' as const], nowUnixMs: clock.wallMs }
     const signed = issueCredential(rootKey, fields)
     const entry: RosterEntry = { peer: peerId, nodeId: fields.nodeId, ...signed, addresses: [] }
-    const scopeId = scopeIdOfRoot(rootKey.publicKey)
+    const scopeId = scopeIdOfRootKey(rootKey.publicKey)
     const identity = { scopeId, peerId, key, nodeId: fields.nodeId, rootPublicKey: rootKey.publicKey }
     this.addHost(identity as Identity, [entry])
     this.apply({ type: 'roster.found', entry })
@@ -110,7 +110,7 @@ class Mesh {
     })
     registry.add(roster)
     if (machine.features().length > 0) registry.endRootKey()
-    const enrolment = new Enrolment({
+    const enrolment = new EnrolmentService({
       identity,
       heldRootKey: () => (this.hosts[0]?.identity === identity ? this.rootKey : undefined),
       authority: { execute: (command: AuthorityCommand) => this.execute(command, identity.peerId) },
@@ -126,7 +126,7 @@ class Mesh {
       clock,
       authorityNow: () => clock.wall(),
       logger: silentLogger,
-    } as unknown as ConstructorParameters<typeof Enrolment>[0])
+    } as unknown as ConstructorParameters<typeof EnrolmentService>[0])
     const host = { identity, registry, enrolment }
     this.hosts.push(host)
     return host

@@ -15,7 +15,7 @@ import { createFacade, type Facade } from '../../../src/http/index.ts'
 import { exchangeWordsForInvite } from '../../../src/node/joining/invite-for-words.ts'
 import { WordInviteServer } from '../../../src/node/joining/shown-invite.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
-import { readWords, WordExchangeInitiator } from '../../../src/words/index.ts'
+import { parseJoinWords, WordExchangeInitiator } from '../../../src/words/index.ts'
 import { ANSWER, LogCapture, TestClock } from '../../http/support/fixtures.ts'
 
 const INVITE = 'populi9.an-invite-of-any-form'
@@ -115,7 +115,7 @@ test('a neighbour who guesses: the words are void, a terminal gets new ones, and
 test('a neighbour who repeats what he has heard gets what he has heard, and no other exchange', async () => {
   const { show, post, shown } = await desk()
   const { words = '' } = await show(true)
-  const one = new WordExchangeInitiator(readWords(words), {
+  const one = new WordExchangeInitiator(parseJoinWords(words), {
     session: new Uint8Array(16).fill(1),
     scalar: new Uint8Array(32).fill(2),
   })

@@ -4,9 +4,9 @@ import { type NodeId, type PeerId, Random, SystemClock, silentLogger } from '../
 import { MEMBERSHIP_PRESETS } from '../../../src/membership/index.ts'
 import { MeshNetwork, peerIdOfSeed } from '../../../src/net/index.ts'
 import type { NetSettings } from '../../../src/net/settings.ts'
-import { recordSigner, SigningKey } from '../../../src/node/identity/index.ts'
+import { createNodeRecordSigner, SigningKey } from '../../../src/node/identity/index.ts'
 import { AddressTable } from '../../../src/node/members/address-table.ts'
-import { LinkWatch } from '../../../src/node/members/link-watch.ts'
+import { PeerLinkMonitor } from '../../../src/node/members/link-watch.ts'
 import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { MembershipDriver } from '../../../src/node/members/membership-driver.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
@@ -76,8 +76,13 @@ class Host {
       keepGeneration: () => Promise.resolve(),
       options: MEMBERSHIP_PRESETS.local,
       authorityNow: () => clock.wall(),
-      signer: recordSigner(SigningKey.fromSeed(seed)),
-      links: new LinkWatch({ transport: network, nameOf: (peer) => registry.nodeIdOf(peer), events, logger }),
+      signer: createNodeRecordSigner(SigningKey.fromSeed(seed)),
+      links: new PeerLinkMonitor({
+        transport: network,
+        nameOf: (peer) => registry.nodeIdOf(peer),
+        events,
+        logger,
+      }),
       ownRecord: () => ({
         id: NAMES[which] ?? '',
         capabilities: {},

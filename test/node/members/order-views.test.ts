@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type NodeId, unixMs } from '../../../src/base/index.ts'
-import { type NodeRecord, OrderTable } from '../../../src/membership/index.ts'
+import { AdminOrderTable, type NodeRecord } from '../../../src/membership/index.ts'
 import {
   buildAdminStateFields,
   buildNodeOrdersView,
@@ -13,7 +13,7 @@ const RECORD: NodeRecord = { id: 'attic', capabilities: {}, version: '0', last_s
 const REQUEST = { node: 'b', field: 'maintenance', on: true, reason: undefined } as const
 
 const adminState = (...orders: ReturnType<typeof order>[]) => {
-  const registry = new OrderTable()
+  const registry = new AdminOrderTable()
   for (const one of orders) registry.merge(one)
   return registry.adminState(B, unixMs(NOW))
 }

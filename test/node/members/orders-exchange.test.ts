@@ -11,12 +11,12 @@ import {
   silentLogger,
   unixMs,
 } from '../../../src/base/index.ts'
-import { decodeAdminOrder, OrderTable, type SignedOrder } from '../../../src/membership/index.ts'
+import { AdminOrderTable, decodeAdminOrder, type SignedOrder } from '../../../src/membership/index.ts'
 import { LegacyOrderSubjects } from '../../../src/node/members/legacy-subjects.ts'
 import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { OrdersDriver } from '../../../src/node/members/orders-driver.ts'
-import { OrdersExchange } from '../../../src/node/members/orders-exchange.ts'
-import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
+import { AdminOrderSync } from '../../../src/node/members/orders-exchange.ts'
+import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/rights.ts'
 import { NOW, order } from '../../membership/order-support.ts'
 import { peer } from '../../membership/support.ts'
 import { standInKeys } from '../support/order-keys.ts'
@@ -33,18 +33,18 @@ const orders = (count: number) =>
 /** Two order tables that are compared over a connection. */
 function registries() {
   const line = pair()
-  const [left, right] = [new OrderTable(), new OrderTable()]
-  const takeInto = (registry: OrderTable) => (_: PeerId, some: readonly SignedOrder[]) =>
+  const [left, right] = [new AdminOrderTable(), new AdminOrderTable()]
+  const takeInto = (registry: AdminOrderTable) => (_: PeerId, some: readonly SignedOrder[]) =>
     some.filter((signed) => registry.merge(decodeAdminOrder(signed)) === 'new').length
   const take = { left: takeInto(left), right: takeInto(right) }
-  const ours = new OrdersExchange({
+  const ours = new AdminOrderSync({
     rpc: line.asking,
     transport: line.left,
     logger: silentLogger,
     registry: left,
     take: (from, some) => take.left(from, some),
   })
-  new OrdersExchange({
+  new AdminOrderSync({
     rpc: line.serving,
     transport: line.right,
     logger: silentLogger,
@@ -98,11 +98,11 @@ describe('two nodes that meet', () => {
 
   it('a peer that knows no orders, or goes away, is nothing to stumble over', async () => {
     const { asking, left } = pair()
-    const exchange = new OrdersExchange({
+    const exchange = new AdminOrderSync({
       rpc: asking,
       transport: left,
       logger: silentLogger,
-      registry: new OrderTable(),
+      registry: new AdminOrderTable(),
       take: () => 0,
     })
     await exchange.meet(B)
@@ -128,7 +128,7 @@ describe('roster and orders on their way at the same time', () => {
         scopeId: 'scope' as ScopeId,
         keys: standInKeys(self),
         roster,
-        rights: FULL_RIGHTS,
+        rights: ALLOW_ALL_ROLE_GUARD,
         rpc,
         transport: self === A ? line.left : line.right,
         clock: { now: () => bootMs(0), wall: () => unixMs(NOW) },

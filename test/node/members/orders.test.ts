@@ -8,7 +8,7 @@ import {
   type OrderStatement,
   type SignedOrder,
 } from '../../../src/membership/index.ts'
-import type { NewOrder } from '../../../src/node/members/new-order.ts'
+import type { AdminOrderDraft } from '../../../src/node/members/new-order.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { standInKeys } from '../support/order-keys.ts'
 import { raw } from '../support/rpc-pair.ts'
@@ -30,13 +30,13 @@ async function start(names: readonly string[], voters = names.length): Promise<v
   )
 }
 
-const quarantine = (name: string, on = true): NewOrder => ({
+const quarantine = (name: string, on = true): AdminOrderDraft => ({
   subject: peerOf(name),
   field: 'quarantine',
   on,
   reason: undefined,
 })
-const maintenance = (name: string, drainMs?: number): NewOrder => ({
+const maintenance = (name: string, drainMs?: number): AdminOrderDraft => ({
   subject: peerOf(name),
   field: 'maintenance',
   on: true,
@@ -45,7 +45,7 @@ const maintenance = (name: string, drainMs?: number): NewOrder => ({
 })
 
 /** Resolves when an operator would have been told that the order holds. */
-async function give(at: string, wanted: NewOrder): Promise<void> {
+async function give(at: string, wanted: AdminOrderDraft): Promise<void> {
   let failure: unknown
   let isDone = false
   mesh
@@ -220,7 +220,7 @@ describe('an order reaches everybody without the authority', () => {
         .get('a')
         .node.membership.members()
         .find(({ peer }) => peer === peerOf('b'))?.record
-    await give('a', { ...maintenance('b'), untilUnixMs: mesh.time.wall() + 60_000 } as NewOrder)
+    await give('a', { ...maintenance('b'), untilUnixMs: mesh.time.wall() + 60_000 } as AdminOrderDraft)
     await mesh.time.until('it says so', () => recordOfB()?.maintenance === true)
     expect(recordOfB()).toMatchObject({ quarantined: false, maintenance_until_unix_ms: expect.any(Number) })
     await mesh.time.until('it says that it is over', () => recordOfB()?.maintenance === false, 70_000)

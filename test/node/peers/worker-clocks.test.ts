@@ -9,7 +9,7 @@ import {
   silentLogger,
   taskId,
 } from '../../../src/base/index.ts'
-import { WorkerClocks } from '../../../src/node/peers/worker-clocks.ts'
+import { WorkerClockCache } from '../../../src/node/peers/worker-clocks.ts'
 import { LeaseReleaseBatcher } from '../../../src/node/submitter/lease-returns.ts'
 import type { SubmitterContext } from '../../../src/node/submitter/submitter-context.ts'
 import { TaskLease } from '../../../src/node/submitter/task-lease.ts'
@@ -23,14 +23,14 @@ let time: VirtualTime
 let asked: string[]
 let isSilent: boolean
 let lose: () => void
-let clocks: WorkerClocks
+let clocks: WorkerClockCache
 let serve: () => Promise<Uint8Array>
 
 beforeEach(() => {
   time = new VirtualTime()
   asked = []
   isSilent = false
-  clocks = new WorkerClocks({
+  clocks = new WorkerClockCache({
     rpc: {
       handle: ({ output }, handler) => {
         serve = async () => output.encode((await handler(undefined as never, WORKER)) as never)

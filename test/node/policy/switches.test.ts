@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { FEATURES } from '../../../src/features/index.ts'
 import { loadConfig } from '../../../src/node/config/index.ts'
-import { Switches } from '../../../src/node/policy/switches.ts'
+import { KillSwitches } from '../../../src/node/policy/switches.ts'
 import { switchScene } from '../../features/rollout/scene.ts'
 import { temporaryFolder } from '../control/harness.ts'
 
@@ -18,7 +18,7 @@ it.each([
   ['VOX_MESH_ENABLED', 'perhaps', []],
 ])('%s=%s keeps %j off, whatever the command says', async (variable, value, off) => {
   const dataDir = await temporaryFolder()
-  const switches = new Switches(
+  const switches = new KillSwitches(
     dataDir,
     loadConfig({ features: FEATURES, dataDir, env: { [variable]: value }, flags: {} }),
   )
@@ -29,14 +29,14 @@ it.each([
 it('lending does not undo a switch, and a damaged file turns none on', async () => {
   const dataDir = await temporaryFolder()
   const config = loadConfig({ features: FEATURES, dataDir, env: {}, flags: {} })
-  const switches = new Switches(dataDir, config)
+  const switches = new KillSwitches(dataDir, config)
   switches.turn('remote', false)
   switches.useRemote({ lends: true })
   expect(config.remote.lends).toBe(false)
   switches.turn('remote', true)
   expect(config.remote).toMatchObject({ lends: true, because: [] })
   writeFileSync(join(dataDir, 'switches.json'), '{"off":{"rem')
-  expect(() => new Switches(dataDir, config)).toThrow('the file is damaged')
+  expect(() => new KillSwitches(dataDir, config)).toThrow('the file is damaged')
 })
 
 it('3 machines, one away: it gets the order from another one after a restart, while the issuer is gone', async () => {

@@ -5,14 +5,14 @@ import { Duplex } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 import { CodedError, encode, type PeerId, ROLES, type Role, silentLogger } from '../../../src/base/index.ts'
 import { LEGACY_ROUTES, ROUTES, type RouteName } from '../../../src/contract/index.ts'
-import type { TREE_ROLES, TreeRequest } from '../../../src/features/files/node/messages.ts'
+import type { ROLES_BY_TREE_KIND, TreeRequest } from '../../../src/features/files/node/messages.ts'
 import { serveFiles } from '../../../src/features/files/node/served-files.ts'
 import type { ServedPaths } from '../../../src/features/files/node/served-paths.ts'
 import type { FilesClient } from '../../../src/features/files/process/index.ts'
 import { ControlServer } from '../../../src/node/control/control-server.ts'
 import { controlSocketPath } from '../../../src/node/control/index.ts'
 import { STREAM_HEADER_CHARS, STREAM_STATUS, StreamRouter } from '../../../src/node/peers/stream-router.ts'
-import { Rights } from '../../../src/node/roles/rights.ts'
+import { RoleChecker } from '../../../src/node/roles/rights.ts'
 import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
 import { listening } from '../../http/support/client.ts'
 import { FakeControl } from '../control/fake-control.ts'
@@ -25,7 +25,8 @@ const TABLE = await allRoles()
 const allowed = (kind: keyof typeof TABLE, role: Role): readonly string[] =>
   Object.entries(TABLE[kind]).flatMap(([name, roles]) => (roles.includes(role) ? [name] : []))
 
-const rightsOf = (role: Role): Rights => new Rights({ self: A, roleOf: () => role, nameOf: () => 'box' })
+const rightsOf = (role: Role): RoleChecker =>
+  new RoleChecker({ self: A, roleOf: () => role, nameOf: () => 'box' })
 
 /** The status of a call that was sent without a proper body, and the error if its role was refused. */
 function call(socketPath: string, name: string): Promise<{ code?: string; message?: string }> {
@@ -75,7 +76,7 @@ describe.each(ROLES)('on a machine with the role %s', (role) => {
   })
 })
 
-const TREES: { readonly [Kind in keyof typeof TREE_ROLES]: TreeRequest } = {
+const TREES: { readonly [Kind in keyof typeof ROLES_BY_TREE_KIND]: TreeRequest } = {
   sent: { kind: 'sent', task: '1' },
   checkpoints: { kind: 'checkpoints', task: '1' },
   held: { kind: 'held', execution: '1' },

@@ -22,10 +22,10 @@ import { encodeOrderStatement, type OrderStatement } from '../../../src/membersh
 import { PROTOCOLS } from '../../../src/net/protocols.ts'
 import { PROPOSE_COMMANDS_RPC } from '../../../src/node/authority/authority-protocol.ts'
 import { Rpc } from '../../../src/node/peers/rpc.ts'
-import { Rights } from '../../../src/node/roles/rights.ts'
+import { RoleChecker } from '../../../src/node/roles/rights.ts'
 import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
-import { guardedTransport } from '../../../src/node/transport/guarded-transport.ts'
-import { TaskLink } from '../../../src/node/transport/task-link.ts'
+import { createRoleCheckedTransport } from '../../../src/node/transport/guarded-transport.ts'
+import { TaskMessageChannel } from '../../../src/node/transport/task-link.ts'
 import { encodeTaskMessage, type TaskMessage } from '../../../src/task/index.ts'
 import { TASK_MESSAGE_TYPES } from '../../../src/task/messages.ts'
 import { allRoles, declarations } from '../support/declarations.ts'
@@ -198,8 +198,8 @@ describe.each(ROLES)('%s', (role) => {
     const [desk, guest] = [DESK, GUEST].map(
       (peer) => new VirtualTransport(peer, new Incarnation(time), net),
     ) as [VirtualTransport, VirtualTransport]
-    const rights = new Rights({ self: DESK, roleOf: () => role, nameOf: () => 'guest' })
-    const guarded = guardedTransport(desk, rights, silentLogger)
+    const rights = new RoleChecker({ self: DESK, roleOf: () => role, nameOf: () => 'guest' })
+    const guarded = createRoleCheckedTransport(desk, rights, silentLogger)
     const heard: string[] = []
     const tasks: string[] = []
     for (const protocol of PROTOCOLS) guarded.onMessage(protocol, () => void heard.push(protocol))
@@ -212,7 +212,7 @@ describe.each(ROLES)('%s', (role) => {
     await time.run(100)
     expect(heard).toEqual([...allowed('protocol', role), ...allowed('gossip', role)])
 
-    const link = new TaskLink(guarded, time, silentLogger, rights)
+    const link = new TaskMessageChannel(guarded, time, silentLogger, rights)
     link.open()
     link.onMessage((_, { type }) => void tasks.push(type))
     const answers: Uint8Array[] = []

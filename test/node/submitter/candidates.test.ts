@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { incarnation, LIMITS, nodeId } from '../../../src/base/index.ts'
+import { asIncarnation, LIMITS, nodeId } from '../../../src/base/index.ts'
 import type { MemberView, NodeRecord } from '../../../src/membership/index.ts'
 import type { LinkState } from '../../../src/node/members/link-watch.ts'
-import { buildPlacementCandidates, type MeshFacts } from '../../../src/node/submitter/candidates.ts'
+import { buildPlacementCandidates, type PlacementMeshState } from '../../../src/node/submitter/candidates.ts'
 import { peerOf } from '../support/virtual-mesh.ts'
 
 const RECORD: NodeRecord = {
@@ -29,7 +29,7 @@ const member = (fields: Partial<MemberView> = {}): MemberView => ({
   nodeId: nodeId('attic'),
   self: false,
   status: 'alive',
-  incarnation: incarnation(1),
+  incarnation: asIncarnation(1),
   record: RECORD,
   lastSeen: undefined,
   isFar: false,
@@ -40,7 +40,7 @@ const member = (fields: Partial<MemberView> = {}): MemberView => ({
   ...fields,
 })
 
-function candidateOf(fields: Partial<MemberView> = {}, mesh: Partial<MeshFacts> = {}) {
+function candidateOf(fields: Partial<MemberView> = {}, mesh: Partial<PlacementMeshState> = {}) {
   const [candidate] = buildPlacementCandidates({
     members: [member(fields)],
     canReach: () => true,

@@ -5,7 +5,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { type Demand, type Resources, type UnixMs, unixMs } from '../../../src/base/index.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
-import type { Device } from '../../../src/placement/index.ts'
+import type { PlacementGpu } from '../../../src/placement/index.ts'
 import { gpu } from '../../placement/support.ts'
 import { VirtualMesh } from '../support/virtual-mesh.ts'
 
@@ -15,7 +15,7 @@ const GOSSIP_MS = 5000
 
 let mesh: VirtualMesh
 
-const plug = (name: string, ...devices: readonly Device[]): void => {
+const plug = (name: string, ...devices: readonly PlacementGpu[]): void => {
   mesh.get(name).gpus.devices = devices
 }
 

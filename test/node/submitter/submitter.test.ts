@@ -16,7 +16,7 @@ import type { RunRequest } from '../../../src/node/control/views/task-view.ts'
 import { EventCounts } from '../../../src/node/events/event-counts.ts'
 import { Submitter } from '../../../src/node/submitter/submitter.ts'
 import { unpredictableTaskIds } from '../../../src/node/submitter/task-ids.ts'
-import type { Envelope, TaskMessage } from '../../../src/task/index.ts'
+import type { TaskMessage, TaskOfferEnvelope } from '../../../src/task/index.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
 const HOME = 'peer-home' as PeerId
@@ -32,7 +32,7 @@ async function start(disk = new MemoryDisk(), create = true) {
   const world = { isAway: false, onWrite: (): void => undefined, underWay: 0, mostUnderWay: 0 }
   /** The requests to the authority, in order. */
   const asked: string[] = []
-  const offers: Envelope[] = []
+  const offers: TaskOfferEnvelope[] = []
   let hear: (from: PeerId, message: TaskMessage) => void = () => undefined
   /** Every offered command exits at once. */
   const answer = (envelope: TaskMessage): void => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { buildHostRunResponse } from '../../../src/features/schedules/node/run-host.ts'
-import { taskView } from '../../../src/node/submitter/task-views.ts'
+import { buildTaskView } from '../../../src/node/submitter/task-views.ts'
 import { endedBy, exited, L1, result, SubmitterScript, WORKER } from '../../task/support.ts'
 
 const NIGHT_MS = 8 * 3_600_000
@@ -15,6 +15,6 @@ test.each([
   script.say(WORKER, { ...result(L1, outcome), ended_ago_ms: NIGHT_MS } as never)
 
   const { record } = script.task
-  expect(taskView(record)).toMatchObject({ state, endedUnixMs: script.now - NIGHT_MS })
+  expect(buildTaskView(record)).toMatchObject({ state, endedUnixMs: script.now - NIGHT_MS })
   expect(buildHostRunResponse(record)).toMatchObject({ result: { tookMs: 5000 } })
 })

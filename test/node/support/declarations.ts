@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { TREE_ROLES } from '../../../src/features/files/node/messages.ts'
+import { ROLES_BY_TREE_KIND } from '../../../src/features/files/node/messages.ts'
 import { ALL_CALLS, FEATURES } from '../../../src/features/index.ts'
 import { initNode } from '../../../src/library/index.ts'
 import { ROLE_TABLE, type Roles } from '../../../src/node/roles/role-table.ts'
@@ -34,5 +34,11 @@ const byName = (rows: readonly { name: string; roles: Roles }[]) =>
 export async function allRoles() {
   const { requests, streams } = await declarations()
   const control = byName(Object.values(ALL_CALLS).map(({ route, roles }) => ({ name: route, roles })))
-  return { ...ROLE_TABLE, control, request: byName(requests), stream: byName(streams), tree: TREE_ROLES }
+  return {
+    ...ROLE_TABLE,
+    control,
+    request: byName(requests),
+    stream: byName(streams),
+    tree: ROLES_BY_TREE_KIND,
+  }
 }

@@ -2,7 +2,7 @@
 import { expect } from 'vitest'
 import { taskId } from '../../../src/base/index.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
-import type { Device } from '../../../src/placement/index.ts'
+import type { PlacementGpu } from '../../../src/placement/index.ts'
 import { listGroupRanks, type TaskRecord } from '../../../src/task/index.ts'
 import type { Options } from './task-scene.ts'
 import { VirtualMesh, type VirtualNode } from './virtual-mesh.ts'
@@ -104,7 +104,13 @@ export class GroupScene {
   }
 
   private equip({ name, gpus, executor }: VirtualNode): void {
-    const gpu = { uuid: `GPU-${name}`, name: 'card', memoryMib: 8192, freeMib: 8192, state: 'free' } as Device
+    const gpu = {
+      uuid: `GPU-${name}`,
+      name: 'card',
+      memoryMib: 8192,
+      freeMib: 8192,
+      state: 'free',
+    } as PlacementGpu
     if (name !== 'a') gpus.devices = [gpu]
     const [take, run] = [gpus.take.bind(gpus), executor.run.bind(executor)]
     gpus.take = (record) => {

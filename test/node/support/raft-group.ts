@@ -22,7 +22,7 @@ import { NO_CONFIGURATION } from '../../../src/raft/configuration.ts'
 import { encodeConfiguration } from '../../../src/raft/configuration-codec.ts'
 import {
   type Entry,
-  NEVER_COMPACTED,
+  INITIAL_LOG_BASE,
   RAFT_DEFAULTS,
   RaftCore,
   type RaftOptions,
@@ -189,7 +189,7 @@ export class RaftGroup {
     const data = encodeConfiguration({ ...NO_CONFIGURATION, voters: ids })
     const saved: SavedLog = {
       hardState: { term: term(1), vote: undefined, commitIndex: logIndex(1) },
-      base: NEVER_COMPACTED,
+      base: INITIAL_LOG_BASE,
       entries: [{ index: logIndex(1), term: term(1), kind: 'configuration', data }],
     }
     this.members = ids.map((id) => new Member(this, id, { ...RAFT_DEFAULTS, ...options }, saved))

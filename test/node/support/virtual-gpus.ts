@@ -4,20 +4,20 @@
  */
 import type { ExecutionId, Reason } from '../../../src/base/index.ts'
 import type { NodeRecord } from '../../../src/membership/index.ts'
-import { DeviceLedger } from '../../../src/node/devices/device-ledger.ts'
+import { GpuAssignmentTable } from '../../../src/node/devices/device-ledger.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
-import type { TaskDevices } from '../../../src/node/worker/worker-context.ts'
-import type { Device } from '../../../src/placement/index.ts'
+import type { TaskGpuAllocator } from '../../../src/node/worker/worker-context.ts'
+import type { PlacementGpu } from '../../../src/placement/index.ts'
 import type { OfferRecord } from '../../../src/task/index.ts'
 
-export class VirtualGpus implements TaskDevices {
+export class VirtualGpus implements TaskGpuAllocator {
   /** The plugged-in devices, without the parts that tasks use. */
-  devices: readonly Device[] = []
-  private ledger = new DeviceLedger()
+  devices: readonly PlacementGpu[] = []
+  private ledger = new GpuAssignmentTable()
 
   /** The node restarts, and its devices are free. */
   reset(): void {
-    this.ledger = new DeviceLedger()
+    this.ledger = new GpuAssignmentTable()
   }
 
   take(record: OfferRecord): Reason | undefined {
@@ -51,7 +51,7 @@ export class VirtualGpus implements TaskDevices {
     }
   }
 
-  private offered(): readonly Device[] {
+  private offered(): readonly PlacementGpu[] {
     return this.devices.map((device) => {
       const holders = this.ledger.holdersOf(device.uuid)
       if (holders.length === 0) return device

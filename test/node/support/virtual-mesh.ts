@@ -38,9 +38,9 @@ import { HookSet } from '../../../src/node/mesh/hooks.ts'
 import type { MeshNodeInit } from '../../../src/node/mesh/mesh-node.ts'
 import { MeshNode } from '../../../src/node/mesh/mesh-node.ts'
 import { unpredictableTaskIds } from '../../../src/node/submitter/task-ids.ts'
-import type { MachineMeter } from '../../../src/node/worker/reservations.ts'
+import type { MachineResourceMeter } from '../../../src/node/worker/reservations.ts'
 import { bootstrapLog } from '../../../src/raft/index.ts'
-import type { ListedMetaStore } from '../../../src/store/index.ts'
+import type { ListableMetaStore } from '../../../src/store/index.ts'
 import { standInKeys } from './order-keys.ts'
 import { VirtualGpus } from './virtual-gpus.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
@@ -182,7 +182,7 @@ export interface VirtualNode {
   log?: EventSink | undefined
   node: MeshNode
   schedules: ReturnType<typeof createSchedules>
-  meta: ListedMetaStore
+  meta: ListableMetaStore
   transport: VirtualTransport
   registry: MemberRegistry
   up: boolean
@@ -229,7 +229,7 @@ export class VirtualMesh {
   /** What the program on a machine knows, where it is another version; checked when it boots. */
   readonly versions: Map<string, LogFeatures>
   /** Machines that give out cores and memory; checked when one boots. */
-  readonly machines = new Map<string, MachineMeter>()
+  readonly machines = new Map<string, MachineResourceMeter>()
   /** For machines with a wrong wall clock. */
   readonly wallAheadMs: ReadonlyMap<string, number>
   /** Machines that are no admins, with what their credentials say; checked when a machine boots. */

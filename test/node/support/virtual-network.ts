@@ -3,7 +3,7 @@
  * and gossip travels from peer to peer over the existing ones.
  */
 import type { PeerId } from '../../../src/base/index.ts'
-import type { LinkFacts, LinkPath } from '../../../src/net/index.ts'
+import type { LinkPath, PeerConnectionInfo } from '../../../src/net/index.ts'
 import type { PeerEvent, SendResult, Transport } from '../../../src/node/transport/ports.ts'
 import type { Incarnation, VirtualTime } from './virtual-time.ts'
 
@@ -74,7 +74,7 @@ export class VirtualTransport implements Transport {
     this.net.close(this.self, peer)
   }
 
-  linkOf(peer: PeerId): LinkFacts | undefined {
+  linkOf(peer: PeerId): PeerConnectionInfo | undefined {
     return this.isConnected(peer) ? this.net.factsOf(this.self, peer) : undefined
   }
 
@@ -167,7 +167,7 @@ export class VirtualNetwork {
     return [...this.up.keys()].filter((peer) => this.isOpen(self, peer))
   }
 
-  factsOf(self: PeerId, peer: PeerId): LinkFacts {
+  factsOf(self: PeerId, peer: PeerId): PeerConnectionInfo {
     return { path: this.paths.get(linkName(self, peer)) ?? 'lan', remoteAddress: '10.0.0.1' }
   }
 

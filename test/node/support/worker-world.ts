@@ -18,25 +18,25 @@ import type { AuthorityClient } from '../../../src/node/authority/authority-clie
 import { EventRecorder } from '../../../src/node/events/event-sources.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { Rpc } from '../../../src/node/peers/rpc.ts'
-import { TaskLink } from '../../../src/node/transport/task-link.ts'
-import { Reservations } from '../../../src/node/worker/reservations.ts'
+import { TaskMessageChannel } from '../../../src/node/transport/task-link.ts'
+import { ResourceReservations } from '../../../src/node/worker/reservations.ts'
 import { Worker } from '../../../src/node/worker/worker.ts'
 import {
   type FunctionExecutor,
-  NO_DEVICES,
-  NO_FILES,
   NO_FUNCTIONS,
-  type TaskDevices,
+  NO_GPU_ALLOCATOR,
+  NOOP_TASK_FILES,
+  type TaskGpuAllocator,
   type WorkerContext,
 } from '../../../src/node/worker/worker-context.ts'
 import type { NodeStores } from '../../../src/store/index.ts'
 import {
   type ClockReading,
   decodeTaskMessage,
-  type Envelope,
   encodeTaskMessage,
   type LeaseStart,
   type TaskMessage,
+  type TaskOfferEnvelope,
 } from '../../../src/task/index.ts'
 import { VirtualExecutor } from './virtual-mesh.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
@@ -79,7 +79,11 @@ export class ScriptedSubmitter {
     this.transport.send(WORKER, 'task', encodeTaskMessage(message))
   }
 
-  offer(leaseId: number, argv: readonly [string, ...string[]], fields: Partial<Envelope> = {}): void {
+  offer(
+    leaseId: number,
+    argv: readonly [string, ...string[]],
+    fields: Partial<TaskOfferEnvelope> = {},
+  ): void {
     const start = this.starts.get(leaseId) ?? { ...this.clockOfWorker(), ttlMs: TTL_MS }
     this.starts.set(leaseId, start)
     this.say(envelope(leaseId, argv, { lease_start: start, ...fields }))
@@ -139,7 +143,7 @@ class RecordingExecutor extends VirtualExecutor {
 }
 
 export class WorkerWorld {
-  files = NO_FILES
+  files = NOOP_TASK_FILES
   readonly time = new VirtualTime()
   readonly net = new VirtualNetwork(this.time)
   readonly executor = new RecordingExecutor(this.time)
@@ -161,16 +165,16 @@ export class WorkerWorld {
   answerMs = 1
   adminState: AdminState = { isQuarantined: false, isRetired: false, maintenance: undefined }
   functions: FunctionExecutor = NO_FUNCTIONS
-  devices: TaskDevices = NO_DEVICES
+  devices: TaskGpuAllocator = NO_GPU_ALLOCATOR
   loginPath: WorkerContext['loginPath']
   worker!: Worker
   stores!: NodeStores
   private life = new Incarnation(this.time)
   private lives = 0
 
-  static async start(more: { readonly devices?: TaskDevices } = {}): Promise<WorkerWorld> {
+  static async start(more: { readonly devices?: TaskGpuAllocator } = {}): Promise<WorkerWorld> {
     const world = new WorkerWorld()
-    world.devices = more.devices ?? NO_DEVICES
+    world.devices = more.devices ?? NO_GPU_ALLOCATOR
     await world.boot()
     return world
   }
@@ -187,11 +191,11 @@ export class WorkerWorld {
     this.lives += 1
     this.stores = await openMemoryStores(this.disk)
     const transport = new VirtualTransport(WORKER, this.life, this.net)
-    const link = new TaskLink(transport, this.life, silentLogger)
+    const link = new TaskMessageChannel(transport, this.life, silentLogger)
     const { life } = this
     const record = (event: NewEvent): void => void this.events.push(event)
     this.worker = new Worker({
-      reservations: new Reservations({
+      reservations: new ResourceReservations({
         rpc: new Rpc(transport, this.life, silentLogger),
         scheduler: this.life,
         serves: () => true,
@@ -278,8 +282,8 @@ export const names = (leaseId: number) => ({
 export function envelope(
   leaseId: number,
   argv: readonly [string, ...string[]],
-  fields: Partial<Envelope> = {},
-): Envelope {
+  fields: Partial<TaskOfferEnvelope> = {},
+): TaskOfferEnvelope {
   return {
     type: 'remote_task_envelope',
     ...names(leaseId),

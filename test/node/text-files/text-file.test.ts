@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { CodedError, LIMITS, unixMs } from '../../../src/base/index.ts'
 import { FEATURES } from '../../../src/features/index.ts'
-import { readHub } from '../../../src/features/legacy/node/hub-files.ts'
+import { readLegacyHubFiles } from '../../../src/features/legacy/node/hub-files.ts'
 import { loadConfig, loadSecrets } from '../../../src/node/config/index.ts'
 import { parseToml, readTextFile } from '../../../src/node/text-files/index.ts'
 
@@ -67,9 +67,9 @@ test('settings, secrets and the stores of a hub are read alike', async () => {
   writeFileSync(path, bytesOf('s3cret\r\n\r\n'))
   expect(loadSecrets({ VOX_MESH_TOKEN_FILE: path }).tokens.mesh).toBe('s3cret')
   writeFileSync(join(folder, 'a2a-store.json'), bytesOf('[]\r\n'))
-  expect(await readHub(folder, unixMs(0))).toEqual({ items: [], leftOut: [] })
+  expect(await readLegacyHubFiles(folder, unixMs(0))).toEqual({ items: [], leftOut: [] })
   writeFileSync(join(folder, 'a2a-store.json'), Buffer.from('["ü"]', 'latin1'))
-  await expect(readHub(folder, unixMs(0))).rejects.toMatchObject({ code: 'input.not_text' })
+  await expect(readLegacyHubFiles(folder, unixMs(0))).rejects.toMatchObject({ code: 'input.not_text' })
 })
 
 test('a file that tells no size, such as a pipe, has the same limit', () => {

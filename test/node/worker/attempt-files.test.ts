@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { CodedError, silentLogger } from '../../../src/base/index.ts'
 import { createAttemptFiles } from '../../../src/node/worker/attempt-files.ts'
-import { NO_FILES, type TaskFiles } from '../../../src/node/worker/worker-context.ts'
+import { NOOP_TASK_FILES, type TaskFiles } from '../../../src/node/worker/worker-context.ts'
 import type { OfferRecord, Outcome } from '../../../src/task/index.ts'
 
 const RECORD = {
@@ -14,7 +14,7 @@ const FILES = { files: 1, bytes: 5, deleted: 0 }
 function attempt(files: Partial<TaskFiles> = {}) {
   const asked: string[] = []
   const parts: TaskFiles = {
-    ...NO_FILES,
+    ...NOOP_TASK_FILES,
     collect: async () => {
       asked.push('collect')
       return FILES

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { bootMs, CodedError, LIMITS } from '../../../src/base/index.ts'
 import { OutputSpool } from '../../../src/node/worker/output-spool.ts'
-import { OutputWindow } from '../../../src/node/worker/output-window.ts'
+import { InMemoryAttemptOutput } from '../../../src/node/worker/output-window.ts'
 import type { OutputLog, OutputPiece } from '../../../src/task/index.ts'
 
 const CLOCK = { now: () => bootMs(0) }
@@ -162,7 +162,7 @@ describe('output of a detached attempt', () => {
 describe('output of an attached attempt', () => {
   it('a command that is being stopped waits for nobody: what finds room is sent, the rest shows as a gap', async () => {
     const sent: OutputPiece[] = []
-    const output = new OutputWindow((piece) => sent.push(piece), CLOCK)
+    const output = new InMemoryAttemptOutput((piece) => sent.push(piece), CLOCK)
     await output.take('stdout', new Uint8Array(WINDOW - 10))
     const waiting = output.take('stdout', new Uint8Array(20))
     output.close()

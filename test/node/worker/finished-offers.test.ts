@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { LIMITS, unixMs } from '../../../src/base/index.ts'
-import { FinishedOffers } from '../../../src/node/worker/finished-offers.ts'
+import { FinishedOfferCache } from '../../../src/node/worker/finished-offers.ts'
 import { OfferJournal } from '../../../src/node/worker/offer-journal.ts'
 import type { JournalWrite } from '../../../src/task/index.ts'
 
@@ -13,7 +13,7 @@ it('keys beyond the bound go, the oldest first, from memory and from disk', asyn
       return Promise.resolve()
     },
   })
-  const finished = new FinishedOffers(journal)
+  const finished = new FinishedOfferCache(journal)
   for (let at = 0; at <= LIMITS.finishedOffersKeptMax; at++)
     finished.add(`key-${at}`, { at: unixMs(at), mayBeLeft: false })
   expect(finished.get('key-0')).toBeUndefined()

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
 import { MaskedOutput } from '../../../src/node/worker/masked-output.ts'
-import { OutputWindow } from '../../../src/node/worker/output-window.ts'
-import { ReplayedOutput } from '../../../src/node/worker/replayed-output.ts'
+import { InMemoryAttemptOutput } from '../../../src/node/worker/output-window.ts'
+import { RestartSafeOutput } from '../../../src/node/worker/replayed-output.ts'
 import { buildSecretPatterns, SecretMask } from '../../../src/node/worker/secret-mask.ts'
 import type { Outcome } from '../../../src/task/index.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
@@ -15,11 +15,11 @@ const EXITED: Outcome = { cause: 'exited', exitCode: 0, quiet: true, outputBytes
 function masking(secrets: Record<string, string> = { HF_TOKEN: TOKEN }) {
   const time = new VirtualTime()
   const seen = { stdout: '', stderr: '' }
-  const window = new OutputWindow(({ stream, chunk }) => {
+  const window = new InMemoryAttemptOutput(({ stream, chunk }) => {
     seen[stream] += Buffer.from(chunk).toString()
   }, time)
   const output = new MaskedOutput(
-    new ReplayedOutput(window, () => undefined),
+    new RestartSafeOutput(window, () => undefined),
     buildSecretPatterns(Object.entries(secrets)),
     time,
   )

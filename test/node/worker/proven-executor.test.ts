@@ -17,7 +17,7 @@ import {
 } from '../../../src/base/index.ts'
 import { type Execution, type ExecutionDeadline, GuardianClient } from '../../../src/exec/index.ts'
 import { NvidiaClient } from '../../../src/gpu/index.ts'
-import { DeviceWatch } from '../../../src/node/devices/device-watch.ts'
+import { GpuDriverMonitor } from '../../../src/node/devices/device-watch.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import { GpuReleaseExecutor } from '../../../src/node/worker/proven-executor.ts'
@@ -31,7 +31,7 @@ const clock = new SystemClock()
 
 interface World {
   readonly fake: FakeDriver
-  readonly watch: DeviceWatch
+  readonly watch: GpuDriverMonitor
   readonly events: NewEvent[]
   /** A command that has printed something. The driver lists it on the first device for as long as the scenario says. */
   runOnDevice(script: string): Promise<Execution & { readonly pid: number }>
@@ -46,7 +46,7 @@ async function world(fake = FakeDriver.build()): Promise<World> {
   const folder = mkdtempSync(join(tmpdir(), 'populi-proven-'))
   const guardian = new GuardianClient({ directory: folder, logger: silentLogger, stopGraceMs: 300 })
   const events: NewEvent[] = []
-  const watch = new DeviceWatch({
+  const watch = new GpuDriverMonitor({
     kind: 'nvidia',
     driver: new NvidiaClient({ library: fake.library, logger: silentLogger }),
     clock,

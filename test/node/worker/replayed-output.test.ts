@@ -6,7 +6,7 @@ import { computeOutputCredit, type GuardianEvent } from '../../../src/exec/proto
 import { SurvivingCommand } from '../../../src/exec/surviving-command.ts'
 import type { AttemptOutput } from '../../../src/node/worker/attempt-output.ts'
 import { MaskedOutput } from '../../../src/node/worker/masked-output.ts'
-import { ReplayedOutput } from '../../../src/node/worker/replayed-output.ts'
+import { RestartSafeOutput } from '../../../src/node/worker/replayed-output.ts'
 import { buildSecretPatterns } from '../../../src/node/worker/secret-mask.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
@@ -62,7 +62,7 @@ test('wherever the node crashes, each byte is stored once, secrets are masked, a
         end: () => undefined,
       })
       const startNode = () => {
-        const replayed = new ReplayedOutput(disk, (progress) => guardian.onProgress(progress))
+        const replayed = new RestartSafeOutput(disk, (progress) => guardian.onProgress(progress))
         return {
           replayed,
           masked: new MaskedOutput(replayed, buildSecretPatterns([['TOKEN', SECRET]]), new VirtualTime()),

@@ -2,12 +2,12 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { bootMs, type ExecutionId, type Reason } from '../../../src/base/index.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
-import type { TaskDevices } from '../../../src/node/worker/worker-context.ts'
+import type { TaskGpuAllocator } from '../../../src/node/worker/worker-context.ts'
 import type { OfferRecord } from '../../../src/task/index.ts'
 import { type ScriptedSubmitter, TTL_MS, WorkerWorld } from '../support/worker-world.ts'
 
 /** A machine with one GPU. */
-class OneDevice implements TaskDevices {
+class OneDevice implements TaskGpuAllocator {
   holder: ExecutionId | undefined
 
   take(record: OfferRecord): Reason | undefined {

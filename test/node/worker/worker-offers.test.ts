@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { bootMs, type ExecutionId, LIMITS } from '../../../src/base/index.ts'
-import { NO_DEVICES } from '../../../src/node/worker/worker-context.ts'
+import { NO_GPU_ALLOCATOR } from '../../../src/node/worker/worker-context.ts'
 import { type ScriptedSubmitter, TTL_MS, WorkerWorld } from '../support/worker-world.ts'
 
 const FOREVER: readonly [string] = ['forever']
@@ -191,7 +191,7 @@ describe('an offer that waits for the GPU driver', () => {
 
   beforeEach(async () => {
     driver = Promise.withResolvers()
-    world = await WorkerWorld.start({ devices: { ...NO_DEVICES, renewFor: () => driver.promise } })
+    world = await WorkerWorld.start({ devices: { ...NO_GPU_ALLOCATOR, renewFor: () => driver.promise } })
     home = await world.submitter()
   })
 

@@ -5,8 +5,8 @@ import { type Role, silentLogger } from '../../../src/base/index.ts'
 import { Dashboard } from '../../../src/features/dashboard/node/dashboard.ts'
 import type { OverviewView } from '../../../src/features/overview/spec.ts'
 import type { OwnInterface } from '../../../src/net/interfaces/index.ts'
-import { Audit } from '../../../src/node/audit/audit.ts'
-import { Rights } from '../../../src/node/roles/rights.ts'
+import { AuditRecorder } from '../../../src/node/audit/audit.ts'
+import { RoleChecker } from '../../../src/node/roles/rights.ts'
 import { DESK, FakeControl, STATUS } from '../../node/control/fake-control.ts'
 import { OVERVIEW } from '../../node/control/fake-overview.ts'
 import { controlOf } from '../../node/control/harness.ts'
@@ -22,7 +22,7 @@ export async function served(view: Partial<OverviewView> = {}, role: Role = 'adm
     { name: 'eth0', kind: 'hardware', isDefault: true, addresses: ['127.0.0.3'] },
   ]
   const events = { record: vi.fn() }
-  const audit = new Audit({ record: () => undefined, listen: () => () => undefined }, DESK)
+  const audit = new AuditRecorder({ record: () => undefined, listen: () => () => undefined }, DESK)
   const start = async () => {
     const dashboard = new Dashboard({
       clock: time,
@@ -31,7 +31,7 @@ export async function served(view: Partial<OverviewView> = {}, role: Role = 'adm
       identity: { nodeId: DESK },
       stores: { meta: { get: (key) => disk.get(key), put: async (key, value) => void disk.set(key, value) } },
       audit,
-      rights: new Rights({ self: STATUS.peerId, roleOf: () => role, nameOf: () => DESK }),
+      rights: new RoleChecker({ self: STATUS.peerId, roleOf: () => role, nameOf: () => DESK }),
       events,
       control: controlOf(control, audit),
       interfaces: () => interfaces,

@@ -16,8 +16,8 @@ import { encodeConfiguration } from '../../../src/raft/configuration-codec.ts'
 import {
   type Entry,
   type HardState,
+  INITIAL_LOG_BASE,
   type LogBase,
-  NEVER_COMPACTED,
   RaftCore,
   type RaftOptions,
   type Ready,
@@ -27,7 +27,7 @@ import {
 import { peer } from './names.ts'
 import { printEntry } from './print.ts'
 
-export const EMPTY: SavedLog = { hardState: undefined, base: NEVER_COMPACTED, entries: [] }
+export const EMPTY: SavedLog = { hardState: undefined, base: INITIAL_LOG_BASE, entries: [] }
 
 /** Refuses what a real store refuses: holes, and a cut at an entry that is not written. */
 export class Disk {
@@ -228,7 +228,7 @@ export function savedGroup(voters: readonly string[], learners: readonly string[
   })
   return {
     hardState: { term: term(1), vote: undefined, commitIndex: logIndex(1) },
-    base: NEVER_COMPACTED,
+    base: INITIAL_LOG_BASE,
     entries: [{ index: logIndex(1), term: term(1), kind: 'configuration', data }],
   }
 }

@@ -57,8 +57,8 @@ import {
   type RaftOptions,
   type ReadResult,
   type SavedLog,
+  type TargetRaftConfiguration,
   type TransferResult,
-  type WantedConfiguration,
 } from '../../../src/raft/index.ts'
 import { EMPTY, Machine, rebuiltLog, savedGroup, savedLog } from './machine.ts'
 import { nameOf, peer } from './names.ts'
@@ -237,9 +237,9 @@ export class Transcript {
   private change({ words, options }: Arguments): void {
     const { core } = this.machine(words[0])
     const { voters, learners } = core.status.configuration
-    const peers = (key: string): WantedConfiguration['voters'] => parseList(options.get(key)).map(peer)
+    const peers = (key: string): TargetRaftConfiguration['voters'] => parseList(options.get(key)).map(peer)
     const gone = [...peers('remove'), ...peers('learn')]
-    const stays = (id: WantedConfiguration['voters'][number]): boolean => !gone.includes(id)
+    const stays = (id: TargetRaftConfiguration['voters'][number]): boolean => !gone.includes(id)
     const wanted = {
       voters: options.has('voters')
         ? peers('voters')

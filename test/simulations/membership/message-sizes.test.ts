@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { recordOf } from '../../../simulations/membership/member-process.ts'
 import { gossipBytes, streamBytes } from '../../../simulations/membership/message-sizes.ts'
-import { type Incarnation, incarnation, type PeerId } from '../../../src/base/index.ts'
+import { asIncarnation, type Incarnation, type PeerId } from '../../../src/base/index.ts'
 import {
   encodeGossip,
   encodeStreamMessage,
@@ -26,7 +26,7 @@ const NUMBERS = [
   2 ** 32,
   2 ** 20 * 1_760_000_000,
 ]
-const INCARNATIONS: readonly Incarnation[] = NUMBERS.map((value) => incarnation(Math.max(1, value)))
+const INCARNATIONS: readonly Incarnation[] = NUMBERS.map((value) => asIncarnation(Math.max(1, value)))
 
 const signed = { peer, life: 3, version: 300, record: recordOf(peer, 'node-1', 3), signature }
 

@@ -2,7 +2,7 @@ import { LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
-import { formatUnaskedNodes, nameOfTask } from '../listing.ts'
+import { formatUnqueriedNodes, nameOfTask } from '../listing.ts'
 import { ANYWHERE_CALLS, isFullTaskId } from '../spec.ts'
 
 /** Ignores the error from an older node (not restarted since an update), which supports only full task ids. */
@@ -21,7 +21,7 @@ export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<
   if (isChoice && !cli.json && cli.io.stderr.isTerminal) {
     const name = typed === 'last' ? ` (${nameOfTask(task)})` : ''
     await cli.say(
-      `populi: ${printable(`${typed} is task ${task.taskId}${name}${formatUnaskedNodes(unasked)}`)}\n`,
+      `populi: ${printable(`${typed} is task ${task.taskId}${name}${formatUnqueriedNodes(unasked)}`)}\n`,
     )
   }
   return task.taskId

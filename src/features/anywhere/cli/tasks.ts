@@ -4,10 +4,10 @@ import {
   addCommand,
   type Cli,
   checkNodeSupportsOptions,
-  choiceOption,
-  numberOption,
-  repeatableOption,
-  sinceOption,
+  choiceOptionParser,
+  integerOptionParser,
+  repeatableOptionParser,
+  sinceOptionParser,
 } from '../../../cli/index.ts'
 import {
   ago,
@@ -19,7 +19,7 @@ import {
   stateColour,
 } from '../../../cli/render/index.ts'
 import type { TaskPage, TaskQuery, TaskState, TaskView } from '../../../node/control/index.ts'
-import { newestFirst, selectTaskPage } from '../listing.ts'
+import { compareTasksNewestFirst, selectTaskPage } from '../listing.ts'
 import { ANYWHERE_CALLS } from '../spec.ts'
 import { ignoreUnknownCallError } from './find-task.ts'
 
@@ -41,7 +41,7 @@ interface TasksOptions {
   readonly limit?: number
 }
 
-export function addTasks(cli: Cli, program: Command): void {
+export function addTasksCommand(cli: Cli, program: Command): void {
   addCommand<TasksOptions>(cli, program, 'tasks', {
     group: 'run',
     summary: 'list or search the tasks of this machine, or of all machines',
@@ -66,19 +66,19 @@ export function addTasks(cli: Cli, program: Command): void {
     .option(
       '--state <state>',
       `list only tasks in this state (${TASK_STATES.join(', ')}); can be repeated`,
-      repeatableOption(choiceOption('--state', TASK_STATES)),
+      repeatableOptionParser(choiceOptionParser('--state', TASK_STATES)),
     )
     .option(
       '--since <when>',
       'leave out tasks that had ended by then, such as 17:30 or 7d',
-      sinceOption('--since', SINCE_MS_MAX, cli.io),
+      sinceOptionParser('--since', SINCE_MS_MAX, cli.io),
     )
     .option('--on <node>', 'list only tasks that run or ran on this machine')
     .option('--members <task>', 'list the members of this array or group')
     .option(
       '--limit <n>',
       'list this many tasks that have ended',
-      numberOption('--limit', LIMITS.historyTasksMax),
+      integerOptionParser('--limit', LIMITS.historyTasksMax),
     )
     .option('--before <task>', 'list only tasks that were submitted before this one')
 }
@@ -95,7 +95,7 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
   ])
   // Deduplicate, because a task can end between the two queries.
   const byId = new Map([...unfinished.tasks, ...ended.tasks].map((task) => [task.taskId, task]))
-  const tasks = [...byId.values()].sort(newestFirst).reverse()
+  const tasks = [...byId.values()].sort(compareTasksNewestFirst).reverse()
   const unasked = [
     ...new Map([...unfinished.unasked, ...ended.unasked].map((one) => [one.node, one])).values(),
   ]

@@ -1,9 +1,15 @@
 /** Lets a worker answer calls (status, logs, wait, cancel) about a task that it runs, while the task's submitter is unreachable. */
 
 import { CodedError, type NodeId, restartsAlways, type TaskId } from '../../../base/index.ts'
-import type { LogEvent, LogRequest, Report, TaskDetailView, TaskView } from '../../../node/control/index.ts'
+import type {
+  EventCallback,
+  LogEvent,
+  LogRequest,
+  TaskDetailView,
+  TaskView,
+} from '../../../node/control/index.ts'
 import { executionIdOf, type Host, readTaskLog, sleep, type WorkerAttempt } from '../../../node/index.ts'
-import { commandOf, functionOf, isTaskEndingCause, type OfferRecord } from '../../../task/index.ts'
+import { commandOf, functionCallOf, isTaskEndingCause, type OfferRecord } from '../../../task/index.ts'
 import { buildEmptyTaskDetail } from '../listing.ts'
 
 const POLL_MS = 200
@@ -58,7 +64,7 @@ export class WorkerTaskCalls {
       name: shared?.name,
       partOf: shared?.part_of,
       typedOn: shared?.typed_on,
-      argv: command?.argv ?? [(work && functionOf(work)?.name) ?? ''],
+      argv: command?.argv ?? [(work && functionCallOf(work)?.name) ?? ''],
       attached: record.attachedTtlMs !== undefined,
       ...(command?.terminal && { terminal: true }),
       state: final ?? (outcome ? 'fallback' : starts > 0 ? 'running' : 'offered'),
@@ -108,7 +114,7 @@ export class WorkerTaskCalls {
   async logs(
     attempt: WorkerAttempt,
     request: LogRequest,
-    report: Report<LogEvent>,
+    report: EventCallback<LogEvent>,
     signal: AbortSignal,
   ): Promise<void> {
     const { record } = attempt.task
@@ -128,7 +134,7 @@ export class WorkerTaskCalls {
             offset: one.offset + base,
           })),
       }
-      const told: Report<LogEvent> = (event) =>
+      const told: EventCallback<LogEvent> = (event) =>
         report(event.type === 'missing' ? { ...event, keptOn } : event)
       await readTaskLog(
         log,

@@ -9,22 +9,22 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import {
-  BYTES,
+  BYTE_STREAM_INPUT,
   type Call,
   CORE_CALLS,
   callOverStream,
-  isAboutTask,
+  type EventCallback,
   type LogEvent,
   type LogRequest,
-  type Report,
   type TaskView,
+  takesTaskId,
 } from '../../../node/control/index.ts'
 import { ControlServer, type Host, KEEP_CONNECTED_MS, sleep } from '../../../node/index.ts'
 import { ignoreStreamErrors, type StreamKind } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { formatUnaskedNodes } from '../listing.ts'
-import type { KnownTasks } from './known-tasks.ts'
-import type { MeshTasks } from './mesh-tasks.ts'
+import { formatUnqueriedNodes } from '../listing.ts'
+import type { LocalTaskLookup } from './known-tasks.ts'
+import type { MeshTaskLookup } from './mesh-tasks.ts'
 
 const CALL_STREAM = {
   name: 'task call',
@@ -41,10 +41,10 @@ const isMoved = ({ code }: CodedError): boolean =>
 
 export class TaskCallForwarder {
   private readonly host: Host
-  private readonly known: KnownTasks
-  private readonly mesh: MeshTasks
+  private readonly known: LocalTaskLookup
+  private readonly mesh: MeshTaskLookup
 
-  constructor(host: Host, known: KnownTasks, mesh: MeshTasks) {
+  constructor(host: Host, known: LocalTaskLookup, mesh: MeshTaskLookup) {
     this.host = host
     this.known = known
     this.mesh = mesh
@@ -55,7 +55,7 @@ export class TaskCallForwarder {
     const { node, control, fatal } = this.host
     node.streams.handle(CALL_STREAM, (from, stream) => {
       const served = {
-        find: (route: string) => [control.find(route)].find((call) => call && isAboutTask(call)),
+        find: (route: string) => [control.find(route)].find((call) => call && takesTaskId(call)),
         invoke: (who: string, call: Call, args: unknown[]) =>
           control.invoke(who, call, args, (...all) => this.serve(from, call, all)),
       }
@@ -108,7 +108,7 @@ export class TaskCallForwarder {
     if (call.isLocal?.(...args))
       throw new CodedError('wire.unknown_type', { what: 'control call', got: call.route })
     // Input to a shell on this machine amounts to running commands here, so require that it accepts other machines' tasks (`remote.lend`).
-    if (call.input === BYTES && !config.remote.lends) {
+    if (call.input === BYTE_STREAM_INPUT && !config.remote.lends) {
       const { node = identity.nodeId } = this.known.get(taskId, 'other machine') ?? {}
       if (node === identity.nodeId) throw new CodedError('task.no_input_from_others', { taskId, node })
     }
@@ -120,7 +120,7 @@ export class TaskCallForwarder {
     const { holder, unasked } = await this.mesh.locate(taskId)
     if (holder === undefined) {
       if (unasked.length === 0) throw new CodedError('task.unknown', { taskId })
-      throw new CodedError('task.not_found', { typed: taskId, unasked: formatUnaskedNodes(unasked) })
+      throw new CodedError('task.not_found', { typed: taskId, unasked: formatUnqueriedNodes(unasked) })
     }
     // `onFound` enables retries. Skip it for tasks with a terminal: keystrokes would not be rerouted, so the client must see the interruption.
     if (holder.task.source !== 'note' && holder.task.terminal !== true) onFound?.()
@@ -133,11 +133,11 @@ export class TaskCallForwarder {
     const request = asked as LogRequest
     if (!request.follow) return this.locateAndCall(CORE_CALLS.logs, [id, asked, report, signal])
     let from: number | undefined
-    const counted: Report<LogEvent> = async (event) => {
+    const counted: EventCallback<LogEvent> = async (event) => {
       if (event.type === 'missing' && event.position !== undefined) from = event.position
       else {
         from = (from ?? 0) + (event.type === 'output' ? event.chunk.length : event.bytes)
-        await (report as Report<LogEvent>)(event)
+        await (report as EventCallback<LogEvent>)(event)
       }
     }
     return this.retryWhileMoving(signal as AbortSignal, (onFound) => {

@@ -4,13 +4,13 @@ import { CodedError, type TaskId } from '../../../base/index.ts'
 import {
   type Call,
   CORE_CALLS,
+  type EventCallback,
   type LogEvent,
   type LogRequest,
-  type Report,
   type TaskQuery,
   type TaskView,
 } from '../../../node/control/index.ts'
-import { type Host, taskView, type WorkerAttempt } from '../../../node/index.ts'
+import { buildTaskView, type Host, type WorkerAttempt } from '../../../node/index.ts'
 import { buildEmptyTaskDetail, mergeTaskPages, selectTaskPage, type TaskPageSlice } from '../listing.ts'
 import { WorkerTaskCalls } from './at-worker.ts'
 import type { TaskHistory } from './history.ts'
@@ -18,7 +18,7 @@ import type { TaskHistory } from './history.ts'
 /** The origin of a query: this machine for a local listing (`here`) or a mesh-wide one (`mesh`), or another machine. */
 type Asker = 'here' | 'mesh' | 'other machine'
 
-export class KnownTasks {
+export class LocalTaskLookup {
   private readonly host: Host
   private readonly history: TaskHistory
   private readonly worker: WorkerTaskCalls
@@ -43,7 +43,7 @@ export class KnownTasks {
   get(id: TaskId, asker: Asker): TaskView | undefined {
     const { submitter, worker } = this.host.node
     const record = submitter.get(id)?.task.record
-    const own = record === undefined ? this.history.get(id) : taskView(record)
+    const own = record === undefined ? this.history.get(id) : buildTaskView(record)
     if (own !== undefined) return this.isShown(own, asker) ? own : undefined
     const attempt = worker.sharedOf(id)
     if (attempt !== undefined) return this.worker.view(attempt.task.record)
@@ -71,7 +71,7 @@ export class KnownTasks {
       case CORE_CALLS.wait.route:
         return this.worker.wait(attempt, rest[0] as AbortSignal)
       case CORE_CALLS.logs.route:
-        return this.worker.logs(attempt, ...(rest as [LogRequest, Report<LogEvent>, AbortSignal]))
+        return this.worker.logs(attempt, ...(rest as [LogRequest, EventCallback<LogEvent>, AbortSignal]))
       default:
         throw this.worker.away(attempt.task.record)
     }

@@ -26,7 +26,7 @@ import type { Host } from '../../../node/index.ts'
 import { jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { abridgeTaskView, mergeTaskPages, rankTaskSource, type TaskPageSlice } from '../listing.ts'
-import type { KnownTasks } from './known-tasks.ts'
+import type { LocalTaskLookup } from './known-tasks.ts'
 
 const LIST = peerRequest('tasks.list', {
   roles: ADMIN,
@@ -46,11 +46,11 @@ interface Holder {
   readonly task: TaskView
 }
 
-export class MeshTasks {
+export class MeshTaskLookup {
   private readonly host: Host
-  private readonly known: KnownTasks
+  private readonly known: LocalTaskLookup
 
-  constructor(host: Host, known: KnownTasks) {
+  constructor(host: Host, known: LocalTaskLookup) {
     this.host = host
     this.known = known
   }

@@ -2,14 +2,14 @@
 
 import { CodedError, TASK_STATES, type TaskId } from '../../../base/index.ts'
 import type {
-  TaskNameRequest,
+  TaskLookupRequest,
   TaskPage,
   TaskQuery,
   TaskView,
   UnqueriedNode,
 } from '../../../node/control/index.ts'
 import { isFinal } from '../../../task/index.ts'
-import { formatUnaskedNodes, nameOfTask } from '../listing.ts'
+import { formatUnqueriedNodes, nameOfTask } from '../listing.ts'
 
 const LISTED_MAX = 10
 const UNFINISHED = TASK_STATES.filter((state) => !isFinal(state))
@@ -29,7 +29,7 @@ interface Found {
 }
 
 /** @throws CodedError `task.not_found`, `task.ambiguous` */
-export async function findTask(sources: NameSources, { typed, ends }: TaskNameRequest): Promise<Found> {
+export async function findTask(sources: NameSources, { typed, ends }: TaskLookupRequest): Promise<Found> {
   const search = (query: Partial<TaskQuery>): Promise<TaskPage> =>
     sources.search({ mesh: sources.mesh, limit: LISTED_MAX, ...query })
   const isNumber = /^\d{1,16}$/.test(typed)
@@ -68,7 +68,7 @@ async function lastTyped(sources: NameSources): Promise<TaskView | undefined> {
 function onlyOne(typed: string, { tasks, unasked }: TaskPage): Found {
   const [task, second] = tasks
   if (task === undefined)
-    throw new CodedError('task.not_found', { typed, unasked: formatUnaskedNodes(unasked) })
+    throw new CodedError('task.not_found', { typed, unasked: formatUnqueriedNodes(unasked) })
   if (second === undefined) return { task, unasked }
   const lines = tasks.map((one) => {
     const where = one.node === undefined ? '' : ` on ${one.node}`

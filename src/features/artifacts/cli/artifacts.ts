@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { formatSize, type TaskId, toCodedError } from '../../../base/index.ts'
 import { absolutePath, addCommand, type Cli } from '../../../cli/index.ts'
-import { ago, type Column, printable, refuseGroup, renderTable } from '../../../cli/render/index.ts'
+import { ago, type Column, printable, renderTable, throwIfGroupTask } from '../../../cli/render/index.ts'
 import { fetchArtifact, readArtifact } from '../read-artifact.ts'
 import { ARTIFACT_CALLS, type ArtifactsView, type ArtifactView } from '../spec.ts'
 
-export function addArtifacts(cli: Cli, program: Command): void {
+export function addArtifactsCommand(cli: Cli, program: Command): void {
   addCommand<{ readonly add?: string }>(cli, program, 'artifacts', {
     group: 'tasks',
     summary: 'list, print or add small results of a task, such as a loss curve',
@@ -17,7 +17,7 @@ export function addArtifacts(cli: Cli, program: Command): void {
       const view = await cli
         .clientOf(ARTIFACT_CALLS)
         .artifacts(id, { add: add && absolutePath(cli.io, add), fetches: true })
-      if (view.artifacts.length === 0) refuseGroup(await cli.client.task(id))
+      if (view.artifacts.length === 0) throwIfGroupTask(await cli.client.task(id))
       if (view.trouble !== undefined && !cli.json) await cli.say(`populi: ${printable(view.trouble)}\n`)
       if (name === undefined) return cli.answer(view, ({ artifacts }) => listText(cli, artifacts))
       const bytes = await contentOf(cli, id, view, name)

@@ -27,7 +27,7 @@ import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
 import type { ArtifactsRequest, ArtifactsView } from '../spec.ts'
 import { ArtifactStore } from './kept-artifacts.ts'
-import { Outbox } from './outbox.ts'
+import { ArtifactOutbox } from './outbox.ts'
 import { type ArtifactPiece, artifactPieceSchema, readArtifactPieces } from './piece.ts'
 
 interface ArtifactsInit {
@@ -72,8 +72,8 @@ const FETCH = peerRequest('artifacts.fetch', {
 
 const taskOf = (execution: string): string => execution.replace(/-.*/, '')
 
-export class Artifacts {
-  readonly outbox: Outbox
+export class ArtifactService {
+  readonly outbox: ArtifactOutbox
   private readonly events: EventSink
   private readonly node: NodeParts
   private readonly store: ArtifactStore
@@ -83,7 +83,7 @@ export class Artifacts {
     this.node = node
     const known = (): ReadonlySet<string> => new Set(node.submitter.records().map((task) => task.taskId))
     this.store = new ArtifactStore(join(init.dataDir, 'artifacts'), known)
-    this.outbox = new Outbox({
+    this.outbox = new ArtifactOutbox({
       ...init,
       folder: join(init.dataDir, 'artifacts-out'),
       canReach: (peer) =>
@@ -112,7 +112,7 @@ export class Artifacts {
     }
     const { record } = this.node.submitter.find(id).task
     const missing = fetches ? await this.fetch(record) : undefined
-    if (add !== undefined) await this.store.put(id, await readAddedFilePieces(add))
+    if (add !== undefined) await this.store.put(id, await readFileAsArtifactPieces(add))
     if (piece !== undefined)
       await this.store.put(id, [{ ...piece, bytes: Buffer.from(piece.base64, 'base64') }])
     const { artifacts, trouble = missing } = await this.store.list(id)
@@ -172,7 +172,7 @@ export class Artifacts {
   }
 }
 
-export async function readAddedFilePieces(path: string): Promise<readonly ArtifactPiece[]> {
+export async function readFileAsArtifactPieces(path: string): Promise<readonly ArtifactPiece[]> {
   try {
     return await readArtifactPieces(await realpath(path), basename(path))
   } catch (cause) {

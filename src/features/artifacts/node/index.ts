@@ -1,10 +1,10 @@
 import { type TaskId, taskId } from '../../../base/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { ARTIFACT_CALLS, type ArtifactsRequest, type ArtifactsView } from '../spec.ts'
-import { Artifacts, readAddedFilePieces } from './artifacts.ts'
+import { ArtifactService, readFileAsArtifactPieces } from './artifacts.ts'
 
-export function create(host: Host): FeatureParts<typeof ARTIFACT_CALLS, Artifacts> {
-  const artifacts = new Artifacts(host, host.node)
+export function create(host: Host): FeatureParts<typeof ARTIFACT_CALLS, ArtifactService> {
+  const artifacts = new ArtifactService(host, host.node)
   return {
     handlers: {
       artifacts: (id, request) => artifacts.of(taskId(id), request),
@@ -35,7 +35,7 @@ export function create(host: Host): FeatureParts<typeof ARTIFACT_CALLS, Artifact
 
 async function addElsewhere({ control }: Host, id: TaskId, path: string): Promise<ArtifactsView> {
   const client = control.as('node', ARTIFACT_CALLS)
-  for (const { bytes, ...piece } of await readAddedFilePieces(path))
+  for (const { bytes, ...piece } of await readFileAsArtifactPieces(path))
     await client.artifacts(id, {
       fetches: false,
       piece: { ...piece, base64: Buffer.from(bytes).toString('base64') },

@@ -43,7 +43,7 @@ interface Box {
 const POLL_EVERY_MS = 2000
 const FOLDER_MODE = 0o700
 
-export class Outbox {
+export class ArtifactOutbox {
   private readonly init: OutboxInit
   private readonly boxes = new Map<string, Box>()
   /** Empty folders of ended commands, kept for reuse until the next poll. Renaming is much cheaper than deleting and recreating. */

@@ -24,7 +24,7 @@ const passphraseReader =
   (cli: Cli, use: 'seal' | 'open', file: string | undefined) => async (): Promise<string> =>
     (await import('./passphrase.ts')).readBackupPassphrase(cli, use, file)
 
-export function addBackup(cli: Cli, program: Command): void {
+export function addBackupCommand(cli: Cli, program: Command): void {
   addCommand<Options>(cli, program, 'backup', {
     group: 'data',
     summary: 'save the state of the mesh in an encrypted file',
@@ -51,7 +51,7 @@ export function addBackup(cli: Cli, program: Command): void {
     .option(...PASSPHRASE_FILE)
 }
 
-export function addRestore(cli: Cli, program: Command): void {
+export function addRestoreCommand(cli: Cli, program: Command): void {
   addCommand<Options>(cli, program, 'restore', {
     group: 'data',
     summary: 'restore a mesh from a backup, after all its admins were lost',

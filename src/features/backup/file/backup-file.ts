@@ -7,16 +7,16 @@ import { replaceFile } from '../../../node/config/index.ts'
 import {
   BACKUP_FILE_NAMES,
   type BackupContents,
+  type BackupMeshState,
   type BackupSummary,
   backupContentsSchema,
-  type MeshCopy,
-  meshCopySchema,
+  backupMeshStateSchema,
   summarizeBackup,
 } from './contents.ts'
 import { BACKUP_HEADER_BYTES, decryptBackup, encryptBackup, isBackup } from './seal.ts'
 
 export interface Backup {
-  readonly mesh: MeshCopy
+  readonly mesh: BackupMeshState
   readonly files: BackupContents['files']
   readonly summary: BackupSummary
 }
@@ -39,7 +39,7 @@ export async function writeBackup(path: string, init: NewBackup): Promise<Backup
       copy.then((mesh) => encode({ mesh, files } satisfies BackupContents)),
       passphrase,
     ),
-    copy.then((mesh) => summarizeBackup(path, decode(meshCopySchema, mesh, 'state of the mesh'))),
+    copy.then((mesh) => summarizeBackup(path, decode(backupMeshStateSchema, mesh, 'state of the mesh'))),
   ])
   try {
     replaceFile({ path: target, mode: 0o600 }, bytes)
@@ -58,7 +58,7 @@ export async function readBackup(path: string, passphrase: () => Promise<string>
     await decryptBackup(path, await readFile(path), passphrase),
     'backup',
   )
-  const mesh = decode(meshCopySchema, contents.mesh, 'backup')
+  const mesh = decode(backupMeshStateSchema, contents.mesh, 'backup')
   return { mesh, files: contents.files, summary: summarizeBackup(path, mesh) }
 }
 

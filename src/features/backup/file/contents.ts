@@ -24,7 +24,7 @@ const machineSchema = z.object({
 export type BackupMachine = z.output<typeof machineSchema>
 
 /** The mesh state in a backup, as supplied by the running node. It contains no private keys. */
-export const meshCopySchema = z.object({
+export const backupMeshStateSchema = z.object({
   scopeId: scopeIdField,
   rootPublicKey: bytesSchema,
   madeUnixMs: unixMsField,
@@ -38,23 +38,26 @@ export const meshCopySchema = z.object({
   records: z.array(z.tuple([z.string(), bytesSchema]).readonly()).readonly(),
   orders: z.array(z.object({ statement: bytesSchema, signature: bytesSchema })).readonly(),
 })
-export type MeshCopy = z.output<typeof meshCopySchema>
+export type BackupMeshState = z.output<typeof backupMeshStateSchema>
 
 export const backupContentsSchema = z.object({
-  /** An encoded `MeshCopy`. */
+  /** An encoded `BackupMeshState`. */
   mesh: bytesSchema,
   files: z.partialRecord(z.enum(BACKUP_FILE_NAMES), bytesSchema),
 })
 export type BackupContents = z.output<typeof backupContentsSchema>
 
-export interface Fingerprint {
+export interface MeshStateFingerprint {
   /** The number of rows in each table that has any. Admin orders count as the table `order`. */
   readonly rows: Readonly<Record<string, number>>
   /** SHA-256 of all rows. */
   readonly digest: string
 }
 
-export function fingerprintMeshState({ records, orders }: Pick<MeshCopy, 'records' | 'orders'>): Fingerprint {
+export function fingerprintMeshState({
+  records,
+  orders,
+}: Pick<BackupMeshState, 'records' | 'orders'>): MeshStateFingerprint {
   const all = [...records, ...orders.map((order, at) => [`order/${at}`, encode(order)] as const)]
   const rows: Record<string, number> = {}
   const hash = createHash('sha256')
@@ -66,13 +69,13 @@ export function fingerprintMeshState({ records, orders }: Pick<MeshCopy, 'record
   return { rows, digest: hash.digest('hex') }
 }
 
-export interface BackupSummary extends Fingerprint, Pick<MeshCopy, 'scopeId' | 'madeUnixMs'> {
+export interface BackupSummary extends MeshStateFingerprint, Pick<BackupMeshState, 'scopeId' | 'madeUnixMs'> {
   readonly path: string
   /** The machine on which the backup was made. */
   readonly nodeId: string
 }
 
-export function summarizeBackup(path: string, mesh: MeshCopy): BackupSummary {
+export function summarizeBackup(path: string, mesh: BackupMeshState): BackupSummary {
   const { self, scopeId, madeUnixMs } = mesh
   return { path, nodeId: self.node, scopeId, madeUnixMs, ...fingerprintMeshState(mesh) }
 }

@@ -2,7 +2,7 @@ import { encode } from '../../../base/index.ts'
 import type { Credential } from '../../../node/identity/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { readMeshCredential } from '../../../node/index.ts'
-import type { BackupMachine, MeshCopy } from '../file/contents.ts'
+import type { BackupMachine, BackupMeshState } from '../file/contents.ts'
 import type { BACKUP_CALLS } from '../spec.ts'
 
 /** The timeout for reading the replicated state. It is long enough to wait out a leader election. */
@@ -42,5 +42,5 @@ async function copyOfMesh({ identity, clock, registry, config, node, network }: 
     ttlMs: Math.max(config.leaseTtlMs, ...machine.leases().map(({ ttlMs }) => ttlMs)),
     records: machine.records(),
     orders: orders.list().map(({ signed }) => signed),
-  } satisfies MeshCopy)
+  } satisfies BackupMeshState)
 }

@@ -18,9 +18,9 @@ import {
 } from '../../../base/index.ts'
 import { formatLocalTime } from '../../../base/values/index.ts'
 import {
+  AdminOrderTable,
   decodeAdminOrder,
   encodeOrderStatement,
-  OrderTable,
   type SignedOrder,
 } from '../../../membership/index.ts'
 import {
@@ -45,17 +45,17 @@ import {
   saveTrustedSubmitters,
   storePath,
 } from '../../../node/index.ts'
-import { takeoverBase, takeoverIndex } from '../../../raft/index.ts'
+import { buildTakeoverLogBase, firstIndexAfterTakeover } from '../../../raft/index.ts'
 import { type NodeStores, openStores } from '../../../store/index.ts'
 import type { Backup } from '../file/backup-file.ts'
 import {
   BACKUP_FILE_NAMES,
   type BackupMachine,
-  type Fingerprint,
+  type BackupMeshState,
   fingerprintMeshState,
-  type MeshCopy,
+  type MeshStateFingerprint,
 } from '../file/contents.ts'
-import { findSurvivors } from './survivors.ts'
+import { findSurvivingMachines } from './survivors.ts'
 
 /** The effect of a restore on the other machines, by name. */
 export interface RestorePlan {
@@ -74,7 +74,7 @@ export interface RestorePlan {
 export interface PreparedRestore {
   readonly plan: RestorePlan
   /** Performs the restore. @returns the fingerprint of the rows read back from disk. @throws CodedError `backup.damaged`, `store.*`, `node.ended` */
-  carryOut(): Promise<Fingerprint>
+  carryOut(): Promise<MeshStateFingerprint>
 }
 
 const clock = new SystemClock()
@@ -94,7 +94,7 @@ export async function prepareRestore(dataDir: string, backup: Backup): Promise<P
     records: new Map(mesh.records),
   })
   if (machine.outdatedBy !== undefined) throw new CodedError('backup.too_new', { path: summary.path })
-  const { answering, newer } = await findSurvivors(backup)
+  const { answering, newer } = await findSurvivingMachines(backup)
   const voters = mesh.others.filter(({ isVoter }) => isVoter)
   const plan = {
     expelled: namesOf(voters),
@@ -126,7 +126,7 @@ async function restore(
   dataDir: string,
   backup: Backup,
   machine: AuthorityStateMachine,
-): Promise<Fingerprint> {
+): Promise<MeshStateFingerprint> {
   await ensurePrivateFolder(dataDir)
   const draft = await mkdtemp(join(dataDir, 'restoring-'))
   try {
@@ -155,13 +155,13 @@ async function fillStores(
   draft: string,
   { mesh, summary }: Backup,
   machine: AuthorityStateMachine,
-): Promise<Fingerprint> {
+): Promise<MeshStateFingerprint> {
   const now = clock.wall()
   const identity = await loadIdentity(draft, now)
-  const index = takeoverIndex({ term: term(mesh.term), lastIndex: logIndex(mesh.index) }, now)
+  const index = firstIndexAfterTakeover({ term: term(mesh.term), lastIndex: logIndex(mesh.index) }, now)
   await withStores(draft, true, async (stores) => {
     const learners = mesh.others.filter(({ isAdmin, isVoter }) => isAdmin && !isVoter).map(({ peer }) => peer)
-    const base = takeoverBase(identity.peerId, index, learners)
+    const base = buildTakeoverLogBase(identity.peerId, index, learners)
     const hardState = { term: base.term, vote: undefined, commitIndex: index }
     await stores.installSnapshot({ hardState, base, records: new Map(mesh.records) })
     await saveOrders(stores.meta, mesh.orders)
@@ -206,8 +206,12 @@ async function withStores<Result>(
 }
 
 /** Builds signed orders that expel and retire all other voters, as `populi expel` would. */
-function expulsions({ key, peerId: issuer, scopeId }: Identity, mesh: MeshCopy, now: UnixMs): SignedOrder[] {
-  const registry = new OrderTable()
+function expulsions(
+  { key, peerId: issuer, scopeId }: Identity,
+  mesh: BackupMeshState,
+  now: UnixMs,
+): SignedOrder[] {
+  const registry = new AdminOrderTable()
   for (const signed of mesh.orders) registry.merge(decodeAdminOrder(signed))
   return mesh.others
     .filter(({ isVoter }) => isVoter)

@@ -11,11 +11,11 @@ import {
   silentLogger,
 } from '../../../base/index.ts'
 import { findRunningPeers, MeshNetwork, PROTOCOLS } from '../../../net/index.ts'
-import { readCredential, roleOfCredential } from '../../../node/identity/index.ts'
-import { LIST_ROSTER, SystemScheduler } from '../../../node/index.ts'
+import { roleOfCredential, verifyCredentialSignature } from '../../../node/identity/index.ts'
+import { LIST_ROSTER_REQUEST, SystemScheduler } from '../../../node/index.ts'
 import { Rpc } from '../../../node/peers/index.ts'
 import type { Backup } from '../file/backup-file.ts'
-import type { BackupMachine, MeshCopy } from '../file/contents.ts'
+import type { BackupMachine, BackupMeshState } from '../file/contents.ts'
 
 interface Survivors {
   /** Machines in the backup that are still running. None of them is an admin. */
@@ -25,7 +25,7 @@ interface Survivors {
 }
 
 /** @throws CodedError `backup.original_runs`, `backup.mesh_lives` */
-export async function findSurvivors(backup: Backup): Promise<Survivors> {
+export async function findSurvivingMachines(backup: Backup): Promise<Survivors> {
   const { mesh } = backup
   const answering = await probeAndRefuseAdmins(mesh, [mesh.self, ...mesh.others])
   if (answering.length === 0) return { answering, newer: [] }
@@ -37,7 +37,7 @@ export async function findSurvivors(backup: Backup): Promise<Survivors> {
 
 /** Returns the machines that answer. Throws if one is an admin, because it has newer state than the backup and may be a voter. */
 async function probeAndRefuseAdmins(
-  { scopeId, self }: MeshCopy,
+  { scopeId, self }: BackupMeshState,
   machines: readonly BackupMachine[],
 ): Promise<readonly BackupMachine[]> {
   const answering = await findRunningPeers(scopeId, machines, LIMITS.restoreAnswerMsMax)
@@ -94,12 +94,17 @@ const ROSTER_TIMEOUT_MS = 5000
 async function fetchNewerMachines(
   witness: PeerId,
   rpc: Rpc,
-  mesh: MeshCopy,
+  mesh: BackupMeshState,
 ): Promise<readonly BackupMachine[]> {
   const known = [mesh.self, ...mesh.others].map(({ peer }) => peer)
-  const { entries } = await rpc.request(witness, LIST_ROSTER, { known, withTold: true }, ROSTER_TIMEOUT_MS)
+  const { entries } = await rpc.request(
+    witness,
+    LIST_ROSTER_REQUEST,
+    { known, withTold: true },
+    ROSTER_TIMEOUT_MS,
+  )
   return entries.map((entry) => {
-    const credential = readCredential(mesh.rootPublicKey, mesh.scopeId, entry)
+    const credential = verifyCredentialSignature(mesh.rootPublicKey, mesh.scopeId, entry)
     const isAdmin = roleOfCredential(credential) === 'admin'
     const { peerId: peer, nodeId: node } = credential
     return { peer, node, addresses: [], isAdmin, isVoter: false }

@@ -13,11 +13,11 @@ import {
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { ago, type Column, renderTable } from '../../../cli/render/index.ts'
 import {
-  type BrowserView,
+  type BrowserSessionView,
   DASHBOARD_CALLS,
-  PAGE_RIGHTS,
-  type PageLinkRequest,
-  type PageLinkView,
+  DASHBOARD_RIGHTS,
+  type SignInLinkRequest,
+  type SignInLinkView,
 } from '../spec.ts'
 
 interface Options {
@@ -34,7 +34,7 @@ const LINK_OPTIONS = ['link', 'on', 'via', 'may', 'port']
 /** The default rights of a browser on another device. A phone is easily lost, so it may not see command lines or output, which can contain secrets. */
 const COMPANION_RIGHTS = 'see,artifacts,stop'
 
-export function addDashboard(cli: Cli, program: Command): void {
+export function addDashboardCommand(cli: Cli, program: Command): void {
   addCommand<Options>(cli, program, 'dashboard', {
     group: 'inspect',
     summary: 'show the mesh in your browser, or on your phone',
@@ -50,7 +50,7 @@ export function addDashboard(cli: Cli, program: Command): void {
     .addOption(new Option('--via <url>', 'make a link through your own proxy with TLS').conflicts('on'))
     .option(
       '--may <rights>',
-      `some of ${PAGE_RIGHTS.join()} (default: ${COMPANION_RIGHTS} with --on and --via, otherwise all)`,
+      `some of ${DASHBOARD_RIGHTS.join()} (default: ${COMPANION_RIGHTS} with --on and --via, otherwise all)`,
     )
     .option('--port <number>', 'serve the page on this port from now on (at first 9848; 0: any free one)')
     .addOption(new Option('--list', 'list the browsers that are signed in').conflicts(LINK_OPTIONS))
@@ -62,9 +62,9 @@ const proxyKind = wordKind('an address with TLS, such as https://desk.example.ts
   return url?.protocol === 'https:' ? `${url.origin}${url.pathname.replace(/\/?$/, '/')}` : new Refused()
 })
 
-const rightsKind = listKind(choiceKind(PAGE_RIGHTS), {
-  accepts: `some of ${PAGE_RIGHTS.join(', ')}`,
-  max: PAGE_RIGHTS.length,
+const rightsKind = listKind(choiceKind(DASHBOARD_RIGHTS), {
+  accepts: `some of ${DASHBOARD_RIGHTS.join(', ')}`,
+  max: DASHBOARD_RIGHTS.length,
   splitsAtSpaces: true,
 })
 
@@ -73,7 +73,7 @@ async function open(cli: Cli, { link, on, via, may, port }: Options): Promise<vo
   const client = cli.clientOf(DASHBOARD_CALLS)
   const isForHere = on === undefined && via === undefined
   const rights = may ?? (isForHere ? undefined : COMPANION_RIGHTS)
-  let request: PageLinkRequest = {
+  let request: SignInLinkRequest = {
     may: rights === undefined ? undefined : parseValueOrThrow(rightsKind, '--may', rights),
     on: on?.trim(),
     via: via === undefined ? undefined : parseValueOrThrow(proxyKind, '--via', via),
@@ -93,7 +93,7 @@ async function open(cli: Cli, { link, on, via, may, port }: Options): Promise<vo
   if (!cli.json) await cli.say(advice(made, request))
 }
 
-function advice({ port }: PageLinkView, { on, via }: PageLinkRequest): string {
+function advice({ port }: SignInLinkView, { on, via }: SignInLinkRequest): string {
   const once = `Open this link within ${duration(LIMITS.pageCodeMsMax)}. It signs one browser in.\n`
   if (on !== undefined) return once
   return via === undefined
@@ -112,7 +112,7 @@ async function list(cli: Cli, { signOut }: Options): Promise<void> {
   const kind = eitherKind(choiceKind(['all'] as const), integerKind(1, 1_000_000))
   const which = signOut === undefined ? undefined : parseValueOrThrow(kind, '--sign-out', signOut)
   const now = cli.io.now()
-  const columns: readonly Column<BrowserView>[] = [
+  const columns: readonly Column<BrowserSessionView>[] = [
     { title: 'ID', align: 'right', cell: ({ id }) => id },
     { title: 'BROWSER', cell: ({ name }) => name },
     { title: 'SIGNED IN', cell: ({ signedInUnixMs }) => ago(now - signedInUnixMs) },

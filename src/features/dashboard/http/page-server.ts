@@ -12,13 +12,13 @@ import {
   ByteBudget,
   ConnectionLimiter,
   HTTP_SERVER_TIMEOUTS,
-  listenError,
   readBody,
+  toListenError,
 } from '../../../http/index.ts'
-import { refusePortShadowing } from '../../../os/index.ts'
+import { assertPortFreeOnMacos } from '../../../os/index.ts'
 import { checkPageHostHeader, checkSameOrigin, PAGE_SECURITY_HEADERS } from './own-page.ts'
 
-export interface PageRequest {
+export interface DashboardApiRequest {
   readonly call: string
   /** The raw JSON body, not yet validated. */
   readonly body: string
@@ -33,7 +33,7 @@ interface PageServerInit {
   /** The allowed origins of the dashboard, in addition to loopback. */
   readonly origins: () => readonly string[]
   /** Handles an API call. @throws CodedError, which is sent to the browser. */
-  readonly answer: (request: PageRequest) => Promise<object>
+  readonly answer: (request: DashboardApiRequest) => Promise<object>
   readonly logger: Logger
 }
 
@@ -41,7 +41,7 @@ const CALLS = '/api/'
 /** Shorter responses are not compressed, because they fit into one packet anyway. */
 const COMPRESSED_FROM_BYTES = 1024
 
-export class PageServer {
+export class DashboardHttpServer {
   private readonly init: PageServerInit
   private readonly servers = new Map<string, Server>()
   private readonly connections = new ConnectionLimiter(LIMITS.pageConnectionsMax)
@@ -62,10 +62,10 @@ export class PageServer {
     })
     this.connections.watch(server)
     try {
-      await refusePortShadowing(host, port)
+      await assertPortFreeOnMacos(host, port)
       await once(server.setTimeout(LIMITS.facadeIdleMsMax).listen(port, host), 'listening')
     } catch (cause) {
-      throw listenError(cause, `${host}:${port}`, { port: '--port', any: '--port' })
+      throw toListenError(cause, `${host}:${port}`, { port: '--port', any: '--port' })
     }
     server.on('error', (err) => this.init.logger.warn({ err }, 'the page could not accept a connection'))
     this.leave(host)
@@ -152,7 +152,7 @@ const TYPES: Readonly<Record<string, string>> = {
 }
 
 /** Loads the dashboard's static files. @returns the files keyed by URL path. @throws CodedError `page.not_built` */
-export async function readPageFiles(folder: string): Promise<ReadonlyMap<string, Content>> {
+export async function readDashboardAssets(folder: string): Promise<ReadonlyMap<string, Content>> {
   try {
     const read = (await readdir(folder)).map(async (name): Promise<[string, Content]> => {
       const content = {

@@ -10,11 +10,11 @@ import { count, text } from '../../../node/control/index.ts'
 import { fromJson, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 import {
-  type BrowserView,
+  type BrowserSessionView,
   browserSchema,
-  PAGE_RIGHTS,
+  DASHBOARD_RIGHTS,
   type PageAccessRoute,
-  type PageLinkRequest,
+  type SignInLinkRequest,
 } from '../spec.ts'
 
 const META_KEY = 'page'
@@ -28,7 +28,7 @@ const savedSchema = z.object({
   browsers: z.array(browserSchema.extend({ keyHash: text })),
 })
 
-interface Code extends PageLinkRequest {
+interface Code extends SignInLinkRequest {
   readonly codeHash: string
   readonly until: number
 }
@@ -73,7 +73,7 @@ export class BrowserSessions {
     return this.saved.port
   }
 
-  list(): readonly BrowserView[] {
+  list(): readonly BrowserSessionView[] {
     return this.saved.browsers.map(({ keyHash: _, ...browser }) => browser)
   }
 
@@ -82,7 +82,7 @@ export class BrowserSessions {
     return [...this.saved.browsers, ...this.openCodes()]
   }
 
-  newCode(request: PageLinkRequest & { readonly port: number }): string {
+  newCode(request: SignInLinkRequest & { readonly port: number }): string {
     const code = newSecret()
     const open = { ...request, codeHash: hashOf(code), until: this.clock.now() + LIMITS.pageCodeMsMax }
     this.codes = [...this.openCodes(), open].slice(-LIMITS.pageCodesMax)
@@ -102,7 +102,7 @@ export class BrowserSessions {
     // A browser that signs in again gets the new link's rights. The key stays the same, because other tabs still use it.
     const known = this.find(visitor.key)
     const key = known === undefined ? newSecret() : visitor.key
-    const { on, via, may = PAGE_RIGHTS } = code
+    const { on, via, may = DASHBOARD_RIGHTS } = code
     const now = this.clock.wall()
     const others = this.saved.browsers
       .filter((other) => other !== known)
@@ -118,7 +118,7 @@ export class BrowserSessions {
   }
 
   /** Authenticates a browser by its key, and updates its last-used time. @throws CodedError `page.signed_out` */
-  use(key: string): BrowserView {
+  use(key: string): BrowserSessionView {
     const browser = this.find(key)
     if (browser === undefined) throw new CodedError('page.signed_out')
     browser.usedUnixMs = this.clock.wall()
@@ -139,7 +139,7 @@ export class BrowserSessions {
     await this.save()
   }
 
-  private find(key: string): BrowserView | undefined {
+  private find(key: string): BrowserSessionView | undefined {
     const wanted = hashOf(key)
     return this.saved.browsers.find(({ keyHash }) => keyHash === wanted)
   }
@@ -159,7 +159,7 @@ const PROGRAMS = { Edge: /Edg\w*\//, Firefox: /Firefox|FxiOS/, Chrome: /Chrome|C
 const SYSTEMS = ['Android', 'iPhone', 'iPad', 'Windows', 'Mac', 'Linux']
 
 /** Describes a User-Agent, such as `Firefox on Android`. The result uses only fixed strings, because the header is untrusted. */
-export function browserName(userAgent: string): string {
+export function describeUserAgent(userAgent: string): string {
   const [program = 'a browser'] = Object.entries(PROGRAMS).find(([, sign]) => sign.test(userAgent)) ?? []
   const system = SYSTEMS.find((name) => userAgent.includes(name))
   return system === undefined ? program : `${program} on ${system}`

@@ -9,30 +9,30 @@ import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { type OwnInterface, ownInterfaces } from '../../../net/interfaces/index.ts'
-import type { Control } from '../../../node/control/index.ts'
+import type { ControlDispatcher } from '../../../node/control/index.ts'
 import {
   fromJson,
   type Host,
   ListenerManager,
-  type OpenedNode,
+  type OpenNodeResources,
   PACKAGE_URL,
   type StopTimer,
 } from '../../../node/index.ts'
 import type { RoleGuard } from '../../../node/roles/index.ts'
 import { findClientUid } from '../../../os/index.ts'
-import type { PageRequest, PageServer } from '../http/index.ts'
-import type { BrowsersRequest, BrowserView, PageLinkRequest, PageLinkView } from '../spec.ts'
-import { BrowserSessions, browserName } from './browsers.ts'
-import { answerPageCall, PAGE_CONTROL_CALLS } from './page-calls.ts'
+import type { DashboardApiRequest, DashboardHttpServer } from '../http/index.ts'
+import type { BrowserSessionView, BrowsersRequest, SignInLinkRequest, SignInLinkView } from '../spec.ts'
+import { BrowserSessions, describeUserAgent } from './browsers.ts'
+import { handleDashboardCall, PAGE_CONTROL_CALLS } from './page-calls.ts'
 
-interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger' | 'audit'> {
-  readonly stores: { readonly meta: Pick<OpenedNode['stores']['meta'], 'get' | 'put'> }
-  readonly identity: Pick<OpenedNode['identity'], 'nodeId'>
+interface DashboardInit extends Pick<OpenNodeResources, 'clock' | 'scheduler' | 'logger' | 'audit'> {
+  readonly stores: { readonly meta: Pick<OpenNodeResources['stores']['meta'], 'get' | 'put'> }
+  readonly identity: Pick<OpenNodeResources['identity'], 'nodeId'>
   readonly rights: RoleGuard
-  readonly events: Pick<OpenedNode['events'], 'record'>
+  readonly events: Pick<OpenNodeResources['events'], 'record'>
   /** While the switch `mesh` is off, the page is served on loopback only. */
-  readonly isolation?: OpenedNode['isolation']
-  readonly control: Pick<Control, 'as'>
+  readonly isolation?: OpenNodeResources['isolation']
+  readonly control: Pick<ControlDispatcher, 'as'>
   readonly search?: Pick<Host['search'], 'tailnet'>
   readonly interfaces?: () => readonly OwnInterface[]
 }
@@ -47,7 +47,7 @@ const signInSchema = z.object({ code: z.string() })
 export class Dashboard {
   private readonly init: DashboardInit
   private readonly browsers: BrowserSessions
-  private open: { readonly server: PageServer; readonly port: number } | undefined
+  private open: { readonly server: DashboardHttpServer; readonly port: number } | undefined
   private overlays: { readonly wanted: string; readonly listening: ListenerManager } | undefined
   private stopWaiting: StopTimer = () => undefined
   private lastChange: Promise<unknown> = Promise.resolve()
@@ -73,7 +73,7 @@ export class Dashboard {
     })
   }
 
-  link(request: PageLinkRequest): Promise<PageLinkView> {
+  link(request: SignInLinkRequest): Promise<SignInLinkView> {
     return this.inTurn(async () => {
       const host = request.on === undefined ? LOOPBACK : this.addressOf(request.on)
       const port = await this.listen(request.port)
@@ -86,16 +86,16 @@ export class Dashboard {
     })
   }
 
-  async signedIn({ signOut }: BrowsersRequest): Promise<readonly BrowserView[]> {
+  async signedIn({ signOut }: BrowsersRequest): Promise<readonly BrowserSessionView[]> {
     if (signOut !== undefined) await this.browsers.signOut(signOut)
     await this.updateListeners()
     return this.browsers.list()
   }
 
-  private async answer({ call, body, key, userAgent, socket }: PageRequest): Promise<object> {
+  private async answer({ call, body, key, userAgent, socket }: DashboardApiRequest): Promise<object> {
     if (call === 'sign-in') {
       const { code } = fromJson(signInSchema, body, 'request')
-      const visitor = { code, key, name: browserName(userAgent), account: () => findClientUid(socket) }
+      const visitor = { code, key, name: describeUserAgent(userAgent), account: () => findClientUid(socket) }
       return { key: await this.browsers.signIn(visitor) }
     }
     const browser = this.browsers.use(key)
@@ -103,7 +103,15 @@ export class Dashboard {
     const who = `browser ${browser.id} (${browser.name})`
     const control = this.init.control.as(who, PAGE_CONTROL_CALLS)
     if (call !== 'sign-out')
-      return answerPageCall(call, { control, rights, clock, events, browser, self: identity.nodeId, body })
+      return handleDashboardCall(call, {
+        control,
+        rights,
+        clock,
+        events,
+        browser,
+        self: identity.nodeId,
+        body,
+      })
     await this.browsers.signOut(browser.id)
     audit.record({ who, action: 'page.sign_out', subject: `${browser.id}` })
     // Deferred, so that the response is sent before its listener closes.
@@ -123,10 +131,10 @@ export class Dashboard {
     return port
   }
 
-  private async createServer(): Promise<PageServer> {
-    const { PageServer, readPageFiles } = await import('../http/index.ts')
-    const server: PageServer = new PageServer({
-      files: await readPageFiles(fileURLToPath(FILES)),
+  private async createServer(): Promise<DashboardHttpServer> {
+    const { DashboardHttpServer, readDashboardAssets } = await import('../http/index.ts')
+    const server: DashboardHttpServer = new DashboardHttpServer({
+      files: await readDashboardAssets(fileURLToPath(FILES)),
       origins: () => [
         ...[...server.hosts, ...this.ownNames(server.hosts)].map((host) =>
           originOf(host, this.open?.port ?? 0),

@@ -1,7 +1,7 @@
 /** Extracts training metrics from task output, CSV or JSON Lines, and turns each into a curve. */
 
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
-import type { Curve } from '../spec.ts'
+import type { MetricCurve } from '../spec.ts'
 
 type Row = readonly (readonly [name: string, value: number])[]
 
@@ -24,7 +24,7 @@ interface Samples {
   nanSince?: string | undefined
 }
 
-export class MetricReader {
+export class TrainingMetricParser {
   private readonly metrics = new Map<string, Samples>()
   private readonly rowOf: (line: string) => Row
   private columns: readonly string[] | undefined
@@ -53,7 +53,7 @@ export class MetricReader {
   }
 
   /** One curve per metric. Metrics with fewer than two values are omitted, unless they have become NaN or infinite. */
-  curves(): ReadonlyMap<string, Curve> {
+  curves(): ReadonlyMap<string, MetricCurve> {
     return new Map(
       [...this.metrics].flatMap(([name, samples]) =>
         samples.values.length < 2 && samples.nanSince === undefined ? [] : [[name, curveOf(samples)]],
@@ -88,7 +88,7 @@ function jsonRow(line: string): Row {
 }
 
 /** Uses the sample index as x if steps are missing or restart. Averages neighbouring samples to stay within the point limit. */
-function curveOf({ axis, steps, values, nanSince }: Samples): Curve {
+function curveOf({ axis, steps, values, nanSince }: Samples): MetricCurve {
   const rises = steps.every((step, at) => step >= (steps[at - 1] ?? step)) && steps[0] !== steps.at(-1)
   const xs = rises ? steps : values.map((_, at) => at + 1)
   const size = Math.ceil(values.length / LIMITS.pageCurvePointsMax)

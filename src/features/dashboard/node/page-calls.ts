@@ -16,7 +16,7 @@ import { MODELS_CALLS } from '../../models/spec.ts'
 import { modelsSummary, scheduleSummary, toListedTask } from '../../overview/render/index.ts'
 import { OVERVIEW_CALLS } from '../../overview/spec.ts'
 import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
-import type { BrowserView, PageCalls, PageRight } from '../spec.ts'
+import type { BrowserSessionView, DashboardApi, DashboardRight } from '../spec.ts'
 import { fetchTaskContent } from './task-content.ts'
 import { collectTaskCurves } from './task-curves.ts'
 import { readOutputPiece, searchOutput } from './task-output.ts'
@@ -37,13 +37,13 @@ interface Asked {
   readonly self: NodeId
   readonly clock: Clock
   readonly events: EventSink
-  readonly browser: BrowserView
+  readonly browser: BrowserSessionView
   readonly body: string
 }
 
-type Name = Exclude<keyof PageCalls, 'sign-in' | 'sign-out'>
+type Name = Exclude<keyof DashboardApi, 'sign-in' | 'sign-out'>
 
-const REQUIRED_RIGHTS: Readonly<Record<Name, PageRight>> = {
+const REQUIRED_RIGHTS: Readonly<Record<Name, DashboardRight>> = {
   look: 'see',
   machine: 'see',
   schedules: 'see',
@@ -73,7 +73,7 @@ const retrySchema = taskSchema.extend({ onlyFailed: z.boolean() })
 const curvesSchema = z.object({ taskIds: z.array(z.string()), metric: z.string().optional() })
 const listSchema = taskQuerySchema.pick({ text: true, states: true, partOf: true, before: true })
 
-const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call]['gets']> } = {
+const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[Call]['gets']> } = {
   look: async (asked) => {
     recordReconnection(asked)
     return { view: await allowed(asked, 'overview').overview(), may: abilitiesOf(asked) }
@@ -158,7 +158,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
 const MACHINE_EVENTS = ['node', 'member', 'link', 'admin', 'gpu'] as const
 
 /** @throws CodedError `page.unknown_path`, `page.no_right`, `wire.malformed`, `role.not_allowed`, and the errors of the call. */
-export function answerPageCall(name: string, asked: Asked): Promise<object> {
+export function handleDashboardCall(name: string, asked: Asked): Promise<object> {
   if (!Object.hasOwn(CALLS, name)) throw new CodedError('page.unknown_path')
   const right = REQUIRED_RIGHTS[name as Name]
   if (right !== 'see' && !asked.browser.may.includes(right)) throw new CodedError('page.no_right', { right })
@@ -170,8 +170,8 @@ const readInput = <Input>({ body }: Asked, schema: z.ZodType<Input>): Input =>
 
 const seesMesh = ({ rights }: Asked): boolean => rights.refusalHere(ADMIN) === undefined
 
-function abilitiesOf({ browser, rights }: Asked): PageCalls['look']['gets']['may'] {
-  const may = (right: PageRight, call: UsedCall): boolean =>
+function abilitiesOf({ browser, rights }: Asked): DashboardApi['look']['gets']['may'] {
+  const may = (right: DashboardRight, call: UsedCall): boolean =>
     browser.may.includes(right) && rights.refusalHere(PAGE_CONTROL_CALLS[call].roles) === undefined
   return {
     output: may('output', 'logs'),

@@ -8,7 +8,7 @@ import {
   formatPathsKeptOnWorker,
 } from '../../../cli/render/index.ts'
 import type { CoreClient, TaskDetailView } from '../../../node/control/index.ts'
-import { counted } from '../../overview/render/index.ts'
+import { formatCountWithNoun } from '../../overview/render/index.ts'
 import type { TaskContent } from '../spec.ts'
 import { readLastOutputLines } from './task-output.ts'
 
@@ -45,7 +45,7 @@ function filesOf(task: TaskDetailView): readonly string[] {
   return [
     `the folder \`${path}\` is uploaded with it${commit}`,
     home?.state === 'home' && home.files > 0
-      ? `downloaded ${counted(home.files, 'file')} (${formatSize(home.bytes)}): ${names.join(', ')}${more}`
+      ? `downloaded ${formatCountWithNoun(home.files, 'file')} (${formatSize(home.bytes)}): ${names.join(', ')}${more}`
       : undefined,
     ...formatDownloadRemarks(task),
     formatPathsKeptOnWorker(task),

@@ -5,25 +5,25 @@ import type { Client, CoreClient } from '../../../node/control/index.ts'
 import type { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import type { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
 import { hasEnded, type ListedTask, toListedTask } from '../../overview/render/index.ts'
-import type { Curve, PageCalls, PageRight, TaskCurve } from '../spec.ts'
-import { MetricReader } from './metric-reader.ts'
+import type { DashboardApi, DashboardRight, MetricCurve, TaskCurve } from '../spec.ts'
+import { TrainingMetricParser } from './metric-reader.ts'
 import { LineSplitter, readOutput } from './task-output.ts'
 
 interface Sources {
   readonly control: CoreClient & Client<typeof ARTIFACT_CALLS & typeof ANYWHERE_CALLS>
   readonly self: NodeId
-  readonly may: readonly PageRight[]
+  readonly may: readonly DashboardRight[]
   /** Whether this machine may query the tasks of other machines. */
   readonly mesh: boolean
 }
 
-type Curves = ReadonlyMap<string, Curve>
+type Curves = ReadonlyMap<string, MetricCurve>
 
 export async function collectTaskCurves(
   sources: Sources,
   ids: readonly TaskId[],
   wanted: string | undefined,
-): Promise<PageCalls['curves']['gets']> {
+): Promise<DashboardApi['curves']['gets']> {
   const chosen = await Promise.all(ids.slice(0, LIMITS.pageCurvesMax).map((id) => find(sources, id)))
   const all = [...new Map(chosen.flatMap(({ tasks }) => tasks).map((one) => [one.taskId, one])).values()]
   const read: Awaited<ReturnType<typeof readTask>>[] = []
@@ -97,7 +97,7 @@ async function fromArtifacts({ control }: Sources, id: TaskId): Promise<Curves> 
   const tables = artifacts
     .filter(({ name }) => /\.(csv|jsonl)$/.test(name))
     .slice(0, LIMITS.pageCurveFilesMax)
-  const curves = new Map<string, Curve>()
+  const curves = new Map<string, MetricCurve>()
   for (const { name } of tables) {
     const found = await parsed(name.endsWith('.csv') ? 'csv' : 'jsonl', (take) =>
       control.artifact(
@@ -117,10 +117,10 @@ async function fromArtifacts({ control }: Sources, id: TaskId): Promise<Curves> 
 }
 
 async function parsed(
-  format: ConstructorParameters<typeof MetricReader>[0],
+  format: ConstructorParameters<typeof TrainingMetricParser>[0],
   read: (take: (chunk: Uint8Array) => void) => Promise<void>,
 ): Promise<Curves> {
-  const reader = new MetricReader(format)
+  const reader = new TrainingMetricParser(format)
   const splitter = new LineSplitter((line) => reader.add(line))
   await read((chunk) => splitter.add(chunk))
   splitter.end()

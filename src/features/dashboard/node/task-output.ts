@@ -3,8 +3,8 @@
 import { stripVTControlCharacters } from 'node:util'
 import { LIMITS, type TaskId } from '../../../base/index.ts'
 import type { CoreClient, LogRequest } from '../../../node/control/index.ts'
-import { OutputLines } from '../../overview/index.ts'
-import type { PageCalls } from '../spec.ts'
+import { TaskOutputLineBuffer } from '../../overview/index.ts'
+import type { DashboardApi } from '../spec.ts'
 
 type Logs = Pick<CoreClient, 'logs'>
 
@@ -23,7 +23,7 @@ export function readOutput(
 }
 
 export async function readLastOutputLines(control: Logs, id: TaskId): Promise<readonly string[]> {
-  const output = new OutputLines()
+  const output = new TaskOutputLineBuffer()
   await readOutput(control, id, { bytes: LIMITS.pageOutputBytesMax }, (chunk) => output.add(chunk))
   return output.lines
 }
@@ -32,7 +32,7 @@ export async function readOutputPiece(
   control: Logs,
   id: TaskId,
   from: number,
-): Promise<PageCalls['output']['gets']> {
+): Promise<DashboardApi['output']['gets']> {
   const full = new AbortController()
   const chunks: Uint8Array[] = []
   let [next, bytes] = [from, 0]
@@ -60,7 +60,7 @@ export async function searchOutput(
   control: Logs,
   id: TaskId,
   text: string,
-): Promise<PageCalls['search']['gets']> {
+): Promise<DashboardApi['search']['gets']> {
   const wanted = text.toLowerCase()
   const lines: string[] = []
   let count = 0

@@ -1,17 +1,17 @@
 /** The buttons that change something. A button is hidden if the browser's rights or the node's role forbid its action. */
 
 import type { VNode } from 'preact'
-import { formatErrorSentences, orderText } from '../../../cli/render/index.ts'
-import { findCancelNode, hasEnded } from '../../overview/render/index.ts'
+import { formatAdminOrder, formatErrorSentences } from '../../../cli/render/index.ts'
+import { findOnlineRemoteSubmitter, hasEnded } from '../../overview/render/index.ts'
 import type { MeshTaskView } from '../../overview/spec.ts'
-import type { PageCalls } from '../spec.ts'
+import type { DashboardApi } from '../spec.ts'
 import { callNode } from './calls.ts'
-import type { Action, DashboardContext, MachineProps } from './scene.ts'
+import type { DashboardAction, DashboardContext, MachineProps } from './scene.ts'
 
-export async function callAndDescribeResult<Name extends keyof PageCalls>(
+export async function callAndDescribeResult<Name extends keyof DashboardApi>(
   name: Name,
-  asks: PageCalls[Name]['asks'],
-  success: (value: PageCalls[Name]['gets']) => string,
+  asks: DashboardApi[Name]['asks'],
+  success: (value: DashboardApi[Name]['gets']) => string,
   beforeFailure = '',
 ): Promise<string> {
   const answer = await callNode(name, asks)
@@ -25,7 +25,7 @@ export function ActionButton({
   of,
   title,
   ...action
-}: Action & { scene: DashboardContext; of: string; title?: string }): VNode {
+}: DashboardAction & { scene: DashboardContext; of: string; title?: string }): VNode {
   return (
     <button
       type="button"
@@ -49,7 +49,7 @@ export function StopTaskButton({
   const isOwn = submitter === scene.view.node
   if (hasEnded(task) || !(isOwn ? scene.may.stop : scene.may.stopAny)) return null
   const question = `Stop "${name}"${node === undefined ? '' : ` on ${node}`}?`
-  const asked = findCancelNode(task, scene.view)
+  const asked = findOnlineRemoteSubmitter(task, scene.view)
   const done = (): string => `"${name}" ${asked === undefined ? 'was stopped' : 'is being stopped'}.`
   const run = (): Promise<string> =>
     callAndDescribeResult('stop', { taskId, node: asked }, done, `Stopping "${name}" has failed. `)
@@ -61,7 +61,7 @@ export function DrainButton({ machine, scene }: MachineProps): VNode | null {
   const { nodeId: node, orders } = machine
   const on = !orders.maintenance
   const run = (): Promise<string> =>
-    callAndDescribeResult('drain', { node, on }, (order) => `${orderText(order)}.`)
+    callAndDescribeResult('drain', { node, on }, (order) => `${formatAdminOrder(order)}.`)
   const title = on ? 'Give it no new tasks. Running ones may finish.' : 'Give it tasks again.'
   return <ActionButton scene={scene} title={title} label={on ? 'Drain' : 'Resume'} of={node} run={run} />
 }

@@ -3,21 +3,21 @@
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import {
-  counted,
   filterOverview,
+  formatCountWithNoun,
+  formatTimeSince,
   METRICS_STALE_MS,
   summarizeOverview,
-  timeSince,
 } from '../../overview/render/index.ts'
-import type { PageCalls } from '../spec.ts'
+import type { DashboardApi } from '../spec.ts'
 import { SignOutButton } from './actions.tsx'
-import { Banners, ServerProblem } from './banners.tsx'
+import { CallFailureBanner, ProblemBanners } from './banners.tsx'
 import type { PageCallFailure } from './calls.ts'
 import { DIALOGS, refreshPolledCalls, useHashRoute, useNow, usePolledCall } from './live.ts'
 import { Machines } from './machines.tsx'
-import { OnDemand } from './on-demand.tsx'
+import { LazyViewLoader } from './on-demand.tsx'
 import { Dialog, TextWithCode } from './parts.tsx'
-import type { Action, DashboardContext } from './scene.ts'
+import type { DashboardAction, DashboardContext } from './scene.ts'
 import { Tasks } from './tasks.tsx'
 
 /** How long an action's result stays on screen. It is long enough to read an error and its hint. */
@@ -33,13 +33,13 @@ export function App({ refusal }: { refusal: PageCallFailure | undefined }): VNod
   return (
     <main class="door">
       <h1>Populi</h1>
-      <ServerProblem failure={isOut && value === undefined ? (refusal ?? failure) : failure} />
+      <CallFailureBanner failure={isOut && value === undefined ? (refusal ?? failure) : failure} />
     </main>
   )
 }
 
 interface MeshProps {
-  readonly state: PageCalls['look']['gets']
+  readonly state: DashboardApi['look']['gets']
   readonly failure: PageCallFailure | undefined
   readonly heardAt: number
 }
@@ -61,7 +61,7 @@ function Mesh({ state, failure, heardAt }: MeshProps): VNode {
       <header>
         <h1>Populi on {view.node}</h1>
         <span class={`tag ${isOld ? 'red' : 'green'}`}>
-          {isOld ? `not live: ${timeSince(heardAt, now)} old` : 'live'}
+          {isOld ? `not live: ${formatTimeSince(heardAt, now)} old` : 'live'}
         </span>
         <p class="dim">{summarizeOverview(view).join(' · ')}</p>
         <Navigation current={shownView} />
@@ -73,16 +73,16 @@ function Mesh({ state, failure, heardAt }: MeshProps): VNode {
           onInput={({ currentTarget }) => setFilter(currentTarget.value.trim())}
         />
       </header>
-      <ServerProblem failure={failure} />
+      <CallFailureBanner failure={failure} />
       <main class={isOld ? 'old' : undefined}>
         {shownView === 'Overview' ? (
           <Overview filter={filter} scene={scene} />
         ) : (
-          <OnDemand>
+          <LazyViewLoader>
             {({ AllTasks, Schedules, Models }) =>
               ({ Tasks: <AllTasks scene={scene} />, Schedules: <Schedules />, Models: <Models /> })[shownView]
             }
-          </OnDemand>
+          </LazyViewLoader>
         )}
       </main>
       <footer>
@@ -92,14 +92,14 @@ function Mesh({ state, failure, heardAt }: MeshProps): VNode {
         <SignOutButton scene={scene} />
       </footer>
       {DIALOGS.some((kind) => opened.has(kind)) ? (
-        <OnDemand>
+        <LazyViewLoader>
           {({ Details }) => (
             <Details opened={opened} scene={scene} isOld={isOld} onClose={close}>
-              <ServerProblem failure={failure} />
+              <CallFailureBanner failure={failure} />
               {notice}
             </Details>
           )}
-        </OnDemand>
+        </LazyViewLoader>
       ) : (
         notice
       )}
@@ -130,7 +130,7 @@ function Overview({ filter, scene }: { filter: string; scene: DashboardContext }
   const none = (text: string): string => (filter === '' ? text : 'No task matches.')
   return (
     <>
-      <Banners banners={scene.view.banners} />
+      <ProblemBanners banners={scene.view.banners} />
       <Machines machines={machines} scene={scene} />
       <Tasks
         title="Running"
@@ -141,7 +141,7 @@ function Overview({ filter, scene }: { filter: string; scene: DashboardContext }
       <Tasks title="Waiting, and why" tasks={waiting} none={none('Nothing waits.')} scene={scene} />
       {more > 0 && (
         <p class="wide dim">
-          <a href="#view=tasks">And {counted(more, 'task')} more</a>
+          <a href="#view=tasks">And {formatCountWithNoun(more, 'task')} more</a>
         </p>
       )}
       <Tasks isWide title="Ended" tasks={ended} scene={scene} />
@@ -151,13 +151,13 @@ function Overview({ filter, scene }: { filter: string; scene: DashboardContext }
 
 /** Asks for confirmation if an action needs it, and shows its result. */
 function useActions(): { begin: DashboardContext['begin']; question: VNode | undefined; notice: VNode } {
-  const [asked, setAsked] = useState<Action>()
+  const [asked, setAsked] = useState<DashboardAction>()
   const [result, setResult] = useState('')
   useEffect(() => {
     const timer = setTimeout(() => setResult(''), NOTICE_MS)
     return () => clearTimeout(timer)
   }, [result])
-  const run = (action: Action): void => {
+  const run = (action: DashboardAction): void => {
     setResult('One moment…')
     void action.run().then(setResult).then(refreshPolledCalls)
   }

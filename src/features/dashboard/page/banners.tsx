@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact'
 import { capitalizeFirst, formatErrorSentences, shortenGpuName } from '../../../cli/render/index.ts'
-import type { BannerView } from '../../../node/control/index.ts'
+import type { ProblemBannerView } from '../../../node/control/index.ts'
 import type { PageCallFailure } from './calls.ts'
 import { buildDialogLink } from './live.ts'
 import { TextWithCode } from './parts.tsx'
@@ -10,7 +10,7 @@ import { TextWithCode } from './parts.tsx'
 /** How many banners are shown before the rest are collapsed. More would push the machine list off the screen. */
 const UNFOLDED_MAX = 3
 
-export function Banners({ banners }: { banners: readonly BannerView[] }): VNode | null {
+export function ProblemBanners({ banners }: { banners: readonly ProblemBannerView[] }): VNode | null {
   if (banners.length === 0) return null
   const all = banners.map((banner, at) => <Banner key={at} {...banner} />)
   return (
@@ -26,7 +26,7 @@ export function Banners({ banners }: { banners: readonly BannerView[] }): VNode 
   )
 }
 
-function Banner({ node, subject, fault, remedy }: BannerView): VNode {
+function Banner({ node, subject, fault, remedy }: ProblemBannerView): VNode {
   return (
     <div class="banner yellow">
       <p>
@@ -44,7 +44,7 @@ function Banner({ node, subject, fault, remedy }: BannerView): VNode {
   )
 }
 
-export function ServerProblem({ failure }: { failure: PageCallFailure | undefined }): VNode | null {
+export function CallFailureBanner({ failure }: { failure: PageCallFailure | undefined }): VNode | null {
   if (failure === undefined) return null
   return (
     <div class="banner red" role="alert">

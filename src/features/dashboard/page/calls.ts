@@ -1,5 +1,5 @@
 /** The dashboard's API client: calls the node, and stores the browser's sign-in key. */
-import type { PageCalls } from '../spec.ts'
+import type { DashboardApi } from '../spec.ts'
 
 export interface PageCallFailure {
   /** The node's error code. Absent if the node did not respond. */
@@ -8,8 +8,8 @@ export interface PageCallFailure {
   readonly hint: string
 }
 
-export type PageCallResult<Name extends keyof PageCalls> =
-  | { readonly value: PageCalls[Name]['gets']; readonly failure?: undefined }
+export type PageCallResult<Name extends keyof DashboardApi> =
+  | { readonly value: DashboardApi[Name]['gets']; readonly failure?: undefined }
   | { readonly value?: undefined; readonly failure: PageCallFailure }
 
 const KEY_NAME = 'populi-key'
@@ -32,9 +32,9 @@ function storedKey(): string {
 }
 
 /** Calls the node's dashboard API. Never rejects: errors are returned as `failure`. */
-export async function callNode<Name extends keyof PageCalls>(
+export async function callNode<Name extends keyof DashboardApi>(
   name: Name,
-  asks: PageCalls[Name]['asks'],
+  asks: DashboardApi[Name]['asks'],
   timeoutMs = TIMEOUT_MS,
 ): Promise<PageCallResult<Name>> {
   try {
@@ -45,7 +45,7 @@ export async function callNode<Name extends keyof PageCalls>(
       signal: AbortSignal.timeout(timeoutMs),
     })
     const body: unknown = await response.json()
-    if (response.ok) return { value: body as PageCalls[Name]['gets'] }
+    if (response.ok) return { value: body as DashboardApi[Name]['gets'] }
     // An error without a hint comes from a proxy, not from the node.
     return { failure: 'hint' in (body as object) ? (body as PageCallFailure) : NO_ANSWER }
   } catch {

@@ -1,7 +1,7 @@
 /** Hooks for the values that change by themselves: the node's responses, the time, and the URL. */
 
 import { useLayoutEffect, useState } from 'preact/hooks'
-import type { PageCalls } from '../spec.ts'
+import type { DashboardApi } from '../spec.ts'
 import { callNode, type PageCallFailure } from './calls.ts'
 
 const POLL_MS = 2000
@@ -12,29 +12,29 @@ const TICK_MS = 1000
 const TIMEOUT_MS = 6000
 const CHANGED = 'populi-changed'
 
-interface Live<Name extends keyof PageCalls> {
+interface Live<Name extends keyof DashboardApi> {
   /** The last successful response, kept even if a later call fails. */
-  readonly value?: PageCalls[Name]['gets']
+  readonly value?: DashboardApi[Name]['gets']
   readonly failure?: PageCallFailure | undefined
   readonly heardAt: number
 }
 
-interface Polling<Name extends keyof PageCalls> {
+interface Polling<Name extends keyof DashboardApi> {
   readonly pollMs?: number
   readonly timeoutMs?: number
   /** Set for a call that keeps the node busy: the longer the call takes, the longer the pause before the next poll. */
   readonly isCostly?: boolean
   /** Returns true if the response can no longer change, which stops the polling. */
-  readonly isFinal?: (value: PageCalls[Name]['gets']) => boolean
+  readonly isFinal?: (value: DashboardApi[Name]['gets']) => boolean
 }
 
 /** Makes every `usePolledCall` hook poll at once. */
 export const refreshPolledCalls = (): void => void document.dispatchEvent(new Event(CHANGED))
 
 /** Polls while the tab is visible, so a hidden tab costs the mesh nothing. */
-export function usePolledCall<Name extends keyof PageCalls>(
+export function usePolledCall<Name extends keyof DashboardApi>(
   name: Name,
-  asks: PageCalls[Name]['asks'],
+  asks: DashboardApi[Name]['asks'],
   { pollMs = POLL_MS, timeoutMs = TIMEOUT_MS, isCostly, isFinal }: Polling<Name> = {},
 ): Live<Name> {
   const [live, setLive] = useState<Live<Name>>({ heardAt: 0 })
@@ -42,7 +42,7 @@ export function usePolledCall<Name extends keyof PageCalls>(
     let timer = 0
     let newest = 0
     let failedFrom: number | undefined
-    let report: PageCalls['look']['asks'] = {}
+    let report: DashboardApi['look']['asks'] = {}
     const ask = async (): Promise<void> => {
       const [turn, from] = [++newest, Date.now()]
       const { value, failure } = await callNode(name, { ...asks, ...report }, timeoutMs)

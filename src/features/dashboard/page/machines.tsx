@@ -1,7 +1,7 @@
 /** The list of machines, with a line for each GPU and one for CPU, memory and disk. */
 
 import type { VNode } from 'preact'
-import { hasLinkProblem, linkText, shortenGpuName } from '../../../cli/render/index.ts'
+import { formatLinkStatus, hasLinkProblem, shortenGpuName } from '../../../cli/render/index.ts'
 import {
   buildUsageMeters,
   describeGpuWork,
@@ -12,8 +12,8 @@ import {
   type Gpu,
   isMachineOnline,
   METRICS_STALE_MS,
-  type Meter,
-  machineNotices,
+  machineStatusLabels,
+  type ResourceUsageGauge,
 } from '../../overview/render/index.ts'
 import type { MeshMachineView } from '../../overview/spec.ts'
 import { DrainButton } from './actions.tsx'
@@ -45,7 +45,7 @@ export function Machines({
 
 export function describeMachineLink(machine: MeshMachineView): string | undefined {
   if (machine.self) return 'this machine'
-  return isMachineOnline(machine) ? linkText(machine) : formatOfflineStatus(machine)
+  return isMachineOnline(machine) ? formatLinkStatus(machine) : formatOfflineStatus(machine)
 }
 
 function Machine({ machine, scene }: MachineProps): VNode {
@@ -62,7 +62,7 @@ function Machine({ machine, scene }: MachineProps): VNode {
         {!isAway && gpus.length === 0 && (machine.others.length > 0 || status === 'legacy') && (
           <p class="dim">{formatNoGpuLabel(machine)}</p>
         )}
-        <Tags spans={machineNotices(machine)} />
+        <Tags spans={machineStatusLabels(machine)} />
       </div>
       {!isAway && (
         <div class="gpus">
@@ -70,7 +70,7 @@ function Machine({ machine, scene }: MachineProps): VNode {
             <GpuLine key={gpu.uuid} gpu={gpu} scene={scene} />
           ))}
           <div class="usage">
-            <Meters of={buildUsageMeters(machine)} />
+            <UsageMeters of={buildUsageMeters(machine)} />
             {gpus.length === 0 && <Tags spans={describeMachineWork(machine, scene.view)} />}
           </div>
         </div>
@@ -80,7 +80,7 @@ function Machine({ machine, scene }: MachineProps): VNode {
   )
 }
 
-export function Meters({ of }: { of: readonly Meter[] }): VNode {
+export function UsageMeters({ of }: { of: readonly ResourceUsageGauge[] }): VNode {
   return (
     <div class="meters">
       {of.map(({ name, text, used, isLow }) => (

@@ -15,7 +15,11 @@ async function load(): Promise<void> {
   ;[loaded] = await Promise.all([import('./later/index.ts'), styled])
 }
 
-export function OnDemand({ children }: { children: (later: typeof Later) => VNode | null }): VNode | null {
+export function LazyViewLoader({
+  children,
+}: {
+  children: (later: typeof Later) => VNode | null
+}): VNode | null {
   const [hasTried, setTried] = useState(false)
   useEffect(() => {
     loading ??= load().catch(() => undefined)

@@ -1,7 +1,7 @@
 /** Small parts that the whole page uses. */
 import type { ComponentChildren, VNode } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import type { Span } from '../../../cli/render/index.ts'
+import type { ColouredSpan } from '../../../cli/render/index.ts'
 
 /** Renders text, with backquoted parts as code. */
 export function TextWithCode({ text }: { text: string }): VNode {
@@ -11,7 +11,7 @@ export function TextWithCode({ text }: { text: string }): VNode {
 }
 
 /** Renders each span as a tag. A span without a colour is a task name, whose quotes are removed. */
-export function Tags({ spans }: { spans: readonly Span[] }): VNode {
+export function Tags({ spans }: { spans: readonly ColouredSpan[] }): VNode {
   const tags = spans.map((span) =>
     typeof span === 'string' ? ['cyan', span.replace(/^"(.*)"$/, '$1')] : span,
   )

@@ -1,8 +1,8 @@
 import type { MeshMachineView } from '../../overview/spec.ts'
-import type { PageCalls } from '../spec.ts'
+import type { DashboardApi } from '../spec.ts'
 
 /** An operation that a button triggers, such as stopping a task. */
-export interface Action {
+export interface DashboardAction {
   /** The button text. */
   readonly label: string
   /** A confirmation prompt, for changes that the page cannot undo. */
@@ -14,10 +14,10 @@ export interface Action {
 }
 
 /** The context that every component of the page gets. */
-export type DashboardContext = PageCalls['look']['gets'] & {
+export type DashboardContext = DashboardApi['look']['gets'] & {
   /** The current time by the node's clock. It stops while the view is stale. */
   readonly time: number
-  readonly begin: (action: Action) => void
+  readonly begin: (action: DashboardAction) => void
 }
 
 export interface MachineProps {

@@ -49,14 +49,14 @@ function Task({ task, scene }: { task: MeshTaskView; scene: DashboardContext }):
           {view.ended.includes(task) ? `${now}, ${ago(time - sinceUnixMs)}` : formatTaskProgress(task, time)}
           {typedOn !== view.node && `, from ${typedOn}`}
         </p>
-        {state === 'queued' && <Reasons of={waitingReasons(task, view)} />}
+        {state === 'queued' && <ReasonList of={waitingReasons(task, view)} />}
       </div>
       <StopTaskButton task={task} scene={scene} />
     </li>
   )
 }
 
-export function Reasons({ of }: { of: readonly string[] }): VNode {
+export function ReasonList({ of }: { of: readonly string[] }): VNode {
   return (
     <div class="reasons">
       {of.map((reason) => (

@@ -3,13 +3,13 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
 import {
+  adaptErrorToDataDir,
   addCommand,
   type Cli,
   captureLocalGpus,
   currentUserName,
   EXIT_FAILED,
-  withLocalAdvice,
-  writeNewJson,
+  writeBugReportFile,
 } from '../../../cli/index.ts'
 import { ago, formatErrorSentences, joinWithAnd, printable } from '../../../cli/render/index.ts'
 import type { StatusView } from '../../../node/control/index.ts'
@@ -40,7 +40,7 @@ interface Diagnosis {
   readonly notes: readonly string[]
 }
 
-export function addDoctor(cli: Cli, program: Command): void {
+export function addDoctorCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'doctor', {
     group: 'mesh',
     summary: 'find what is wrong with a machine or its connections',
@@ -71,7 +71,7 @@ async function writeReport(
   const gpus = await captureLocalGpus(cli).catch((thrown: unknown) => {
     if (!(thrown instanceof CodedError)) throw thrown
   })
-  await writeNewJson(cli, '--report', path, { ...buildDoctorReport(findings, facts), gpus })
+  await writeBugReportFile(cli, '--report', path, { ...buildDoctorReport(findings, facts), gpus })
 }
 
 async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis & { facts?: DoctorFacts }> {
@@ -132,7 +132,7 @@ async function examine(
 /** Finds out why the local node does not answer. The underlying cause is more useful than "no node is running", because it needs its own fix. */
 async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
   const here = 'this machine'
-  if (error.code !== 'node.not_running') return findingFromError(here, await withLocalAdvice(cli, error))
+  if (error.code !== 'node.not_running') return findingFromError(here, await adaptErrorToDataDir(cli, error))
   const service = await serviceOf(cli)
   if (typeof service === 'object' && service.failure !== undefined) {
     const next = 'correct the cause, then run `populi service install` again'
@@ -141,7 +141,7 @@ async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
   }
   const { findStartupBlocker } = await import('../node/at-rest.ts')
   const blocker = (await findStartupBlocker(cli.dataDir, cli.features)) ?? error
-  return findingFromError(here, await withLocalAdvice(cli, CodedError.fromShape(blocker)))
+  return findingFromError(here, await adaptErrorToDataDir(cli, CodedError.fromShape(blocker)))
 }
 
 /** Checks the WSL2 settings, which are the likeliest reason why no node runs under WSL2. */

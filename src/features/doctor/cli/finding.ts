@@ -1,7 +1,7 @@
 import { CodedError, type ErrorCode, type ErrorDetails } from '../../../base/index.ts'
 import type { ServiceView } from '../../../cli/index.ts'
 import type { NodeView, StatusView } from '../../../node/control/index.ts'
-import type { DoctorView, ExaminedMember } from '../spec.ts'
+import type { DoctorView, PeerDiagnostics } from '../spec.ts'
 
 /** The input from which the findings about a running node and its mesh are derived. */
 export interface DoctorFacts {
@@ -22,7 +22,7 @@ export interface DoctorFacts {
 /** This machine's name and one peer, with the results of the connection probes between the two. */
 export interface MachinePair {
   readonly self: string
-  readonly member: ExaminedMember
+  readonly member: PeerDiagnostics
   readonly view: NodeView
 }
 

@@ -4,11 +4,11 @@ import { REASONS } from '../../../base/index.ts'
 import { formatNodeClockSkews, joinWithAnd } from '../../../cli/render/index.ts'
 import type { WakeCheck } from '../../wake/spec.ts'
 import { sleepLockRuleCommand, suspendRuleCommand } from '../polkit-rules.ts'
-import type { MachineView } from '../spec.ts'
+import type { MachineDiagnostics } from '../spec.ts'
 import { buildFinding, type DoctorFacts, type Finding, findingFromError } from './finding.ts'
 import { adaptFindingsToMacos } from './macos-findings.ts'
-import { pathFindings } from './path-findings.ts'
-import { wslFindings } from './wsl-findings.ts'
+import { findNetworkProblems } from './path-findings.ts'
+import { findWslProblems } from './wsl-findings.ts'
 
 const DAY_MS = 24 * 3_600_000
 /** How many days ahead an expiring Tailscale key is reported. Two weeks leave time to react, even during a holiday. */
@@ -22,8 +22,8 @@ export function collectFindings(facts: DoctorFacts): readonly Finding[] {
   const examinedHere = [
     ...(isAway ? [] : leaderFindings(facts)),
     ...examined.warnings.map((warning) => findingFromError(status.nodeId, warning)),
-    ...(isAway ? [] : adaptFindingsToMacos(facts, pathFindings(facts))),
-    ...wslFindings(facts),
+    ...(isAway ? [] : adaptFindingsToMacos(facts, findNetworkProblems(facts))),
+    ...findWslProblems(facts),
     ...memberKeyFindings(facts),
     ...clockFindings(facts),
     ...machineFindings(facts, status.nodeId, examined.machine),
@@ -77,7 +77,7 @@ function clockFindings({ status, nodes, about }: DoctorFacts): readonly Finding[
 function machineFindings(
   { nodes, nowUnixMs }: DoctorFacts,
   node: string,
-  { dataDir, isDiskFull, tailscale, sleepLockDeniedTo: user, wake }: MachineView,
+  { dataDir, isDiskFull, tailscale, sleepLockDeniedTo: user, wake }: MachineDiagnostics,
 ): readonly Finding[] {
   const withheld = nodes.find(({ nodeId }) => nodeId === node)?.gpusWithheld ?? []
   // Skip reason codes that only a newer version knows. `populi nodes` still shows them.

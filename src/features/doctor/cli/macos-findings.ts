@@ -28,7 +28,7 @@ export function adaptFindingsToMacos(facts: DoctorFacts, found: readonly Finding
   return denied === undefined ? fitted : [denied, ...fitted.filter(({ code }) => code !== 'path.apart')]
 }
 
-export const LOCAL_NETWORK = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/
+export const PRIVATE_IPV4_PATTERN = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/
 
 /**
  * Detects that macOS denies the node access to the local network, which shows as EHOSTUNREACH. Launch daemons are exempt. A powered-off
@@ -38,7 +38,9 @@ function deniedNetwork({ examined, nodes, service, status }: DoctorFacts): Findi
   if (typeof service === 'object' && service.pid === status.pid) return undefined
   const members = examined.members.map((member) => {
     const view = nodes.find(({ nodeId }) => nodeId === member.node)
-    const outcomes = member.there.flatMap(({ host, outcome }) => (LOCAL_NETWORK.test(host) ? outcome : []))
+    const outcomes = member.there.flatMap(({ host, outcome }) =>
+      PRIVATE_IPV4_PATTERN.test(host) ? outcome : [],
+    )
     return { node: member.node, outcomes, runs: view !== undefined && isPeerRunning({ view, member }) }
   })
   if (members.some(({ outcomes }) => outcomes.some((outcome) => outcome !== 'no_route'))) return undefined

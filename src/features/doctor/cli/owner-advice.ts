@@ -4,10 +4,10 @@ import type { Cli } from '../../../cli/index.ts'
 import { joinWithAnd, printable } from '../../../cli/render/index.ts'
 import { isMacos } from '../../../os/index.ts'
 import { sleepRuleAdvice } from '../polkit-rules.ts'
-import { DOCTOR_CALLS, type MachineView } from '../spec.ts'
+import { DOCTOR_CALLS, type MachineDiagnostics } from '../spec.ts'
 
 /** Returns warnings about missing permissions. Errors of the checks are ignored, so that they do not fail the calling command. */
-export async function adviseOwner(cli: Cli, lends: boolean): Promise<readonly string[]> {
+export async function listPermissionWarnings(cli: Cli, lends: boolean): Promise<readonly string[]> {
   try {
     if (isMacos()) {
       const { nodeId: node } = await cli.client.status()
@@ -39,7 +39,7 @@ async function gpuYieldNotices({ dataDir, features, client }: Cli): Promise<read
 }
 
 /** Warns about folders that macOS hides from the node. This is not reported as a problem, because the user may deny access on purpose. */
-export function deniedFolderNotices(node: string, { deniedFolders }: MachineView): readonly string[] {
+export function deniedFolderNotices(node: string, { deniedFolders }: MachineDiagnostics): readonly string[] {
   if (deniedFolders === undefined) return []
   const { names, program } = deniedFolders
   return [

@@ -12,7 +12,7 @@ import {
 } from './causes.ts'
 import { buildFinding, type DoctorFacts, type Finding, type MachinePair } from './finding.ts'
 
-export function pathFindings(facts: DoctorFacts): readonly Finding[] {
+export function findNetworkProblems(facts: DoctorFacts): readonly Finding[] {
   const pairs = facts.examined.members.flatMap((member): readonly MachinePair[] => {
     const view = facts.nodes.find(({ nodeId }) => nodeId === member.node)
     return view === undefined ? [] : [{ self: facts.status.nodeId, member, view }]

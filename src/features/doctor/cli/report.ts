@@ -9,7 +9,7 @@ import { isIP } from 'node:net'
 import { arch, platform, release } from 'node:os'
 import { isWsl, usableCores, usableMemoryBytes } from '../../../os/index.ts'
 import type { DoctorFacts, Finding } from './finding.ts'
-import { LOCAL_NETWORK } from './macos-findings.ts'
+import { PRIVATE_IPV4_PATTERN } from './macos-findings.ts'
 
 interface Report {
   readonly format: 1
@@ -68,7 +68,7 @@ class Placeholders {
 /** An IP address is replaced with another IP address, and a private one with a private one. */
 function placeholderFor(text: string, field: string, number: number): string {
   const [, host = '', bits = ''] = /^([^/]+)(\/\d+)?$/.exec(text) ?? []
-  const network = LOCAL_NETWORK.test(host) ? '10.0' : '198.18'
+  const network = PRIVATE_IPV4_PATTERN.test(host) ? '10.0' : '198.18'
   if (isIP(host) === 4) return `${network}.${(number >> 8) & 255}.${number & 255}${bits}`
   if (isIP(host) === 6) return `2001:db8::${(number & 0xffff).toString(16)}${bits}`
   const kind = INTERFACE_FIELDS.has(field) ? KIND_OF_INTERFACE.exec(text)?.[0] : undefined

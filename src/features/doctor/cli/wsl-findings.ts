@@ -20,7 +20,7 @@ function wslMachines({ status, examined }: DoctorFacts): readonly WslMachine[] {
   ]
 }
 
-export const wslFindings = (facts: DoctorFacts): readonly Finding[] =>
+export const findWslProblems = (facts: DoctorFacts): readonly Finding[] =>
   wslMachines(facts).flatMap(checkWslMachine)
 
 /** Checks a machine's WSL2 setup: NAT, idle shutdown and systemd. NAT is fine if a VPN or a forwarded port makes the node reachable. */

@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { resolve } from 'node:path'
 import { CodedError, isErrorCode, SystemClock, silentLogger, toCodedError } from '../../../base/index.ts'
-import type { SettingsOwner } from '../../../base/values/index.ts'
+import type { SettingsContributor } from '../../../base/values/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'
-import { loadOfflineConfig, readConfigFile, type WholeConfig } from '../../../node/config/index.ts'
+import { type FullNodeConfig, loadOfflineConfig, readConfigFile } from '../../../node/config/index.ts'
 import { readMembership } from '../../../node/identity/index.ts'
 import { checkDataDirAccess, EventLog, eventsPath, storePath } from '../../../node/index.ts'
 import { isDiskFull, requireDatabaseUnlocked } from '../../../store/index.ts'
@@ -17,7 +17,7 @@ type Blocker = Pick<CodedError, 'code' | 'message' | 'hint'>
 /** Finds the error that keeps the node from starting or that ended its last run; `undefined` if there is none. */
 export async function findStartupBlocker(
   folder: string,
-  features: readonly SettingsOwner[],
+  features: readonly SettingsContributor[],
 ): Promise<Blocker | undefined> {
   const dataDir = resolve(folder)
   try {
@@ -34,7 +34,10 @@ export async function findStartupBlocker(
 }
 
 /** Validates populi.toml. A running node is not affected by an invalid file, but would fail at its next start. */
-export function findSettingsError(dataDir: string, features: readonly SettingsOwner[]): Blocker | undefined {
+export function findSettingsError(
+  dataDir: string,
+  features: readonly SettingsContributor[],
+): Blocker | undefined {
   try {
     readConfigFile(dataDir, features)
     return undefined
@@ -44,7 +47,7 @@ export function findSettingsError(dataDir: string, features: readonly SettingsOw
 }
 
 /** Checks that the peer port and the HTTP port are free by binding them briefly, which is the only reliable test. */
-async function portTaken(config: WholeConfig): Promise<CodedError | undefined> {
+async function portTaken(config: FullNodeConfig): Promise<CodedError | undefined> {
   const { peerOn, peerHost, peerPort, facadeHost, facadePort } = config
   const agreed = ownInterfaces()
     .filter(({ name }) => peerOn.includes(name))

@@ -1,32 +1,45 @@
 import { networkInterfaces } from 'node:os'
 import { type BootMs, type Clock, CodedError, LIMITS, type PeerId } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
-import type { LinkFacts, PeerProbeResult, probePeerAddresses } from '../../../net/index.ts'
-import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import type { PeerConnectionInfo, PeerProbeResult, probePeerAddresses } from '../../../net/index.ts'
+import { EMPTY_OBJECT_SCHEMA, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, ALL } from '../../../node/roles/index.ts'
-import { type CallBackView, callBackSchema, type MachineView, machineSchema } from '../spec.ts'
+import {
+  type MachineDiagnostics,
+  machineDiagnosticsSchema,
+  type ReverseProbeView,
+  reverseProbeSchema,
+} from '../spec.ts'
 
-const CALL_BACK = peerRequest('doctor.call_back', { roles: ALL, input: NO_FIELDS, output: callBackSchema })
-const MACHINE = peerRequest('doctor.machine', { roles: ADMIN, input: NO_FIELDS, output: machineSchema })
+const CALL_BACK = peerRequest('doctor.call_back', {
+  roles: ALL,
+  input: EMPTY_OBJECT_SCHEMA,
+  output: reverseProbeSchema,
+})
+const MACHINE = peerRequest('doctor.machine', {
+  roles: ADMIN,
+  input: EMPTY_OBJECT_SCHEMA,
+  output: machineDiagnosticsSchema,
+})
 
 interface CallBacksInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly clock: Clock
   readonly member: (peer: PeerId) => MemberView | undefined
   readonly addressesOf: (peer: PeerId) => readonly string[]
-  readonly linkOf: (peer: PeerId) => LinkFacts | undefined
+  readonly linkOf: (peer: PeerId) => PeerConnectionInfo | undefined
   readonly tryPeer: typeof probePeerAddresses
   /** The firewall and Tailscale settings that can block incoming connections. */
-  readonly barriers: () => Promise<Pick<CallBackView, 'firewall' | 'tailscale'>>
-  readonly machine: () => Promise<MachineView>
+  readonly barriers: () => Promise<Pick<ReverseProbeView, 'firewall' | 'tailscale'>>
+  readonly machine: () => Promise<MachineDiagnostics>
 }
 
 interface Called {
   readonly at: BootMs
-  readonly answer: Promise<CallBackView>
+  readonly answer: Promise<ReverseProbeView>
 }
 
-export class CallBacks {
+export class TwoWayPeerProber {
   private readonly init: CallBacksInit
   /** The latest reverse probe for each peer that recently asked this node to connect back. A repeated request gets the same result. */
   private readonly called = new Map<PeerId, Called>()
@@ -44,12 +57,12 @@ export class CallBacks {
   }
 
   /** Asks the peer to probe this node's addresses. @throws CodedError as `Rpc.request` */
-  ask(peer: PeerId): Promise<CallBackView> {
+  ask(peer: PeerId): Promise<ReverseProbeView> {
     return this.init.rpc.request(peer, CALL_BACK, {}, LIMITS.callBackMsMax)
   }
 
   /** @throws CodedError as `Rpc.request` */
-  askMachine(peer: PeerId): Promise<MachineView> {
+  askMachine(peer: PeerId): Promise<MachineDiagnostics> {
     return this.init.rpc.request(peer, MACHINE, {}, LIMITS.callBackMsMax)
   }
 
@@ -58,7 +71,7 @@ export class CallBacks {
     return tryPeer(peer, addresses.slice(0, LIMITS.addressesMax), linkOf(peer))
   }
 
-  private serve(from: PeerId): Promise<CallBackView> {
+  private serve(from: PeerId): Promise<ReverseProbeView> {
     const now = this.init.clock.now()
     for (const [peer, { at }] of this.called)
       if (now - at >= LIMITS.callBackEveryMsMin) this.called.delete(peer)
@@ -72,7 +85,7 @@ export class CallBacks {
     return answer
   }
 
-  private async callBack(from: PeerId): Promise<CallBackView> {
+  private async callBack(from: PeerId): Promise<ReverseProbeView> {
     this.running += 1
     try {
       const addresses = this.init.member(from)?.record?.addresses ?? []

@@ -3,11 +3,11 @@
 import { CodedError, EVENT_TYPES, LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
 import {
+  formatTcpMultiaddr,
   isOverlayAddress,
   parseTcpEndpoint,
   probeLargeMessages,
   probePeerAddresses,
-  tcpAddress,
 } from '../../../net/index.ts'
 import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
 import { type FeatureParts, type Host, listNodeWarnings } from '../../../node/index.ts'
@@ -18,12 +18,12 @@ import type {
   DOCTOR_CALLS,
   DoctorRequest,
   DoctorView,
-  ExaminedMember,
-  MachineView,
+  MachineDiagnostics,
+  PeerDiagnostics,
 } from '../spec.ts'
-import { CallBacks, localMacAddresses } from './call-backs.ts'
+import { localMacAddresses, TwoWayPeerProber } from './call-backs.ts'
 import { findFirewall } from './firewall.ts'
-import { LongMessageMonitor } from './long-messages.ts'
+import { MtuBlackHoleMonitor } from './long-messages.ts'
 import { inspectLocalMachine } from './own-machine.ts'
 
 export function create(host: Host): FeatureParts<typeof DOCTOR_CALLS> {
@@ -40,7 +40,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
   const { dataDir, config, registry, identity, clock, node, network, listening, use } = host
   const since = clock.wall()
   const worksForOthers = (): boolean => config.remote.lends || use(modelsFeature)?.version !== undefined
-  const machine = async (): Promise<MachineView> => {
+  const machine = async (): Promise<MachineDiagnostics> => {
     const [own, wake] = await Promise.all([
       inspectLocalMachine(
         dataDir,
@@ -51,7 +51,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
     ])
     return { ...own, ...(wake && { wake }) }
   }
-  const callBacks = new CallBacks({
+  const callBacks = new TwoWayPeerProber({
     rpc: node.rpc,
     clock,
     member: (peer) => node.membership.member(peer),
@@ -95,9 +95,9 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
 
 async function examineAll(
   members: readonly MemberView[],
-  examineOne: (member: MemberView) => Promise<ExaminedMember>,
-): Promise<readonly ExaminedMember[]> {
-  const results: ExaminedMember[] = []
+  examineOne: (member: MemberView) => Promise<PeerDiagnostics>,
+): Promise<readonly PeerDiagnostics[]> {
+  const results: PeerDiagnostics[] = []
   const waiting = members.entries()
   const work = async (): Promise<void> => {
     for (const [at, member] of waiting) results[at] = await examineOne(member)
@@ -108,10 +108,10 @@ async function examineAll(
 
 async function examine(
   host: Host,
-  callBacks: CallBacks,
+  callBacks: TwoWayPeerProber,
   { peer, nodeId }: MemberView,
   inDetail: boolean,
-): Promise<ExaminedMember> {
+): Promise<PeerDiagnostics> {
   const { node } = host
   const isTooOld = node.features.lacks(peer, 'call_backs')
   const [announced, guessed, answer] = await Promise.all([
@@ -145,7 +145,7 @@ function classifyProbe(
   }
 }
 
-function inTailnet({ search }: Host, peer: PeerId): ExaminedMember['tailnet'] {
+function inTailnet({ search }: Host, peer: PeerId): PeerDiagnostics['tailnet'] {
   const [machine, other] = search.machinesOf(peer)
   const host = machine?.addresses[0]
   if (machine === undefined || host === undefined || other?.isOnline === machine.isOnline) return undefined
@@ -160,7 +160,9 @@ async function tryGuesses(host: Host, peer: PeerId): Promise<readonly AddressPro
   const found = inTailnet(host, peer)?.host
   const guesses = [
     ...search.givenAddressesOf(peer),
-    ...(found === undefined || announced.includes(found) ? [] : [tcpAddress(found, search.portOf(peer))]),
+    ...(found === undefined || announced.includes(found)
+      ? []
+      : [formatTcpMultiaddr(found, search.portOf(peer))]),
   ]
   const trials = await probePeerAddresses(
     peer,
@@ -176,9 +178,9 @@ function ignoreCoded(thrown: unknown): undefined {
   if (!(thrown instanceof CodedError)) throw thrown
 }
 
-function watchLongMessages({ scheduler, events, node, network }: Host): LongMessageMonitor {
+function watchLongMessages({ scheduler, events, node, network }: Host): MtuBlackHoleMonitor {
   const { addresses, orders } = node
-  return new LongMessageMonitor({
+  return new MtuBlackHoleMonitor({
     transport: network,
     scheduler,
     events,

@@ -20,7 +20,7 @@ interface LongMessagesInit {
   readonly arrive: (peer: PeerId) => Promise<boolean | undefined>
 }
 
-export class LongMessageMonitor {
+export class MtuBlackHoleMonitor {
   private readonly init: LongMessagesInit
   /** Peers probed within the last `PAUSE_MS`. Bounded by the number of nodes in the mesh. */
   private readonly tried = new Map<PeerId, StopTimer>()

@@ -1,10 +1,10 @@
 /** Collects the facts that only the machine itself knows. */
 import { isMacos, isWsl } from '../../../os/index.ts'
 import { isDiskFull } from '../../../store/index.ts'
-import type { MachineView } from '../spec.ts'
+import type { MachineDiagnostics } from '../spec.ts'
 import { findDeniedFolders } from './protected-folders.ts'
 import { findMissingPolkitRule } from './sleep-lock.ts'
-import { askTailscale } from './tailscale.ts'
+import { readTailscaleView } from './tailscale.ts'
 import { readWslSettings } from './wsl.ts'
 
 /** @param hasToStayAwake whether to check the permission to block sleep. Set if work depends on this machine and sleep locks are enabled. */
@@ -12,10 +12,10 @@ export async function inspectLocalMachine(
   dataDir: string,
   hasToStayAwake: boolean,
   tailscaleSocket?: string,
-): Promise<MachineView> {
+): Promise<MachineDiagnostics> {
   const [isFull, tailscale, rule, wsl, deniedFolders] = await Promise.all([
     isDiskFull(dataDir),
-    askTailscale(tailscaleSocket),
+    readTailscaleView(tailscaleSocket),
     hasToStayAwake ? findMissingPolkitRule(dataDir) : undefined,
     isWsl() ? readWslSettings() : undefined,
     isMacos() ? findDeniedFolders() : undefined,

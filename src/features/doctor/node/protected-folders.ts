@@ -4,7 +4,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { LIMITS } from '../../../base/index.ts'
-import type { MachineView } from '../spec.ts'
+import type { MachineDiagnostics } from '../spec.ts'
 
 const PROTECTED: Readonly<Record<string, string>> = {
   Desktop: 'Desktop',
@@ -14,16 +14,18 @@ const PROTECTED: Readonly<Record<string, string>> = {
 }
 
 /** The probe in progress. Only one runs at a time, because it can block a thread while macOS shows a permission dialog. */
-let running: Promise<MachineView['deniedFolders']> | undefined
+let running: Promise<MachineDiagnostics['deniedFolders']> | undefined
 
-export function findDeniedFolders(open: typeof opendir = opendir): Promise<MachineView['deniedFolders']> {
+export function findDeniedFolders(
+  open: typeof opendir = opendir,
+): Promise<MachineDiagnostics['deniedFolders']> {
   running ??= probe(open).finally(() => {
     running = undefined
   })
   return Promise.race([running, setTimeout(LIMITS.macosProgramMsMax, undefined, { ref: false })])
 }
 
-async function probe(open: typeof opendir): Promise<MachineView['deniedFolders']> {
+async function probe(open: typeof opendir): Promise<MachineDiagnostics['deniedFolders']> {
   const names: string[] = []
   for (const [name, path] of Object.entries(PROTECTED))
     await open(join(homedir(), path)).then(

@@ -6,16 +6,16 @@ import { promisify } from 'node:util'
 import { LIMITS } from '../../../base/index.ts'
 import { isSleepLockDenied, needsPolkitRule } from '../../../node/index.ts'
 import { sleepRuleMarkerPath } from '../polkit-rules.ts'
-import { machineSchema } from '../spec.ts'
+import { machineDiagnosticsSchema } from '../spec.ts'
 
-export interface MissingRule {
+export interface MissingPolkitRule {
   readonly user: string
   /** `true`: polkit denies the sleep lock. `false`: polkit allows it, but perhaps only because the account is logged in at the screen. */
   readonly isDenied: boolean
 }
 
 /** Checks whether this account needs a polkit rule to block sleep. Polkit decides per session, so the result holds only for this process. */
-export async function findMissingPolkitRule(dataDir: string): Promise<MissingRule | undefined> {
+export async function findMissingPolkitRule(dataDir: string): Promise<MissingPolkitRule | undefined> {
   const user = needsPolkitRule() ? plainAccountName() : undefined
   if (user === undefined) return undefined
   if (await isSleepLockDenied()) return { user, isDenied: true }
@@ -26,7 +26,7 @@ export async function findMissingPolkitRule(dataDir: string): Promise<MissingRul
 /** `undefined` if the account name has characters that are unsafe in a polkit rule. */
 function plainAccountName(): string | undefined {
   try {
-    return machineSchema.shape.sleepLockDeniedTo.parse(userInfo().username)
+    return machineDiagnosticsSchema.shape.sleepLockDeniedTo.parse(userInfo().username)
   } catch {
     return undefined
   }

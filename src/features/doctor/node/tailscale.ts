@@ -7,7 +7,7 @@ import type { TailscaleView } from '../spec.ts'
 const WAITING = ['NeedsLogin', 'NeedsMachineAuth']
 
 /** `undefined` when Tailscale does not run here, or does not answer in time. */
-export async function askTailscale(socketPath: string | undefined): Promise<TailscaleView | undefined> {
+export async function readTailscaleView(socketPath: string | undefined): Promise<TailscaleView | undefined> {
   const [tailnet, options] = await Promise.all([readTailnet(socketPath), readTailscaleOptions(socketPath)])
   if (tailnet === undefined || !['Running', ...WAITING].includes(tailnet.state)) return undefined
   const { state, self, peers } = tailnet

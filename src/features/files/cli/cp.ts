@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { CodedError, toCodedError, unreachable } from '../../../base/index.ts'
 import { absolutePath, addCommand, type Cli, type CliIo, TransferProgressLine } from '../../../cli/index.ts'
 import {
-  createPainter,
+  createColourizer,
   formatCopySummary,
   formatTruncatedList,
   printable,
@@ -87,7 +87,7 @@ async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
   const begunMs = cli.io.now()
   const here = to.node === undefined ? 'receives' : from.node === undefined ? 'sends' : undefined
   const say = (text: string, colour: 'green' | 'yellow'): Promise<void> =>
-    cli.say(`${createPainter(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
+    cli.say(`${createColourizer(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
   const tell = async (notice: CopyNotice): Promise<void> => {
     if (cli.json) return cli.io.stdout.write(`${toJson(notice)}\n`)
     if (notice.type === 'progress')

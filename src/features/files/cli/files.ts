@@ -2,9 +2,9 @@ import type { Command } from 'commander'
 import { CodedError, type TaskId } from '../../../base/index.ts'
 import {
   addCommand,
-  attemptOption,
   type Cli,
   checkNodeSupportsOptions,
+  parseAttemptOption,
   TransferProgressLine,
 } from '../../../cli/index.ts'
 import {
@@ -45,7 +45,11 @@ export function addFiles(cli: Cli, program: Command): void {
     .argument('[task]', 'id or name of a task, or `last`')
     .option('--on <node>', 'show what this machine keeps, instead of the own one')
     .option('--get', 'download the files of the task')
-    .option('--attempt <n>', 'the files of this earlier attempt, which `populi task` lists', attemptOption)
+    .option(
+      '--attempt <n>',
+      'the files of this earlier attempt, which `populi task` lists',
+      parseAttemptOption,
+    )
     .option(
       '--delete',
       'delete the files of the task on the other machine; without a task, all copies of folders that no command uses',

@@ -3,7 +3,7 @@
 import { formatSize } from '../../../base/index.ts'
 import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import { ago, type Column, renderTable } from '../../../cli/render/index.ts'
-import type { KeptView } from '../spec.ts'
+import type { StoredFilesView } from '../spec.ts'
 
 interface Row {
   readonly what: string
@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 /** @param now this machine's Unix time in ms, used to compute the expiry dates. */
 export function formatKeptFiles(
-  { node, copies, results, roomBytes, deleted, stored }: KeptView,
+  { node, copies, results, roomBytes, deleted, stored }: StoredFilesView,
   now: number,
   display: Parameters<typeof renderTable>[2],
 ): string {

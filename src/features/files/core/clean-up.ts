@@ -4,7 +4,7 @@
  */
 import { LIMITS } from '../../../base/index.ts'
 
-export interface KeptCopy {
+export interface CachedFolderCopy {
   readonly id: string
   readonly bytes: number
   readonly usedUnixMs: number
@@ -24,7 +24,7 @@ interface Disk {
 }
 
 interface Kept {
-  readonly copies: readonly KeptCopy[]
+  readonly copies: readonly CachedFolderCopy[]
   readonly results: readonly KeptResults[]
   readonly disk: Disk
 }
@@ -48,14 +48,14 @@ export function chooseDeletions(
 }
 
 /** Bytes still available for folder copies and results, within their disk quota and the free-space reserve. Evictable copies count as free. */
-export function spaceAvailable({ copies, results, disk }: Kept): number {
+export function freeBytesForTaskFiles({ copies, results, disk }: Kept): number {
   const taken = copies.filter(({ isTaken }) => isTaken)
   const freeBytes = disk.freeBytes + sizeOf(copies) - sizeOf(taken)
   return Math.max(0, -excessBytes({ copies: taken, results, disk: { ...disk, freeBytes } }))
 }
 
 /** How many bytes a download may write: the free space minus a reserve, but at least half of the free space. */
-export function usableBytes({ totalBytes, freeBytes }: Disk): number {
+export function freeBytesForDownload({ totalBytes, freeBytes }: Disk): number {
   const reserve = Math.min(totalBytes * LIMITS.keptFilesDiskReserve, LIMITS.downloadReserveBytesMax)
   return Math.max(freeBytes - reserve, freeBytes / 2)
 }

@@ -1,9 +1,9 @@
-import type { Entry, FileEntry, Stamps } from './entry.ts'
+import type { Entry, FileEntry, FileStamps } from './entry.ts'
 
 /** The `stat` values of a transferred file, on the sender and on this machine right after writing. Used to skip unchanged files. */
-export interface PlacedFile {
-  readonly source: Stamps
-  readonly local: Stamps
+export interface TransferredFileStamps {
+  readonly source: FileStamps
+  readonly local: FileStamps
   /** The source was not modified just before the transfer, so its `stat` values will reveal any later change. */
   readonly isSettled: boolean
 }
@@ -33,7 +33,7 @@ export interface WantedFile {
 export function compareFolder(
   wanted: readonly Entry[],
   found: readonly Entry[],
-  placed: (path: string) => PlacedFile | undefined,
+  placed: (path: string) => TransferredFileStamps | undefined,
 ): FolderChanges {
   const there = new Map(found.map((entry) => [entry.path, entry]))
   const folders: (Entry & { kind: 'folder' })[] = []
@@ -56,20 +56,24 @@ export function compareFolder(
   return { remove: [...there.values()].reverse(), folders, links, files, unchanged }
 }
 
-export const isUnchanged = (entry: FileEntry, old: Stamps, placed: PlacedFile | undefined): boolean =>
+export const isUnchanged = (
+  entry: FileEntry,
+  old: FileStamps,
+  placed: TransferredFileStamps | undefined,
+): boolean =>
   placed?.isSettled === true &&
   !entry.isFresh &&
   haveSameStamps(placed.source, entry) &&
   haveSameStamps(placed.local, old)
 
-export const haveSameStamps = (left: Stamps, right: Stamps): boolean =>
+export const haveSameStamps = (left: FileStamps, right: FileStamps): boolean =>
   left.size === right.size &&
   left.mtimeMs === right.mtimeMs &&
   left.ctimeMs === right.ctimeMs &&
   left.ino === right.ino
 
 /** The `stat` fields that can be compared across machines. Transfers preserve the modification time to within a millisecond. */
-export type FileVersion = Pick<Stamps, 'size' | 'mtimeMs'>
+export type FileVersion = Pick<FileStamps, 'size' | 'mtimeMs'>
 export const isSameVersion = (one: FileVersion, other: FileVersion): boolean =>
   one.size === other.size && Math.abs(one.mtimeMs - other.mtimeMs) < 1
 

@@ -1,12 +1,12 @@
 /** The `stat` fields that identify a file version. If all four are unchanged, so is the content (except see `FileEntry.isFresh`). */
-export interface Stamps {
+export interface FileStamps {
   readonly size: number
   readonly mtimeMs: number
   readonly ctimeMs: number
   readonly ino: number
 }
 
-export interface FileEntry extends Stamps {
+export interface FileEntry extends FileStamps {
   readonly kind: 'file'
   readonly path: string
   readonly isExecutable: boolean
@@ -33,7 +33,7 @@ export const nameOf = (path: string): string => path.slice(path.lastIndexOf('/')
 export const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')))
 
 /** Returns every ancestor folder of the given paths. */
-export function foldersAbove(paths: Iterable<string>): Set<string> {
+export function ancestorFoldersOf(paths: Iterable<string>): Set<string> {
   const folders = new Set<string>()
   for (const path of paths)
     for (let at = parentOf(path); at !== '' && !folders.has(at); at = parentOf(at)) folders.add(at)
@@ -49,7 +49,7 @@ export const areNested = (one: string, other: string): boolean =>
 /** Returns the files and links that match `passes`, plus their ancestor folders. */
 export function filterEntries(entries: readonly Entry[], passes: (entry: Entry) => boolean): Entry[] {
   const chosen = new Set(entries.filter((entry) => entry.kind !== 'folder' && passes(entry)))
-  const folders = foldersAbove(Array.from(chosen, ({ path }) => path))
+  const folders = ancestorFoldersOf(Array.from(chosen, ({ path }) => path))
   return entries.filter((entry) => chosen.has(entry) || folders.has(entry.path))
 }
 
@@ -84,7 +84,7 @@ export function largestFolder(paths: readonly string[]): string {
 }
 
 /** Selects items, smallest first, while their total size stays within `bytesMax`. */
-export function smallestWithin<Item extends { readonly size: number }>(
+export function pickSmallestWithinBudget<Item extends { readonly size: number }>(
   items: readonly Item[],
   bytesMax: number,
 ): Set<Item> {
@@ -111,7 +111,7 @@ export const indexByPath = <One extends Entry>(entries: readonly One[]): Map<str
   new Map(entries.map((entry) => [entry.path, entry]))
 
 /** A sentence such as `cause: a, b, c and 2 more` for each cause that has paths. */
-export const describePaths = (causes: Record<string, readonly string[]>): string[] =>
+export const formatPathsByCause = (causes: Record<string, readonly string[]>): string[] =>
   Object.entries(causes)
     .filter(([, paths]) => paths.length > 0)
     .map(
@@ -119,15 +119,15 @@ export const describePaths = (causes: Record<string, readonly string[]>): string
         `${cause}: ${paths.slice(0, 3).join(', ')}${paths.length > 3 ? ` and ${paths.length - 3} more` : ''}`,
     )
 
-export const NO_STAMPS: Stamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 0 }
-export const stampsToNumbers = ({ size, mtimeMs, ctimeMs, ino }: Stamps): number[] => [
+export const NO_STAMPS: FileStamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 0 }
+export const stampsToNumbers = ({ size, mtimeMs, ctimeMs, ino }: FileStamps): number[] => [
   size,
   mtimeMs,
   ctimeMs,
   ino,
 ]
 
-export function stampsAt(numbers: Float64Array, at: number): Stamps {
+export function stampsFromNumbers(numbers: Float64Array, at: number): FileStamps {
   const [size = 0, mtimeMs = 0, ctimeMs = 0, ino = 0] = numbers.subarray(at, at + 4)
   return { size, mtimeMs, ctimeMs, ino }
 }

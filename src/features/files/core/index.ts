@@ -5,11 +5,11 @@
 export { classifyCheckpointFiles } from './checkpoint-files.ts'
 export {
   ALL_ATTEMPTS_LABEL,
+  type CachedFolderCopy,
   chooseDeletions,
+  freeBytesForDownload,
+  freeBytesForTaskFiles,
   isOfAllAttempts,
-  type KeptCopy,
-  spaceAvailable,
-  usableBytes,
 } from './clean-up.ts'
 export {
   compareFolder,
@@ -19,15 +19,15 @@ export {
   isSameEntry,
   isSameVersion,
   isUnchanged,
-  type PlacedFile,
+  type TransferredFileStamps,
   type WantedFile,
 } from './comparison.ts'
-export type { Entry, FileEntry, Stamps } from './entry.ts'
+export type { Entry, FileEntry, FileStamps } from './entry.ts'
 export {
+  ancestorFoldersOf,
   areNested,
-  describePaths,
   filterEntries,
-  foldersAbove,
+  formatPathsByCause,
   indexByPath,
   inWalkOrder,
   isAtOrBelow,
@@ -38,8 +38,8 @@ export {
   NO_STAMPS,
   nameOf,
   parentOf,
-  smallestWithin,
-  stampsAt,
+  pickSmallestWithinBudget,
+  stampsFromNumbers,
   stampsToNumbers,
 } from './entry.ts'
 export { buildUnignoreLine, IgnoreFile } from './ignore-file.ts'
@@ -51,26 +51,31 @@ export {
   isMachineSpecificName,
   isPythonEnvironment,
   isRepositoryName,
-  NODE_FILES,
-  OWN_FOLDER,
-  SETUP_BEGUN,
+  NODE_IDENTITY_FILES,
+  POPULI_FOLDER_NAME,
+  SETUP_RUNNING_MARKER,
   setupFileOf,
 } from './machine.ts'
 export { decodeManifest, encodeManifest, readManifestColumns } from './manifest.ts'
 export {
   conflictName,
-  escapedName,
   escapeNonUtf8Name,
   findCollision,
-  KEEPER_LABEL,
+  KEEPER_CONFLICT_LABEL,
   type NameSensitivity,
-  withDistinctNames,
+  renameCollidingEntries,
+  toPortableFileName,
 } from './names.ts'
 export {
   type ContentRelation,
-  decidePlacing,
+  decideHowToSaveResult,
   isConfigOrGitFileName,
   isHarmlessConfigResult,
   mergeAppended,
 } from './placing.ts'
-export { FolderRules, type IgnoreFiles, type LeftOutReason, MACHINE_SPECIFIC_REASON } from './rules.ts'
+export {
+  FolderUploadRules,
+  type IgnoreFiles,
+  MACHINE_SPECIFIC_REASON,
+  type UploadExclusionReason,
+} from './rules.ts'

@@ -1,8 +1,8 @@
 /** A task's working folder: its snapshot, overlaid with the results of other commands (promise P12). Earlier revisions stay readable. */
 import {
+  ancestorFoldersOf,
   type Entry,
   type FileEntry,
-  foldersAbove,
   indexByPath,
   inWalkOrder,
   isFile,
@@ -119,7 +119,7 @@ export class LayeredFolder {
   }
 
   private removeEmpty(revision: number, folders: ReadonlySet<string>): void {
-    const used = foldersAbove(this.entries().flatMap(({ path }) => (folders.has(path) ? [] : path)))
+    const used = ancestorFoldersOf(this.entries().flatMap(({ path }) => (folders.has(path) ? [] : path)))
     for (const path of folders) if (!used.has(path)) this.record({ revision, path, entry: undefined })
   }
 
@@ -138,7 +138,7 @@ export class LayeredFolder {
   entries(revision = this.revision, paths?: readonly string[]): readonly Entry[] {
     if (revision === 0 && paths === undefined) return this.snapshot
     const all = paths
-      ? [...paths, ...foldersAbove(paths)]
+      ? [...paths, ...ancestorFoldersOf(paths)]
       : [...this.snapshot.map(({ path }) => path), ...this.versions.keys()]
     return inWalkOrder([...new Set(all)].flatMap((path) => this.at(path, revision) ?? []))
   }

@@ -4,14 +4,14 @@
  */
 
 /** Populi's own folder, which holds files in transit. */
-export const OWN_FOLDER = '.populi'
+export const POPULI_FOLDER_NAME = '.populi'
 
 /** The path of the file that records a folder copy's last setup: `setup` next to the copy, or `setup~` if the copy has that name. */
 export const setupFileOf = (copy: string): string =>
   copy.replace(/[^/]*$/, (name) => (name === 'setup' ? 'setup~' : 'setup'))
 
 /** The content of the setup file while a setup runs. */
-export const SETUP_BEGUN = 'begun'
+export const SETUP_RUNNING_MARKER = 'begun'
 
 /** Version control tools run programs configured in these folders, so no other machine may write into them. */
 const REPOSITORIES: ReadonlySet<string> = new Set(['.git', '.hg', '.jj', '.svn'])
@@ -23,7 +23,7 @@ const DISPOSABLE: ReadonlySet<string> = new Set([
   '.pytest_cache',
   '.ruff_cache',
   '.DS_Store',
-  OWN_FOLDER,
+  POPULI_FOLDER_NAME,
 ])
 
 const MACHINE_NAMES: ReadonlySet<string> = new Set([
@@ -53,4 +53,4 @@ export const isMachineSpecificFolder = (names: readonly string[]): boolean =>
   isPythonEnvironment(names) || names.includes(CACHE_TAG)
 
 /** A folder with both of these files is a node's data directory, and contains the node's key. */
-export const NODE_FILES = ['identity.key', 'identity.cbor'] as const
+export const NODE_IDENTITY_FILES = ['identity.key', 'identity.cbor'] as const

@@ -31,7 +31,7 @@ export function findCollision(
 }
 
 /** Renames the second of two colliding paths with `conflictName`. The order of the entries is preserved. */
-export function withDistinctNames(
+export function renameCollidingEntries(
   entries: readonly Entry[],
   disk: NameSensitivity,
   label: string,
@@ -53,7 +53,7 @@ export function withDistinctNames(
 const SHORT_NAME_BYTES_MAX = 140
 
 /** Escapes and shortens a file name that the disk rejected. Characters that Windows forbids are percent-encoded. */
-export function escapedName(name: string): string {
+export function toPortableFileName(name: string): string {
   const escaped = name.replace(/\p{Cc}|["*:<>?\\|]|[. ]$/gu, (char) => {
     const code = char.charCodeAt(0).toString(16).toUpperCase()
     return `%${code.padStart(2, '0')}`
@@ -83,7 +83,7 @@ function shortenedName(name: string, added: string, bytesMax: number): string {
 const ORIGIN = /\.from-[a-z0-9][a-z0-9-]*-n?[0-9]+(~[0-9]+)?(\.[^.]*)?$/
 
 /** The label in the name of a conflict copy when the result was downloaded from the task's keeper. */
-export const KEEPER_LABEL = 'keeper-1'
+export const KEEPER_CONFLICT_LABEL = 'keeper-1'
 
 const NAME_BYTES_MAX = 255
 

@@ -20,7 +20,7 @@ interface HereNow {
 type Placing = 'place' | 'replace' | 'drop' | 'beside'
 
 /** Decides how to save a downloaded file. A result overwrites a local file only if the command had seen that file. */
-export function decidePlacing(here: HereNow | undefined): Placing {
+export function decideHowToSaveResult(here: HereNow | undefined): Placing {
   if (here === undefined) return 'place'
   if (here.isAsSent()) return 'replace'
   const relation = here.relation()

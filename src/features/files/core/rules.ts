@@ -1,16 +1,16 @@
 /**
  * Decides which paths of a folder are uploaded with a command. `.populiignore` overrides `.gitignore`, and `--with`
  * overrides both. A machine-specific path is uploaded only if `--with` spells it out. Each folder of the scan has its
- * own `FolderRules`.
+ * own `FolderUploadRules`.
  */
 
 import { toByteString } from './glob.ts'
 import type { IgnoreFile } from './ignore-file.ts'
-import { isMachineSpecificName, OWN_FOLDER } from './machine.ts'
+import { isMachineSpecificName, POPULI_FOLDER_NAME } from './machine.ts'
 import { isConflictName } from './names.ts'
 
 /** Why a file or folder is excluded from the upload. */
-export interface LeftOutReason {
+export interface UploadExclusionReason {
   readonly because: 'machine' | 'ignored'
   /** The ignore file that excludes the name, and the matching line. */
   readonly by?: string
@@ -39,14 +39,14 @@ interface Place {
   /** Whether this folder is within a `--with` path, where `.gitignore` does not apply. */
   readonly isAsked: boolean
   /** Why this folder is excluded. Set when the scan enters an excluded folder only to find re-included paths. */
-  readonly inherited: LeftOutReason | undefined
+  readonly inherited: UploadExclusionReason | undefined
 }
 
-export const MACHINE_SPECIFIC_REASON: LeftOutReason = { because: 'machine' }
+export const MACHINE_SPECIFIC_REASON: UploadExclusionReason = { because: 'machine' }
 /** The exclusion reason for conflict copies such as `notes.from-attic-98.md`. It names no ignore file, because the rule is built in. */
-const SECOND_VERSION: LeftOutReason = { because: 'ignored' }
+const SECOND_VERSION: UploadExclusionReason = { because: 'ignored' }
 
-export class FolderRules {
+export class FolderUploadRules {
   private readonly place: Place
 
   private constructor(place: Place) {
@@ -57,9 +57,9 @@ export class FolderRules {
    * `levels` has the ignore files of each folder from the repository root down to this folder, and `names` the folder names along that
    * path. `asked` lists what is uploaded even though `.gitignore` excludes it.
    */
-  static of(levels: readonly IgnoreFiles[], names: readonly string[], asked: IgnoreFile): FolderRules {
+  static of(levels: readonly IgnoreFiles[], names: readonly string[], asked: IgnoreFile): FolderUploadRules {
     const [first, ...others] = levels
-    const start = new FolderRules({
+    const start = new FolderUploadRules({
       path: '',
       git: placed(first?.git ?? [], 0),
       populi: placed(first?.populi ?? [], 0),
@@ -74,19 +74,19 @@ export class FolderRules {
   }
 
   /** Drops the ancestors' ignore rules. They would exclude everything if an enclosing repository (say, for dotfiles) ignores this folder. */
-  private withoutFiles(): FolderRules {
-    return new FolderRules({ ...this.place, git: [], populi: [] })
+  private withoutFiles(): FolderUploadRules {
+    return new FolderUploadRules({ ...this.place, git: [], populi: [] })
   }
 
   /** Returns why a name is excluded, or undefined if it is uploaded. */
-  reasonAgainst(name: string, isFolder: boolean): LeftOutReason | undefined {
+  reasonAgainst(name: string, isFolder: boolean): UploadExclusionReason | undefined {
     const special = isMachineSpecificName(name)
       ? MACHINE_SPECIFIC_REASON
       : isConflictName(name)
         ? SECOND_VERSION
         : undefined
     if (special !== undefined)
-      return name !== OWN_FOLDER && this.isSpelledOut(name, false) ? undefined : special
+      return name !== POPULI_FOLDER_NAME && this.isSpelledOut(name, false) ? undefined : special
     const { git, populi, asked, isAsked, inherited } = this.place
     const bytes = toByteString(name)
     const path = this.place.path + bytes
@@ -113,12 +113,12 @@ export class FolderRules {
   }
 
   /** Returns the rules for a subfolder. `reason` is what `reasonAgainst` returned for that subfolder. */
-  enter(name: string, files: IgnoreFiles, reason?: LeftOutReason): FolderRules {
+  enter(name: string, files: IgnoreFiles, reason?: UploadExclusionReason): FolderUploadRules {
     const { git, populi, asked, isAsked } = this.place
     const bytes = toByteString(name)
     const own = this.place.path + bytes
     const path = `${own}/`
-    return new FolderRules({
+    return new FolderUploadRules({
       path,
       git: files.git.length === 0 ? git : [...git, ...placed(files.git, path.length)],
       populi: files.populi.length === 0 ? populi : [...populi, ...placed(files.populi, path.length)],
@@ -141,7 +141,7 @@ function decide(
   name: string,
   path: string,
   isFolder: boolean,
-): LeftOutReason | 'goes' | undefined {
+): UploadExclusionReason | 'goes' | undefined {
   for (let index = files.length - 1; index >= 0; index--) {
     const placed = files[index]
     const rule = placed?.file.ruleFor(name, path.slice(placed.base), isFolder)

@@ -7,21 +7,16 @@
 
 import { type Clock, type Logger, type PeerId, toCodedError } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
-import {
-  type Attempt,
-  readUploadedFolder,
-  type SubmitterEvent,
-  type TaskRecord,
-} from '../../../task/index.ts'
+import { type Attempt, type SubmitterEvent, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import { askForFiles, type FileLinks, releaseFiles } from './file-links.ts'
-import { CHECKPOINTS, type TreeRequest } from './messages.ts'
+import { type FileTransferNetwork, releaseFiles, requestFileTree } from './file-links.ts'
+import { LIST_CHECKPOINTS, type TreeRequest } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
 
 const POLL_EVERY_MS = 5000
 const ANSWER_TIMEOUT_MS = 15_000
 
-interface CheckpointFetcherInit extends FileLinks {
+interface CheckpointFetcherInit extends FileTransferNetwork {
   readonly client: FilesClient
   readonly scheduler: Scheduler
   readonly logger: Logger
@@ -69,7 +64,7 @@ export class CheckpointFetcher {
     const running = new Set<string>()
     for (const { task } of this.init.unfinished()) {
       const { record } = task
-      if (readUploadedFolder(record.work)?.checkpoint === undefined) continue
+      if (uploadedFolderOf(record.work)?.checkpoint === undefined) continue
       running.add(record.taskId)
       const { state, attempt, taskId } = record
       if (state === 'running' && attempt !== undefined && !this.busy.has(taskId))
@@ -100,7 +95,7 @@ export class CheckpointFetcher {
     const { taskId: task, work } = record
     const { peer, number = 0 } = attempt
     const { clock, lacksLiveResults, unfinished } = this.init
-    const below = readUploadedFolder(work)?.checkpoint ?? ''
+    const below = uploadedFolderOf(work)?.checkpoint ?? ''
     const execution = resultsIdOf(record, attempt)
     const newest = lacksLiveResults(peer)
       ? await this.fetchByName(task, peer, execution)
@@ -112,7 +107,7 @@ export class CheckpointFetcher {
   }
 
   private async sync(task: string, peer: PeerId, tree: TreeRequest): Promise<string | null> {
-    const from = await askForFiles(this.init, peer, tree)
+    const from = await requestFileTree(this.init, peer, tree)
     return await this.init.client
       .call('syncCheckpoints', { task, from })
       .finally(() => releaseFiles(this.init, peer, tree))
@@ -121,14 +116,14 @@ export class CheckpointFetcher {
   private async fetchByName(task: string, peer: PeerId, execution: string): Promise<string | undefined> {
     const { client, rpc } = this.init
     let newest: string | undefined
-    const { settled } = await rpc.request(peer, CHECKPOINTS, { execution }, ANSWER_TIMEOUT_MS)
+    const { settled } = await rpc.request(peer, LIST_CHECKPOINTS, { execution }, ANSWER_TIMEOUT_MS)
     const kept = this.kept.get(task) ?? new Map<string, string>()
     this.kept.set(task, kept)
     for (const { name, stamp } of settled) {
       const known = `${execution} ${stamp}`
       if (kept.get(name) === known) continue
       const tree = { kind: 'checkpoint', execution, name } as const
-      const from = await askForFiles(this.init, peer, tree)
+      const from = await requestFileTree(this.init, peer, tree)
       await client
         .call('keepCheckpoint', { task, name, from })
         .finally(() => releaseFiles(this.init, peer, tree))
@@ -144,7 +139,7 @@ export function serveCheckpoints(
   { rpc, client }: Pick<CheckpointFetcherInit, 'rpc' | 'client'>,
   folderOf: (execution: string) => string | undefined,
 ): void {
-  rpc.handle(CHECKPOINTS, async ({ execution }) => {
+  rpc.handle(LIST_CHECKPOINTS, async ({ execution }) => {
     const folder = folderOf(execution)
     return { settled: folder === undefined ? [] : await client.call('settled', { folder }) }
   })

@@ -6,7 +6,7 @@ import { KEEP_CONNECTED_MS, type Scheduler, sleep } from '../../../node/index.ts
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { CopyNotice, CopyRequestView } from '../spec.ts'
 import { isTransientTransferError } from './file-links.ts'
-import { COPY, type CopyAnswer, END_COPY } from './messages.ts'
+import { type CopyAnswer, END_COPY, START_OR_POLL_COPY } from './messages.ts'
 import { FilePeers, type FilePeersInit } from './other-nodes.ts'
 import type { ServedPaths } from './served-paths.ts'
 import type { CopyEndpoint, TaskPathResolver } from './task-paths.ts'
@@ -109,7 +109,7 @@ export class CopyCoordinator {
     if (target !== transport.self) transport.want(target, KEEP_CONNECTED_MS)
     const request = { id, from: source, path, to, ...(place === undefined ? {} : { place }) }
     try {
-      return await rpc.request(target, COPY, request, TIMEOUT_MS)
+      return await rpc.request(target, START_OR_POLL_COPY, request, TIMEOUT_MS)
     } catch (thrown) {
       const error = toCodedError(thrown)
       const isOver = heardAt === undefined || scheduler.now() - heardAt > LIMITS.copySilenceMsMax

@@ -3,7 +3,14 @@
  * restarts it, and only the missing data is transferred.
  */
 
-import { CodedError, LIMITS, type NodeId, type PeerId, peerId, toCodedError } from '../../../base/index.ts'
+import {
+  CodedError,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  parsePeerId,
+  toCodedError,
+} from '../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
   type AccessRuleContext,
@@ -15,14 +22,14 @@ import {
   sleep,
 } from '../../../node/index.ts'
 import type { CopySummary, FilesClient, Progress } from '../process/index.ts'
-import { type CopyPaths, requireMatchingSourceName, updatesTargetInPlace } from './copy-paths.ts'
+import { type CopyPathResolver, requireMatchingSourceName, updatesTargetInPlace } from './copy-paths.ts'
 import {
-  askForFilesWithMetadata,
-  type FileLinks,
+  type FileTransferNetwork,
   isTransientTransferError,
   releaseFiles,
+  requestTreeWithMetadata,
 } from './file-links.ts'
-import { COPY, type CopyAnswer, type CopyJob, END_COPY, type PathRequest } from './messages.ts'
+import { type CopyAnswer, type CopyJob, END_COPY, type PathRequest, START_OR_POLL_COPY } from './messages.ts'
 
 /** How long a poll waits for the copy to finish before replying, so that a small copy takes only one request. */
 const LONG_POLL_MS = 250
@@ -41,7 +48,7 @@ export class CopyJobs {
 
   constructor(init: CopyJobsInit) {
     this.init = init
-    init.rpc.handle(COPY, async (request, from) => {
+    init.rpc.handle(START_OR_POLL_COPY, async (request, from) => {
       const job = this.jobs.get(keyOf(from, request.id)) ?? this.begin(from, request)
       job.askedAt = init.scheduler.now()
       await Promise.race([job.copy.ended, sleep(init.scheduler, LONG_POLL_MS)])
@@ -115,11 +122,11 @@ const keyOf = (peer: PeerId, id: string): string => `${peer} ${id}`
 
 const RETRY_MS = 1000
 
-interface IncomingCopyInit extends FileLinks {
+interface IncomingCopyInit extends FileTransferNetwork {
   readonly client: Pick<FilesClient, 'copy'>
   readonly scheduler: Scheduler
   readonly nameOf: (peer: PeerId) => string
-  readonly disk: Pick<CopyPaths, 'placeOfCopy'>
+  readonly disk: Pick<CopyPathResolver, 'placeOfCopy'>
 }
 
 class IncomingCopy {
@@ -135,7 +142,7 @@ class IncomingCopy {
   constructor(init: IncomingCopyInit, job: CopyJob) {
     this.init = init
     this.job = job
-    this.source = peerId(job.from)
+    this.source = parsePeerId(job.from)
     this.state = { place: job.place, isWaiting: false }
     this.heardAt = init.scheduler.now()
     this.ended = this.run()
@@ -182,7 +189,7 @@ class IncomingCopy {
         from,
         name = '',
         isFolder = false,
-      } = await askForFilesWithMetadata(this.init, this.source, this.tree)
+      } = await requestTreeWithMetadata(this.init, this.source, this.tree)
       const { path, to } = this.job
       requireMatchingSourceName(path, name)
       const place =

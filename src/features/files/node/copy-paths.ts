@@ -78,5 +78,5 @@ const isAbsent = (cause: unknown): boolean =>
   cause instanceof Error && 'code' in cause && (cause.code === 'ENOENT' || cause.code === 'ENOTDIR')
 
 /** The path lookups of a copy. They access the disk, which may be slow or a network mount. */
-export const COPY_PATHS = { findSource, placeOfCopy }
-export type CopyPaths = typeof COPY_PATHS
+export const COPY_PATH_RESOLVER = { findSource, placeOfCopy }
+export type CopyPathResolver = typeof COPY_PATH_RESOLVER

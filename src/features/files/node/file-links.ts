@@ -6,7 +6,7 @@ import type { Rpc } from '../../../node/peers/index.ts'
 import type { FilesProgress } from '../../../task/index.ts'
 import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
 import type { FileTunnels } from './file-tunnels.ts'
-import { RELEASE, SERVE, type ServeAnswer, type TreeRequest } from './messages.ts'
+import { RELEASE_FILE_TREE, SERVE_FILE_TREE, type ServeAnswer, type TreeRequest } from './messages.ts'
 
 const LOOPBACK = '127.0.0.1'
 /** Generous, because the other node may first have to start its files process and scan a large folder. */
@@ -15,35 +15,35 @@ const RELEASE_TIMEOUT_MS = 5000
 
 export type ReportProgress = (progress: FilesProgress) => void
 
-export interface FileLinks {
+export interface FileTransferNetwork {
   readonly rpc: Rpc
   readonly transport: Transport
   readonly tunnels?: Pick<FileTunnels, 'portTo'> | undefined
 }
 
 /** Asks a peer to serve a file tree, and returns where to download it. @throws CodedError from the peer, `net.peer_unreachable`, … */
-export async function askForFiles(
-  links: FileLinks,
+export async function requestFileTree(
+  links: FileTransferNetwork,
   peer: PeerId,
   tree: TreeRequest,
 ): Promise<TransferSource> {
-  return (await askForFilesWithMetadata(links, peer, tree)).from
+  return (await requestTreeWithMetadata(links, peer, tree)).from
 }
 
-/** Like `askForFiles`, but also returns the node's metadata about the tree. */
-export async function askForFilesWithMetadata(
-  links: FileLinks,
+/** Like `requestFileTree`, but also returns the node's metadata about the tree. */
+export async function requestTreeWithMetadata(
+  links: FileTransferNetwork,
   peer: PeerId,
   tree: TreeRequest,
 ): Promise<{ from: TransferSource } & Omit<ServeAnswer, keyof ServedTreeAccess>> {
-  const answer = await links.rpc.request(peer, SERVE, tree, SERVE_TIMEOUT_MS)
+  const answer = await links.rpc.request(peer, SERVE_FILE_TREE, tree, SERVE_TIMEOUT_MS)
   const { name, isFolder, warnings, resumes, ...served } = answer
   return { from: await resolveTransferSource(links, peer, served), name, isFolder, warnings, resumes }
 }
 
 /** Adds the peer's host address and a fallback tunnel port to `served`, ready for a download. @throws CodedError `net.peer_unreachable` */
 export async function resolveTransferSource(
-  { rpc, transport, tunnels }: FileLinks,
+  { rpc, transport, tunnels }: FileTransferNetwork,
   peer: PeerId,
   served: ServedTreeAccess,
 ): Promise<TransferSource> {
@@ -54,13 +54,17 @@ export async function resolveTransferSource(
 }
 
 /** Notifies the peer that a served tree is no longer needed. Errors are ignored, because the peer eventually deletes the tree anyway. */
-export function releaseFiles(links: FileLinks, peer: PeerId, tree: TreeRequest): void {
-  dropFiles(links, peer, tree).catch(() => undefined)
+export function releaseFiles(links: FileTransferNetwork, peer: PeerId, tree: TreeRequest): void {
+  releaseFilesAndWait(links, peer, tree).catch(() => undefined)
 }
 
 /** Like `releaseFiles`, but waits for the answer. @throws CodedError of that node, `net.*` */
-export async function dropFiles({ rpc }: FileLinks, peer: PeerId, tree: TreeRequest): Promise<void> {
-  await rpc.request(peer, RELEASE, tree, RELEASE_TIMEOUT_MS)
+export async function releaseFilesAndWait(
+  { rpc }: FileTransferNetwork,
+  peer: PeerId,
+  tree: TreeRequest,
+): Promise<void> {
+  await rpc.request(peer, RELEASE_FILE_TREE, tree, RELEASE_TIMEOUT_MS)
 }
 
 /** Whether the error is transient, so that a retry can succeed. */

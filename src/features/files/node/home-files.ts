@@ -13,16 +13,16 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
-import type { ResultDownloads, Scheduler, TaskIdGenerator } from '../../../node/index.ts'
-import { taskView } from '../../../node/index.ts'
+import type { ResultDownloadService, Scheduler, TaskIdGenerator } from '../../../node/index.ts'
+import { buildTaskView } from '../../../node/index.ts'
 import {
   attemptLabel,
   type DownloadState,
   type EarlierAttempt,
   isFinal,
   isGroupRankWork,
-  readUploadedFolder,
   type TaskRecord,
+  uploadedFolderOf,
 } from '../../../task/index.ts'
 import { areNested, isAtOrBelow } from '../core/index.ts'
 import type {
@@ -33,12 +33,12 @@ import type {
   TransferSource,
 } from '../process/index.ts'
 import {
-  askForFiles,
-  dropFiles,
-  type FileLinks,
+  type FileTransferNetwork,
   isTransientTransferError,
   type ReportProgress,
   releaseFiles,
+  releaseFilesAndWait,
+  requestFileTree,
 } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 
@@ -47,12 +47,12 @@ const RELEASE_TRIES_MAX = 60
 const DOWNLOAD_RETRY_MS = 30_000
 const RELEASE_AGAIN_MS = 10_000
 
-interface HomeFilesInit extends FileLinks {
+interface HomeFilesInit extends FileTransferNetwork {
   readonly client: FilesClient
   readonly logger: Logger
   readonly taskIds: TaskIdGenerator
   readonly scheduler: Pick<Scheduler, 'after'>
-  readonly freeSpaces: FreeSpaces
+  readonly freeSpaces: NodeFreeSpaceLookup
   readonly lacksLiveResults: (peer: PeerId) => boolean
   /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
@@ -62,14 +62,14 @@ interface HomeFilesInit extends FileLinks {
 }
 
 /** Looks up how many bytes another node has free for task files. */
-export interface FreeSpaces {
+export interface NodeFreeSpaceLookup {
   /** The free space advertised in the node's record. */
   told(node: string): number | undefined
   /** Asks the node to measure its free space. */
   ask(node: string): Promise<number>
 }
 
-export class SubmitterFiles implements ResultDownloads {
+export class SubmitterFiles implements ResultDownloadService {
   private readonly init: HomeFilesInit
 
   constructor(init: HomeFilesInit) {
@@ -93,7 +93,7 @@ export class SubmitterFiles implements ResultDownloads {
     const { path, also, alsoIfThere = [], keep, checkpoint } = folder
     const before =
       request.tasksBefore ??
-      request.after?.map(({ taskId }) => taskView(this.init.findTask(taskId).task.record)) ??
+      request.after?.map(({ taskId }) => buildTaskView(this.init.findTask(taskId).task.record)) ??
       []
     const after = request.folderSeen?.after ?? rangesOf(before)
     const delivered = before.filter(
@@ -180,7 +180,7 @@ export class SubmitterFiles implements ResultDownloads {
   async rescan({ taskId: task, folder, work }: TaskRecord): Promise<GitState | undefined> {
     if (folder === undefined) return undefined
     const { path, also = [], keep, after } = folder
-    const checkpoint = readUploadedFolder(work)?.checkpoint
+    const checkpoint = uploadedFolderOf(work)?.checkpoint
     const alsoIfThere = checkpoint === undefined ? also : [...also, checkpoint]
     const request = { task, folder: path, also: [], alsoIfThere, keep, after }
     const { git } = await this.init.client.scan({ ...request, followsEdits: true, startsAtOnce: true })
@@ -199,8 +199,8 @@ export class SubmitterFiles implements ResultDownloads {
   async bringHome(record: TaskRecord, report: ReportProgress, of?: EarlierAttempt): Promise<DownloadState> {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
-    const from = await askForFiles(this.init, attempt.peer, { kind: 'held', execution })
-    const isLayer = of === undefined || readUploadedFolder(record.work)?.shared !== undefined
+    const from = await requestFileTree(this.init, attempt.peer, { kind: 'held', execution })
+    const isLayer = of === undefined || uploadedFolderOf(record.work)?.shared !== undefined
     const deletes = record.folder?.deletes === true && isLayer
     const request = {
       ...originOf(record, attempt),
@@ -222,7 +222,7 @@ export class SubmitterFiles implements ResultDownloads {
     }
     const execution = resultsIdOf(record, attempt)
     const ask = (kind: 'made' | 'held'): Promise<TransferSource | undefined> =>
-      askForFiles(this.init, peer, { kind, execution }).catch(unlessForgotten)
+      requestFileTree(this.init, peer, { kind, execution }).catch(unlessForgotten)
     const from = (await ask('made')) ?? (await ask('held'))
     if (from === undefined) return undefined
     // A pool fetches files after each call has ended, so they are final results rather than interim ones.
@@ -238,7 +238,7 @@ export class SubmitterFiles implements ResultDownloads {
 
   async bringCheckpoints(record: TaskRecord): Promise<DownloadState | undefined> {
     const { client, catchUp } = this.init
-    const below = readUploadedFolder(record.work)?.checkpoint
+    const below = uploadedFolderOf(record.work)?.checkpoint
     const attempt = record.attempt?.started ? record.attempt : (record.earlier?.at(-1) ?? record.attempt)
     if (below === undefined || attempt === undefined) return undefined
     await catchUp(record)
@@ -251,7 +251,10 @@ export class SubmitterFiles implements ResultDownloads {
 
   async drop(record: TaskRecord, of?: EarlierAttempt): Promise<void> {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
-    await dropFiles(this.init, attempt.peer, { kind: 'held', execution: resultsIdOf(record, attempt) })
+    await releaseFilesAndWait(this.init, attempt.peer, {
+      kind: 'held',
+      execution: resultsIdOf(record, attempt),
+    })
   }
 
   release(record: TaskRecord, of: EarlierAttempt): void {
@@ -262,8 +265,7 @@ export class SubmitterFiles implements ResultDownloads {
     const { attempt, taskId } = record
     if (attempt !== undefined) this.releaseAt(attempt.peer, resultsIdOf(record, attempt))
     // An array member has no local files to delete: it only uses the snapshot of its array.
-    if (record.partOf && !record.folder?.followsChanges && !readUploadedFolder(record.work)?.checkpoint)
-      return
+    if (record.partOf && !record.folder?.followsChanges && !uploadedFolderOf(record.work)?.checkpoint) return
     this.init.client.forget({ task: taskId }).catch(this.notDeleted)
   }
 
@@ -273,12 +275,14 @@ export class SubmitterFiles implements ResultDownloads {
   /** Tells a worker that its results were downloaded. Retries, because the worker would otherwise store them for a month. */
   private releaseAt(peer: PeerId, execution: string, triesLeft = RELEASE_TRIES_MAX): void {
     const { logger, scheduler } = this.init
-    dropFiles(this.init, peer, { kind: 'held', execution, isHome: true }).catch((thrown: unknown) => {
-      const error = toCodedError(thrown)
-      if (triesLeft > 1 && isTransientTransferError(error))
-        scheduler.after(RELEASE_AGAIN_MS, () => this.releaseAt(peer, execution, triesLeft - 1))
-      else logger.info({ err: error, peer }, 'downloaded results stay on their worker for a while')
-    })
+    releaseFilesAndWait(this.init, peer, { kind: 'held', execution, isHome: true }).catch(
+      (thrown: unknown) => {
+        const error = toCodedError(thrown)
+        if (triesLeft > 1 && isTransientTransferError(error))
+          scheduler.after(RELEASE_AGAIN_MS, () => this.releaseAt(peer, execution, triesLeft - 1))
+        else logger.info({ err: error, peer }, 'downloaded results stay on their worker for a while')
+      },
+    )
   }
 }
 
@@ -290,9 +294,9 @@ function originOf(
   return {
     task,
     partOf,
-    ...(folder?.snapshot && { poolCopy: `${readUploadedFolder(work)?.shared ?? task} ${node}` }),
+    ...(folder?.snapshot && { poolCopy: `${uploadedFolderOf(work)?.shared ?? task} ${node}` }),
     // A restarted group must not see the results of its previous round, unless it uses checkpoints.
-    submission: isGroupRankWork(work) && readUploadedFolder(work)?.checkpoint === undefined ? task : partOf,
+    submission: isGroupRankWork(work) && uploadedFolderOf(work)?.checkpoint === undefined ? task : partOf,
     folder: present(folder, 'the folder of the task').path,
     node,
     label: `${node}-${attemptLabel(attempt)}`,

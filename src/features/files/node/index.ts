@@ -6,39 +6,39 @@ import { findMatchingName } from '../../../base/values/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import {
   buildPeerContext,
+  buildTaskView,
   CancellableScheduler,
+  createNoSuchNodeError,
   type FeatureParts,
   type Host,
-  noSuchNode,
   type Scheduler,
   type Submission,
-  taskView,
   unpredictableTaskIds,
 } from '../../../node/index.ts'
 import { spliceToLoopbackPort } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import { type DownloadState, isFinal, sumDownloads } from '../../../task/index.ts'
+import { type DownloadState, isFinal, mergeDownloadStates } from '../../../task/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
-import { describePaths } from '../core/index.ts'
+import { formatPathsByCause } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
 import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
 import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
 import { CopyCoordinator } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
-import { COPY_PATHS } from './copy-paths.ts'
-import { type FileLinks, isTransientTransferError, resolveTransferSource } from './file-links.ts'
+import { COPY_PATH_RESOLVER } from './copy-paths.ts'
+import { type FileTransferNetwork, isTransientTransferError, resolveTransferSource } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
-import { type FreeSpaces, SubmitterFiles } from './home-files.ts'
+import { type NodeFreeSpaceLookup, SubmitterFiles } from './home-files.ts'
 import { KeeperFiles } from './keeper-files.ts'
 import { KeptFilesManager } from './kept-by-nodes.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
 import { FILES_STREAM } from './messages.ts'
-import { answerSnapshot } from './pool-snapshots.ts'
+import { handleSnapshotRequest } from './pool-snapshots.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
 import { TaskInputs } from './task-inputs.ts'
-import { createTaskPathResolver, type TaskPathResolver, type TaskPlace } from './task-paths.ts'
+import { createTaskPathResolver, type TaskFilesLocation, type TaskPathResolver } from './task-paths.ts'
 import { WorkerFiles } from './worker-files.ts'
 
 /** Lets other features transfer single files. The calling feature is responsible for access control. */
@@ -68,16 +68,16 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     client,
     tunnels,
     scheduler,
-    disk: COPY_PATHS,
+    disk: COPY_PATH_RESOLVER,
     isTooOld: (peer: PeerId) => features.lacks(peer, 'files'),
     lacksLiveResults: (peer: PeerId) => features.lacks(peer, 'live_results'),
     isAdmin: (peer: PeerId) => registry.isAdmin(peer),
     findTask: (id: TaskId) => submitter.find(id),
     recordOf: (id: TaskId) => submitter.get(id)?.task.record,
     peerOf: (typed: string) => registry.peerOf(findMatchingName(typed, registry.names()) ?? typed),
-    noSuchNode: (typed: string) => noSuchNode(typed, registry.names()),
+    noSuchNode: (typed: string) => createNoSuchNodeError(typed, registry.names()),
   }
-  const freeSpaces: FreeSpaces = {
+  const freeSpaces: NodeFreeSpaceLookup = {
     told: (name) => {
       const peer = registry.peerOf(name)
       return (peer && membership.member(peer)?.record?.files_room_bytes) ?? undefined
@@ -134,7 +134,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
       copy: (...asked) => copies.run(...asked),
       taskPath: (id, asked) => pathIn(id, asked.path, asked.use).then(({ node, path }) => ({ node, path })),
       kept: (request) => kept.ask(request),
-      snapshot: (request) => answerSnapshot(home, client, request),
+      snapshot: (request) => handleSnapshotRequest(home, client, request),
       results: (id, request) => results(submitter.find(taskId(id)), submitter.membersOf(taskId(id)), request),
     },
     taskFiles,
@@ -150,7 +150,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     },
     cautions: () =>
       unfetchedCautions(
-        [...submitter.records().map(taskView), ...(host.hooks.one('handedTasks')?.() ?? [])],
+        [...submitter.records().map(buildTaskView), ...(host.hooks.one('handedTasks')?.() ?? [])],
         host.clock.wall(),
       ),
     recordFields: () => ({ files_room_bytes: kept.roomBytes }),
@@ -164,7 +164,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
 
 function serveTaskFiles(
   { node: { submitter, features }, clock }: Host,
-  parts: FileLinks &
+  parts: FileTransferNetwork &
     Pick<
       Parameters<typeof serveFiles>[0],
       'client' | 'rights' | 'paths' | 'lastCheckpoints' | 'catchUp' | 'findTask'
@@ -206,7 +206,7 @@ function followNetwork({ listening, network }: Host, client: FilesClient): void 
   })
 }
 
-function placeOf({ node, identity }: Host, id: TaskId): TaskPlace {
+function placeOf({ node, identity }: Host, id: TaskId): TaskFilesLocation {
   const offer = node.submitter.get(id) ? undefined : node.worker.sharedOf(id)?.task.record
   if (offer?.work === undefined) return node.submitter.find(id).task.record
   const { idempotencyKey, work, submitter, leaseId, serial, starts, outcome, resources } = offer
@@ -236,8 +236,8 @@ async function results(
     const state = await (does === 'get' ? resultDownload.get(attempt) : resultDownload.drop(attempt))
     homes.push(...[state ?? []].flat())
   }
-  const home = homes.length === 0 ? undefined : homes.reduce(sumDownloads)
-  const view = taskView(task.record)
+  const home = homes.length === 0 ? undefined : homes.reduce(mergeDownloadStates)
+  const view = buildTaskView(task.record)
   return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
 }
 
@@ -255,7 +255,7 @@ function unfetchedCautions(views: readonly TaskView[], nowUnixMs: number): reado
     const waiting = folder?.unfetched ?? (folder?.home?.state === 'home' ? undefined : folder?.home)
     return waiting?.files && !partOf && leftMs > 0 && leftMs <= LIMITS.resultsExpiryWarningMs ? taskId : []
   })
-  return describePaths({
+  return formatPathsByCause({
     [`workers delete the results of these tasks within a week, unless a command such as \`populi files ${tasks[0]} --get\` fetches them`]:
       tasks,
   })

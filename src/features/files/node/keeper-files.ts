@@ -9,10 +9,16 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import { workspaceIdOf } from '../../../node/index.ts'
-import { type DownloadState, sumDownloads } from '../../../task/index.ts'
-import { KEEPER_LABEL } from '../core/index.ts'
+import { type DownloadState, mergeDownloadStates } from '../../../task/index.ts'
+import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import { askForFiles, dropFiles, type FileLinks, type ReportProgress, releaseFiles } from './file-links.ts'
+import {
+  type FileTransferNetwork,
+  type ReportProgress,
+  releaseFiles,
+  releaseFilesAndWait,
+  requestFileTree,
+} from './file-links.ts'
 import { qualifyWorkspaceId } from './worker-files.ts'
 
 /** The most batches of results fetched in one download from a version 0.3 keeper. The rest wait for the next download. */
@@ -30,7 +36,7 @@ interface Upload {
 }
 
 export class KeeperFiles {
-  private readonly init: FileLinks & { readonly client: FilesClient }
+  private readonly init: FileTransferNetwork & { readonly client: FilesClient }
   /** The tasks being handed to a keeper, each mapped to the keeper that may fetch its snapshot from this node. */
   offered: () => ReadonlyMap<TaskId, PeerId> = () => new Map()
   /** The tasks whose results may still come from a keeper. */
@@ -40,7 +46,7 @@ export class KeeperFiles {
   /** The ids of the folder copies that are receiving an upload. */
   readonly updating = new Set<string>()
 
-  constructor(init: FileLinks & { readonly client: FilesClient }) {
+  constructor(init: FileTransferNetwork & { readonly client: FilesClient }) {
     this.init = init
   }
 
@@ -56,7 +62,7 @@ export class KeeperFiles {
     const tree = { kind: 'sent', task: taskId } as const
     this.updating.add(copy)
     try {
-      const from = await askForFiles(this.init, owner, tree)
+      const from = await requestFileTree(this.init, owner, tree)
       const { folder } = await (isSnapshot
         ? client.call('receiveSnapshot', { task: taskId, copy, name, from, wanted }, { report, signal })
         : client.call('updateKeeperCopy', { copy, name, from, spared, wanted }, { report, signal }))
@@ -79,22 +85,25 @@ export class KeeperFiles {
   ): Promise<DownloadState> {
     const { client } = this.init
     const workspace = workspaceIdOf(folder)
-    const request = { task, folder, node: keeper.name, label: KEEPER_LABEL }
+    const request = { task, folder, node: keeper.name, label: KEEPER_CONFLICT_LABEL }
     let all: DownloadState = { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] }
     const roundsMax = isSnapshot ? LIMITS.loggedResultsMax : ROUNDS_MAX
     let after: string | undefined
     for (let round = 0; round < roundsMax; round++) {
       const tree = { kind: isSnapshot ? 'pending' : 'gathered', workspace, after } as const
-      const from = await askForFiles(this.init, keeper.peer, tree).catch((thrown: unknown) => {
+      const from = await requestFileTree(this.init, keeper.peer, tree).catch((thrown: unknown) => {
         const isGone = toCodedError(thrown).code === 'files.forgotten'
         throw isGone ? new CodedError('files.copy_gone', { node: keeper.name, taskId: task }) : thrown
       })
       const operation = isSnapshot ? 'bringPending' : 'bringGathered'
       const came = await client.call(operation, { ...request, from }, { report })
-      await dropFiles(this.init, keeper.peer, { ...tree, ...(came && 'hash' in came && { hash: came.hash }) })
+      await releaseFilesAndWait(this.init, keeper.peer, {
+        ...tree,
+        ...(came && 'hash' in came && { hash: came.hash }),
+      })
       if (came === null || ('isEmpty' in came && came.isEmpty)) break
       after = 'id' in came ? came.id : undefined
-      all = sumDownloads(all, { ...came.home, state: 'home' })
+      all = mergeDownloadStates(all, { ...came.home, state: 'home' })
     }
     return all
   }

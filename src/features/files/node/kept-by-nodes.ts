@@ -3,11 +3,11 @@
 import { type Logger, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import { type EventSink, findInboundAccessError, type Scheduler } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
-import type { FilesClient, KeptList } from '../process/index.ts'
-import type { KeptRequest, KeptView } from '../spec.ts'
+import type { FilesClient, StoredFilesListing } from '../process/index.ts'
+import type { StoredFilesRequest, StoredFilesView } from '../spec.ts'
 import { LIST_KEPT_FILES } from './messages.ts'
 import { FilePeers, type FilePeersInit } from './other-nodes.ts'
-import { taskOfResults } from './results-id.ts'
+import { taskIdFromResultsId } from './results-id.ts'
 import { findWorkspaceOwner, type WorkerFiles } from './worker-files.ts'
 
 /** The first cleanup waits until the node has finished starting up. */
@@ -58,7 +58,7 @@ export class KeptFilesManager {
   }
 
   /** Answers the control call `kept`. */
-  async ask({ on, deletes }: KeptRequest): Promise<KeptView> {
+  async ask({ on, deletes }: StoredFilesRequest): Promise<StoredFilesView> {
     const peer = this.nodes.at(on)
     this.nodes.require(peer)
     return this.init.rpc.request(peer, LIST_KEPT_FILES, { deletes }, TIMEOUT_MS)
@@ -78,7 +78,7 @@ export class KeptFilesManager {
       events.record({
         kind: 'task',
         type: 'task:files_deleted',
-        detail: { taskId: taskOfResults(execution), at: 'worker' },
+        detail: { taskId: taskIdFromResultsId(execution), at: 'worker' },
       })
     return { copies: done?.copies ?? 0, bytes: done?.bytes ?? 0 }
   }
@@ -94,10 +94,10 @@ export class KeptFilesManager {
   }
 
   private advertise(bytes: number | undefined): void {
-    if (bytes !== undefined) this.roomBytes = advertisedSpace(bytes, this.roomBytes)
+    if (bytes !== undefined) this.roomBytes = roundAdvertisedFreeBytes(bytes, this.roomBytes)
   }
 
-  private async measure(): Promise<KeptList> {
+  private async measure(): Promise<StoredFilesListing> {
     const kept = await this.init.client.kept()
     this.mayGrow = kept.results.length > 0 || kept.copies.some(({ isTaken }) => isTaken)
     this.advertise(kept.roomBytes)
@@ -118,13 +118,13 @@ export class KeptFilesManager {
   private readonly failed = (thrown: unknown): void =>
     this.init.logger.warn({ err: toCodedError(thrown) }, 'the kept files of tasks could not be scanned')
 
-  private async here({ deletes }: { readonly deletes: boolean }): Promise<KeptView> {
+  private async here({ deletes }: { readonly deletes: boolean }): Promise<StoredFilesView> {
     const deleted = deletes ? await this.cleanUp(ALL_COPIES) : undefined
     const view = this.viewOf(await this.measure())
     return deleted === undefined ? view : { ...view, deleted }
   }
 
-  private viewOf({ copies, results, roomBytes, stored }: KeptList): KeptView {
+  private viewOf({ copies, results, roomBytes, stored }: StoredFilesListing): StoredFilesView {
     const { clock, transport, peers } = this.init
     const since = (unixMs: number): number => Math.max(0, clock.wall() - unixMs)
     return {
@@ -135,7 +135,7 @@ export class KeptFilesManager {
         return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken }
       }),
       results: results.map(({ execution, files, bytes, sinceUnixMs, untilUnixMs }) => ({
-        taskId: taskOfResults(execution),
+        taskId: taskIdFromResultsId(execution),
         files,
         bytes,
         ageMs: since(sinceUnixMs),
@@ -151,7 +151,7 @@ export class KeptFilesManager {
  * Rounds the free space down to two significant digits. Each change is gossiped to the whole mesh, so a value close to
  * the previous one is not advertised.
  */
-export function advertisedSpace(bytes: number, before: number | undefined): number {
+export function roundAdvertisedFreeBytes(bytes: number, before: number | undefined): number {
   const step = 10 ** Math.max(0, Math.floor(Math.log10(Math.max(1, bytes))) - 1)
   const isNear = before !== undefined && bytes >= before - step / 4 && bytes < before + 1.25 * step
   return isNear ? before : Math.floor(bytes / step) * step

@@ -2,10 +2,15 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import { NO_FIELDS, peerErrorSchema, peerRequest, type StreamKind } from '../../../node/peers/index.ts'
+import {
+  EMPTY_OBJECT_SCHEMA,
+  peerErrorSchema,
+  peerRequest,
+  type StreamKind,
+} from '../../../node/peers/index.ts'
 import { ADMIN, ALL, EXECUTING_ROLES, type Roles, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
-import { progressSchema, servedSchema } from '../process/index.ts'
-import { keptSchema } from '../spec.ts'
+import { progressSchema, servedTreeAccessSchema } from '../process/index.ts'
+import { storedFilesViewSchema } from '../spec.ts'
 
 const id = z.string().min(1).max(LIMITS.idBytesMax)
 /** A path as the user entered it, not yet resolved. */
@@ -63,7 +68,7 @@ export type TreeRequest = z.output<typeof treeRequest>
 export type PathRequest = Extract<TreeRequest, { kind: 'path' }>
 
 const serveAnswer = z.object({
-  ...servedSchema.shape,
+  ...servedTreeAccessSchema.shape,
   /** Only for a `path` request: the source's base name, and whether it is a folder. */
   name: name.optional(),
   isFolder: z.boolean().optional(),
@@ -99,7 +104,7 @@ const copyAnswer = z.object({
 export type CopyAnswer = z.output<typeof copyAnswer>
 
 /** The roles that may ask for each kind of tree. */
-export const TREE_ROLES = {
+export const ROLES_BY_TREE_KIND = {
   /** The folder and the checkpoints that the worker of a task needs. */
   sent: EXECUTING_ROLES,
   checkpoints: EXECUTING_ROLES,
@@ -117,28 +122,32 @@ export const TREE_ROLES = {
 } as const satisfies Record<string, Roles>
 
 /** Asks a node to make a file tree available for download. */
-export const SERVE = peerRequest('files.serve', {
+export const SERVE_FILE_TREE = peerRequest('files.serve', {
   roles: ALL,
   isIdempotent: true,
   input: treeRequest,
   output: serveAnswer,
 })
 /** Confirms that the requesting node has received the files. */
-export const RELEASE = peerRequest('files.release', { roles: ALL, input: treeRequest, output: NO_FIELDS })
+export const RELEASE_FILE_TREE = peerRequest('files.release', {
+  roles: ALL,
+  input: treeRequest,
+  output: EMPTY_OBJECT_SCHEMA,
+})
 /** Asks a worker for the absolute location of a path in an execution's folder. */
-export const LOCATE = peerRequest('files.locate', {
+export const LOCATE_TASK_PATH = peerRequest('files.locate', {
   roles: ADMIN,
   input: locateRequest,
   output: z.object({ path }),
 })
 /** Lists checkpoints. Used only if the worker or the submitter runs version 0.2. */
-export const CHECKPOINTS = peerRequest('files.checkpoints', {
+export const LIST_CHECKPOINTS = peerRequest('files.checkpoints', {
   roles: SUBMITTING_ROLES,
   input: z.object({ execution: id }),
   output: checkpointsAnswer,
 })
 /** Sent to the target node of `populi cp`. Repeating the request polls the progress. */
-export const COPY = peerRequest('files.copy', {
+export const START_OR_POLL_COPY = peerRequest('files.copy', {
   roles: ADMIN,
   isIdempotent: true,
   input: copyRequest,
@@ -147,13 +156,13 @@ export const COPY = peerRequest('files.copy', {
 export const END_COPY = peerRequest('files.end_copy', {
   roles: ADMIN,
   input: z.object({ id }),
-  output: NO_FIELDS,
+  output: EMPTY_OBJECT_SCHEMA,
 })
 /** Asks which folders and results a node keeps. */
 export const LIST_KEPT_FILES = peerRequest('files.kept', {
   roles: ADMIN,
   input: z.object({ deletes: z.boolean() }),
-  output: keptSchema,
+  output: storedFilesViewSchema,
 })
 
 /** A stream to the files process, which authenticates its clients itself. */

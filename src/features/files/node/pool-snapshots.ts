@@ -1,7 +1,7 @@
 /** Handles the control call `snapshot`. All processes of a pool share one folder snapshot, so they see the same files (promise P12). */
 
 import { CodedError, present } from '../../../base/index.ts'
-import { describePaths } from '../core/index.ts'
+import { formatPathsByCause } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import type { SnapshotRequest, SnapshotView } from '../spec.ts'
 import type { SubmitterFiles } from './home-files.ts'
@@ -10,7 +10,7 @@ const CHANGED = 'the folder has changed since the first call of this pool, and o
 const LEFT_OUT = 'not uploaded unless `with_` names them'
 const UNSAVED = 'the store has no space for the largest files, so do not change them while the pool runs'
 
-export async function answerSnapshot(
+export async function handleSnapshotRequest(
   home: SubmitterFiles,
   client: FilesClient,
   { does, request, untilUnixMs = Number.MAX_VALUE }: SnapshotRequest,
@@ -24,7 +24,7 @@ export async function answerSnapshot(
     )
     return {
       id: present(taken.request.names, 'the id of a snapshot').taskId,
-      warnings: [...warnings, ...describePaths({ [LEFT_OUT]: ignored }), ...(unsaved ? [UNSAVED] : [])],
+      warnings: [...warnings, ...formatPathsByCause({ [LEFT_OUT]: ignored }), ...(unsaved ? [UNSAVED] : [])],
     }
   }
   const id = folder?.snapshot

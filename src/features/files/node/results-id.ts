@@ -27,4 +27,4 @@ export function buildResultsId({ taskId, idempotencyKey }: Task, label: string):
 }
 
 /** Extracts the task id from a results id. The rest of the results id is secret. */
-export const taskOfResults = (id: string): TaskId => (id.split('-', 1)[0] ?? '') as TaskId
+export const taskIdFromResultsId = (id: string): TaskId => (id.split('-', 1)[0] ?? '') as TaskId

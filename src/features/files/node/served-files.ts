@@ -6,9 +6,15 @@ import type { Transport } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { RoleGuard } from '../../../node/roles/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
-import type { FilesClient, ServedTreeAccess, Tree } from '../process/index.ts'
+import type { FilesClient, FileTreeDescriptor, ServedTreeAccess } from '../process/index.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
-import { type PathRequest, RELEASE, SERVE, TREE_ROLES, type TreeRequest } from './messages.ts'
+import {
+  type PathRequest,
+  RELEASE_FILE_TREE,
+  ROLES_BY_TREE_KIND,
+  SERVE_FILE_TREE,
+  type TreeRequest,
+} from './messages.ts'
 import type { ServedPaths } from './served-paths.ts'
 import type { TaskInputs } from './task-inputs.ts'
 
@@ -42,8 +48,8 @@ export function serveFiles(init: ServedFilesInit): void {
   const { rpc, transport, rights, client, paths, checkpointsOf, isAtWork, catchUp, findTask } = init
   /** The id of each tree being served, keyed by requester and request. */
   const served = new Map<string, string>()
-  const refuseRole = (from: PeerId, what: keyof typeof TREE_ROLES): void => {
-    const refusal = from === transport.self ? undefined : rights.refusal(from, TREE_ROLES[what])
+  const refuseRole = (from: PeerId, what: keyof typeof ROLES_BY_TREE_KIND): void => {
+    const refusal = from === transport.self ? undefined : rights.refusal(from, ROLES_BY_TREE_KIND[what])
     if (refusal !== undefined) throw refusal
   }
   const refuse = (from: PeerId, tree: TaskTree): void => {
@@ -54,21 +60,24 @@ export function serveFiles(init: ServedFilesInit): void {
     const isWorker = !isFinal(state) && attempt?.peer === from && folder !== undefined
     if (!isWorker) throw new CodedError('task.ended', { taskId: tree.task })
   }
-  const checkpointTree = ({ execution, name }: Extract<TaskTree, { kind: 'checkpoint' }>): Tree => {
+  const checkpointTree = ({
+    execution,
+    name,
+  }: Extract<TaskTree, { kind: 'checkpoint' }>): FileTreeDescriptor => {
     const folder = checkpointsOf(execution)
     if (folder === undefined) throw new CodedError('files.forgotten', { id: execution })
     const within = init.guestCopyOf?.(execution)
     return { kind: 'path', path: join(folder, name), ...(within !== undefined && { within }) }
   }
   /** Serves a tree. Missing results are collected first: a crash can leave them in the folder copy before the execution is journaled. */
-  const serve = (tree: Tree): Promise<ServedTreeAccess> =>
+  const serve = (tree: FileTreeDescriptor): Promise<ServedTreeAccess> =>
     client.serve(tree).catch(async (thrown: unknown) => {
       if (tree.kind !== 'held' || toCodedError(thrown).code !== 'files.forgotten' || isAtWork(tree.execution))
         throw thrown
       await client.collect(tree.execution)
       return client.serve(tree)
     })
-  rpc.handle(SERVE, async (tree, from) => {
+  rpc.handle(SERVE_FILE_TREE, async (tree, from) => {
     refuseRole(from, tree.kind === 'path' && paths.isGiven(from, tree) ? 'given path' : tree.kind)
     if (tree.kind === 'path') return paths.serve(from, tree)
     refuse(from, tree)
@@ -82,7 +91,7 @@ export function serveFiles(init: ServedFilesInit): void {
     return answer
   })
 
-  rpc.handle(RELEASE, async (tree, from) => {
+  rpc.handle(RELEASE_FILE_TREE, async (tree, from) => {
     if (tree.kind === 'path') {
       await paths.release(from, tree)
       return {}
@@ -106,7 +115,7 @@ export function serveFiles(init: ServedFilesInit): void {
 
 type TaskTree = Exclude<TreeRequest, PathRequest>
 
-function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' }>, from: PeerId): Tree {
+function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' }>, from: PeerId): FileTreeDescriptor {
   if (tree.kind === 'gathered') return { kind: 'gathered', copy: qualifyWorkspaceId(from, tree.workspace) }
   if (tree.kind === 'pending')
     return { kind: 'pending', copy: qualifyWorkspaceId(from, tree.workspace), after: tree.after }

@@ -13,14 +13,14 @@ import {
   type Transport,
 } from '../../../node/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import type { CopyPaths } from './copy-paths.ts'
+import type { CopyPathResolver } from './copy-paths.ts'
 import type { PathRequest, ServeAnswer } from './messages.ts'
 
 interface ServedPathsInit extends AccessRuleContext {
   readonly client: Pick<FilesClient, 'serve' | 'stopServing'>
   readonly transport: Transport
   readonly scheduler: Scheduler
-  readonly disk: Pick<CopyPaths, 'findSource'>
+  readonly disk: Pick<CopyPathResolver, 'findSource'>
   readonly events: EventSink
 }
 

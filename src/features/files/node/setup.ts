@@ -17,12 +17,12 @@ import {
 import { basename, dirname, join } from 'node:path'
 import { tryOrUndefined } from '../../../base/index.ts'
 import type { Command, UploadedFolder } from '../../../task/index.ts'
-import { SETUP_BEGUN, setupFileOf } from '../core/index.ts'
+import { SETUP_RUNNING_MARKER, setupFileOf } from '../core/index.ts'
 
 /** Runs the setup, then execs the command. The setup gets no stdin and prints to stderr, leaving stdin and stdout to the command. */
 const SCRIPT = `
 printf 'populi: setup: %s\\n' "$POPULI_SETUP" >&2
-echo ${SETUP_BEGUN} > "$POPULI_SETUP_FILE"
+echo ${SETUP_RUNNING_MARKER} > "$POPULI_SETUP_FILE"
 (cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP") </dev/null >&2 || {
   code=$?
   [ $code -ge 128 ] || : > "$POPULI_SETUP_FILE"

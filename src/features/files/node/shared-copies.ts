@@ -2,8 +2,8 @@
 
 import type { ExecutionId } from '../../../base/index.ts'
 import { executionIdOf, type Scheduler, sleep } from '../../../node/index.ts'
-import { type OfferRecord, readUploadedFolder } from '../../../task/index.ts'
-import type { FilesClient, FilledWorkspace } from '../process/index.ts'
+import { type OfferRecord, uploadedFolderOf } from '../../../task/index.ts'
+import type { FilesClient, SyncedWorkspace } from '../process/index.ts'
 import { KeyedSerialQueue } from '../process/index.ts'
 import { resultsIdOf } from './results-id.ts'
 import { hasSetupEnded } from './setup.ts'
@@ -13,7 +13,7 @@ const POLL_MS = 50
 interface Member {
   readonly array: string
   readonly execution: string
-  readonly copy: FilledWorkspace
+  readonly copy: SyncedWorkspace
   hasStarted: boolean
 }
 
@@ -30,9 +30,9 @@ export class SharedCopies {
   async enter(
     record: OfferRecord,
     signal: AbortSignal,
-    fill: () => Promise<FilledWorkspace>,
-  ): Promise<FilledWorkspace> {
-    const { shared, setup } = (record.work && readUploadedFolder(record.work)) ?? {}
+    fill: () => Promise<SyncedWorkspace>,
+  ): Promise<SyncedWorkspace> {
+    const { shared, setup } = (record.work && uploadedFolderOf(record.work)) ?? {}
     if (shared === undefined) return fill()
     const [array, execution] = [`${record.submitter} ${shared}`, resultsIdOf(record, record)]
     for (; ; await sleep(this.init.scheduler, POLL_MS)) {
@@ -52,8 +52,8 @@ export class SharedCopies {
     }
   }
 
-  resume(record: OfferRecord, copy: FilledWorkspace): void {
-    const shared = record.work && readUploadedFolder(record.work)?.shared
+  resume(record: OfferRecord, copy: SyncedWorkspace): void {
+    const shared = record.work && uploadedFolderOf(record.work)?.shared
     if (shared === undefined) return
     const [array, execution] = [`${record.submitter} ${shared}`, resultsIdOf(record, record)]
     this.members.set(executionIdOf(record), { array, execution, copy, hasStarted: true })

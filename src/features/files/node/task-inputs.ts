@@ -8,11 +8,11 @@ import {
   sleep,
   type Transport,
 } from '../../../node/index.ts'
-import { readGroupRankInfo, readUploadedFolder, type TaskRecord } from '../../../task/index.ts'
-import { describePaths } from '../core/index.ts'
+import { readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
+import { formatPathsByCause } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import type { ServeAnswer } from './messages.ts'
-import { resultsIdOf, taskOfResults } from './results-id.ts'
+import { resultsIdOf, taskIdFromResultsId } from './results-id.ts'
 
 const POLL_MS = 250
 
@@ -48,12 +48,12 @@ export class TaskInputs {
       ...served
     } = await client.serve({ kind: 'sent', task, partOf: partOf ?? folder?.snapshot, round, reader: worker })
     warnings.push(
-      ...describePaths({
+      ...formatPathsByCause({
         'the command starts without the results of these earlier tasks, which are on another machine':
           lacking,
       }),
     )
-    const { checkpoint, shared } = readUploadedFolder(work) ?? {}
+    const { checkpoint, shared } = uploadedFolderOf(work) ?? {}
     if (shared !== undefined && lacksSharing(worker))
       warnings.push(
         `${attempt?.nodeId} needs an update for --shared-folder, and gives each member a copy of its own`,
@@ -76,7 +76,7 @@ export class TaskInputs {
 
   private async untilReported(execution: string): Promise<void> {
     const { submitter, scheduler } = this.init
-    const other = submitter.get(taskOfResults(execution))
+    const other = submitter.get(taskIdFromResultsId(execution))
     const isRunning = ({ state, attempt, ...names }: TaskRecord): boolean =>
       (state === 'running' || state === 'offered') &&
       attempt !== undefined &&

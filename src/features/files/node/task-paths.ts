@@ -4,9 +4,9 @@ import { posix } from 'node:path'
 import { CodedError, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import { type Attempt, commandOf, type TaskRecord } from '../../../task/index.ts'
-import type { FilesClient, Request } from '../process/index.ts'
+import type { FilesClient, FilesOpRequest } from '../process/index.ts'
 import type { CopyRequestView } from '../spec.ts'
-import { LOCATE } from './messages.ts'
+import { LOCATE_TASK_PATH } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
 import { qualifyWorkspaceId } from './worker-files.ts'
 
@@ -17,11 +17,11 @@ interface TaskPathsInit {
   readonly client: Pick<FilesClient, 'call'>
   readonly lacksLiveResults: (peer: PeerId) => boolean
   /** @throws CodedError `task.unknown` */
-  readonly placeOf: (id: TaskId) => TaskPlace
+  readonly placeOf: (id: TaskId) => TaskFilesLocation
 }
 
 /** The task fields needed to locate its files, from the submitter's or the worker's journal. `submitter` is set only on the worker. */
-export type TaskPlace = Pick<
+export type TaskFilesLocation = Pick<
   TaskRecord,
   'taskId' | 'idempotencyKey' | 'state' | 'work' | 'group' | 'folder'
 > & {
@@ -42,7 +42,7 @@ export type TaskPathResolver = (
   use: 'source' | 'target',
 ) => Promise<CopyEndpoint | undefined>
 
-/** Creates the resolver for `TASK:PATH`, and registers the handler for other nodes' `LOCATE` requests. */
+/** Creates the resolver for `TASK:PATH`, and registers the handler for other nodes' `LOCATE_TASK_PATH` requests. */
 export function createTaskPathResolver({
   rpc,
   client,
@@ -50,7 +50,7 @@ export function createTaskPathResolver({
   placeOf,
 }: TaskPathsInit): (id: TaskId, path: string, use: 'source' | 'target') => Promise<CopyEndpoint> {
   const locate = async (
-    { owner, ...asked }: Request<'locate'> & { readonly owner?: string | undefined },
+    { owner, ...asked }: FilesOpRequest<'locate'> & { readonly owner?: string | undefined },
     submitter: PeerId,
   ): Promise<{ path: string }> => ({
     path: await client.call('locate', {
@@ -58,7 +58,7 @@ export function createTaskPathResolver({
       workspace: qualifyWorkspaceId((owner as PeerId) ?? submitter, asked.workspace),
     }),
   })
-  rpc.handle(LOCATE, locate)
+  rpc.handle(LOCATE_TASK_PATH, locate)
   return async (name, typed, use) => {
     const record = placeOf(name)
     const { state, attempt, work, group } = record
@@ -92,7 +92,7 @@ export function createTaskPathResolver({
     }
     const asking =
       record.submitter === undefined
-        ? rpc.request(peer, LOCATE, question, TIMEOUT_MS)
+        ? rpc.request(peer, LOCATE_TASK_PATH, question, TIMEOUT_MS)
         : locate(question, record.submitter)
     const answer = await asking.catch((thrown: unknown) => {
       throw toCodedError(thrown).code === 'files.forgotten'

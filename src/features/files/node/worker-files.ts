@@ -21,17 +21,17 @@ import {
   type OfferRecord,
   type Outcome,
   type ReattachState,
-  readUploadedFolder,
+  uploadedFolderOf,
 } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
-import { type FilesClient, type FilledWorkspace, staysInsideFolder } from '../process/index.ts'
+import { type FilesClient, type SyncedWorkspace, staysInsideFolder } from '../process/index.ts'
 import {
-  askForFiles,
-  askForFilesWithMetadata,
-  type FileLinks,
+  type FileTransferNetwork,
   isTransientTransferError,
   type ReportProgress,
   releaseFiles,
+  requestFileTree,
+  requestTreeWithMetadata,
 } from './file-links.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
 import { buildResultsId, resultsIdOf } from './results-id.ts'
@@ -49,7 +49,7 @@ const ALIVE_EVERY_MS = 5000
 /** The interval of progress reports to the submitter. */
 const REPORT_MS = 250
 
-interface WorkerFilesInit extends FileLinks {
+interface WorkerFilesInit extends FileTransferNetwork {
   readonly client: FilesClient
   readonly scheduler: Scheduler
   readonly logger: Logger
@@ -71,7 +71,7 @@ interface Watched {
 export class WorkerFiles implements TaskFiles {
   private readonly init: WorkerFilesInit
   /** The folder copy of each running execution. */
-  private readonly folders = new Map<ExecutionId, Pick<FilledWorkspace, 'folder' | 'git'>>()
+  private readonly folders = new Map<ExecutionId, Pick<SyncedWorkspace, 'folder' | 'git'>>()
   /** Maps results ids to workspace ids, for executions that have a folder copy or are receiving one. */
   private readonly taking = new Map<string, string>()
   /** The checkpoint folder of each running execution, keyed by results id. */
@@ -101,7 +101,7 @@ export class WorkerFiles implements TaskFiles {
       ...(git && { POPULI_GIT_COMMIT: git.commit, POPULI_GIT_DIRTY: git.isDirty ? '1' : '0' }),
       ...command.env,
     }
-    const uploaded = readUploadedFolder(present((around ?? record).work, 'the work of what runs'))
+    const uploaded = uploadedFolderOf(present((around ?? record).work, 'the work of what runs'))
     const inside = { ...command, env, cwd: join(root, uploaded?.inside ?? ''), at_home: false }
     return around === undefined && uploaded?.setup !== undefined
       ? wrapWithSetup(inside, root, uploaded.setup)
@@ -111,7 +111,7 @@ export class WorkerFiles implements TaskFiles {
   foldersOf(record: OfferRecord): readonly string[] {
     const root = this.folders.get(executionIdOf(record))?.folder
     if (root === undefined) return []
-    const hasSetup = record.work !== undefined && readUploadedFolder(record.work)?.setup !== undefined
+    const hasSetup = record.work !== undefined && uploadedFolderOf(record.work)?.setup !== undefined
     return hasSetup ? [root, ensureSetupFile(root)] : [root]
   }
 
@@ -247,7 +247,7 @@ export class WorkerFiles implements TaskFiles {
   ): Promise<void> {
     const tree = { kind: 'checkpoints', task: String(record.taskId) } as const
     try {
-      const from = await askForFiles(this.init, record.submitter, tree)
+      const from = await requestFileTree(this.init, record.submitter, tree)
       const execution = resultsIdOf(record, record)
       await this.init.client.call('restore', { execution, below, from }, { report, signal })
       releaseFiles(this.init, record.submitter, tree)
@@ -262,7 +262,7 @@ export class WorkerFiles implements TaskFiles {
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { client } = this.init
-    const { name, checkpoint } = present(record.work && readUploadedFolder(record.work), 'the folder')
+    const { name, checkpoint } = present(record.work && uploadedFolderOf(record.work), 'the folder')
     const id = this.reserve(record)
     const results = resultsIdOf(record, record)
     const filled = await this.shared.enter(record, signal, async () => {
@@ -272,7 +272,7 @@ export class WorkerFiles implements TaskFiles {
         origin === originOf(record) ? execution : [],
       )
       const tree = { kind: 'sent', task: String(record.taskId), ended } as const
-      const answer = await untilAborted(askForFilesWithMetadata(this.init, record.submitter, tree), signal)
+      const answer = await untilAborted(requestTreeWithMetadata(this.init, record.submitter, tree), signal)
       const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
       const isMember = isArrayMember(record)
@@ -299,7 +299,7 @@ export class WorkerFiles implements TaskFiles {
 
   /** Protects the task's workspace from eviction. @returns its id. */
   private reserve(record: OfferRecord): string {
-    const { workspace, owner } = present(record.work && readUploadedFolder(record.work), 'the folder')
+    const { workspace, owner } = present(record.work && uploadedFolderOf(record.work), 'the folder')
     // Trust `owner` only from an admin: only keepers submit on behalf of another machine, and keepers are admins.
     const id = qualifyWorkspaceId(
       owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
@@ -310,7 +310,7 @@ export class WorkerFiles implements TaskFiles {
   }
 
   private runIn(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void {
-    const checkpoint = record.work && readUploadedFolder(record.work)?.checkpoint
+    const checkpoint = record.work && uploadedFolderOf(record.work)?.checkpoint
     const isOfGuest = this.init.isAdmin?.(record.submitter) === false
     if (checkpoint !== undefined)
       this.watchCheckpoints(resultsIdOf(record, record), copy.folder, checkpoint, isOfGuest)
@@ -322,7 +322,7 @@ const isArrayMember = ({ work }: OfferRecord): boolean =>
   (work && commandOf(work))?.env['POPULI_ARRAY_INDEX'] !== undefined
 
 const originOf = ({ submitter, work }: OfferRecord): string =>
-  `${submitter} ${work && readUploadedFolder(work)?.workspace}`
+  `${submitter} ${work && uploadedFolderOf(work)?.workspace}`
 
 /** Awaits `asking`, but rejects as soon as `signal` aborts. A submitter that is waiting for other results must not delay a cancellation. */
 async function untilAborted<Value>(asking: Promise<Value>, signal: AbortSignal): Promise<Value> {

@@ -40,7 +40,7 @@ export const systemErrorCode = (thrown: unknown): string =>
   thrown instanceof Error && 'code' in thrown ? String(thrown.code) : ''
 
 /** Lists the names in a folder, or `[]` if the folder does not exist. */
-export const namesIn = (folder: string): string[] =>
+export const listFolderIfExists = (folder: string): string[] =>
   statIfExists(folder) === undefined ? [] : readdirSync(folder)
 
 /** Reads a text file. Returns undefined if it is missing or empty, because a write to a full disk leaves an empty file. */
@@ -145,7 +145,7 @@ export function wrapWriteErrors(path: string, write: () => void): void {
 }
 
 /** Escapes an id for use as a folder name. An id can contain any characters, and must not allow path traversal. */
-export const folderNameOf = (id: string): string => encodeURIComponent(id).replace(/^\./, '%2E')
+export const escapeIdAsFolderName = (id: string): string => encodeURIComponent(id).replace(/^\./, '%2E')
 
 /** Checks that a name from another machine is a single, safe path segment. @throws CodedError `input.invalid` */
 export function requireFolderName(name: string): string {

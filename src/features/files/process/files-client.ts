@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { CodedError, LIMITS, type Logger, validateDecoded } from '../../../base/index.ts'
-import { spaceAvailable } from '../core/index.ts'
+import { freeBytesForTaskFiles } from '../core/index.ts'
 import { readDiskSpace } from './disk.ts'
 import {
   type CleanUpRequest,
@@ -17,21 +17,21 @@ import {
   type CopyRequest,
   type CopySummary,
   type DownloadSummary,
+  FILES_PROCESS_OPERATIONS,
   type FilesIpcRequest,
   type FilesIpcResponse,
-  type FilledWorkspace,
-  type FillRequest,
+  type FilesOpRequest,
+  type FilesOpResult,
+  type FileTreeDescriptor,
   filesIpcResponseSchema,
-  type KeptList,
-  OPERATIONS,
   type OperationName,
   type Progress,
-  type Request,
-  type Result,
   type ResultDownloadRequest,
   type ScanRequest,
   type ScanSummary,
-  type Tree,
+  type StoredFilesListing,
+  type SyncedWorkspace,
+  type WorkspaceSyncRequest,
 } from './operations.ts'
 
 interface FilesClientInit {
@@ -95,7 +95,7 @@ export class FilesClient {
   }
 
   /** Makes a file tree available for download. Idempotent while that tree is being served. */
-  async serve(tree: Tree): Promise<Result<'serve'>> {
+  async serve(tree: FileTreeDescriptor): Promise<FilesOpResult<'serve'>> {
     const served = await this.call('serve', tree)
     this.served.add(served.id)
     this.servedPort = served.port
@@ -108,7 +108,7 @@ export class FilesClient {
   }
 
   /** Updates a workspace to match the tree that the submitter serves. Idempotent. */
-  fill(request: FillRequest, report: Report, signal?: AbortSignal): Promise<FilledWorkspace> {
+  fill(request: WorkspaceSyncRequest, report: Report, signal?: AbortSignal): Promise<SyncedWorkspace> {
     return this.call('fill', request, { report, signal })
   }
 
@@ -120,7 +120,7 @@ export class FilesClient {
     execution: string,
     keptMs: number = LIMITS.resultsKeptMs,
     hasExited = false,
-    saving?: Request<'collect'>['saving'],
+    saving?: FilesOpRequest<'collect'>['saving'],
   ): Promise<CollectedResults> {
     return this.call('collect', { execution, keptMs, hasExited, ...(saving && { saving }) })
   }
@@ -136,7 +136,11 @@ export class FilesClient {
   }
 
   /** Streams a served file to a local server in a POST request. Calls with the same id must not overlap. Call `endRelay` afterwards. */
-  relay(request: Request<'relay'>, report: Report, signal: AbortSignal): Promise<Result<'relay'>> {
+  relay(
+    request: FilesOpRequest<'relay'>,
+    report: Report,
+    signal: AbortSignal,
+  ): Promise<FilesOpResult<'relay'>> {
     this.relays.add(request.id)
     return this.call('relay', request, { report, signal })
   }
@@ -146,11 +150,11 @@ export class FilesClient {
   }
 
   /** Deletes what `scan` or `collect` has stored. */
-  async forget(what: Request<'forget'>): Promise<void> {
+  async forget(what: FilesOpRequest<'forget'>): Promise<void> {
     await this.call('forget', what)
   }
 
-  kept(): Promise<KeptList> {
+  kept(): Promise<StoredFilesListing> {
     return this.call('kept', {})
   }
 
@@ -159,7 +163,7 @@ export class FilesClient {
     const { folder } = this.init
     return existsSync(folder)
       ? undefined
-      : spaceAvailable({ copies: [], results: [], disk: readDiskSpace(dirname(folder)) })
+      : freeBytesForTaskFiles({ copies: [], results: [], disk: readDiskSpace(dirname(folder)) })
   }
 
   /** @returns `undefined`, without starting the files process, if nothing was ever stored. */
@@ -177,9 +181,9 @@ export class FilesClient {
   /** Runs an operation in the files process, starting the process if necessary. */
   async call<Name extends OperationName>(
     operation: Name,
-    request: Request<Name>,
+    request: FilesOpRequest<Name>,
     { report = () => undefined, signal }: CallOptions = {},
-  ): Promise<Result<Name>> {
+  ): Promise<FilesOpResult<Name>> {
     const cancelled = (): CodedError =>
       new CodedError('operation.cancelled', { what: `${operation} of files` })
     if (signal?.aborted === true) throw cancelled()
@@ -199,8 +203,12 @@ export class FilesClient {
     signal?.addEventListener('abort', abort, { once: true })
     process.send({ kind: 'call', call, operation, request })
     try {
-      const result = validateDecoded(OPERATIONS[operation].result, await promise, `answer to ${operation}`)
-      return result as Result<Name>
+      const result = validateDecoded(
+        FILES_PROCESS_OPERATIONS[operation].result,
+        await promise,
+        `answer to ${operation}`,
+      )
+      return result as FilesOpResult<Name>
     } finally {
       signal?.removeEventListener('abort', abort)
       this.calls.delete(call)
@@ -227,7 +235,7 @@ export class FilesClient {
   /** Sends an operation to the files process without awaiting the result. Does nothing if the process is not running. */
   private notify<Name extends OperationName>(
     operation: Name,
-    request: Request<Name>,
+    request: FilesOpRequest<Name>,
     to = this.process,
   ): void {
     to?.send({ kind: 'call', call: this.callsMade++, operation, request })

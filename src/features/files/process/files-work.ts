@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { validateDecoded } from '../../../base/index.ts'
-import { describePaths } from '../core/index.ts'
-import { KeptFiles, sizeOnDisk } from './copies/kept-files.ts'
+import { formatPathsByCause } from '../core/index.ts'
+import { sizeOnDisk, TaskFileStorage } from './copies/kept-files.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
 import { mapDiskFullError } from './disk.ts'
 import { downloadGatheredResults } from './migrations/gathered.ts'
@@ -12,26 +12,26 @@ import {
   type CleanUpSummary,
   type CopyRequest,
   type CopySummary,
-  OPERATIONS,
+  FILES_PROCESS_OPERATIONS,
+  type FilesOpRequest,
+  type FilesOpResult,
+  type FileTreeDescriptor,
   type OperationName,
-  type Request,
-  type Result,
   type ScanRequest,
   type ScanSummary,
   type ServedTreeAccess,
-  type Tree,
 } from './operations.ts'
 import { Downloads } from './placing/downloads.ts'
 import { Checkpoints, listSettledCheckpoints } from './store/checkpoints.ts'
 import { nextPendingResultTree, receiveSnapshot } from './store/keeping.ts'
 import { Snapshots } from './store/snapshots.ts'
-import { Store } from './store/store.ts'
+import { FolderSnapshotStore } from './store/store.ts'
 import { NOT_IN_SNAPSHOT_WARNING, TaskFolders } from './store/task-folder.ts'
 import { hashedName } from './transfer/blocks.ts'
 import { copyTree } from './transfer/copy.ts'
-import { confinedPathTree, pathTree } from './transfer/path-tree.ts'
-import { PlacedTree } from './transfer/placed.ts'
-import { Relays } from './transfer/relays.ts'
+import { buildTreeFromPath, confinedPathTree } from './transfer/path-tree.ts'
+import { TransferredTreeRecord } from './transfer/placed.ts'
+import { HttpFileRelays } from './transfer/relays.ts'
 import { shortenIdleTimeoutForHost } from './transfer/secure-channel.ts'
 import type { ServedTree, TreeSource } from './transfer/served-tree.ts'
 import type { FilesOperationContext } from './transfer/transfer.ts'
@@ -39,23 +39,23 @@ import { TreeServer } from './transfer/tree-server.ts'
 
 type Operations = {
   readonly [Name in OperationName]: (
-    request: Request<Name>,
+    request: FilesOpRequest<Name>,
     running: FilesOperationContext,
-  ) => Result<Name> | Promise<Result<Name>>
+  ) => FilesOpResult<Name> | Promise<FilesOpResult<Name>>
 }
 
 /** The operations of the files process. */
 export class FilesOperationRunner {
   private readonly folder: string
-  private readonly store: Store
+  private readonly store: FolderSnapshotStore
   private readonly folders: TaskFolders
   private readonly copies: WorkerCopies
   private readonly keeperCopies: KeeperCopies
   private readonly downloads: Downloads
-  private readonly kept: KeptFiles
+  private readonly kept: TaskFileStorage
   private readonly checkpoints: Checkpoints
   private readonly server = new TreeServer()
-  private readonly relays = new Relays()
+  private readonly relays = new HttpFileRelays()
   /** The trees being served, keyed by their `Tree` descriptor as JSON. */
   private readonly served = new Map<string, Promise<ServedTreeAccess>>()
 
@@ -83,7 +83,7 @@ export class FilesOperationRunner {
     recordCopied: (request) =>
       this.downloads.recordCopied(
         request,
-        PlacedTree.read(join(this.recordsOf(request.to), 'placed'))?.entries ?? [],
+        TransferredTreeRecord.read(join(this.recordsOf(request.to), 'placed'))?.entries ?? [],
       ),
     relay: (request, running) => this.relays.relay(request, running),
     endRelay: ({ id }) => this.relays.end(id),
@@ -98,8 +98,8 @@ export class FilesOperationRunner {
   /** @param folder the `files` subfolder of the node's data directory. */
   constructor(folder: string) {
     this.folder = folder
-    this.kept = new KeptFiles(folder)
-    this.store = new Store(folder)
+    this.kept = new TaskFileStorage(folder)
+    this.store = new FolderSnapshotStore(folder)
     this.folders = new TaskFolders(this.store)
     this.copies = new WorkerCopies(folder, this.kept)
     this.keeperCopies = new KeeperCopies(folder, this.store.placed)
@@ -116,7 +116,11 @@ export class FilesOperationRunner {
       request: unknown,
       running: FilesOperationContext,
     ) => unknown
-    const checked = validateDecoded(OPERATIONS[operation].request, request, `request to ${operation}`)
+    const checked = validateDecoded(
+      FILES_PROCESS_OPERATIONS[operation].request,
+      request,
+      `request to ${operation}`,
+    )
     try {
       return await execute(checked, running)
     } catch (cause) {
@@ -130,15 +134,17 @@ export class FilesOperationRunner {
     return summary
   }
 
-  private update(tree: Extract<Tree, { kind: 'sent' }>): Pick<Result<'serve'>, 'warnings' | 'newer'> {
+  private update(
+    tree: Extract<FileTreeDescriptor, { kind: 'sent' }>,
+  ): Pick<FilesOpResult<'serve'>, 'warnings' | 'newer'> {
     const folder = this.folders.of(tree)
     return {
       warnings: folder.update(tree.round),
-      newer: describePaths({ [NOT_IN_SNAPSHOT_WARNING]: folder.tree.about?.newer ?? [] }),
+      newer: formatPathsByCause({ [NOT_IN_SNAPSHOT_WARNING]: folder.tree.about?.newer ?? [] }),
     }
   }
 
-  private serve(tree: Tree): Promise<ServedTreeAccess> {
+  private serve(tree: FileTreeDescriptor): Promise<ServedTreeAccess> {
     const name = JSON.stringify(tree)
     const running = this.served.get(name)
     if (running !== undefined) return running
@@ -149,7 +155,7 @@ export class FilesOperationRunner {
   }
 
   /** Returns a function that lists the tree for each transfer. A mutable tree is first listed right now, so that errors reach the node. */
-  private sourceOf(tree: Tree): TreeSource {
+  private sourceOf(tree: FileTreeDescriptor): TreeSource {
     // A worker of version 0.2 (protocol 1) does not retry when a file has changed, so the snapshot is refreshed first.
     if (tree.kind === 'sent')
       return (hello) => this.folders.of(tree, hello.version === 1).serve(hello, tree.isForKeeper === true)
@@ -161,7 +167,7 @@ export class FilesOperationRunner {
     }
   }
 
-  private treeOf(tree: Exclude<Tree, { kind: 'sent' }>): ServedTree {
+  private treeOf(tree: Exclude<FileTreeDescriptor, { kind: 'sent' }>): ServedTree {
     switch (tree.kind) {
       case 'held':
         return this.copies.heldTree(tree.execution)
@@ -176,7 +182,9 @@ export class FilesOperationRunner {
       case 'gathered':
         return this.keeperCopies.gathered(tree.copy)
       case 'path':
-        return tree.within === undefined ? pathTree(tree.path) : confinedPathTree(tree.within, tree.path)
+        return tree.within === undefined
+          ? buildTreeFromPath(tree.path)
+          : confinedPathTree(tree.within, tree.path)
     }
   }
 
@@ -194,7 +202,7 @@ export class FilesOperationRunner {
     return join(this.folder, 'copies', hashedName(target))
   }
 
-  private forget(what: Request<'forget'>): null {
+  private forget(what: FilesOpRequest<'forget'>): null {
     if ('execution' in what) this.copies.forget(what.execution, what.isHome === true)
     else if (what.only === 'snapshot') this.store.end(what.task)
     else {
@@ -205,7 +213,7 @@ export class FilesOperationRunner {
     return null
   }
 
-  private async list(): Promise<Result<'kept'>> {
+  private async list(): Promise<FilesOpResult<'kept'>> {
     const kept = await this.kept.list()
     for (const { id, name, place, usedUnixMs, hasResults } of this.keeperCopies.list())
       kept.copies.push({

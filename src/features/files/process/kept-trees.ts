@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode, tryOrUndefined } from '../../../base/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
-import { folderNameOf, removeTree, writeViaRename } from './disk.ts'
+import { escapeIdAsFolderName, removeTree, writeViaRename } from './disk.ts'
 import { pathLeftOnWorkerSchema } from './operations.ts'
 import { submissionOrderSchema, treeMetadataSchema } from './transfer/wire.ts'
 
@@ -38,7 +38,7 @@ const treeSchema = noticesSchema.extend({
   deleted: z.array(z.string()),
 })
 
-export interface KeptTree extends Notices {
+export interface StoredFileTree extends Notices {
   /** The folder that contains the tree's files. */
   readonly folder: string
   readonly entries: readonly Entry[]
@@ -48,20 +48,24 @@ export interface KeptTree extends Notices {
 }
 
 /** Stores tree manifests on disk, in one folder per task or execution id. */
-export class KeptTrees {
+export class TreeManifestStore {
   private readonly root: string
   /** Caches the last stored tree, which is usually needed right away. */
-  private newest: { readonly id: string; readonly tree: KeptTree } | undefined
+  private newest: { readonly id: string; readonly tree: StoredFileTree } | undefined
 
   constructor(root: string) {
     this.root = root
   }
 
   folderOf(id: string): string {
-    return join(this.root, folderNameOf(id))
+    return join(this.root, escapeIdAsFolderName(id))
   }
 
-  keep(id: string, tree: Omit<KeptTree, 'manifest'>, manifest = encodeManifest(tree.entries)): KeptTree {
+  keep(
+    id: string,
+    tree: Omit<StoredFileTree, 'manifest'>,
+    manifest = encodeManifest(tree.entries),
+  ): StoredFileTree {
     const { entries: _, ...rest } = tree
     mkdirSync(this.folderOf(id), { recursive: true })
     const path = join(this.folderOf(id), 'manifest')
@@ -70,7 +74,7 @@ export class KeptTrees {
     return this.newest.tree
   }
 
-  find(id: string): KeptTree | undefined {
+  find(id: string): StoredFileTree | undefined {
     const path = join(this.folderOf(id), 'manifest')
     if (this.newest?.id === id && existsSync(path)) return this.newest.tree
     const bytes = tryOrUndefined(() => readFileSync(path))
@@ -80,7 +84,7 @@ export class KeptTrees {
   }
 
   /** Loads the tree stored under `id`. @throws CodedError `files.forgotten` if none is stored. */
-  get(id: string): KeptTree {
+  get(id: string): StoredFileTree {
     const tree = this.find(id)
     if (tree === undefined) throw new CodedError('files.forgotten', { id })
     return tree

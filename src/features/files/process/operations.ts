@@ -38,21 +38,21 @@ const treeSchema = z.discriminatedUnion('kind', [
     reader: z.string().optional(),
   }),
 ])
-export type Tree = z.infer<typeof treeSchema>
+export type FileTreeDescriptor = z.infer<typeof treeSchema>
 
 /** The id, port and key with which another machine downloads a served tree. The key is 32 random bytes. */
-export const servedSchema = z.strictObject({
+export const servedTreeAccessSchema = z.strictObject({
   id: z.string().regex(/^[\w-]{1,64}$/),
   port: z.int().min(1).max(65_535),
   key: z.string().regex(/^[\w-]{43}$/),
   /** The version of the transfer protocol. Absent: 1. */
   version: z.int().positive().optional(),
 })
-export type ServedTreeAccess = z.infer<typeof servedSchema>
+export type ServedTreeAccess = z.infer<typeof servedTreeAccessSchema>
 
 /** Where to download a served tree. The `hosts` are tried in parallel, and the first to answer is used. */
 const sourceSchema = z.object({
-  ...servedSchema.shape,
+  ...servedTreeAccessSchema.shape,
   hosts: z.array(z.string()).min(1),
   /** A local port that tunnels to the same source. It is tried last, because it is slower. */
   tunnelPort: z.int().optional(),
@@ -147,7 +147,7 @@ const keptSchema = z.strictObject({
   roomBytes: count,
 })
 
-export const OPERATIONS = {
+export const FILES_PROCESS_OPERATIONS = {
   scan: {
     request: z.strictObject({
       task: z.string(),
@@ -191,7 +191,7 @@ export const OPERATIONS = {
   /** Starts serving a tree. `warnings` go to the worker and the task record. `newer` is only for the record; the worker reads it from the tree. */
   serve: {
     request: treeSchema,
-    result: servedSchema.extend({ warnings: paths.optional(), newer: paths.optional() }),
+    result: servedTreeAccessSchema.extend({ warnings: paths.optional(), newer: paths.optional() }),
   },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
   fill: {
@@ -377,28 +377,32 @@ export const OPERATIONS = {
   },
 } as const
 
-export type OperationName = keyof typeof OPERATIONS
-export type Result<Name extends OperationName> = z.infer<(typeof OPERATIONS)[Name]['result']>
+export type OperationName = keyof typeof FILES_PROCESS_OPERATIONS
+export type FilesOpResult<Name extends OperationName> = z.infer<
+  (typeof FILES_PROCESS_OPERATIONS)[Name]['result']
+>
 /** The request type of an operation, with read-only arrays allowed, since requests are only serialised. */
-export type Request<Name extends OperationName> = Sent<z.infer<(typeof OPERATIONS)[Name]['request']>>
+export type FilesOpRequest<Name extends OperationName> = Sent<
+  z.infer<(typeof FILES_PROCESS_OPERATIONS)[Name]['request']>
+>
 type Sent<Value> = Value extends readonly (infer Item)[]
   ? readonly Sent<Item>[]
   : Value extends object
     ? { readonly [Key in keyof Value]: Sent<Value[Key]> }
     : Value
 
-export type ScanRequest = Request<'scan'>
-export type ScanSummary = Result<'scan'>
-export type FillRequest = Request<'fill'>
-export type FilledWorkspace = Result<'fill'>
-export type CollectedResults = Result<'collect'>
-export type ResultDownloadRequest = Request<'bringHome'>
-export type DownloadSummary = Result<'bringHome'>
-export type CopyRequest = Request<'copy'>
-export type CopySummary = Result<'copy'>
-export type KeptList = Result<'kept'>
-export type CleanUpRequest = Request<'cleanUp'>
-export type CleanUpSummary = Result<'cleanUp'>
+export type ScanRequest = FilesOpRequest<'scan'>
+export type ScanSummary = FilesOpResult<'scan'>
+export type WorkspaceSyncRequest = FilesOpRequest<'fill'>
+export type SyncedWorkspace = FilesOpResult<'fill'>
+export type CollectedResults = FilesOpResult<'collect'>
+export type ResultDownloadRequest = FilesOpRequest<'bringHome'>
+export type DownloadSummary = FilesOpResult<'bringHome'>
+export type CopyRequest = FilesOpRequest<'copy'>
+export type CopySummary = FilesOpResult<'copy'>
+export type StoredFilesListing = FilesOpResult<'kept'>
+export type CleanUpRequest = FilesOpRequest<'cleanUp'>
+export type CleanUpSummary = FilesOpResult<'cleanUp'>
 
 const call = z.int().min(0)
 
@@ -407,7 +411,9 @@ export const filesIpcRequestSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('call'),
     call,
-    operation: z.custom<OperationName>((name) => typeof name === 'string' && Object.hasOwn(OPERATIONS, name)),
+    operation: z.custom<OperationName>(
+      (name) => typeof name === 'string' && Object.hasOwn(FILES_PROCESS_OPERATIONS, name),
+    ),
     request: z.unknown(),
   }),
   z.strictObject({ kind: z.literal('abort'), call }),

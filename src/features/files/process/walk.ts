@@ -96,7 +96,11 @@ export function sizeOf(entries: readonly Entry[]): { files: number; bytes: numbe
  * folder becomes relative, because the folder has another path there.
  * @param roots the folder's path and its real path.
  */
-export function portableTarget(path: string, target: string, roots: readonly string[]): string | undefined {
+export function toPortableLinkTarget(
+  path: string,
+  target: string,
+  roots: readonly string[],
+): string | undefined {
   if (linkStaysInside(path, target)) return target
   const folder = posix.dirname(path)
   for (const root of roots) {

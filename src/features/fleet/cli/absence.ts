@@ -6,7 +6,7 @@ import {
   formatLocalTime as moment,
 } from '../../../base/values/index.ts'
 import { addCommand, type Cli, createOptionParser, EXIT_FAILED } from '../../../cli/index.ts'
-import { type Paint, printable, renderFields } from '../../../cli/render/index.ts'
+import { printable, renderFields, type TextColourizer } from '../../../cli/render/index.ts'
 import { type AbsenceView, FLEET_CALLS } from '../spec.ts'
 
 const POLL_MS = 1000
@@ -102,7 +102,7 @@ type Evidence = NonNullable<AbsenceView['evidence']>
 const awayText = ({ node, observer, fromUnixMs, forMs }: AbsenceView): string =>
   `${node} is away until ${moment(fromUnixMs + forMs)}, and ${observer} watches the mesh`
 
-function absenceText(view: AbsenceView, display: { readonly paint: Paint }): string {
+function absenceText(view: AbsenceView, display: { readonly paint: TextColourizer }): string {
   const { node, state, evidence, failures, fromUnixMs } = view
   const verdicts = {
     away: [`none yet: ${awayText(view)}`, 'yellow'],

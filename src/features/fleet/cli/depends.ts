@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli, EXIT_FAILED } from '../../../cli/index.ts'
 import { capitalizeFirst, joinWithAnd, printable } from '../../../cli/render/index.ts'
-import { type DependsView, FLEET_CALLS, type Need } from '../spec.ts'
+import { type DependsView, FLEET_CALLS, type NodeDependent } from '../spec.ts'
 
 export function addDepends(cli: Cli, program: Command): void {
   addCommand(cli, program, 'depends', {
@@ -18,7 +18,7 @@ export function addDepends(cli: Cli, program: Command): void {
   }).argument('<node>', 'name of the node, from `populi nodes`')
 }
 
-export async function listShutdownBlockers(cli: Cli, node: string): Promise<readonly Need[]> {
+export async function listShutdownBlockers(cli: Cli, node: string): Promise<readonly NodeDependent[]> {
   const [{ needs }, nodes] = await Promise.all([
     cli.clientOf(FLEET_CALLS).depends({ node }),
     cli.client.nodes(),
@@ -28,7 +28,7 @@ export async function listShutdownBlockers(cli: Cli, node: string): Promise<read
 }
 
 function dependsText({ node, needs, more, unasked }: DependsView): string {
-  const linesOf = (when: Need['when']): readonly string[] =>
+  const linesOf = (when: NodeDependent['when']): readonly string[] =>
     needs
       .filter((need) => need.when === when)
       .flatMap(({ message, hint }) => [`  - ${capitalizeFirst(message)}.`, `    ${capitalizeFirst(hint)}.`])

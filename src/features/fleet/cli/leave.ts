@@ -6,7 +6,7 @@ import { absolutePath, addCommand, type Cli, confirmWithUser, stopNode } from '.
 import { formatErrorSentences, joinWithAnd, printable } from '../../../cli/render/index.ts'
 import type { ExpulsionView, StatusView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
-import { type DependsView, FLEET_CALLS, type Need } from '../spec.ts'
+import { type DependsView, FLEET_CALLS, type NodeDependent } from '../spec.ts'
 import { type Archive, writeArchive } from './archive.ts'
 
 interface LeaveOptions {
@@ -16,7 +16,7 @@ interface LeaveOptions {
 }
 
 /** The kinds of dependency that block leaving, because work would be lost. The vote is handed over automatically; other kinds only warn. */
-const BLOCKING: ReadonlySet<Need['kind']> = new Set(['schedule', 'task', 'results'])
+const BLOCKING: ReadonlySet<NodeDependent['kind']> = new Set(['schedule', 'task', 'results'])
 
 export function addLeave(cli: Cli, program: Command): void {
   addCommand<LeaveOptions>(cli, program, 'leave', {
@@ -79,7 +79,7 @@ async function ownNeeds(
 ): Promise<Pick<DependsView, 'needs' | 'unasked'>> {
   const { results } = await cli.clientOf(FILES_CALLS).kept({ on: undefined, deletes: false })
   const needs = results.map(
-    ({ taskId }): Need => ({
+    ({ taskId }): NodeDependent => ({
       kind: 'results',
       name: taskId,
       when: 'removed',

@@ -5,8 +5,8 @@ import type { RoleGuard } from '../../../node/roles/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { AbsenceRequest, AbsenceView } from '../spec.ts'
 import { GET_ABSENCE_VERDICT, OBSERVE_ABSENCE } from './absence-questions.ts'
-import { Absentee, type AbsenteeInit } from './absentee.ts'
-import type { Dependents } from './dependents.ts'
+import { AbsenceTestSubject, type AbsenceTestSubjectInit } from './absentee.ts'
+import type { NodeDependentsFinder } from './dependents.ts'
 import {
   canSendFleetRequest,
   type Machine,
@@ -14,15 +14,15 @@ import {
   requestFromMachines,
 } from './fleet-context.ts'
 import { AbsenceObserver, type ObserverInit } from './observer.ts'
-import type { OwnAbsenceRecord } from './own-absence.ts'
+import type { LocalAbsenceTestRecord } from './own-absence.ts'
 
 /** For this long after its return, a machine that cannot reach its observer is reported as `returning`. */
 const CONNECT_MS = 60_000
 
-interface AbsenceControlInit extends AbsenteeInit, ObserverInit {
-  readonly dependents: Dependents
+interface AbsenceControlInit extends AbsenceTestSubjectInit, ObserverInit {
+  readonly dependents: NodeDependentsFinder
   readonly rights: RoleGuard
-  /** Closes or reopens this node's ports and connections, to match `OwnAbsence.isCut`. */
+  /** Closes or reopens this node's ports and connections, to match `LocalAbsenceTest.isCut`. */
   readonly followCut: () => Promise<void>
 }
 
@@ -33,7 +33,7 @@ export class AbsenceControl {
   constructor(init: AbsenceControlInit) {
     this.init = init
     this.observer = new AbsenceObserver(init)
-    new Absentee(init, this.observer)
+    new AbsenceTestSubject(init, this.observer)
   }
 
   /** @returns a function that stops the polling. */
@@ -143,7 +143,7 @@ export class AbsenceControl {
 }
 
 function viewOf(
-  { node, observer, fromUnixMs, forMs }: OwnAbsenceRecord,
+  { node, observer, fromUnixMs, forMs }: LocalAbsenceTestRecord,
   state: AbsenceView['state'],
 ): AbsenceView {
   return { node, observer, fromUnixMs, forMs, state, evidence: undefined, failures: [] }

@@ -2,9 +2,9 @@
 
 import { z } from 'zod'
 import { absent, nodeIdField, optional, peerIdField } from '../../../node/control/index.ts'
-import { jsonBodyCodec, NO_FIELDS, peerRequest } from '../../../node/peers/index.ts'
+import { EMPTY_OBJECT_SCHEMA, jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { absenceDurationSchema, absenceSchema, returnReportSchema } from '../spec.ts'
+import { absenceDurationSchema, absenceSchema, reconnectReportSchema } from '../spec.ts'
 
 /** Asks an admin to start and observe an absence test. Sent by the machine where the command was run. */
 export const OBSERVE_ABSENCE = peerRequest('absence.observe', {
@@ -17,7 +17,7 @@ export const OBSERVE_ABSENCE = peerRequest('absence.observe', {
 export const BEGIN_ABSENCE = peerRequest('absence.leave', {
   roles: ADMIN,
   input: jsonBodyCodec(z.object({ forMs: absenceDurationSchema })),
-  output: jsonBodyCodec(NO_FIELDS),
+  output: jsonBodyCodec(EMPTY_OBJECT_SCHEMA),
 })
 
 /**
@@ -26,14 +26,14 @@ export const BEGIN_ABSENCE = peerRequest('absence.leave', {
  */
 const whereaboutsSchema = z.object({
   state: z.enum(['leaving', 'cut', 'back']),
-  report: optional(returnReportSchema),
+  report: optional(reconnectReportSchema),
 })
 export type AbsenteeState = z.infer<typeof whereaboutsSchema>
 
 /** Polls the state of the machine under test. Sent by the observer whenever that machine is reachable. */
 export const GET_ABSENTEE_STATE = peerRequest('absence.where', {
   roles: ADMIN,
-  input: jsonBodyCodec(NO_FIELDS),
+  input: jsonBodyCodec(EMPTY_OBJECT_SCHEMA),
   output: jsonBodyCodec(whereaboutsSchema),
 })
 

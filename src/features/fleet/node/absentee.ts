@@ -2,27 +2,27 @@
 
 import { CodedError, present } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
-import type { Audit } from '../../../node/index.ts'
+import type { AuditRecorder } from '../../../node/index.ts'
 import { type AbsenteeState, BEGIN_ABSENCE, GET_ABSENTEE_STATE } from './absence-questions.ts'
 import { type FleetContext, undefinedOnCodedError } from './fleet-context.ts'
 import { summarizeTasksAfterAbsence } from './kept-work.ts'
 import type { AbsenceObserver } from './observer.ts'
-import type { OwnAbsence } from './own-absence.ts'
+import type { LocalAbsenceTest } from './own-absence.ts'
 
 /** How long to wait for tasks to resume after reconnecting. Longer than the default lease TTL, since a task may wait for a lease to expire. */
 const SETTLE_MS = 180_000
 const LEADER_MS = 2000
 
-export interface AbsenteeInit extends FleetContext {
-  readonly ownAbsence: OwnAbsence
-  readonly audit: Pick<Audit, 'record'>
+export interface AbsenceTestSubjectInit extends FleetContext {
+  readonly ownAbsence: LocalAbsenceTest
+  readonly audit: Pick<AuditRecorder, 'record'>
 }
 
-export class Absentee {
-  private readonly init: AbsenteeInit
+export class AbsenceTestSubject {
+  private readonly init: AbsenceTestSubjectInit
   private arrival: { readonly askedAt: number; tookMs?: number } | undefined
 
-  constructor(init: AbsenteeInit, observer: Pick<AbsenceObserver, 'watched'>) {
+  constructor(init: AbsenceTestSubjectInit, observer: Pick<AbsenceObserver, 'watched'>) {
     const { self, registry, ownAbsence, audit } = init
     this.init = init
     init.node.rpc.handle(GET_ABSENTEE_STATE, () => this.currentState())

@@ -5,30 +5,32 @@ import { LIMITS } from '../../../base/index.ts'
 import { count, nodeIdField, peerIdField } from '../../../node/control/index.ts'
 import { jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { type DependsRequest, type DependsView, type Need, needSchema } from '../spec.ts'
+import { type DependsRequest, type DependsView, type NodeDependent, nodeDependentSchema } from '../spec.ts'
 import { type Machine, requestFromMachines, truncateFleetText } from './fleet-context.ts'
 import {
-  collectLocalNeeds,
+  collectLocalDependents,
   type LocalNeedsContext,
-  needsForInvites,
-  needsForRules,
-  needsForSchedule,
-  needsForVote,
+  reasonsNeededAsVoter,
+  reasonsNeededByInvites,
+  reasonsNeededByRules,
+  reasonsNeededBySchedule,
 } from './needs.ts'
 
 const NEEDS = peerRequest('fleet.needs', {
   roles: ADMIN,
   input: jsonBodyCodec(z.object({ peer: peerIdField, nodeId: nodeIdField })),
-  output: jsonBodyCodec(z.object({ needs: z.array(needSchema).max(LIMITS.fleetNeedsMax), more: count })),
+  output: jsonBodyCodec(
+    z.object({ needs: z.array(nodeDependentSchema).max(LIMITS.fleetNeedsMax), more: count }),
+  ),
 })
 
-export class Dependents {
+export class NodeDependentsFinder {
   private readonly init: LocalNeedsContext
 
   constructor(init: LocalNeedsContext) {
     this.init = init
     init.node.rpc.handle(NEEDS, async (subject) => {
-      const all = sortAndTruncate(await collectLocalNeeds(init, subject))
+      const all = sortAndTruncate(await collectLocalDependents(init, subject))
       const needs = all.slice(0, LIMITS.fleetNeedsMax)
       return { needs, more: all.length - needs.length }
     })
@@ -42,11 +44,11 @@ export class Dependents {
       init.schedules().ask({ does: 'list' }),
     ])
     const needs = sortAndTruncate([
-      ...needsForVote(init, subject),
-      ...schedules.flatMap((schedule) => needsForSchedule(subject, schedule)),
+      ...reasonsNeededAsVoter(init, subject),
+      ...schedules.flatMap((schedule) => reasonsNeededBySchedule(subject, schedule)),
       ...told.needs,
-      ...needsForInvites(init, subject),
-      ...needsForRules(init, subject),
+      ...reasonsNeededByInvites(init, subject),
+      ...reasonsNeededByRules(init, subject),
     ])
     return { ...told, needs }
   }
@@ -81,7 +83,7 @@ export class Dependents {
 }
 
 /** Shortens long texts and sorts urgent dependencies (`off`) first, so that they survive truncation of the list. */
-const sortAndTruncate = (needs: readonly Need[]): readonly Need[] =>
+const sortAndTruncate = (needs: readonly NodeDependent[]): readonly NodeDependent[] =>
   needs
     .toSorted((one, other) => Number(other.when === 'off') - Number(one.when === 'off'))
     .map((need) => ({

@@ -2,12 +2,12 @@
 
 import type { EndedRun, Schedule } from '../../../authority/index.ts'
 import { ON_TIME_TOLERANCE_MS, type ScheduleView } from '../../schedules/spec.ts'
-import { type ObservedAbsence, withProblem } from './verdict.ts'
+import { type ObservedAbsence, withAbsenceTestFailure } from './verdict.ts'
 
 export const newestRuns = (rows: readonly Schedule[]): ObservedAbsence['counted'] =>
   rows.map(({ name, ended: [newest] }) => ({ name, run: newest?.number ?? 0, times: newest?.times ?? 1 }))
 
-export function withEndedRuns(before: ObservedAbsence, rows: readonly Schedule[]): ObservedAbsence {
+export function tallyEndedScheduleRuns(before: ObservedAbsence, rows: readonly Schedule[]): ObservedAbsence {
   let watch = before
   for (const { name, ended, runs } of rows) {
     // A schedule that was removed and added again numbers its runs from the start.
@@ -36,7 +36,7 @@ function withRun(watch: ObservedAbsence, name: string, run: EndedRun, times: num
 }
 
 /** Counts the schedule runs that are still due or running when the absence test ends. Runs that only just became due are ignored. */
-export function withUnfinishedDueTimes(
+export function tallyPendingScheduleRuns(
   before: ObservedAbsence,
   schedules: readonly ScheduleView[],
   nowUnixMs: number,
@@ -62,5 +62,9 @@ function withTimes(watch: ObservedAbsence, name: string, times: number, problem?
   const { all, ran } = watch.dueTimes
   if (problem === undefined) return { ...watch, dueTimes: { all: all + times, ran: ran + times } }
   const schedule = `the schedule ${name}`
-  return withProblem({ ...watch, dueTimes: { all: all + times, ran } }, schedule, `${schedule} ${problem}`)
+  return withAbsenceTestFailure(
+    { ...watch, dueTimes: { all: all + times, ran } },
+    schedule,
+    `${schedule} ${problem}`,
+  )
 }

@@ -7,8 +7,8 @@ import { modelsFeature } from '../../models/index.ts'
 import { schedulesFeature } from '../../schedules/index.ts'
 import type { FLEET_CALLS } from '../spec.ts'
 import { AbsenceControl } from './absence-control.ts'
-import { Dependents } from './dependents.ts'
-import { OwnAbsence } from './own-absence.ts'
+import { NodeDependentsFinder } from './dependents.ts'
+import { LocalAbsenceTest } from './own-absence.ts'
 
 export function create(host: Host): FeatureParts<typeof FLEET_CALLS> {
   const { node, network, listening, identity, stores } = host
@@ -19,7 +19,7 @@ export function create(host: Host): FeatureParts<typeof FLEET_CALLS> {
     self,
     schedules: () => present(host.use(schedulesFeature), 'the feature schedules'),
   }
-  const dependents = new Dependents({
+  const dependents = new NodeDependentsFinder({
     ...context,
     clients: () => host.use(legacyFeature)?.clients.list() ?? [],
     models: async () => {
@@ -27,7 +27,7 @@ export function create(host: Host): FeatureParts<typeof FLEET_CALLS> {
       return models?.version === undefined ? [] : (await models.control({})).models
     },
   })
-  const ownAbsence = new OwnAbsence(context)
+  const ownAbsence = new LocalAbsenceTest(context)
   const absence = new AbsenceControl({
     ...context,
     ownAbsence,

@@ -3,7 +3,7 @@
 import { LIMITS, type Reason, restartsAlways } from '../../../base/index.ts'
 import { describeTaskState } from '../../../node/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
-import type { ReturnReport } from '../spec.ts'
+import type { AbsenceReconnectReport } from '../spec.ts'
 import { truncateFleetText } from './fleet-context.ts'
 
 const OUT_OF_REACH: ReadonlySet<Reason | undefined> = new Set<Reason>([
@@ -13,7 +13,7 @@ const OUT_OF_REACH: ReadonlySet<Reason | undefined> = new Set<Reason>([
   'worker_unknown',
 ])
 
-interface KeptWork extends Omit<ReturnReport, 'tookMs'> {
+interface KeptWork extends Omit<AbsenceReconnectReport, 'tookMs'> {
   /** True once no task is waiting for a connection, a lease or a worker's reply. */
   readonly isSettled: boolean
 }

@@ -5,12 +5,12 @@
 
 import { formatLocalTime, isLoopback } from '../../../base/values/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
-import { nameOfWork } from '../../../node/index.ts'
+import { defaultTaskNameOf } from '../../../node/index.ts'
 import { isTransientReason } from '../../../placement/index.ts'
 import { isFinal, isPastPlacement, type TaskRecord } from '../../../task/index.ts'
 import type { ModelView } from '../../models/spec.ts'
 import type { ScheduleView } from '../../schedules/spec.ts'
-import type { Need } from '../spec.ts'
+import type { NodeDependent } from '../spec.ts'
 import type { FleetContext, Machine } from './fleet-context.ts'
 
 export interface LocalNeedsContext extends FleetContext {
@@ -20,10 +20,10 @@ export interface LocalNeedsContext extends FleetContext {
   readonly models: () => Promise<readonly ModelView[]>
 }
 
-export async function collectLocalNeeds(
+export async function collectLocalDependents(
   context: LocalNeedsContext,
   subject: Machine,
-): Promise<readonly Need[]> {
+): Promise<readonly NodeDependent[]> {
   const taskNeeds = context.node.submitter
     .records()
     .flatMap(
@@ -41,17 +41,18 @@ export async function collectLocalNeeds(
   ]
 }
 
-const titleOf = ({ taskId, name, work }: TaskRecord): string => `task ${taskId} (${name ?? nameOfWork(work)})`
+const titleOf = ({ taskId, name, work }: TaskRecord): string =>
+  `task ${taskId} (${name ?? defaultTaskNameOf(work)})`
 
 function needForTask(
   { self, node }: FleetContext,
   { peer, nodeId }: Machine,
   record: TaskRecord,
-): Need | undefined {
+): NodeDependent | undefined {
   const { taskId, attempt, attached, group } = record
   // Skip a running group: each of its ranks is listed separately.
   if (group !== undefined && record.state === 'running') return undefined
-  const need = (when: Need['when'], does: string): Need => ({
+  const need = (when: NodeDependent['when'], does: string): NodeDependent => ({
     kind: 'task',
     name: taskId,
     when,
@@ -82,7 +83,11 @@ function needForTask(
 }
 
 /** The dependency of a task that was handed to a keeper: an unfinished hand-over, or undownloaded results. The keeper reports the task itself. */
-function needForHandedTask({ self }: FleetContext, { nodeId }: Machine, task: TaskView): Need | undefined {
+function needForHandedTask(
+  { self }: FleetContext,
+  { nodeId }: Machine,
+  task: TaskView,
+): NodeDependent | undefined {
   const { taskId: name, submitter, needsThisNode, folder } = task
   if (needsThisNode !== undefined && (nodeId === self.nodeId || nodeId === submitter))
     return {
@@ -106,7 +111,7 @@ function needForUnfetchedResults(
   { self }: FleetContext,
   { peer, nodeId }: Machine,
   record: TaskRecord,
-): Need | undefined {
+): NodeDependent | undefined {
   const { taskId, attempt, folder, outcome } = record
   if (
     attempt?.peer !== peer ||
@@ -125,23 +130,25 @@ function needForUnfetchedResults(
 }
 
 /** Lists other machines' tasks on this worker: running ones, and ended ones whose result the submitter has not fetched. */
-function needsForRemoteTasks({ node, self, registry }: FleetContext): readonly Need[] {
+function needsForRemoteTasks({ node, self, registry }: FleetContext): readonly NodeDependent[] {
   const { live, ended } = node.worker.attemptTable
-  return [...live, ...ended].flatMap(({ ended: hasEnded, task: { submitter, record } }): Need | [] => {
-    if (submitter === self.peer || !registry.isAdmitted(submitter)) return []
-    const owner = registry.nameOf(submitter)
-    return {
-      kind: hasEnded ? 'results' : 'task',
-      name: String(record.taskId),
-      when: 'off',
-      message: `task ${record.taskId} of ${owner} ${hasEnded ? 'has its result only' : 'runs'} on ${self.nodeId}`,
-      hint: `wait until ${owner} has its result`,
-    }
-  })
+  return [...live, ...ended].flatMap(
+    ({ ended: hasEnded, task: { submitter, record } }): NodeDependent | [] => {
+      if (submitter === self.peer || !registry.isAdmitted(submitter)) return []
+      const owner = registry.nameOf(submitter)
+      return {
+        kind: hasEnded ? 'results' : 'task',
+        name: String(record.taskId),
+        when: 'off',
+        message: `task ${record.taskId} of ${owner} ${hasEnded ? 'has its result only' : 'runs'} on ${self.nodeId}`,
+        hint: `wait until ${owner} has its result`,
+      }
+    },
+  )
 }
 
 /** Describes an HTTP client as a dependency. A loopback client shuts down with the machine, so it matters only on removal. */
-const needForClient = ({ nodeId }: Machine, address: string): Need => ({
+const needForClient = ({ nodeId }: Machine, address: string): NodeDependent => ({
   kind: 'client',
   name: address,
   when: isLoopback(address) ? 'removed' : 'off',
@@ -149,7 +156,7 @@ const needForClient = ({ nodeId }: Machine, address: string): Need => ({
   hint: 'give it the address of another admin, which `populi status` shows there',
 })
 
-function needsForModels({ nodeId }: Machine, models: readonly ModelView[]): readonly Need[] {
+function needsForModels({ nodeId }: Machine, models: readonly ModelView[]): readonly NodeDependent[] {
   const only = new Set(models.map(({ name }) => name))
   for (const { name, node } of models) if (node !== nodeId) only.delete(name)
   return Array.from(only, (name) => ({
@@ -161,10 +168,10 @@ function needsForModels({ nodeId }: Machine, models: readonly ModelView[]): read
   }))
 }
 
-export function needsForVote(
+export function reasonsNeededAsVoter(
   { node, self, registry }: FleetContext,
   { peer, nodeId }: Machine,
-): readonly Need[] {
+): readonly NodeDependent[] {
   const { voters } = node.core.status.committedConfiguration
   const others = voters.filter((voter) => voter !== peer)
   const missing = others.filter((voter) => voter !== self.peer && !node.membership.isThere(voter))
@@ -183,10 +190,10 @@ export function needsForVote(
   ]
 }
 
-export function needsForSchedule(
+export function reasonsNeededBySchedule(
   { nodeId }: Machine,
   { name, machines, author, paused, settings }: ScheduleView,
-): readonly Need[] {
+): readonly NodeDependent[] {
   const about = { kind: 'schedule', name } as const
   if (machines.length === 1 && machines[0] === nodeId) {
     const message = `only ${nodeId} can run the schedule ${name}`
@@ -207,7 +214,10 @@ function howToShare(name: string, settings: ScheduleView['settings']): string {
   return `let another machine that fits lend itself, or change the schedule with ${replace}`
 }
 
-export const needsForInvites = ({ node }: FleetContext, { peer, nodeId }: Machine): readonly Need[] =>
+export const reasonsNeededByInvites = (
+  { node }: FleetContext,
+  { peer, nodeId }: Machine,
+): readonly NodeDependent[] =>
   node.expulsions
     .openInvites()
     .filter(({ by }) => by === peer)
@@ -219,7 +229,10 @@ export const needsForInvites = ({ node }: FleetContext, { peer, nodeId }: Machin
       hint: 'use the invite first, or let it expire',
     }))
 
-export function needsForRules({ node }: FleetContext, { peer, nodeId }: Machine): readonly Need[] {
+export function reasonsNeededByRules(
+  { node }: FleetContext,
+  { peer, nodeId }: Machine,
+): readonly NodeDependent[] {
   if (!node.membership.member(peer)?.record?.rules) return []
   const message = `the rules in the populi.toml of ${nodeId} act only while it is on`
   const hint = 'move the ones that matter to another machine'

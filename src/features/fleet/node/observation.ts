@@ -3,11 +3,11 @@
 import { CodedError, type LeaseId, LIMITS, type ScopeKey } from '../../../base/index.ts'
 import { formatLocalTime } from '../../../base/values/index.ts'
 import { type AbsenteeState, GET_ABSENTEE_STATE } from './absence-questions.ts'
-import type { Dependents } from './dependents.ts'
-import { withEndedRuns, withUnfinishedDueTimes } from './due-count.ts'
+import type { NodeDependentsFinder } from './dependents.ts'
+import { tallyEndedScheduleRuns, tallyPendingScheduleRuns } from './due-count.ts'
 import { type FleetContext, REQUEST_TIMEOUT_MS, undefinedOnCodedError } from './fleet-context.ts'
 import { DISCONNECT_DELAY_MS } from './own-absence.ts'
-import { type ObservedAbsence, reconnectTimeoutMs, withProblem } from './verdict.ts'
+import { type ObservedAbsence, reconnectTimeoutMs, withAbsenceTestFailure } from './verdict.ts'
 
 /** Roughly how many test leases to request during a short absence test. A long test requests one per minute. */
 const TRIALS = 20
@@ -20,7 +20,7 @@ const LATE_POLLS_MAX = 30
 const RELEASE_MS = 2000
 
 export interface ObservationInit extends FleetContext {
-  readonly dependents: Pick<Dependents, 'told'>
+  readonly dependents: Pick<NodeDependentsFinder, 'told'>
 }
 
 export class AbsenceObservation {
@@ -61,7 +61,7 @@ export class AbsenceObservation {
     const sinceMs = awayMs - this.watch.awayMs
     const unwatchedMs = this.watch.unwatchedMs + (sinceMs > this.gapMs ? sinceMs : 0)
     this.gapMs = GAP_MS
-    this.watch = withEndedRuns({ ...this.watch, awayMs, unwatchedMs }, [
+    this.watch = tallyEndedScheduleRuns({ ...this.watch, awayMs, unwatchedMs }, [
       ...this.init.node.authority.machine.schedules(),
     ])
   }
@@ -70,7 +70,7 @@ export class AbsenceObservation {
     const { node } = this.init
     const { schedules } = await this.init.schedules().ask({ does: 'list' })
     this.count()
-    this.watch = { ...withUnfinishedDueTimes(this.watch, schedules, node.authorityNow), phase: 'returning' }
+    this.watch = { ...tallyPendingScheduleRuns(this.watch, schedules, node.authorityNow), phase: 'returning' }
   }
 
   private async awaitReturn(): Promise<boolean> {
@@ -125,6 +125,6 @@ export class AbsenceObservation {
   }
 
   private reportProblem(about: string, sentence: string): void {
-    this.watch = withProblem(this.watch, about, sentence)
+    this.watch = withAbsenceTestFailure(this.watch, about, sentence)
   }
 }

@@ -22,7 +22,7 @@ const CORRECTION_MS = 60_000
 const staySchema = absenceSchema
   .pick({ node: true, observer: true, fromUnixMs: true, forMs: true })
   .extend({ backUnixMs: optional(unixMsField) })
-export type OwnAbsenceRecord = z.infer<typeof staySchema>
+export type LocalAbsenceTestRecord = z.infer<typeof staySchema>
 
 interface OwnAbsenceInit {
   readonly meta: MetaStore
@@ -31,9 +31,9 @@ interface OwnAbsenceInit {
   readonly logger: Logger
 }
 
-export class OwnAbsence {
+export class LocalAbsenceTest {
   /** The current or the most recent absence. */
-  stay: OwnAbsenceRecord | undefined
+  stay: LocalAbsenceTestRecord | undefined
   /** True while the node is disconnected for the test: it neither listens nor dials. */
   isCut: boolean
   private readonly init: OwnAbsenceInit
@@ -46,7 +46,7 @@ export class OwnAbsence {
     this.isCut = this.present !== undefined
   }
 
-  get present(): OwnAbsenceRecord | undefined {
+  get present(): LocalAbsenceTestRecord | undefined {
     return this.stay?.backUnixMs === undefined ? this.stay : undefined
   }
 
@@ -61,7 +61,7 @@ export class OwnAbsence {
   }
 
   /** @throws CodedError `absence.under_way` */
-  async begin(wish: Pick<OwnAbsenceRecord, 'node' | 'observer' | 'forMs'>): Promise<void> {
+  async begin(wish: Pick<LocalAbsenceTestRecord, 'node' | 'observer' | 'forMs'>): Promise<void> {
     if (this.present !== undefined) throw new CodedError('absence.under_way', { node: wish.node })
     this.stay = { ...wish, fromUnixMs: this.init.clock.wall() }
     this.keepTime(this.stay)
@@ -83,7 +83,7 @@ export class OwnAbsence {
     return [new CodedError('absence.away', { node, until: formatLocalTime(fromUnixMs + forMs) })]
   }
 
-  private keepTime({ fromUnixMs, forMs }: OwnAbsenceRecord): void {
+  private keepTime({ fromUnixMs, forMs }: LocalAbsenceTestRecord): void {
     const { clock, scheduler, logger } = this.init
     const beganAt = clock.now() - Math.max(0, clock.wall() - fromUnixMs)
     const poll = async (): Promise<void> => {

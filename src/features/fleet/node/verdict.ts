@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import { count, list, peerIdField, text } from '../../../node/control/index.ts'
-import { type AbsenceView, absenceSchema, evidenceSchema } from '../spec.ts'
+import { type AbsenceView, absenceEvidenceSchema, absenceSchema } from '../spec.ts'
 import { truncateFleetText } from './fleet-context.ts'
 
 const REBOOT_MS = 600_000
@@ -12,7 +12,7 @@ const REBOOT_MS = 600_000
 export const observedAbsenceSchema = absenceSchema
   .pick({ node: true, observer: true, fromUnixMs: true, forMs: true })
   .extend({
-    ...evidenceSchema.shape,
+    ...absenceEvidenceSchema.shape,
     peer: peerIdField,
     phase: z.enum(['away', 'returning', 'over']),
     /** For each schedule, the last ended run that is already counted in `dueTimes`. */
@@ -22,7 +22,11 @@ export const observedAbsenceSchema = absenceSchema
 export type ObservedAbsence = Readonly<z.infer<typeof observedAbsenceSchema>>
 
 /** Adds a failure to the evidence, unless one with the same `about` key is already recorded. */
-export function withProblem(watch: ObservedAbsence, about: string, sentence: string): ObservedAbsence {
+export function withAbsenceTestFailure(
+  watch: ObservedAbsence,
+  about: string,
+  sentence: string,
+): ObservedAbsence {
   const { troubles } = watch
   if (troubles.length >= LIMITS.absenceProblemsMax || troubles.some((one) => one.about === about))
     return watch

@@ -8,7 +8,7 @@ import {
   wordKind,
 } from '../../../base/values/index.ts'
 import { absolutePath, addCommand, type Cli } from '../../../cli/index.ts'
-import { type Colour, createPainter, printable } from '../../../cli/render/index.ts'
+import { type Colour, createColourizer, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { FORWARD_CALLS, type ForwardNotice, type ForwardRequest } from '../spec.ts'
 
@@ -135,5 +135,5 @@ const placeOf = ({ node, port, taskId }: Place): string =>
 
 /** Prints a status line, except with `--json`, where notices are already written to standard output. */
 async function say(cli: Cli, text: string, colour: Colour): Promise<void> {
-  if (!cli.json) await cli.say(`${createPainter(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
+  if (!cli.json) await cli.say(`${createColourizer(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
 }

@@ -1,12 +1,12 @@
 /** Manages this node's port forwards: outgoing ones that the local user opened, and incoming ones from other nodes. */
 
 import { CodedError, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
-import type { PeerContext } from '../../../node/index.ts'
+import type { PeerAccessContext } from '../../../node/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
 import type { ForwardNotice, ForwardRequest } from '../spec.ts'
 import { FORWARD_CLOSED } from './messages.ts'
-import { type ForwardTarget, OpenForward } from './open-forward.ts'
-import { ServedForwards, type ServedForwardsInit } from './served-forwards.ts'
+import { type ForwardTarget, OutgoingPortForward } from './open-forward.ts'
+import { IncomingPortForwards, type IncomingPortForwardsInit } from './served-forwards.ts'
 
 export interface ForwardedTask {
   readonly task: {
@@ -14,7 +14,7 @@ export interface ForwardedTask {
   }
 }
 
-interface ForwardsInit extends PeerContext, Omit<ServedForwardsInit, 'ownPorts'> {
+interface ForwardsInit extends PeerAccessContext, Omit<IncomingPortForwardsInit, 'ownPorts'> {
   readonly peerOf: (node: string) => PeerId | undefined
   readonly noSuchNode: (node: string) => CodedError
   /** @throws CodedError `task.unknown` */
@@ -27,12 +27,12 @@ interface ForwardsInit extends PeerContext, Omit<ServedForwardsInit, 'ownPorts'>
 
 export class Forwards {
   private readonly init: ForwardsInit
-  private readonly open = new Set<OpenForward>()
-  private readonly served: ServedForwards
+  private readonly open = new Set<OutgoingPortForward>()
+  private readonly served: IncomingPortForwards
 
   constructor(init: ForwardsInit) {
     this.init = init
-    this.served = new ServedForwards({ ...init, ownPorts: () => this.ownPorts() })
+    this.served = new IncomingPortForwards({ ...init, ownPorts: () => this.ownPorts() })
     init.rpc.handle(FORWARD_CLOSED, ({ id, error }, from) => {
       for (const forward of this.open)
         if (forward.id === id && forward.isKnownTo(from)) forward.fail(CodedError.fromShape(error))
@@ -50,7 +50,7 @@ export class Forwards {
     signal: AbortSignal,
   ): Promise<void> {
     const target = await this.targetOf(request.to)
-    const forward = new OpenForward({ ...this.init, request, target, report })
+    const forward = new OutgoingPortForward({ ...this.init, request, target, report })
     this.open.add(forward)
     try {
       await forward.run(signal)

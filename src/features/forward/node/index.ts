@@ -2,7 +2,7 @@
 
 import type { TaskId } from '../../../base/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
-import { buildPeerContext, type FeatureParts, type Host, noSuchNode } from '../../../node/index.ts'
+import { buildPeerContext, createNoSuchNodeError, type FeatureParts, type Host } from '../../../node/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
 import type { FORWARD_CALLS } from '../spec.ts'
 import { type ForwardedTask, Forwards } from './forwards.ts'
@@ -19,7 +19,7 @@ export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
     isAdmin: (peer) => registry.isAdmin(peer),
     hasTaskHere: (peer) => node.worker.runningFor(peer).length > 0,
     peerOf: (name) => registry.peerOf(name),
-    noSuchNode: (name) => noSuchNode(name, registry.names()),
+    noSuchNode: (name) => createNoSuchNodeError(name, registry.names()),
     findTask: (id) => node.submitter.get(id) ?? followElsewhere(host, id),
     isTooOld: (peer) => node.features.lacks(peer, 'forwards'),
     nodePorts: () => [config.peerPort, config.facadePort, ...urls().flatMap(parseAddressPorts)],

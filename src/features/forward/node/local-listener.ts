@@ -4,7 +4,7 @@ import { lstat, rm } from 'node:fs/promises'
 import { createServer, type Server, type Socket } from 'node:net'
 import { CodedError } from '../../../base/index.ts'
 import { isSocketListening, systemErrorCode } from '../../../node/control/index.ts'
-import { describeSocketHolder, listeningPorts, refusePortShadowing } from '../../../os/index.ts'
+import { assertPortFreeOnMacos, describeSocketHolder, listLoopbackListeners } from '../../../os/index.ts'
 
 /** The umask that gives the socket mode 0600. */
 const SOCKET_UMASK = 0o177
@@ -36,7 +36,7 @@ export async function listenOnPort(
       for (const server of servers) server.close()
     }
     try {
-      for (const host of ['127.0.0.1', '::1']) await refusePortShadowing(host, port)
+      for (const host of ['127.0.0.1', '::1']) await assertPortFreeOnMacos(host, port)
       const first = await listening(onConnection, { host: '127.0.0.1', port })
       servers.push(first.server)
       const second = await listening(onConnection, { host: '::1', port: first.port }).catch(ignoreMissing)
@@ -96,7 +96,7 @@ function notAllowed(port: number, cause: unknown): CodedError {
 }
 
 async function taken(port: number, { to, remote }: { to: string; remote: number }): Promise<CodedError> {
-  const ports = await listeningPorts()
+  const ports = await listLoopbackListeners()
   let other = port + 1
   while (ports?.has(other)) other += 1
   return new CodedError('forward.port_taken', {

@@ -5,7 +5,7 @@
 
 import { z } from 'zod'
 import {
-  NO_FIELDS,
+  EMPTY_OBJECT_SCHEMA,
   peerErrorSchema,
   peerRequest,
   STREAM_HEADER_CHARS,
@@ -24,13 +24,13 @@ export const OPEN_FORWARD = peerRequest('forward.open', {
 export const CLOSE_FORWARD = peerRequest('forward.close', {
   roles: SUBMITTING_ROLES,
   input: z.object({ id }),
-  output: NO_FIELDS,
+  output: EMPTY_OBJECT_SCHEMA,
 })
 /** Tells the node that opened the forward why it has ended. */
 export const FORWARD_CLOSED = peerRequest('forward.closed', {
   roles: EXECUTING_ROLES,
   input: z.object({ id, error: peerErrorSchema }),
-  output: NO_FIELDS,
+  output: EMPTY_OBJECT_SCHEMA,
 })
 
 export const FORWARD_STREAM: StreamKind = { name: 'forward', roles: SUBMITTING_ROLES, header: undefined }

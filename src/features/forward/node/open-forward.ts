@@ -15,7 +15,7 @@ import {
   ACCESS_CHECK_MS,
   findOutboundAccessError,
   KEEP_CONNECTED_MS,
-  type PeerContext,
+  type PeerAccessContext,
 } from '../../../node/index.ts'
 import {
   ignoreStreamErrors,
@@ -38,14 +38,14 @@ export interface ForwardTarget {
   readonly hasEnded: boolean
 }
 
-interface OpenForwardInit extends PeerContext {
+interface OpenForwardInit extends PeerAccessContext {
   readonly request: ForwardRequest
   readonly target: () => ForwardTarget
   readonly isTooOld: (peer: PeerId) => boolean
   readonly report: (notice: ForwardNotice) => Promise<void>
 }
 
-export class OpenForward {
+export class OutgoingPortForward {
   readonly id = randomBytes(STREAM_HEADER_CHARS / 2).toString('hex')
   private readonly init: OpenForwardInit
   private readonly sockets = new Set<Socket>()

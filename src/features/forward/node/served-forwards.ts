@@ -6,7 +6,7 @@ import {
   ACCESS_CHECK_MS,
   findInboundAccessError,
   KEEP_CONNECTED_MS,
-  type PeerContext,
+  type PeerAccessContext,
   type StopTimer,
 } from '../../../node/index.ts'
 import {
@@ -15,12 +15,12 @@ import {
   STREAM_STATUS,
   spliceToLoopbackPort,
 } from '../../../node/peers/index.ts'
-import { listeningPorts } from '../../../os/index.ts'
+import { listLoopbackListeners } from '../../../os/index.ts'
 import { CLOSE_FORWARD, FORWARD_CLOSED, FORWARD_STREAM, OPEN_FORWARD } from './messages.ts'
 
 const CLOSED_TIMEOUT_MS = 5000
 
-export interface ServedForwardsInit extends PeerContext {
+export interface IncomingPortForwardsInit extends PeerAccessContext {
   /** Ports on which this node itself listens. */
   readonly ownPorts: () => ReadonlySet<number>
 
@@ -37,11 +37,11 @@ interface Served {
   readonly stopChecks: StopTimer
 }
 
-export class ServedForwards {
-  private readonly init: ServedForwardsInit
+export class IncomingPortForwards {
+  private readonly init: IncomingPortForwardsInit
   private readonly open = new Map<string, Served>()
 
-  constructor(init: ServedForwardsInit) {
+  constructor(init: IncomingPortForwardsInit) {
     this.init = init
     const { rpc, streams, transport } = init
     rpc.handle(OPEN_FORWARD, ({ id, port }, from) => this.onOpen(from, id, port))
@@ -77,7 +77,7 @@ export class ServedForwards {
       this.open.set(key, { peer: from, id, port, connections: new Set(), stopChecks })
       this.record('link:forward_served', from, port)
     }
-    const listens = (await listeningPorts())?.has(port)
+    const listens = (await listLoopbackListeners())?.has(port)
     return listens === undefined ? {} : { listens }
   }
 

@@ -16,7 +16,7 @@ const [ALLOW, ENOSYS] = [0x7fff_0000, 0x0005_0026]
 const INSTRUCTION_BYTES = 8
 
 /** Builds the seccomp program. It also blocks all 32-bit system calls, whose numbers differ. @returns `undefined` for an unknown CPU architecture. */
-export function keyringFilter(processor: string): Uint8Array | undefined {
+export function buildKeyringSeccompFilter(processor: string): Uint8Array | undefined {
   const { audit, firstKeyCall } = PROCESSORS[processor] ?? {}
   if (audit === undefined || firstKeyCall === undefined) return undefined
   // BPF instructions, as `[opcode, jump if true, jump if false, operand]`.

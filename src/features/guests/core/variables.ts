@@ -5,7 +5,7 @@ type Variables = Readonly<Record<string, string>>
 /** The guest's home in the sandbox. It is not the account's home path, because parts of the data directory are often mounted under that. */
 export const GUEST_HOME = '/home/populi-guest'
 
-export const GUEST_DEFAULTS: Variables = {
+export const GUEST_DEFAULT_ENV: Variables = {
   PATH: `${GUEST_HOME}/.local/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/cuda/bin:/usr/lib/wsl/lib`,
   HOME: GUEST_HOME,
   USER: 'guest',

@@ -26,7 +26,7 @@ interface Submitter {
 
 export const guestHomesPath = (dataDir: string): string => join(dataDir, 'guests')
 
-export class Guests {
+export class GuestSandboxManager {
   readonly callers: GuestCallerDetector
   /** Why the sandbox does not work, as of the last test. Commands are accepted before the first test, since none can start unsandboxed. */
   blocker: SandboxBlocker | undefined

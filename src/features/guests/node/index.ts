@@ -5,7 +5,7 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { PeerId } from '../../../base/index.ts'
-import { knowsFeature, type NodeRecord } from '../../../membership/index.ts'
+import { type NodeRecord, supportsProtocolFeature } from '../../../membership/index.ts'
 import {
   abbreviatePeerId,
   type FeatureParts,
@@ -14,7 +14,7 @@ import {
   saveTrustedSubmitters,
 } from '../../../node/index.ts'
 import type { GUESTS_CALLS } from '../spec.ts'
-import { Guests, guestHomesPath } from './guests.ts'
+import { GuestSandboxManager, guestHomesPath } from './guests.ts'
 
 /** The interval between sandbox tests, and so the longest delay before guests are accepted once bubblewrap is installed. */
 const TRIAL_EVERY_MS = 30_000
@@ -23,7 +23,7 @@ const runsTasksOfOthers = ({ remote, runsNoCommands }: Host['config']): boolean 
   remote.lends && !runsNoCommands
 
 export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CALLS>> {
-  const guests = new Guests(host, await trustedAtStart(host))
+  const guests = new GuestSandboxManager(host, await trustedAtStart(host))
   return {
     handlers: {
       guests: async ({ change }) => {
@@ -56,7 +56,7 @@ async function trustedAtStart({ stores, registry, logger }: Host): Promise<reado
 }
 
 /** Tests the sandbox only if the mesh has guests, because each test starts a process. */
-function start(host: Host, guests: Guests): void {
+function start(host: Host, guests: GuestSandboxManager): void {
   const { registry, scheduler, config, node } = host
   let wasTried = false
   let isStopped = false
@@ -89,7 +89,7 @@ async function deleteFormerHomes({ dataDir, registry, logger }: Host): Promise<v
   }
 }
 
-function recordFields(guests: Guests): Partial<NodeRecord> {
+function recordFields(guests: GuestSandboxManager): Partial<NodeRecord> {
   const { blocker } = guests
   if (blocker === undefined) return {}
   const submitters = guests.submitters()
@@ -98,7 +98,7 @@ function recordFields(guests: Guests): Partial<NodeRecord> {
   return { no_guests: { reason: blocker.reason, trusted } }
 }
 
-function ownCautions({ config, node }: Host, guests: Guests): readonly string[] {
+function ownCautions({ config, node }: Host, guests: GuestSandboxManager): readonly string[] {
   if (!runsTasksOfOthers(config)) return []
   const { blocker } = guests
   const rights = node.rights.role === 'admin' ? 'an admin' : 'this machine'
@@ -111,11 +111,11 @@ function ownCautions({ config, node }: Host, guests: Guests): readonly string[] 
   })
 }
 
-function olderWorkers({ node }: Host, guests: Guests): readonly string[] {
+function olderWorkers({ node }: Host, guests: GuestSandboxManager): readonly string[] {
   if (node.rights.role !== 'admin' || guests.submitters().length === 0) return []
   return node.membership
     .members()
-    .filter(({ record }) => record?.remote_execute === true && !knowsFeature(record, 'guests'))
+    .filter(({ record }) => record?.remote_execute === true && !supportsProtocolFeature(record, 'guests'))
     .map(
       ({ nodeId }) =>
         `${nodeId} runs tasks of submitters without a sandbox, because its version of populi has none; update it, or use \`populi lend off\` there`,

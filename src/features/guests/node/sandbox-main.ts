@@ -7,8 +7,8 @@
 import { writeSync } from 'node:fs'
 import { constants } from 'node:os'
 import { findDesktopSocket } from '../../../os/index.ts'
-import { OwnProcess } from '../../../os/native/index.ts'
-import { keyringFilter } from '../core/system-calls.ts'
+import { CurrentProcessSyscalls } from '../../../os/native/index.ts'
+import { buildKeyringSeccompFilter } from '../core/system-calls.ts'
 import { unwrapVariables } from '../core/variables.ts'
 
 /** The exit code that shells use for a program that cannot be executed. */
@@ -20,11 +20,11 @@ function refuse(cause: string): void {
 }
 
 function becomeBubblewrap([bwrap = '', ...rest]: readonly string[]): void {
-  const own = new OwnProcess()
+  const own = new CurrentProcessSyscalls()
   const exposed = own.scopeAbstractSockets() ? undefined : findDesktopSocket()
   if (exposed !== undefined)
     return refuse(`this kernel cannot keep a guest from the desktop's socket ${exposed}`)
-  const filter = keyringFilter(process.arch)
+  const filter = buildKeyringSeccompFilter(process.arch)
   if (filter === undefined) return refuse(`there is no seccomp filter for the processor ${process.arch}`)
   own.passOnlyStandardStreams()
   const { options, outside } = unwrapVariables(process.env)

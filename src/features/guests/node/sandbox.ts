@@ -8,7 +8,7 @@ import { CodedError, LIMITS, type Reason } from '../../../base/index.ts'
 import type { ExecutionSpec } from '../../../exec/index.ts'
 import { findNvidiaDeviceNodes } from '../../../os/index.ts'
 import { isAtOrBelow, mountOptions, type SandboxBindMount } from '../core/mounts.ts'
-import { GUEST_DEFAULTS, GUEST_HOME, renumberGpus, wrapVariables } from '../core/variables.ts'
+import { GUEST_DEFAULT_ENV, GUEST_HOME, renumberGpus, wrapVariables } from '../core/variables.ts'
 import { buildHostMounts, resolveBindMounts } from './machine-view.ts'
 
 /** The sandbox's launcher script: a `.ts` file in the repository, a `.js` file in the published package. */
@@ -101,7 +101,7 @@ export class Sandbox {
     const isShown = [...view.readOnly, ...view.writable].some(({ path }) => isAtOrBelow(cwd, path))
     if (!isShown && !['/', '/tmp'].includes(cwd)) throw new CodedError('guest.folder_hidden', { path: cwd })
     const SHELL = existsSync('/bin/bash') ? '/bin/bash' : '/bin/sh'
-    const env = { ...GUEST_DEFAULTS, SHELL, ...command.defaultEnv, ...command.env }
+    const env = { ...GUEST_DEFAULT_ENV, SHELL, ...command.defaultEnv, ...command.env }
     // A shell drops variables whose names are not identifiers, so the shell wrapper is skipped if there are any.
     const finder = Object.keys(env).every((name) => /^[A-Za-z_]\w*$/.test(name))
       ? ['/bin/sh', '-c', FIND_PROGRAM, 'sh']

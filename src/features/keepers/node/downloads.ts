@@ -8,19 +8,24 @@ import type { Scheduler } from '../../../node/index.ts'
 import { sleep } from '../../../node/index.ts'
 import type { KeeperFiles } from '../../files/index.ts'
 import { KeyedSerialQueue } from '../../files/process/index.ts'
-import { type HandOverRecord, hasNewResults, isUnanswered, resultsFingerprint } from './hand-over-record.ts'
-import type { HandOvers } from './hand-overs.ts'
+import {
+  type HandOverRecord,
+  hasNewResults,
+  isAwaitingKeeperReply,
+  resultsFingerprint,
+} from './hand-over-record.ts'
+import type { KeeperHandOverSender } from './hand-overs.ts'
 
 const RETRY_MS = 30_000
 
 interface DownloadsInit {
   readonly files: Pick<KeeperFiles, 'download'>
-  readonly handOvers: HandOvers
+  readonly handOvers: KeeperHandOverSender
   readonly clock: Clock
   readonly scheduler: Scheduler
 }
 
-export class Downloads {
+export class KeeperResultDownloader {
   private readonly init: DownloadsInit
   /** Serializes the work on each folder. */
   private readonly turns = new KeyedSerialQueue()
@@ -75,7 +80,7 @@ export class Downloads {
       const entries = handOvers
         .all()
         .filter((entry) => entry.folder?.path === path && entry.keeper.peer === keeper.peer)
-      if (entries.some(isUnanswered)) return false
+      if (entries.some(isAwaitingKeeperReply)) return false
       const change = (id: TaskId, fields: Partial<HandOverRecord['folder']>): Promise<unknown> =>
         handOvers.change(id, (entry) => ({ ...entry, folder: { ...entry.folder, ...fields, path } }))
       try {

@@ -14,7 +14,7 @@ import {
   taskSchema,
   text,
 } from '../../../node/control/index.ts'
-import { offerSchema } from './messages.ts'
+import { handOverOfferSchema } from './messages.ts'
 
 const homeSchema = taskSchema.shape.folder.unwrap().in.unwrap().shape.home
 
@@ -34,7 +34,7 @@ export const handOverSchema = z.object({
   /** The offer was never sent because no keeper was reachable, so another machine can still take the task. */
   isUnsent: optional(z.boolean()),
   /** The offer to send to the keeper. Removed once the keeper has answered. */
-  offer: optional(offerSchema),
+  offer: optional(handOverOfferSchema),
   /** The user's original request. Absent for a task that a retry at the keeper created. */
   request: optional(runRequestSchema),
   /** `copied`: this machine has the task's whole output. `gone`: the keeper had already discarded it. */
@@ -54,10 +54,10 @@ export const handOverSchema = z.object({
 })
 export type HandOverRecord = z.infer<typeof handOverSchema>
 
-export const isUnanswered = ({ state }: HandOverRecord): boolean =>
+export const isAwaitingKeeperReply = ({ state }: HandOverRecord): boolean =>
   state === 'offered' || state === 'withdrawn'
 
-export const isGivenUp = (entry: HandOverRecord): boolean => entry.isGivenUp === true
+export const isHandOverAbandoned = (entry: HandOverRecord): boolean => entry.isGivenUp === true
 
 /** A string that changes whenever the keeper receives more results of the task. Used to detect that a download is due. */
 export const resultsFingerprint = ({ folder }: TaskView): string =>

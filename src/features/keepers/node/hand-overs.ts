@@ -13,7 +13,7 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import type { FileTransferProgress, RunRequest, TaskView } from '../../../node/control/index.ts'
-import type { TaskSecrets } from '../../../node/index.ts'
+import type { TaskSecretStore } from '../../../node/index.ts'
 import {
   type Rpc,
   type Scheduler,
@@ -22,23 +22,23 @@ import {
   sleep,
   workspaceIdOf,
 } from '../../../node/index.ts'
-import type { ListedMetaStore } from '../../../store/index.ts'
+import type { ListableMetaStore } from '../../../store/index.ts'
 import { redactSecretSources } from '../../../task/index.ts'
 import {
   type HandOverRecord,
   handOverSchema,
   hasNewResults,
-  isGivenUp,
-  isUnanswered,
+  isAwaitingKeeperReply,
+  isHandOverAbandoned,
   markEndedLocally,
   toLocalTaskView,
 } from './hand-over-record.ts'
 import {
+  GET_KEEPER_TASK_STATES,
   type HandOverOffer,
-  KEEPER_REPORT,
-  KEEPER_TAKE,
   KEEPER_WITHDRAW,
   type KeeperAnswer,
+  OFFER_TASK_TO_KEEPER,
   type TaskReport,
 } from './messages.ts'
 import { PerTaskStore } from './saved.ts'
@@ -51,7 +51,7 @@ const TIMEOUT_MS = 10_000
 
 interface HandOversInit {
   readonly rpc: Rpc
-  readonly meta: ListedMetaStore
+  readonly meta: ListableMetaStore
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly logger: Logger
@@ -69,7 +69,7 @@ interface HandOversInit {
   /** Called when the keeper has answered. After that, the snapshot is needed only if the task stays on this machine. */
   readonly onAnswered?: (entry: HandOverRecord, refusal: CodedError | undefined) => void
   /** Holds the values of secrets until the keeper has answered. A record has only their names. */
-  readonly secrets?: Pick<TaskSecrets, 'valuesOf' | 'release'>
+  readonly secrets?: Pick<TaskSecretStore, 'valuesOf' | 'release'>
   /** Downloads a task's new results. If it skips the download, the next sync calls it again. */
   readonly download?: (entry: HandOverRecord) => Promise<void>
   /** Called after each sync with a keeper, with the records of its tasks. */
@@ -79,7 +79,7 @@ interface HandOversInit {
   readonly onForgotten?: (tasks: readonly TaskView[]) => void
 }
 
-export class HandOvers {
+export class KeeperHandOverSender {
   private readonly init: HandOversInit
   private readonly entries: PerTaskStore<HandOverRecord>
   /** For each keeper, at most one sync round runs and at most one is queued. */
@@ -128,7 +128,7 @@ export class HandOvers {
       ...(away &&
         entry.state === 'kept' &&
         view.endedUnixMs === undefined && { waits: `its keeper ${name} is out of reach` }),
-      ...(isUnanswered(entry) && {
+      ...(isAwaitingKeeperReply(entry) && {
         needsThisNode: 'waits_here',
         waits: `is being handed over to ${name}${away}`,
       }),
@@ -189,7 +189,7 @@ export class HandOvers {
     this.stopPoll ??= this.init.scheduler.every(POLL_MS, () => {
       for (const [keeper, entries] of Map.groupBy(this.all(), (entry) => entry.keeper.peer)) {
         const idleMs = this.init.scheduler.now() - (this.rounds.get(keeper)?.atMs ?? -IDLE_POLL_MS)
-        const isOpen = entries.some((entry) => entry.state !== 'over' || isGivenUp(entry))
+        const isOpen = entries.some((entry) => entry.state !== 'over' || isHandOverAbandoned(entry))
         if (idleMs >= IDLE_POLL_MS || isOpen) void this.sync(keeper)
       }
     })
@@ -203,15 +203,17 @@ export class HandOvers {
     for (const { taskId } of entries().filter((entry) => own(entry.taskId))) await this.stayed(taskId)
     for (const entry of entries().filter(({ state }) => state !== 'over'))
       if (isGone(keeper)) await this.fail(entry, `its keeper ${entry.keeper.name} has left the mesh`)
-      else if (isUnanswered(entry) && clock.wall() - entry.atUnixMs > LIMITS.handOverMsMax)
+      else if (isAwaitingKeeperReply(entry) && clock.wall() - entry.atUnixMs > LIMITS.handOverMsMax)
         await this.fail(entry, `${entry.keeper.name} has not said whether it has taken the task`, {
           isGivenUp: true,
         })
-    for (const entry of entries().filter((one) => one.isUnsent && isUnanswered(one)))
+    for (const entry of entries().filter((one) => one.isUnsent && isAwaitingKeeperReply(one)))
       await this.redirect(entry)
     if (!isThere(keeper))
       return entries().some(({ state }) => state !== 'over') ? this.init.onMissed?.(keeper) : undefined
-    for (const { taskId } of entries().filter((entry) => isGivenUp(entry) || entry.isCancelPending)) {
+    for (const { taskId } of entries().filter(
+      (entry) => isHandOverAbandoned(entry) || entry.isCancelPending,
+    )) {
       const { verdict } = await this.init.rpc.request(keeper, KEEPER_WITHDRAW, { taskId }, TIMEOUT_MS)
       const state = verdict === 'taken' ? 'kept' : 'over'
       if (verdict !== 'pending')
@@ -223,7 +225,7 @@ export class HandOvers {
         }))
     }
     try {
-      await this.offerAll(keeper, entries().filter(isUnanswered))
+      await this.offerAll(keeper, entries().filter(isAwaitingKeeperReply))
     } finally {
       await this.refresh(keeper, entries())
     }
@@ -267,7 +269,7 @@ export class HandOvers {
     const answer =
       entry.state === 'withdrawn'
         ? await rpc.request(peer, KEEPER_WITHDRAW, { taskId }, TIMEOUT_MS)
-        : await rpc.request(peer, KEEPER_TAKE, this.withSecrets(entry.offer), TIMEOUT_MS)
+        : await rpc.request(peer, OFFER_TASK_TO_KEEPER, this.withSecrets(entry.offer), TIMEOUT_MS)
     if (answer.verdict === 'pending') {
       if (answer.moved) this.moved.set(taskId, { way: 'out', ...answer.moved })
       return false
@@ -345,7 +347,7 @@ export class HandOvers {
     const open = entries.filter(
       ({ state, task }) => state === 'kept' || task.folder?.home?.state === 'kept' || task.folder?.unfetched,
     )
-    const known = entries.filter((entry) => !isUnanswered(entry) && entry.task.source === undefined)
+    const known = entries.filter((entry) => !isAwaitingKeeperReply(entry) && entry.task.source === undefined)
     const newerThanUnixMs =
       known.length === 0
         ? undefined
@@ -358,7 +360,7 @@ export class HandOvers {
       }
       const { reports, listedUntilUnixMs } = await this.init.rpc.request(
         keeper,
-        KEEPER_REPORT,
+        GET_KEEPER_TASK_STATES,
         question,
         TIMEOUT_MS,
       )
@@ -388,14 +390,14 @@ export class HandOvers {
       })
     }
     const entry = await this.change(taskId, (now) => {
-      if (isUnanswered(now) || isGivenUp(now)) return now
+      if (isAwaitingKeeperReply(now) || isHandOverAbandoned(now)) return now
       const next = { ...now, task }
       return { ...next, state: isSettled && !hasNewResults(next) ? 'over' : 'kept' }
     })
     if (entry?.state === 'kept' && hasNewResults(entry)) void this.init.download?.(entry)
   }
 
-  /** Marks a handed-over task as failed locally. @param more sets `isGivenUp` if the keeper may have the task and must cancel it. */
+  /** Marks a handed-over task as failed locally. @param more sets `isHandOverAbandoned` if the keeper may have the task and must cancel it. */
   private async fail(
     { taskId }: HandOverRecord,
     error: string,

@@ -13,18 +13,18 @@ import {
 import { type Host, sleep } from '../../../node/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
-import type { Downloads } from './downloads.ts'
+import type { KeeperResultDownloader } from './downloads.ts'
 import {
   type HandOverRecord,
-  isUnanswered,
+  isAwaitingKeeperReply,
   markEndedLocally,
   resultsFingerprint,
   toLocalTaskView,
 } from './hand-over-record.ts'
-import type { HandOvers } from './hand-overs.ts'
-import { KEEPER_REPEAT } from './messages.ts'
+import type { KeeperHandOverSender } from './hand-overs.ts'
+import { GET_KEEPER_RETRY_REQUEST } from './messages.ts'
 import { describeKeeperCandidate } from './new-tasks.ts'
-import type { OutputCopies } from './output-copies.ts'
+import type { KeeperOutputCache } from './output-copies.ts'
 
 /** The routes whose responses must include the state of this machine's local folder. */
 const WITH_FOLDER: readonly string[] = [
@@ -43,12 +43,12 @@ const TIMEOUT_MS = 10_000
 interface HandedTasksInit {
   readonly host: Host
   readonly anywhere: Pick<TaskLookupService, 'forwarding' | 'mesh'>
-  readonly handOvers: HandOvers
-  readonly downloads: Pick<Downloads, 'now'>
-  readonly outputs: Pick<OutputCopies, 'read'>
+  readonly handOvers: KeeperHandOverSender
+  readonly downloads: Pick<KeeperResultDownloader, 'now'>
+  readonly outputs: Pick<KeeperOutputCache, 'read'>
 }
 
-export class HandedTaskCalls {
+export class KeeperTaskCallProxy {
   private readonly init: HandedTasksInit
 
   constructor(init: HandedTasksInit) {
@@ -92,10 +92,10 @@ export class HandedTaskCalls {
         return this.forward(call, args).then((view) => this.withResults(id, view))
       case CORE_CALLS.logs.route:
         if (id === entry.taskId && entry.output === 'copied' && isOwnLog(args[1] as LogRequest))
-          return this.init.outputs.read(...(args as Parameters<OutputCopies['read']>))
-        return isUnanswered(entry) ? this.logs(id, args) : undefined
+          return this.init.outputs.read(...(args as Parameters<KeeperOutputCache['read']>))
+        return isAwaitingKeeperReply(entry) ? this.logs(id, args) : undefined
       case CORE_CALLS.explain.route:
-        return isUnanswered(entry) && entry.request ? this.explain(entry, entry.request) : undefined
+        return isAwaitingKeeperReply(entry) && entry.request ? this.explain(entry, entry.request) : undefined
       default:
         return undefined
     }
@@ -150,7 +150,7 @@ export class HandedTaskCalls {
     for (; ; await this.pause(signal)) {
       const entry = handOvers.get(id)
       if (entry?.state === 'over') return handOvers.viewOf(entry)
-      if (entry !== undefined && isUnanswered(entry)) continue
+      if (entry !== undefined && isAwaitingKeeperReply(entry)) continue
       try {
         return await this.withResults(id, await this.forward(CORE_CALLS.wait, [id, signal]), signal)
       } catch (thrown) {
@@ -165,14 +165,14 @@ export class HandedTaskCalls {
     const withdrawn = await handOvers.change(id, (entry) =>
       entry.state === 'offered' ? { ...entry, state: 'withdrawn' } : entry,
     )
-    const wasUnanswered = withdrawn !== undefined && isUnanswered(withdrawn)
+    const wasUnanswered = withdrawn !== undefined && isAwaitingKeeperReply(withdrawn)
     const untilMs = host.scheduler.now() + TIMEOUT_MS
     const isOver = (): boolean =>
       host.scheduler.now() > untilMs || !describeKeeperCandidate(host, keeper.peer).isThere
     if (wasUnanswered) await handOvers.untilAnswered({ taskId: id, keeper }, isOver)
     try {
       const entry = handOvers.get(id)
-      if (entry !== undefined && isUnanswered(entry))
+      if (entry !== undefined && isAwaitingKeeperReply(entry))
         throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
       if (wasUnanswered) return await this.wait(id, AbortSignal.timeout(LIMITS.taskLostMsMax))
       const view = await this.forward(CORE_CALLS.cancel, args)
@@ -262,7 +262,7 @@ export class HandedTaskCalls {
     try {
       return await this.init.host.node.rpc.request(
         keeper.peer,
-        KEEPER_REPEAT,
+        GET_KEEPER_RETRY_REQUEST,
         { taskId: id, onlyFailed },
         TIMEOUT_MS,
       )
@@ -277,7 +277,7 @@ export class HandedTaskCalls {
   private async logs(id: TaskId, args: unknown[]): Promise<unknown> {
     const { handOvers } = this.init
     if (!(args[1] as LogRequest).follow) return undefined
-    for (let entry = handOvers.get(id); entry && isUnanswered(entry); entry = handOvers.get(id))
+    for (let entry = handOvers.get(id); entry && isAwaitingKeeperReply(entry); entry = handOvers.get(id))
       await this.pause(args[3] as AbortSignal)
     return handOvers.get(id)?.task.source === 'note' ? undefined : this.forward(CORE_CALLS.logs, args)
   }

@@ -5,25 +5,25 @@ import { NO_SECRETS } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
 import { filesFeature, type KeeperFiles } from '../../files/index.ts'
 import { findKeeperBlocker } from './choice.ts'
-import { Downloads } from './downloads.ts'
-import { type HandOverRecord, isUnanswered } from './hand-over-record.ts'
-import { HandOvers } from './hand-overs.ts'
-import { HandedTaskCalls } from './handed-tasks.ts'
+import { KeeperResultDownloader } from './downloads.ts'
+import { type HandOverRecord, isAwaitingKeeperReply } from './hand-over-record.ts'
+import { KeeperHandOverSender } from './hand-overs.ts'
+import { KeeperTaskCallProxy } from './handed-tasks.ts'
 import { Keeper } from './keeper.ts'
 import { describeKeeperCandidate, HandOverStarter } from './new-tasks.ts'
-import { OutputCopies } from './output-copies.ts'
+import { KeeperOutputCache } from './output-copies.ts'
 
 export {
   type HandOverRecord,
   handOverSchema,
-  isGivenUp,
-  isUnanswered,
+  isAwaitingKeeperReply,
+  isHandOverAbandoned,
   markEndedLocally,
 } from './hand-over-record.ts'
 // For simulations.
-export { HandOvers } from './hand-overs.ts'
+export { KeeperHandOverSender } from './hand-overs.ts'
 export { Keeper } from './keeper.ts'
-export { KEEPER_TAKE } from './messages.ts'
+export { OFFER_TASK_TO_KEEPER } from './messages.ts'
 
 export function create(host: Host): FeatureParts {
   // The services of other features exist only after `create`.
@@ -48,7 +48,7 @@ export function create(host: Host): FeatureParts {
 
 function pendingWarnings(entries: readonly HandOverRecord[]): readonly string[] {
   return Array.from(
-    Map.groupBy(entries.filter(isUnanswered), ({ keeper }) => keeper.name),
+    Map.groupBy(entries.filter(isAwaitingKeeperReply), ({ keeper }) => keeper.name),
     ([node, [first, ...more]]) => {
       const tasks = more.length === 0 ? `task ${first?.taskId} has` : `${more.length + 1} tasks have`
       const { message, hint } = new CodedError('keeper.pending', { tasks, node })
@@ -84,7 +84,7 @@ function connect(host: Host) {
     },
     remembered: (id) => anywhere.history.get(id),
   })
-  const handOvers: HandOvers = new HandOvers({
+  const handOvers: KeeperHandOverSender = new KeeperHandOverSender({
     ...shared,
     isThere: (peer) => node.membership.isThere(peer) && node.membership.member(peer)?.status !== 'dead',
     onMissed: (peer) => host.hooks.one('sleepers')?.want(peer),
@@ -107,8 +107,13 @@ function connect(host: Host) {
       void outputs.remove(tasks.map(({ taskId }) => taskId))
     },
   })
-  const outputs = new OutputCopies({ ...shared, ...anywhere, handOvers, logs: host.stores.outputs.submitter })
-  const downloads = new Downloads({ ...host, files, handOvers })
+  const outputs = new KeeperOutputCache({
+    ...shared,
+    ...anywhere,
+    handOvers,
+    logs: host.stores.outputs.submitter,
+  })
+  const downloads = new KeeperResultDownloader({ ...host, files, handOvers })
   const newTasks = new HandOverStarter({ host, anywhere, handOvers, downloads })
   // Cancels the tasks that this node keeps for machines that have been expelled.
   const endExpelled = (): void => {
@@ -122,16 +127,21 @@ function connect(host: Host) {
   host.registry.onGone(() => host.scheduler.after(0, endExpelled))
   endExpelled()
   informFiles(host, files, handOvers, downloads)
-  const handedTasks = new HandedTaskCalls({ host, anywhere, handOvers, downloads, outputs })
+  const handedTasks = new KeeperTaskCallProxy({ host, anywhere, handOvers, downloads, outputs })
   return { keeper, handOvers, newTasks, handedTasks }
 }
 
-function informFiles(host: Host, files: KeeperFiles, handOvers: HandOvers, downloads: Downloads): void {
+function informFiles(
+  host: Host,
+  files: KeeperFiles,
+  handOvers: KeeperHandOverSender,
+  downloads: KeeperResultDownloader,
+): void {
   files.offered = () =>
     new Map(
       handOvers
         .all()
-        .filter(isUnanswered)
+        .filter(isAwaitingKeeperReply)
         .map(({ taskId, keeper }): [typeof taskId, PeerId] => [taskId, keeper.peer]),
     )
 

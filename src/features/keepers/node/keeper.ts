@@ -17,29 +17,29 @@ import {
 import { number, optional, type RunRequest, type TaskView, taskIdField } from '../../../node/control/index.ts'
 import {
   buildRetryRequest,
+  buildTaskView,
   type Rpc,
   type Scheduler,
   type Submitter,
   sleep,
-  taskView,
 } from '../../../node/index.ts'
 import { peerErrorSchema } from '../../../node/peers/index.ts'
-import type { ListedMetaStore } from '../../../store/index.ts'
+import type { ListableMetaStore } from '../../../store/index.ts'
 import {
   type FilesProgress,
-  readUploadedFolder,
   redactSecretSources,
   type TaskRecord,
+  uploadedFolderOf,
 } from '../../../task/index.ts'
 import { abridgeTaskView } from '../../anywhere/spec.ts'
 import type { KeeperFiles } from '../../files/index.ts'
 import {
+  GET_KEEPER_RETRY_REQUEST,
+  GET_KEEPER_TASK_STATES,
   type HandOverOffer,
-  KEEPER_REPEAT,
-  KEEPER_REPORT,
-  KEEPER_TAKE,
   KEEPER_WITHDRAW,
   type KeeperAnswer,
+  OFFER_TASK_TO_KEEPER,
   type TaskReport,
 } from './messages.ts'
 import { PerTaskStore } from './saved.ts'
@@ -53,7 +53,7 @@ type Verdict = z.infer<typeof verdictSchema>
 interface KeeperInit {
   readonly self: NodeId
   readonly rpc: Rpc
-  readonly meta: ListedMetaStore
+  readonly meta: ListableMetaStore
   readonly submitter: Pick<Submitter, 'get' | 'records' | 'unfinished'>
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -96,7 +96,7 @@ export class Keeper {
         this.answer(taskId, async () => undefined).catch((err: unknown) =>
           logger.warn({ err }, 'a hand-over could not be recorded'),
         )
-    rpc.handle(KEEPER_TAKE, (offer, from) =>
+    rpc.handle(OFFER_TASK_TO_KEEPER, (offer, from) =>
       this.answer(offer.taskId, (deciding) => this.take(offer, from, deciding)),
     )
     rpc.handle(KEEPER_WITHDRAW, async ({ taskId }, from) => {
@@ -110,19 +110,22 @@ export class Keeper {
       await this.written(taskId)
       return answer
     })
-    rpc.handle(KEEPER_REPORT, async ({ taskIds, newerThanUnixMs = Number.POSITIVE_INFINITY }, from) => {
-      const newer = submitter
-        .records()
-        .filter(
-          (one) => this.isOf(from, one) && one.partOf === undefined && one.createdUnixMs >= newerThanUnixMs,
-        )
-        .sort((one, other) => one.createdUnixMs - other.createdUnixMs)
-        .slice(0, LIMITS.reportedTasksMax)
-      const ids = new Set([...taskIds, ...newer.map(({ taskId }) => taskId)])
-      const reports = (await Promise.all([...ids].map((id) => this.report(id, from)))).flat()
-      return { reports, listedUntilUnixMs: newer.at(-1)?.createdUnixMs }
-    })
-    rpc.handle(KEEPER_REPEAT, ({ taskId, onlyFailed }, from) => {
+    rpc.handle(
+      GET_KEEPER_TASK_STATES,
+      async ({ taskIds, newerThanUnixMs = Number.POSITIVE_INFINITY }, from) => {
+        const newer = submitter
+          .records()
+          .filter(
+            (one) => this.isOf(from, one) && one.partOf === undefined && one.createdUnixMs >= newerThanUnixMs,
+          )
+          .sort((one, other) => one.createdUnixMs - other.createdUnixMs)
+          .slice(0, LIMITS.reportedTasksMax)
+        const ids = new Set([...taskIds, ...newer.map(({ taskId }) => taskId)])
+        const reports = (await Promise.all([...ids].map((id) => this.report(id, from)))).flat()
+        return { reports, listedUntilUnixMs: newer.at(-1)?.createdUnixMs }
+      },
+    )
+    rpc.handle(GET_KEEPER_RETRY_REQUEST, ({ taskId, onlyFailed }, from) => {
       const record = submitter.get(taskId)?.task.record
       if (record === undefined || !this.isOf(from, record))
         throw new CodedError('task.only_history', { taskId })
@@ -200,7 +203,7 @@ export class Keeper {
       throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
     const { workspace, wanted, isSnapshot = false } = offer.files
     const spared = submitter.unfinished().flatMap(({ task: { record } }) => {
-      const uploaded = readUploadedFolder(record.work)
+      const uploaded = uploadedFolderOf(record.work)
       const isSameFolder = uploaded?.owner === owner && uploaded.workspace === workspace
       return isSameFolder ? [...(record.folder?.also ?? []), uploaded.checkpoint ?? []].flat() : []
     })
@@ -227,14 +230,14 @@ export class Keeper {
       (placed && (await Promise.race([placed, sleep(this.init.scheduler, ANSWER_MS)])))
     const task = this.viewOf(taskId)
     if (task === undefined || !this.isOf(from, task)) return []
-    const workspace = submission && readUploadedFolder(submission.task.record.work)?.workspace
+    const workspace = submission && uploadedFolderOf(submission.task.record.work)?.workspace
     const isSnapshot = task.folder && this.init.files?.isSnapshot(task.folder.path)
     return [{ task, isSettled: isSettled === true, workspace, isSnapshot }]
   }
 
   private viewOf(taskId: TaskId): TaskView | undefined {
     const record = this.init.submitter.get(taskId)?.task.record
-    return record === undefined ? this.init.remembered?.(taskId) : abridgeTaskView(taskView(record))
+    return record === undefined ? this.init.remembered?.(taskId) : abridgeTaskView(buildTaskView(record))
   }
 
   private isOf(peer: PeerId, { typedOn }: Pick<TaskRecord, 'typedOn'>): boolean {

@@ -17,7 +17,7 @@ import { ADMIN } from '../../../node/roles/index.ts'
 const taskId = text.regex(/^[1-9]\d{0,14}$/).pipe(taskIdField)
 const word = text.regex(/^\w{1,128}$/)
 
-export const offerSchema = z.object({
+export const handOverOfferSchema = z.object({
   taskId,
   idempotencyKey: word,
   /** `request.folder.path` holds only the basename of the folder. */
@@ -25,7 +25,7 @@ export const offerSchema = z.object({
   /** Set if the task has a folder: the folder's id, and the paths of large earlier results that the task needs. `isSnapshot` requires the feature `snapshots`. */
   files: optional(z.object({ workspace: word, wanted: list(text), isSnapshot: optional(z.boolean()) })),
 })
-export type HandOverOffer = z.infer<typeof offerSchema>
+export type HandOverOffer = z.infer<typeof handOverOfferSchema>
 
 /** `taken` and `refused` are final. `task` is absent if the keeper accepted the task and has since lost it. */
 const answerSchema = z.discriminatedUnion('verdict', [
@@ -39,9 +39,9 @@ const answerSchema = z.discriminatedUnion('verdict', [
 export type KeeperAnswer = z.infer<typeof answerSchema>
 
 /** Offers a task to a keeper. Safe to repeat at any time. */
-export const KEEPER_TAKE = peerRequest('keeper.take', {
+export const OFFER_TASK_TO_KEEPER = peerRequest('keeper.take', {
   roles: ADMIN,
-  input: jsonBodyCodec(offerSchema),
+  input: jsonBodyCodec(handOverOfferSchema),
   output: jsonBodyCodec(answerSchema),
 })
 
@@ -62,7 +62,7 @@ const reportSchema = z.object({
 export type TaskReport = z.infer<typeof reportSchema>
 
 /** Returns the state of the caller's listed tasks, and of its newer tasks that retries at the keeper have created. */
-export const KEEPER_REPORT = peerRequest('keeper.report', {
+export const GET_KEEPER_TASK_STATES = peerRequest('keeper.report', {
   roles: ADMIN,
   input: z.object({
     taskIds: z.array(taskId).max(LIMITS.reportedTasksMax),
@@ -72,7 +72,7 @@ export const KEEPER_REPORT = peerRequest('keeper.report', {
 })
 
 /** Returns the run request for a retry. It contains environment variables, so only the machine that the task came from gets it. */
-export const KEEPER_REPEAT = peerRequest('keeper.repeat', {
+export const GET_KEEPER_RETRY_REQUEST = peerRequest('keeper.repeat', {
   roles: ADMIN,
   input: z.object({ taskId, onlyFailed: z.boolean() }),
   output: jsonBodyCodec(runRequestSchema),

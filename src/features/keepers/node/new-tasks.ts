@@ -10,19 +10,19 @@ import {
   type Reason,
   type TaskId,
 } from '../../../base/index.ts'
-import { knowsFeature } from '../../../membership/index.ts'
+import { supportsProtocolFeature } from '../../../membership/index.ts'
 import { CORE_CALLS, type RunRequest, type TaskView } from '../../../node/control/index.ts'
 import {
   buildBatchTaskFields,
+  buildTaskView,
   buildTaskWork,
   checkWorkSize,
+  createNoSuchNodeError,
   type Host,
   NO_SECRETS,
-  noSuchNode,
   sleep,
-  taskView,
+  storeSecretsAndSubmit,
   unpredictableTaskIds,
-  withSecretsKept,
   workspaceIdOf,
 } from '../../../node/index.ts'
 import { findUsedOptions, requiredFeature } from '../../../node/task-options/index.ts'
@@ -31,9 +31,9 @@ import type { TaskLookupService } from '../../anywhere/index.ts'
 import { abridgeTaskView } from '../../anywhere/spec.ts'
 import { areNested } from '../../files/index.ts'
 import { chooseKeeper, findKeeperBlocker, isExpectedToSleep, type KeeperCandidate } from './choice.ts'
-import type { Downloads } from './downloads.ts'
+import type { KeeperResultDownloader } from './downloads.ts'
 import type { HandOverRecord } from './hand-over-record.ts'
-import type { HandOvers } from './hand-overs.ts'
+import type { KeeperHandOverSender } from './hand-overs.ts'
 
 /** How long `submit` waits for the keeper's answer. After that, the hand-over continues in the background. */
 const ANSWER_MS_MAX = 3000
@@ -52,8 +52,8 @@ const satisfiesDependency = (task: TaskView, anyEnd: Dependency['anyEnd']): bool
 interface NewTasksInit {
   readonly host: Host
   readonly anywhere: Pick<TaskLookupService, 'mesh'>
-  readonly handOvers: HandOvers
-  readonly downloads: Pick<Downloads, 'inTurn'>
+  readonly handOvers: KeeperHandOverSender
+  readonly downloads: Pick<KeeperResultDownloader, 'inTurn'>
 }
 
 export function describeKeeperCandidate({ node, registry }: Host, peer: PeerId): KeeperCandidate {
@@ -129,7 +129,7 @@ export class HandOverStarter {
     const { core, registry, identity } = this.init.host
     if (keeper === undefined) return undefined
     const peer = keeper === 'here' ? identity.peerId : registry.peerOf(core.existing(keeper))
-    if (peer === undefined) throw noSuchNode(keeper, registry.names())
+    if (peer === undefined) throw createNoSuchNodeError(keeper, registry.names())
     return peer
   }
 
@@ -306,7 +306,7 @@ export class HandOverStarter {
     buildBatchTaskFields(request)
     const begin = (): ReturnType<HandOverStarter['storeHandOver']> =>
       this.storeHandOver({ ...request, names }, keeper, isUnsent)
-    const sent = await withSecretsKept(host.hooks.one('secrets') ?? NO_SECRETS, taskId, asked, () =>
+    const sent = await storeSecretsAndSubmit(host.hooks.one('secrets') ?? NO_SECRETS, taskId, asked, () =>
       request.folder === undefined ? begin() : downloads.inTurn(request.folder.path, begin),
     )
     this.refusals.set(taskId, undefined)
@@ -321,7 +321,7 @@ export class HandOverStarter {
     const [own, entry] = [host.node.submitter.get(taskId), handOvers.get(taskId)]
     if (refusal !== undefined && own === undefined) throw refusal
     const view: TaskView = own
-      ? { ...taskView(own.task.record), needsThisNode: 'waits_here', noKeeper: refusal?.message }
+      ? { ...buildTaskView(own.task.record), needsThisNode: 'waits_here', noKeeper: refusal?.message }
       : handOvers.viewOf(present(entry, 'the record of a hand-over'))
     return { ...view, argv: request.argv, folder: view.folder && { ...view.folder, sent } }
   }
@@ -336,7 +336,7 @@ export class HandOverStarter {
     const open = unfinished.filter((one) => folder && one.folder?.path === folder.path)
     // Tasks from before an upgrade collect their results in the keeper's copy of the folder, so later tasks must use that copy too.
     const isSnapshot =
-      knowsFeature(record, 'snapshots') &&
+      supportsProtocolFeature(record, 'snapshots') &&
       open.every((one) => one.keeper.peer !== peer || one.folder?.isSnapshot)
     const elsewhere = [
       ...host.node.submitter
@@ -353,7 +353,7 @@ export class HandOverStarter {
       folder?.followsEdits
         ? `${name} keeps the task, and learns of your edits only with your next submission from this folder; with \`--keeper here\` it follows every edit`
         : [],
-      knowsFeature(record, 'snapshots')
+      supportsProtocolFeature(record, 'snapshots')
         ? []
         : `${name} needs an update: members, retries and later steps there take the folder of your newest submission, and cannot share a copy; \`--keeper here\` keeps the folder as it is now`,
       elsewhere

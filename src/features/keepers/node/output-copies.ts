@@ -1,21 +1,26 @@
 /** Copies the output of ended tasks from their keepers, so that this machine can print it offline. */
 
 import { type Logger, type TaskId, toCodedError } from '../../../base/index.ts'
-import { CORE_CALLS, type LogEvent, type LogRequest, type Report } from '../../../node/control/index.ts'
+import {
+  CORE_CALLS,
+  type EventCallback,
+  type LogEvent,
+  type LogRequest,
+} from '../../../node/control/index.ts'
 import { COPIED_LOG_PREFIX, readTaskLog } from '../../../node/index.ts'
 import type { OutputLogs } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import type { HandOverRecord } from './hand-over-record.ts'
-import type { HandOvers } from './hand-overs.ts'
+import type { KeeperHandOverSender } from './hand-overs.ts'
 
 interface OutputCopiesInit {
   readonly logs: OutputLogs
   readonly forwarding: TaskLookupService['forwarding']
-  readonly handOvers: HandOvers
+  readonly handOvers: KeeperHandOverSender
   readonly logger: Logger
 }
 
-export class OutputCopies {
+export class KeeperOutputCache {
   private readonly init: OutputCopiesInit
   private isCopying = false
 
@@ -38,7 +43,12 @@ export class OutputCopies {
     }
   }
 
-  async read(id: TaskId, request: LogRequest, report: Report<LogEvent>, signal: AbortSignal): Promise<void> {
+  async read(
+    id: TaskId,
+    request: LogRequest,
+    report: EventCallback<LogEvent>,
+    signal: AbortSignal,
+  ): Promise<void> {
     const log = await this.init.logs.open(COPIED_LOG_PREFIX + id)
     await readTaskLog(log, { isSettled: true, nextChange: async () => undefined }, request, report, signal)
   }
@@ -56,7 +66,7 @@ export class OutputCopies {
   private async copy({ taskId, keeper }: HandOverRecord): Promise<void> {
     const { logs, forwarding, handOvers } = this.init
     const log = await logs.open(COPIED_LOG_PREFIX + taskId)
-    const keep: Report<LogEvent> = async (event) =>
+    const keep: EventCallback<LogEvent> = async (event) =>
       void (await (event.type === 'output' ? log.append(event.stream, event.chunk) : log.skip(event.bytes)))
     const asked = [taskId, { follow: false, tail: { from: log.end } }, keep, new AbortController().signal]
     const output = await forwarding.callAt(keeper.peer, CORE_CALLS.logs, asked).then(

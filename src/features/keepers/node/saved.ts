@@ -1,15 +1,15 @@
 import type { z } from 'zod'
 import { type Logger, toCodedError } from '../../../base/index.ts'
 import { fromJson, toJson } from '../../../node/index.ts'
-import type { ListedMetaStore } from '../../../store/index.ts'
+import type { ListableMetaStore } from '../../../store/index.ts'
 
 /** One record per task in the node's meta store. `get` and `all` return only what has been written to disk. */
 export class PerTaskStore<Item extends { readonly taskId: string; readonly atUnixMs: number }> {
-  private readonly meta: ListedMetaStore
+  private readonly meta: ListableMetaStore
   private readonly prefix: string
   private readonly items = new Map<string, Item>()
 
-  constructor(meta: ListedMetaStore, prefix: string, schema: z.ZodType<Item>, logger: Logger) {
+  constructor(meta: ListableMetaStore, prefix: string, schema: z.ZodType<Item>, logger: Logger) {
     this.meta = meta
     this.prefix = prefix
     const items = meta.list(prefix).flatMap((bytes) => {

@@ -3,9 +3,9 @@ import { LIMITS, unixMs } from '../../../base/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { renderTable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
-import { type HubItem, LEGACY_CALLS } from '../spec.ts'
+import { LEGACY_CALLS, type LegacyHubImportItem } from '../spec.ts'
 
-const NAMES: Readonly<Record<HubItem['kind'], string>> = {
+const NAMES: Readonly<Record<LegacyHubImportItem['kind'], string>> = {
   message: 'messages',
   lease: 'leases',
   token: 'used tokens',
@@ -31,8 +31,8 @@ export function addImportHub(cli: Cli, program: Command): void {
       'Without --apply the command only shows what it would import. Nothing is imported twice, so you can repeat the command, for example after an interruption. Stop the hub first.',
     examples: ['populi import-hub ~/.vox/cache/populi', 'populi import-hub ~/.vox/cache/populi --apply'],
     run: async ({ apply = false, source }, [folder = '']) => {
-      const { readHub } = await import('../node/hub-files.ts')
-      const { items, leftOut } = await readHub(folder, unixMs(cli.io.now()))
+      const { readLegacyHubFiles } = await import('../node/hub-files.ts')
+      const { items, leftOut } = await readLegacyHubFiles(folder, unixMs(cli.io.now()))
       const rows: Row[] = []
       for (const batch of batches(items)) {
         const outcomes = await cli.clientOf(LEGACY_CALLS).importHub({ source, isTrial: !apply, items: batch })
@@ -48,8 +48,8 @@ export function addImportHub(cli: Cli, program: Command): void {
     .option('--source <name>', 'name of the hub, if there was more than one', 'hub')
 }
 
-function* batches(items: readonly HubItem[]): Generator<readonly HubItem[]> {
-  let batch: HubItem[] = []
+function* batches(items: readonly LegacyHubImportItem[]): Generator<readonly LegacyHubImportItem[]> {
+  let batch: LegacyHubImportItem[] = []
   let bytes = 0
   for (const item of items) {
     const size = Buffer.byteLength(toJson(item))

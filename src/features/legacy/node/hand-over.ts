@@ -6,8 +6,13 @@
  * expire before another attempt begins.
  */
 
-import { type Clock, CodedError, type ErrorShape, LIMITS, toCodedError } from '../../../base/index.ts'
-import { CANCEL_TYPE, ENVELOPE_TYPE, RESULT_TYPE, remoteTaskResult } from '../../../contract/index.ts'
+import { type Clock, CodedError, LIMITS, type SerializedError, toCodedError } from '../../../base/index.ts'
+import {
+  REMOTE_TASK_CANCEL_TYPE,
+  REMOTE_TASK_ENVELOPE_TYPE,
+  REMOTE_TASK_RESULT_TYPE,
+  remoteTaskResult,
+} from '../../../contract/index.ts'
 import type {
   Execution,
   ExecutionDeadline,
@@ -22,11 +27,11 @@ import { parseMessagePayload } from './legacy-messages.ts'
 const POLL_MS = 250
 
 /** The message types that carry a result. `job_result` and `job_fail` may be signed; signatures are verified on delivery. */
-const RESULT_TYPES: ReadonlySet<string> = new Set([RESULT_TYPE, 'job_result', 'job_fail'])
+const RESULT_TYPES: ReadonlySet<string> = new Set([REMOTE_TASK_RESULT_TYPE, 'job_result', 'job_fail'])
 /** The highest message priority. Used for cancels, because legacy workers may read their inbox in priority order. */
 const URGENT = 255
 
-export interface LegacyExecutionParts {
+export interface LegacyExecutionDeps {
   readonly mesh: LegacyMesh
   /** Lists an agent's inbox from this node's local replica. */
   readonly inbox: (agent: string) => readonly StoredMessage[]
@@ -46,18 +51,13 @@ export class LegacyExecution implements Execution {
   readonly executionId: ExecutionSpec['executionId']
   readonly started: Execution['started']
   readonly ended: Promise<ExecutionEnd>
-  private readonly parts: LegacyExecutionParts
+  private readonly parts: LegacyExecutionDeps
   private readonly spec: ExecutionSpec
   private readonly worker: LegacyWorker
   private deadline: ExecutionDeadline
   private isUnwanted = false
 
-  constructor(
-    parts: LegacyExecutionParts,
-    spec: ExecutionSpec,
-    worker: LegacyWorker,
-    onOutput: OutputReader,
-  ) {
+  constructor(parts: LegacyExecutionDeps, spec: ExecutionSpec, worker: LegacyWorker, onOutput: OutputReader) {
     this.executionId = spec.executionId
     this.parts = parts
     this.spec = spec
@@ -86,7 +86,7 @@ export class LegacyExecution implements Execution {
     const gone = lost(new CodedError('net.peer_unreachable', { peer: nodeId }).toShape())
     // A legacy worker reads its inbox regardless of admin orders, so it must not be sent a task that it may not start.
     if (!isThere(nodeId)) return { ...gone, quiet: true }
-    const id = await this.send(ENVELOPE_TYPE, this.envelope(), LIMITS.taskPriorityDefault)
+    const id = await this.send(REMOTE_TASK_ENVELOPE_TYPE, this.envelope(), LIMITS.taskPriorityDefault)
     for (;;) {
       const result = this.result()
       if (result !== undefined) return this.take(result, onOutput)
@@ -96,7 +96,7 @@ export class LegacyExecution implements Execution {
     }
     // Removes the envelope, so that the worker cannot start the task. If the task has already started, it may still finish.
     await this.parts.mesh.acknowledge(this.worker.agent, id)
-    await this.send(CANCEL_TYPE, { ...this.names(), reason: 'taken back' }, URGENT)
+    await this.send(REMOTE_TASK_CANCEL_TYPE, { ...this.names(), reason: 'taken back' }, URGENT)
     if (this.isUnwanted) return { ...NOT_TERMINATED, cause: 'killed-on-order' }
     if (clock.now() >= this.deadline.termAt) return { ...NOT_TERMINATED, cause: 'deadline' }
     return gone
@@ -154,4 +154,4 @@ export class LegacyExecution implements Execution {
 const NOT_TERMINATED = { exitCode: undefined, signal: undefined, quiet: false } as const
 
 /** Reports the execution as lost, as if its guardian had died. The task is retried elsewhere once its lease expires. */
-const lost = (error: ErrorShape): ExecutionEnd => ({ ...NOT_TERMINATED, cause: 'guardian-lost', error })
+const lost = (error: SerializedError): ExecutionEnd => ({ ...NOT_TERMINATED, cause: 'guardian-lost', error })

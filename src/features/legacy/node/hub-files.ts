@@ -8,7 +8,7 @@ import { z } from 'zod'
 import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
 import { buildUsedTokenEntry } from '../../../http/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
-import { type HubItem, hubItemSchema } from '../spec.ts'
+import { hubItemSchema, type LegacyHubImportItem } from '../spec.ts'
 
 /** The size limit of a hub file. The legacy hub itself treated larger files as empty. */
 const FILE_BYTES_MAX = 67_108_864
@@ -28,7 +28,7 @@ interface LeftOut {
 }
 
 export interface HubContents {
-  readonly items: readonly HubItem[]
+  readonly items: readonly LegacyHubImportItem[]
   readonly leftOut: readonly LeftOut[]
 }
 
@@ -63,7 +63,7 @@ const registry = z.object({
 })
 
 /** @throws CodedError `input.invalid` if the folder has none of a hub's files, or one of them cannot be read. */
-export async function readHub(folder: string, now: UnixMs): Promise<HubContents> {
+export async function readLegacyHubFiles(folder: string, now: UnixMs): Promise<HubContents> {
   const messages = await read(folder, FILES.messages, z.array(storedMessage))
   const leases = await read(folder, FILES.leases, z.array(storedLease))
   const replay = await read(folder, FILES.replay, replayState)
@@ -120,7 +120,7 @@ export async function readHub(folder: string, now: UnixMs): Promise<HubContents>
 
 const left = (what: string, count: number, why: string): LeftOut => ({ what, count, why })
 
-const messageItem = (row: z.output<typeof storedMessage>): HubItem =>
+const messageItem = (row: z.output<typeof storedMessage>): LegacyHubImportItem =>
   hubItemSchema.parse({
     kind: 'message',
     id: row.id,

@@ -2,7 +2,7 @@
 
 import { CodedError, type ErrorCode, LIMITS, type ScopeKey, toCodedError } from '../../../base/index.ts'
 import type { LegacyNodeRecord } from '../../../http/index.ts'
-import type { HubImportRequest, HubItem, HubOutcome } from '../spec.ts'
+import type { HubImportOutcome, HubImportRequest, LegacyHubImportItem } from '../spec.ts'
 import { LegacyAuthority, type LegacyAuthorityInit } from './legacy-authority.ts'
 import { encodeMailMessage } from './legacy-messages.ts'
 import { LegacyRegistry } from './legacy-registry.ts'
@@ -20,7 +20,7 @@ const REFUSALS: ReadonlySet<ErrorCode> = new Set([
   'member.unknown',
 ])
 
-type Item<Kind extends HubItem['kind']> = Extract<HubItem, { kind: Kind }>
+type Item<Kind extends LegacyHubImportItem['kind']> = Extract<LegacyHubImportItem, { kind: Kind }>
 
 export class HubImport {
   private readonly init: LegacyAuthorityInit
@@ -34,14 +34,18 @@ export class HubImport {
   }
 
   /** Imports the items sequentially, because messages must arrive in ascending order of id. @throws CodedError `authority.no_leader`, `mail.full`, … */
-  async take({ source, isTrial, items }: HubImportRequest): Promise<readonly HubOutcome[]> {
+  async take({ source, isTrial, items }: HubImportRequest): Promise<readonly HubImportOutcome[]> {
     await this.authority.confirmed()
-    const outcomes: HubOutcome[] = []
+    const outcomes: HubImportOutcome[] = []
     for (const item of items) outcomes.push(await this.outcomeOf(item, source, isTrial))
     return outcomes
   }
 
-  private async outcomeOf(item: HubItem, source: string, isTrial: boolean): Promise<HubOutcome> {
+  private async outcomeOf(
+    item: LegacyHubImportItem,
+    source: string,
+    isTrial: boolean,
+  ): Promise<HubImportOutcome> {
     if (this.isKnown(item, source)) return 'known'
     if (isTrial) return 'taken'
     try {
@@ -54,7 +58,7 @@ export class HubImport {
     }
   }
 
-  private isKnown(item: HubItem, source: string): boolean {
+  private isKnown(item: LegacyHubImportItem, source: string): boolean {
     const { machine } = this.authority
     switch (item.kind) {
       case 'message':
@@ -72,7 +76,7 @@ export class HubImport {
     }
   }
 
-  private async takeOne(item: HubItem, source: string): Promise<void> {
+  private async takeOne(item: LegacyHubImportItem, source: string): Promise<void> {
     switch (item.kind) {
       case 'message':
         return this.takeMessage(item, source)

@@ -12,15 +12,15 @@ import {
   type StoredMessage,
 } from '../../../http/index.ts'
 import { findNewWorkBlocker } from '../../../membership/index.ts'
-import { loadFacadeCredentials, type WholeConfig } from '../../../node/config/index.ts'
+import { type FullNodeConfig, loadFacadeCredentials } from '../../../node/config/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
-import { ResultKey } from '../../../node/identity/index.ts'
-import { type FeatureParts, type Host, servesOtherAccounts } from '../../../node/index.ts'
+import { LegacyResultSigner } from '../../../node/identity/index.ts'
+import { allowsOtherOsUsers, type FeatureParts, type Host } from '../../../node/index.ts'
 import { ROLE_TABLE } from '../../../node/roles/index.ts'
 import { findClientUid } from '../../../os/index.ts'
-import type { Fallback } from '../../../task/index.ts'
+import type { FallbackPolicy } from '../../../task/index.ts'
 import type { LEGACY_CALLS } from '../spec.ts'
-import type { LegacyExecutionParts } from './hand-over.ts'
+import type { LegacyExecutionDeps } from './hand-over.ts'
 import { HubImport } from './hub-import.ts'
 import {
   buildLegacyWorkerEnv,
@@ -30,7 +30,7 @@ import {
 } from './legacy-executor.ts'
 import { createLegacyMesh } from './legacy-mesh.ts'
 import { decodeMailMessage } from './legacy-messages.ts'
-import { LegacyWork } from './legacy-work.ts'
+import { OrchestratorInboxWorker } from './legacy-work.ts'
 import { RecentClients } from './recent-clients.ts'
 
 export interface LegacyService {
@@ -47,7 +47,7 @@ export function create(host: Host): FeatureParts<typeof LEGACY_CALLS, LegacyServ
   const isOpenToAll = (): boolean =>
     config.facade.legacy &&
     node.rights.role === 'admin' &&
-    servesOtherAccounts(config, stores.meta) &&
+    allowsOtherOsUsers(config, stores.meta) &&
     !hasConfiguredCredentials(credentials)
   return {
     handlers: { importHub: (request) => hub.take(request) },
@@ -60,7 +60,7 @@ export function create(host: Host): FeatureParts<typeof LEGACY_CALLS, LegacyServ
       legacy: config.facade.legacy
         ? { ...credentials, mesh, audit, options: legacyOptions(config) }
         : undefined,
-      isOwnAccount: servesOtherAccounts(config, stores.meta) ? undefined : isOwnAccount,
+      isOwnAccount: allowsOtherOsUsers(config, stores.meta) ? undefined : isOwnAccount,
       refusal: (route) => switchedOff(switches, route),
       onRequest: (route, address) => {
         if (CLIENT_ROUTES.has(route)) clients.heard(address)
@@ -77,7 +77,7 @@ function toLegacyWorker(
   { config, node, identity }: Host,
   request: RunRequest,
   target: string,
-  fallback: Fallback,
+  fallback: FallbackPolicy,
 ): RunRequest | undefined {
   const found = node.authority.machine.legacy.nodes.get(target)
   const worker = found && parseLegacyWorker(config, target, found.record)
@@ -132,7 +132,7 @@ function startLegacyWork(host: Host): void {
   host.onStop(() => work.stop())
 }
 
-function legacyOptions({ facade }: WholeConfig): LegacyOptions {
+function legacyOptions({ facade }: FullNodeConfig): LegacyOptions {
   const { resultVerifyKey: key, bootstrapExpiresUnixMs: expires } = facade
   return {
     scopeId: facade.scopeId,
@@ -143,14 +143,14 @@ function legacyOptions({ facade }: WholeConfig): LegacyOptions {
   }
 }
 
-function createLegacyWork(host: Host, command: string): LegacyWork {
+function createLegacyWork(host: Host, command: string): OrchestratorInboxWorker {
   const { config, identity, node, logger } = host
   const { workAgent } = config.facade
-  const key = new ResultKey(identity.key.exportSeed())
+  const key = new LegacyResultSigner(identity.key.exportSeed())
   const agent = String(workAgent)
   const publicKey = Buffer.from(key.publicKey).toString('hex')
   logger.info({ agent, publicKey }, 'this node runs tasks of legacy orchestrators while it lends')
-  return new LegacyWork({
+  return new OrchestratorInboxWorker({
     agent,
     command,
     nodeId: identity.nodeId,
@@ -170,7 +170,7 @@ function createLegacyWork(host: Host, command: string): LegacyWork {
 }
 
 /** Builds the dependencies that `LegacyExecution` needs to run a task on a legacy worker. */
-function handOverParts(host: Host): LegacyExecutionParts {
+function handOverParts(host: Host): LegacyExecutionDeps {
   const { node, clock, scheduler } = host
   return {
     mesh: meshOf(host),

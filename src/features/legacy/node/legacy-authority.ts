@@ -18,11 +18,11 @@ import {
 import {
   type AuthorityClient,
   type AuthorityDriver,
+  type ClockSkewTracker,
   type MembershipDriver,
   type OrdersDriver,
   type Scheduler,
   sleep,
-  type WallClocks,
 } from '../../../node/index.ts'
 
 /** This timeout covers an election or two, after which the client is told to retry. It must be below `facadeHandlerMsMax`. */
@@ -39,7 +39,7 @@ interface LegacyNodeParts {
   readonly client: AuthorityClient
   readonly orders: OrdersDriver
   readonly membership: MembershipDriver
-  readonly wallClocks: WallClocks
+  readonly wallClocks: ClockSkewTracker
 }
 
 export interface LegacyAuthorityInit {

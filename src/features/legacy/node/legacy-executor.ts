@@ -4,10 +4,10 @@
  */
 
 import type { Execution, ExecutionSpec, OutputReader } from '../../../exec/index.ts'
-import type { WholeConfig } from '../../../node/config/index.ts'
+import type { FullNodeConfig } from '../../../node/config/index.ts'
 import type { Executor } from '../../../node/index.ts'
-import type { Fallback } from '../../../task/index.ts'
-import { LegacyExecution, type LegacyExecutionParts, type LegacyWorker } from './hand-over.ts'
+import type { FallbackPolicy } from '../../../task/index.ts'
+import { LegacyExecution, type LegacyExecutionDeps, type LegacyWorker } from './hand-over.ts'
 
 /** The environment variable that names a task's legacy worker. The environment is used because only the executor reads it. */
 const VARIABLE = 'POPULI_OLD_WORKER'
@@ -23,14 +23,14 @@ const REMEMBERED_MAX = 1000
 /** The environment variables that route a task to a legacy worker. */
 export const buildLegacyWorkerEnv = (
   { nodeId, agent }: LegacyWorker,
-  fallback: Fallback,
+  fallback: FallbackPolicy,
 ): Readonly<Record<string, string>> => ({
   [fallback === 'local' ? VARIABLE : ONLY_VARIABLE]: `${agent}@${nodeId}`,
 })
 
 /** Returns `undefined` if the legacy node has no agent label, or remote work is off on this node. @param record the legacy node's own record. */
 export function parseLegacyWorker(
-  { remote }: Pick<WholeConfig, 'remote'>,
+  { remote }: Pick<FullNodeConfig, 'remote'>,
   nodeId: string,
   record: Readonly<Record<string, unknown>>,
 ): LegacyWorker | undefined {
@@ -47,11 +47,11 @@ export const hasMissedHeartbeats = (seenUnixMs: number, now: number): boolean =>
 
 export class LegacyExecutor implements Executor {
   private readonly executor: Executor
-  private readonly parts: () => LegacyExecutionParts
+  private readonly parts: () => LegacyExecutionDeps
   private readonly handedOver = new Set<string>()
 
   /** @param parts called only when a task is handed over to a legacy worker. */
-  constructor(executor: Executor, parts: () => LegacyExecutionParts) {
+  constructor(executor: Executor, parts: () => LegacyExecutionDeps) {
     this.executor = executor
     this.parts = parts
   }

@@ -2,7 +2,11 @@
 
 import { createHash } from 'node:crypto'
 import { CodedError, LIMITS, taskId, toCodedError } from '../../../base/index.ts'
-import { RESULT_TYPE, type RemoteTaskEnvelope, type RemoteTaskResult } from '../../../contract/index.ts'
+import {
+  REMOTE_TASK_RESULT_TYPE,
+  type RemoteTaskEnvelope,
+  type RemoteTaskResult,
+} from '../../../contract/index.ts'
 import { buildDedupeKey, type ExecLease, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
 import {
   encodeOutputGapNotice,
@@ -24,7 +28,7 @@ const TASK_ID_BITS = 49
 /** A lease that is held while the task runs, and its holder. */
 type Held = Pick<ExecLease, 'leaseId' | 'holderNodeId'>
 
-export interface EnvelopeRunInit {
+export interface OrchestratorTaskRunInit {
   /** The agent whose inbox holds the envelopes. */
   readonly agent: string
   /** A shell command that reads the envelope from standard input and prints the result. */
@@ -38,9 +42,9 @@ export interface EnvelopeRunInit {
   readonly scheduler: Scheduler
 }
 
-export class EnvelopeRun {
+export class OrchestratorTaskRun {
   readonly key: string
-  private readonly init: EnvelopeRunInit
+  private readonly init: OrchestratorTaskRunInit
   private readonly row: StoredMessage
   private readonly envelope: RemoteTaskEnvelope
   private readonly stopping: AbortSignal
@@ -48,7 +52,7 @@ export class EnvelopeRun {
   private isUnwanted = false
 
   constructor(
-    init: EnvelopeRunInit,
+    init: OrchestratorTaskRunInit,
     row: StoredMessage,
     envelope: RemoteTaskEnvelope,
     stopping: AbortSignal,
@@ -194,7 +198,7 @@ export class EnvelopeRun {
       ...(await attest(payload)),
       sender: agent,
       receiver,
-      type: RESULT_TYPE,
+      type: REMOTE_TASK_RESULT_TYPE,
       payload,
       priority: LIMITS.taskPriorityDefault,
       dedupeKey: buildDedupeKey(agent, receiver, key),

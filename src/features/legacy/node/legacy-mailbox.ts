@@ -3,7 +3,7 @@
 import { decodeAnswerExpiry, type MailMessage } from '../../../authority/index.ts'
 import { CodedError } from '../../../base/index.ts'
 import type { LegacyMesh, NewMessage, QueueStats, StoredMessage } from '../../../http/index.ts'
-import { blockerOfRefusal } from '../../../node/index.ts'
+import { adminBlockReasonOfError } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
 import { decodeMailMessage, encodeMailMessage, queueStats } from './legacy-messages.ts'
 import { parseClaimerName, parseMessageAddress } from './legacy-names.ts'
@@ -52,7 +52,7 @@ export class LegacyMailbox {
     }
     const wanted = { receiver, claimer: parseClaimerName(claimer), ttlMs: init.leaseTtlMs }
     const command = { type: 'mail.claim', ...wanted } as const
-    const claimed = await authority.attempt(command, (code) => blockerOfRefusal(code) !== undefined)
+    const claimed = await authority.attempt(command, (code) => adminBlockReasonOfError(code) !== undefined)
     if (claimed === undefined || claimed.id === 0) return undefined
     if (this.mailbox.open(claimed.id) === undefined) await authority.confirmed()
     const message = this.mailbox.open(claimed.id)

@@ -23,10 +23,11 @@ const contentSchema = z.object({
 export function encodeMailMessage(message: NewMessage) {
   const { receiver, priority, dedupeKey, privacyClass, taskKind, senderNodeId, ...rest } = message
   const words = { receiver, privacyClass, taskKind, senderNodeId }
-  for (const [name, text = ''] of Object.entries(words)) checkBytes(name, text, LIMITS.mailFieldBytesMax)
-  checkBytes('idempotency key', dedupeKey ?? '', LIMITS.mailKeyBytesMax)
+  for (const [name, text = ''] of Object.entries(words))
+    requireMaxByteLength(name, text, LIMITS.mailFieldBytesMax)
+  requireMaxByteLength('idempotency key', dedupeKey ?? '', LIMITS.mailKeyBytesMax)
   const content = encode(rest)
-  checkSize('message', content.length, LIMITS.mailMessageBytesMax)
+  requireSizeWithinLimit('message', content.length, LIMITS.mailMessageBytesMax)
   return { priority, dedupeKey, ...words, content }
 }
 
@@ -57,11 +58,11 @@ export function queueStats(waiting: Iterable<MailMessage>): QueueStats {
 }
 
 /** @throws CodedError `limit.exceeded` */
-export const checkBytes = (what: string, text: string, max: number): void =>
-  checkSize(`the length of the ${what} in bytes`, Buffer.byteLength(text), max)
+export const requireMaxByteLength = (what: string, text: string, max: number): void =>
+  requireSizeWithinLimit(`the length of the ${what} in bytes`, Buffer.byteLength(text), max)
 
 /** @throws CodedError `limit.exceeded` */
-export function checkSize(what: string, got: number, max: number): void {
+export function requireSizeWithinLimit(what: string, got: number, max: number): void {
   if (got > max) throw new CodedError('limit.exceeded', { what, got, max })
 }
 

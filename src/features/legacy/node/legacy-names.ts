@@ -1,5 +1,5 @@
 /** Parses names and ids from legacy clients. A malformed or oversized value goes through the same checks as an unknown one, and gets the same answer. */
-import { CodedError, type LeaseId, LIMITS, leaseIdFromText } from '../../../base/index.ts'
+import { CodedError, type LeaseId, LIMITS, parseLeaseId } from '../../../base/index.ts'
 
 /** An id that no lease or message has. Malformed ids map to it, so that they are treated as unknown. */
 const UNUSED_ID = Number.MAX_SAFE_INTEGER
@@ -13,7 +13,7 @@ export function parseClaimerName(claimer: string): string {
 
 export function parseLegacyLeaseId(text: string): LeaseId {
   try {
-    return leaseIdFromText(text)
+    return parseLeaseId(text)
   } catch {
     return UNUSED_ID as LeaseId
   }

@@ -12,9 +12,9 @@ import {
 } from '../../../base/index.ts'
 import type { LegacyNodeRecord } from '../../../http/index.ts'
 import type { MemberView, OrderField, OrderStatement } from '../../../membership/index.ts'
-import type { NewOrder } from '../../../node/index.ts'
+import type { AdminOrderDraft } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
-import { checkBytes, checkSize } from './legacy-messages.ts'
+import { requireMaxByteLength, requireSizeWithinLimit } from './legacy-messages.ts'
 
 /** How often a join evicts a node and retries, since another client may take the freed slot. Enough for a few dozen concurrent joins. */
 const JOIN_TRIES_MAX = 8
@@ -80,8 +80,12 @@ export class LegacyRegistry {
 
   private async register(type: RegisterCommand['type'], record: LegacyNodeRecord): Promise<LegacyNodeRecord> {
     const { authority } = this
-    checkBytes('node id', record.id, LIMITS.legacyNodeIdBytesMax)
-    checkSize('size of the node record in bytes', encode(record).length, LIMITS.legacyRecordBytesMax)
+    requireMaxByteLength('node id', record.id, LIMITS.legacyNodeIdBytesMax)
+    requireSizeWithinLimit(
+      'size of the node record in bytes',
+      encode(record).length,
+      LIMITS.legacyRecordBytesMax,
+    )
     const command = { type, nodeId: record.id, record } as const
     const { id } = (await this.registerWithEviction(command)) ?? (await authority.execute(command))
     await authority.applied(id)
@@ -134,7 +138,7 @@ export class LegacyRegistry {
   }
 
   /** Issues an admin order for a node. No Raft leader is needed if the local replica already knows that node. */
-  private async order(nodeId: string, orderOf: (subject: PeerId) => NewOrder): Promise<void> {
+  private async order(nodeId: string, orderOf: (subject: PeerId) => AdminOrderDraft): Promise<void> {
     const { machine } = this.authority
     if (machine.peerOf(nodeId) === undefined) await this.authority.refreshed()
     const subject = machine.peerOf(nodeId)

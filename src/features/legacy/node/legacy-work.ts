@@ -6,10 +6,15 @@
  */
 
 import { LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
-import { CANCEL_TYPE, ENVELOPE_TYPE, remoteTaskCancel, remoteTaskEnvelope } from '../../../contract/index.ts'
+import {
+  REMOTE_TASK_CANCEL_TYPE,
+  REMOTE_TASK_ENVELOPE_TYPE,
+  remoteTaskCancel,
+  remoteTaskEnvelope,
+} from '../../../contract/index.ts'
 import type { StoredMessage } from '../../../http/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
-import { EnvelopeRun, type EnvelopeRunInit } from './legacy-item.ts'
+import { OrchestratorTaskRun, type OrchestratorTaskRunInit } from './legacy-item.ts'
 import { parseMessagePayload } from './legacy-messages.ts'
 
 /** Legacy workers poll every five seconds. A poll here costs no message, because the inbox is in the local replica. */
@@ -17,7 +22,7 @@ const POLL_MS = 500
 /** The limit on acknowledgements in flight, each of which is a Raft write. Further ones wait for a later poll. */
 const PENDING_ACKS_MAX = 256
 
-interface LegacyWorkInit extends EnvelopeRunInit {
+interface LegacyWorkInit extends OrchestratorTaskRunInit {
   /** The whole inbox, newest first. Any number of messages can lie between an envelope and its cancel. */
   readonly inbox: () => readonly StoredMessage[]
   /** Read on each poll, to check whether this node still accepts work from others. */
@@ -25,10 +30,10 @@ interface LegacyWorkInit extends EnvelopeRunInit {
   readonly logger: Logger
 }
 
-export class LegacyWork {
+export class OrchestratorInboxWorker {
   private readonly init: LegacyWorkInit
   /** The envelopes being processed, keyed by message id. */
-  private readonly items = new Map<number, EnvelopeRun>()
+  private readonly items = new Map<number, OrchestratorTaskRun>()
   private readonly pendingAcks = new Set<number>()
   private readonly stopping = new AbortController()
   private stopPolling: StopTimer | undefined
@@ -55,15 +60,15 @@ export class LegacyWork {
     if (!lends) return
     for (const row of rows.toReversed()) {
       if (this.items.size >= LIMITS.legacyTasksMax || this.pendingAcks.size >= PENDING_ACKS_MAX) return
-      if (row.type === ENVELOPE_TYPE && !this.items.has(row.id)) this.take(row, cancelled)
+      if (row.type === REMOTE_TASK_ENVELOPE_TYPE && !this.items.has(row.id)) this.take(row, cancelled)
     }
   }
 
   /** @returns the idempotency keys of the cancelled tasks. */
   private applyCancels(rows: readonly StoredMessage[]): ReadonlySet<string> {
     const keys = new Set<string>()
-    const openKeys = new Set(rows.filter(({ type }) => type === ENVELOPE_TYPE).map(keyOf))
-    for (const row of rows.filter(({ type }) => type === CANCEL_TYPE)) {
+    const openKeys = new Set(rows.filter(({ type }) => type === REMOTE_TASK_ENVELOPE_TYPE).map(keyOf))
+    for (const row of rows.filter(({ type }) => type === REMOTE_TASK_CANCEL_TYPE)) {
       const key = keyOf(row)
       if (key !== undefined) keys.add(key)
       // Acknowledge a cancel only after its envelope is gone, so that the node that runs the task can still read it.
@@ -79,7 +84,7 @@ export class LegacyWork {
     if (envelope === undefined)
       this.init.logger.warn({ message: row.id }, 'a message does not contain a valid task and was ignored')
     if (envelope === undefined || cancelled.has(envelope.idempotency_key)) return this.acknowledge(row)
-    const item = new EnvelopeRun(this.init, row, envelope, this.stopping.signal)
+    const item = new OrchestratorTaskRun(this.init, row, envelope, this.stopping.signal)
     this.items.set(row.id, item)
     item
       .run()
@@ -108,7 +113,7 @@ const parsedKeys = new WeakMap<StoredMessage, string | undefined>()
 
 /** The idempotency key of an envelope or a cancel. Cached, because every poll needs the keys of all rows. */
 function keyOf(row: StoredMessage): string | undefined {
-  const schema = row.type === CANCEL_TYPE ? remoteTaskCancel : remoteTaskEnvelope
+  const schema = row.type === REMOTE_TASK_CANCEL_TYPE ? remoteTaskCancel : remoteTaskEnvelope
   if (!parsedKeys.has(row))
     parsedKeys.set(row, parseMessagePayload<{ idempotency_key: string }>(schema, row)?.idempotency_key)
   return parsedKeys.get(row)

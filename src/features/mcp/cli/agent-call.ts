@@ -4,7 +4,7 @@ import { CodedError, toCodedError } from '../../../base/index.ts'
 import { Cli, type CliIo } from '../../../cli/index.ts'
 import { optionName } from '../../../node/task-options/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
-import { withToolNames } from '../core/hints.ts'
+import { rewriteCliHintsAsTools } from '../core/hints.ts'
 import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
 
@@ -74,5 +74,5 @@ export async function withCallTimeout<Result>(
 /** Replaces the commands and flags in a CLI message with tools and their arguments, and truncates the result. */
 export function formatForAgent({ taskOptions }: Pick<Cli, 'taskOptions'>, text: string): string {
   const flags = taskOptions.filter(({ tool }) => tool !== undefined).map(optionName)
-  return truncateAgentText(withToolNames(text, ['files', ...flags]))
+  return truncateAgentText(rewriteCliHintsAsTools(text, ['files', ...flags]))
 }

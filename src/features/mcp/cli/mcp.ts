@@ -4,10 +4,10 @@ import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
   absolutePath,
   addCommand,
-  addMeshOptions,
+  addDataDirOptions,
   type Cli,
-  type MeshOptions,
-  numberOption,
+  type DataDirOptions,
+  integerOptionParser,
 } from '../../../cli/index.ts'
 
 interface McpOptions {
@@ -18,7 +18,7 @@ interface McpOptions {
 }
 
 export function addMcp(cli: Cli, program: Command): void {
-  const command: Command = addCommand<McpOptions & MeshOptions>(cli, program, 'mcp', {
+  const command: Command = addCommand<McpOptions & DataDirOptions>(cli, program, 'mcp', {
     group: 'automation',
     summary: 'let a coding agent run tasks, as a Model Context Protocol server',
     description:
@@ -28,15 +28,15 @@ export function addMcp(cli: Cli, program: Command): void {
     hasOwnMesh: true,
     run: async ({ folder = '.', readOnly = false, on, maxGpus, dataDir, profile }) => {
       const root = realFolder(absolutePath(cli.io, folder))
-      const typed = { dataDir, profile, ...command.opts<MeshOptions>() }
+      const typed = { dataDir, profile, ...command.opts<DataDirOptions>() }
       const mesh = { profile: typed.profile, dataDir: typed.dataDir && absolutePath(cli.io, typed.dataDir) }
       if (cli.io.isStdinTerminal)
         await cli.say('populi: waiting for an MCP client on standard input; Ctrl-D ends the server\n')
-      const { serve } = await import('./server.ts')
-      await serve(cli, mesh, { root, readOnly, on, maxGpus })
+      const { serveMcpOverStdio } = await import('./server.ts')
+      await serveMcpOverStdio(cli, mesh, { root, readOnly, on, maxGpus })
     },
   })
-  addMeshOptions(command)
+  addDataDirOptions(command)
     .option('--folder <folder>', 'the only folder from which the agent may upload (default: the current one)')
     .option('--read-only', 'offer only the tools that change nothing')
     .option(
@@ -47,7 +47,7 @@ export function addMcp(cli: Cli, program: Command): void {
     .option(
       '--max-gpus <n>',
       'number of GPUs that all unfinished tasks of agents may ask for together',
-      numberOption('--max-gpus', LIMITS.gpuDevicesMax),
+      integerOptionParser('--max-gpus', LIMITS.gpuDevicesMax),
     )
 }
 

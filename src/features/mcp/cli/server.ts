@@ -9,7 +9,7 @@ import {
 } from '@modelcontextprotocol/server'
 import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/stdio'
 import { CodedError, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
-import { type Cli, type CliDeps, type MeshOptions, resolveMeshOptions } from '../../../cli/index.ts'
+import { type Cli, type CliDeps, type DataDirOptions, resolveDataDirOptions } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
 import { sanitizeAgentName } from '../../../node/control/index.ts'
 import { buildToolJsonSchema } from '../core/arguments.ts'
@@ -31,7 +31,7 @@ const INSTRUCTIONS =
 type Given = Readonly<Record<string, unknown>>
 
 /** Resolves when the client has disconnected. */
-export async function serve(cli: Cli, mesh: MeshOptions, rights: AgentRights): Promise<void> {
+export async function serveMcpOverStdio(cli: Cli, mesh: DataDirOptions, rights: AgentRights): Promise<void> {
   const calls = new ToolCalls(cli, mesh, rights)
   const { promise: closed, resolve: onClosed } = Promise.withResolvers<void>()
   class Transport extends StdioServerTransport {
@@ -91,13 +91,13 @@ function unvalidatedSchema({ input }: Tool): StandardSchemaWithJSON<Given> {
 
 class ToolCalls {
   private readonly cli: Cli
-  private readonly mesh: MeshOptions
+  private readonly mesh: DataDirOptions
   private readonly rights: AgentRights
   /** The tool calls in flight. Each stays until the node has answered, even if the call has timed out. */
   private readonly running = new Set<Promise<unknown>>()
   private turn: Promise<unknown> = Promise.resolve()
 
-  constructor(cli: Cli, mesh: MeshOptions, rights: AgentRights) {
+  constructor(cli: Cli, mesh: DataDirOptions, rights: AgentRights) {
     this.cli = cli
     this.mesh = mesh
     this.rights = rights
@@ -114,7 +114,7 @@ class ToolCalls {
     const cli = createCapturingCli(this.cli, this.rights.root, { ...deps, connect })
     const call = { cli, agent, signal, rights: this.rights, begunMs: performance.now(), inTurn: this.inTurn }
     try {
-      Object.assign(cli, resolveMeshOptions(this.mesh, cli.io))
+      Object.assign(cli, resolveDataDirOptions(this.mesh, cli.io))
       const result = await withCallTimeout(call, LIMITS.agentCallMsMax, () => this.start(tool, call, given))
       if (result === undefined)
         throw new CodedError('agent.timeout', { seconds: LIMITS.agentCallMsMax / 1000 })

@@ -13,10 +13,16 @@ import {
   resolveHomeFolder,
   type TaskFlags,
 } from '../../../cli/index.ts'
-import { formatUpload, formatUploadWarnings } from '../../../cli/render/index.ts'
+import { formatUploadSummary, formatUploadWarnings } from '../../../cli/render/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
-import { flag, number, shellLine, text, texts } from '../core/arguments.ts'
+import {
+  lenientBooleanSchema,
+  lenientNumberSchema,
+  lenientShellCommandSchema,
+  lenientStringListSchema,
+  lenientStringSchema,
+} from '../core/arguments.ts'
 import {
   buildAgentSessionName,
   countRequestedGpus,
@@ -27,15 +33,17 @@ import {
 import { type AgentCall, createCapturingCli, formatForAgent } from './agent-call.ts'
 
 export const TASK_TOOL_ARGUMENTS = {
-  command: shellLine.describe(
+  command: lenientShellCommandSchema.describe(
     'a command line for /bin/sh; it gets no standard input, and without `files` it starts in the home folder of its machine',
   ),
-  files: flag
+  files: lenientBooleanSchema
     .optional()
     .describe(
       'upload the folder without what git ignores, run the command in the copy, and download the files that it creates or changes; default: true only with a populi.project.toml',
     ),
-  folder: text.optional().describe('the folder for `files`, inside the project; default: the project'),
+  folder: lenientStringSchema
+    .optional()
+    .describe('the folder for `files`, inside the project; default: the project'),
 }
 type Work = z.output<z.ZodObject<typeof TASK_TOOL_ARGUMENTS>> & { readonly timeout?: string }
 
@@ -45,7 +53,18 @@ export const buildToolArguments = (table: readonly TaskOption[]): z.ZodRawShape 
     table.flatMap((option) => {
       const { tool } = option
       const name = optionName(option).replaceAll('-', '_')
-      return tool ? [[name, { text, texts, number }[tool.type].optional().describe(tool.help)]] : []
+      return tool
+        ? [
+            [
+              name,
+              { text: lenientStringSchema, texts: lenientStringListSchema, number: lenientNumberSchema }[
+                tool.type
+              ]
+                .optional()
+                .describe(tool.help),
+            ],
+          ]
+        : []
     }),
   )
 
@@ -72,7 +91,7 @@ export async function submitAgentTask(
       }))
   const { sent } = task.folder ?? {}
   if (sent !== undefined)
-    notes.push(formatUpload(sent, request.folder?.inside), ...formatUploadWarnings(sent, request))
+    notes.push(formatUploadSummary(sent, request.folder?.inside), ...formatUploadWarnings(sent, request))
   return { id: task.taskId, notes: notes.map((notice) => formatForAgent(call.cli, notice)) }
 }
 

@@ -7,7 +7,7 @@ import type { TaskDetailView } from '../../../node/control/index.ts'
 import type { TaskOption } from '../../../node/task-options/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
-import { number, parseToolArguments, text } from '../core/arguments.ts'
+import { lenientNumberSchema, lenientStringSchema, parseToolArguments } from '../core/arguments.ts'
 import { truncateAgentList } from '../core/results.ts'
 import { isAgentTask } from '../core/rights.ts'
 import { type AgentCall, withCallTimeout } from './agent-call.ts'
@@ -41,8 +41,8 @@ const tool = <Shape extends z.ZodRawShape>(
 const WAIT_SECONDS = 25
 const TASKS_LISTED = 20
 
-const task = text.describe('the id or the name of a task')
-const wait_seconds = number
+const task = lenientStringSchema.describe('the id or the name of a task')
+const wait_seconds = lenientNumberSchema
   .optional()
   .describe(
     `how long to wait for the end: ${WAIT_SECONDS} by default, ${LIMITS.agentWaitMsMax / 1000} at most`,
@@ -58,7 +58,9 @@ const READING = {
   tasks: tool({
     description: 'Lists the newest tasks that were submitted on this machine, by agents and by the user.',
     readOnly: true,
-    input: { search: text.optional().describe('words that the name or the command must contain') },
+    input: {
+      search: lenientStringSchema.optional().describe('words that the name or the command must contain'),
+    },
     run: async ({ cli }, { search }) => {
       const page = await cli.clientOf(ANYWHERE_CALLS).searchTasks({ limit: TASKS_LISTED, text: search })
       const newest = page.tasks.toSorted((one, other) => other.createdUnixMs - one.createdUnixMs)
@@ -90,7 +92,7 @@ const READING = {
     readOnly: true,
     input: {
       task,
-      from: number
+      from: lenientNumberSchema
         .optional()
         .describe('the position in bytes, 0 by default; -2000 reads the last 2000 bytes'),
     },

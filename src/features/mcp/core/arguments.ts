@@ -14,30 +14,30 @@ function unpacked(given: unknown): unknown {
 
 const asText = (given: unknown): unknown => (typeof given === 'number' ? String(given) : given)
 
-export const text = z.preprocess(asText, z.string())
+export const lenientStringSchema = z.preprocess(asText, z.string())
 
-export const number = z.preprocess(
+export const lenientNumberSchema = z.preprocess(
   (given) => (typeof given === 'string' && given.trim() !== '' ? Number(given) : given),
   z.number(),
 )
 
-export const flag = z.preprocess(
+export const lenientBooleanSchema = z.preprocess(
   (given) =>
     typeof given === 'string' && /^(true|false)$/i.test(given) ? given.toLowerCase() === 'true' : given,
   z.boolean(),
 )
 
 /** A list of strings. Also accepts a single string, or an object whose entries become `NAME=VALUE`. */
-export const texts = z.preprocess((given) => {
+export const lenientStringListSchema = z.preprocess((given) => {
   const value = unpacked(given)
   if (Array.isArray(value)) return value
   if (typeof value !== 'object' || value === null) return [value]
   return Object.entries(value).map(([name, one]) => (one === null ? name : `${name}=${one}`))
-}, z.array(text))
+}, z.array(lenientStringSchema))
 
 /** A shell command line. Also accepts a list of a program and its arguments, which is then quoted. */
-export const shellLine = z.preprocess((given) => {
-  const words = z.array(text).safeParse(unpacked(given)).data
+export const lenientShellCommandSchema = z.preprocess((given) => {
+  const words = z.array(lenientStringSchema).safeParse(unpacked(given)).data
   if (words === undefined) return given
   return words.length === 1 ? words[0] : quoteForShell(words)
 }, z.string().trim().min(1))

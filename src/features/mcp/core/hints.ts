@@ -15,7 +15,7 @@ const flagPattern = (flags: readonly string[]): RegExp =>
   new RegExp(`(?<![\\w-]|\`populi\\s[^\`]*)--(${flags.join('|')})\\b(?!-)(?: ([^\`]+)(?=\`))?`, 'g')
 
 /** @param flags the flags that are also tool arguments, such as `gpu-kind`. */
-export const withToolNames = (text: string, flags: readonly string[]): string =>
+export const rewriteCliHintsAsTools = (text: string, flags: readonly string[]): string =>
   text
     .replace(/`populi files \S+ --get`/g, 'the tool `files`')
     .replace(/`populi cp [^`]*`/g, 'a command that copies it into the folder')

@@ -4,11 +4,11 @@
  */
 
 import { MiB } from '../../../base/index.ts'
-import type { Device, DriverSample } from '../../../gpu/index.ts'
-import type { Labels, MetricFamily, Sample } from '../../../node/index.ts'
+import type { DriverSample, SampledGpu } from '../../../gpu/index.ts'
+import type { MetricFamily, MetricLabels, MetricSample } from '../../../node/index.ts'
 
 type ReadyPoll = Extract<DriverSample, { state: 'ready' }>
-type Memory = Extract<Device['memory'], { value: unknown }>['value']
+type Memory = Extract<SampledGpu['memory'], { value: unknown }>['value']
 type BytesOf = (memory: Memory) => number | undefined
 
 interface Machine {
@@ -20,7 +20,7 @@ interface Machine {
 }
 
 interface Series extends Pick<MetricFamily, 'type' | 'help'> {
-  readonly of: (device: Device) => number | undefined
+  readonly of: (device: SampledGpu) => number | undefined
 }
 
 const known = <Value>(fact: { readonly value: Value } | object): Value | undefined =>
@@ -82,7 +82,7 @@ const MEMORY: Readonly<Record<string, { readonly help: string; readonly of: Byte
   },
 }
 
-export function dcgmFamilies(sample: ReadyPoll, machine: Machine): readonly MetricFamily[] {
+export function buildDcgmMetrics(sample: ReadyPoll, machine: Machine): readonly MetricFamily[] {
   const devices = sample.devices
     .filter(({ uuid }) => 'value' in uuid)
     .map((device) => ({ device, labels: labelsOf(device, sample, machine) }))
@@ -104,7 +104,11 @@ export function dcgmFamilies(sample: ReadyPoll, machine: Machine): readonly Metr
   return [...whole, ...memory, { name: 'DCGM_FI_DEV_XID_ERRORS', type: 'gauge', help, samples: xids }]
 }
 
-function labelsOf(device: Device, { driverVersion }: ReadyPoll, { hostname, hostLabel }: Machine): Labels {
+function labelsOf(
+  device: SampledGpu,
+  { driverVersion }: ReadyPoll,
+  { hostname, hostLabel }: Machine,
+): MetricLabels {
   return {
     gpu: String(device.index),
     UUID: known(device.uuid),
@@ -116,7 +120,11 @@ function labelsOf(device: Device, { driverVersion }: ReadyPoll, { hostname, host
   }
 }
 
-function memorySamples({ mig, memory }: Device, labels: Labels, bytesOf: BytesOf): readonly Sample[] {
+function memorySamples(
+  { mig, memory }: SampledGpu,
+  labels: MetricLabels,
+  bytesOf: BytesOf,
+): readonly MetricSample[] {
   const parts = known(mig)
   if (parts === undefined || !parts.isEnabled) return [{ labels, value: mib(memory, bytesOf) }]
   return parts.instances.map((part) => {
@@ -129,7 +137,7 @@ function memorySamples({ mig, memory }: Device, labels: Labels, bytesOf: BytesOf
 }
 
 /** A GPU memory value in MiB. Returns `undefined` for a GPU that shares system memory, which node_exporter already reports. */
-function mib(memory: Device['memory'], bytesOf: BytesOf): number | undefined {
+function mib(memory: SampledGpu['memory'], bytesOf: BytesOf): number | undefined {
   const value = known(memory)
   const bytes = value === undefined || value.isSystems === true ? undefined : bytesOf(value)
   return bytes === undefined ? undefined : Math.round(bytes / MiB)

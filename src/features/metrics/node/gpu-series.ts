@@ -1,7 +1,7 @@
 /** Metrics about how the mesh uses the GPUs of this machine. */
 
 import { LIMITS, MiB } from '../../../base/index.ts'
-import type { Labels, MetricFamily, OfferedGpu } from '../../../node/index.ts'
+import type { MetricFamily, MetricLabels, OfferedGpu } from '../../../node/index.ts'
 
 const STATES = [
   'free',
@@ -13,10 +13,10 @@ const STATES = [
   'withheld',
 ] as const satisfies readonly OfferedGpu['state'][]
 
-const labelsOf = ({ uuid, facts }: OfferedGpu): Labels => ({ UUID: uuid, gpu: String(facts.index) })
+const labelsOf = ({ uuid, facts }: OfferedGpu): MetricLabels => ({ UUID: uuid, gpu: String(facts.index) })
 
 /** @param tasksOn returns the tasks that use the GPU with this uuid. */
-export function gpuFamilies(
+export function buildGpuMetrics(
   gpus: readonly OfferedGpu[],
   tasksOn: (uuid: string) => readonly string[],
 ): readonly MetricFamily[] {

@@ -9,18 +9,18 @@ import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/inde
 import { findMatchingName } from '../../../base/values/index.ts'
 import type { MetricsHandler } from '../../../http/index.ts'
 import type { AdminState, MemberView } from '../../../membership/index.ts'
-import type { BannerView } from '../../../node/control/index.ts'
-import { type GpuManager, type MetricFamily, noSuchNode } from '../../../node/index.ts'
-import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
-import { ADMIN, type Rights } from '../../../node/roles/index.ts'
-import { dcgmFamilies } from './dcgm-series.ts'
-import { gpuFamilies } from './gpu-series.ts'
-import { buildNodeInfoFamily, type MeshStats, meshFamilies, problemFamilies } from './mesh-series.ts'
+import type { ProblemBannerView } from '../../../node/control/index.ts'
+import { createNoSuchNodeError, type GpuManager, type MetricFamily } from '../../../node/index.ts'
+import { EMPTY_OBJECT_SCHEMA, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { ADMIN, type RoleChecker } from '../../../node/roles/index.ts'
+import { buildDcgmMetrics } from './dcgm-series.ts'
+import { buildGpuMetrics } from './gpu-series.ts'
+import { buildMeshMetrics, buildNodeInfoFamily, buildProblemMetrics, type MeshStats } from './mesh-series.ts'
 import { formatPrometheusText } from './text-format.ts'
 
 const READ_METRICS = peerRequest('metrics.read', {
   roles: ADMIN,
-  input: NO_FIELDS,
+  input: EMPTY_OBJECT_SCHEMA,
   output: z.object({ text: z.string().max(LIMITS.metricsCharsMax) }),
 })
 
@@ -30,14 +30,14 @@ interface MeshMetricsInit {
   /** `dcgm`: whether the GPUs also have series under the names of NVIDIA's exporter. */
   readonly config: { readonly dcgm: boolean; readonly hostLabel: 'Hostname' | 'hostname' }
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
-  readonly rights: Pick<Rights, 'refusalHere' | 'role'>
+  readonly rights: Pick<RoleChecker, 'refusalHere' | 'role'>
   readonly members: () => readonly MemberView[]
   readonly adminState: (peer: PeerId) => AdminState
   /** Whether the peer's version is too old to serve metrics. */
   readonly isTooOld: (peer: PeerId) => boolean
   readonly stats: () => MeshStats
   readonly featureFamilies: () => readonly MetricFamily[]
-  readonly problems: () => Promise<readonly BannerView[]>
+  readonly problems: () => Promise<readonly ProblemBannerView[]>
   readonly gpus: Pick<GpuManager, 'facts' | 'tasksOn' | 'lastXids'>
 }
 
@@ -61,7 +61,7 @@ export class MeshMetrics implements MetricsHandler {
     const names = all.map(({ nodeId }) => nodeId)
     const meant = findMatchingName(name, names)
     const member = all.find(({ nodeId }) => nodeId === meant)
-    if (member === undefined) throw noSuchNode(name, names)
+    if (member === undefined) throw createNoSuchNodeError(name, names)
     if (member.self) return this.own()
     if (isTooOld(member.peer)) return metricsOfOldNode(member)
     return (await rpc.request(member.peer, READ_METRICS, {}, LIMITS.metricsReadMsMax)).text
@@ -85,10 +85,10 @@ export class MeshMetrics implements MetricsHandler {
     const info = { nodename: this.hostname, version, role: rights.role }
     const families = [
       buildNodeInfoFamily(info),
-      ...meshFamilies(stats()),
-      ...problemFamilies(problems),
+      ...buildMeshMetrics(stats()),
+      ...buildProblemMetrics(problems),
       ...this.init.featureFamilies(),
-      ...gpuFamilies(offered, (uuid) => gpus.tasksOn(uuid)),
+      ...buildGpuMetrics(offered, (uuid) => gpus.tasksOn(uuid)),
     ]
     const text = formatPrometheusText(families, { node: self.nodeId })
     if (!config.dcgm || sample?.state !== 'ready') return text
@@ -97,7 +97,7 @@ export class MeshMetrics implements MetricsHandler {
       hostLabel: config.hostLabel,
       lastXidOf: (uuid: string) => gpus.lastXids.of(uuid),
     }
-    return text + formatPrometheusText(dcgmFamilies(sample, machine))
+    return text + formatPrometheusText(buildDcgmMetrics(sample, machine))
   }
 }
 

@@ -1,14 +1,14 @@
 /** Metrics about the mesh as this node sees it, and the node's counters since its start. */
 
 import { UNFINISHED_TASK_STATES } from '../../../base/index.ts'
-import type { Traffic } from '../../../net/index.ts'
-import type { BannerView, MemberStatus } from '../../../node/control/index.ts'
+import type { TrafficCounts } from '../../../net/index.ts'
+import type { MemberStatus, ProblemBannerView } from '../../../node/control/index.ts'
 import {
   type EventCounts,
-  type Labels,
   type MetricFamily,
+  type MetricLabels,
+  type MetricSample,
   type OutcomeCounts,
-  type Sample,
   samplesByOutcome,
 } from '../../../node/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
@@ -26,21 +26,21 @@ export interface MeshStats {
   readonly refusedResults: number
   /** Entries of the audit log, by action. */
   readonly changes?: OutcomeCounts
-  readonly traffic: Readonly<Record<string, Partial<Traffic>>>
+  readonly traffic: Readonly<Record<string, Partial<TrafficCounts>>>
 }
 
 const family = (
   type: MetricFamily['type'],
   name: string,
   help: string,
-  ...samples: readonly Sample[]
+  ...samples: readonly MetricSample[]
 ): MetricFamily => ({ name: `populi_${name}`, type, help, samples })
 
 /** Converts a record into one sample per key, with the key as the value of `label`. */
-const each = (label: string, values: Readonly<Record<string, number>>): readonly Sample[] =>
+const each = (label: string, values: Readonly<Record<string, number>>): readonly MetricSample[] =>
   Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }))
 
-export const buildNodeInfoFamily = (labels: Labels): MetricFamily =>
+export const buildNodeInfoFamily = (labels: MetricLabels): MetricFamily =>
   family(
     'gauge',
     'node_info',
@@ -48,7 +48,7 @@ export const buildNodeInfoFamily = (labels: Labels): MetricFamily =>
     { labels, value: 1 },
   )
 
-export function meshFamilies(stats: MeshStats): readonly MetricFamily[] {
+export function buildMeshMetrics(stats: MeshStats): readonly MetricFamily[] {
   const { members, isLeader, running, traffic } = stats
   return [
     family('gauge', 'members', 'Machines of the mesh, as this node sees them.', ...each('status', members)),
@@ -103,7 +103,7 @@ function leaseFamilies({ leases, counts }: MeshStats): readonly MetricFamily[] {
 
 function taskFamilies({ tasks, counts, refusedResults }: MeshStats): readonly MetricFamily[] {
   const times = [...counts.taskTimes]
-  const timesOf = (what: 'wait' | 'run' | 'cancel'): readonly Sample[] =>
+  const timesOf = (what: 'wait' | 'run' | 'cancel'): readonly MetricSample[] =>
     times.map(([work_type, histograms]) => ({ labels: { work_type }, value: histograms[what] }))
   return [
     family('gauge', 'tasks', 'Unfinished tasks that were submitted here.', ...taskSamples(tasks)),
@@ -134,7 +134,7 @@ function taskFamilies({ tasks, counts, refusedResults }: MeshStats): readonly Me
 }
 
 /** Every state always has a series, so that charts have no gaps. A series with a reason exists only while a task has that reason. */
-function taskSamples(tasks: MeshStats['tasks']): readonly Sample[] {
+function taskSamples(tasks: MeshStats['tasks']): readonly MetricSample[] {
   const kinds = new Map(UNFINISHED_TASK_STATES.map((state) => [`${state} `, 0]))
   for (const { state, reason = '' } of tasks) {
     const kind = `${state} ${reason}`
@@ -146,14 +146,14 @@ function taskSamples(tasks: MeshStats['tasks']): readonly Sample[] {
   })
 }
 
-const trafficSamples = (traffic: MeshStats['traffic'], what: 'messages' | 'bytes'): readonly Sample[] =>
+const trafficSamples = (traffic: MeshStats['traffic'], what: 'messages' | 'bytes'): readonly MetricSample[] =>
   Object.entries(traffic).flatMap(([protocol, counts]) => [
     { labels: { protocol, direction: 'sent' }, value: counts[`${what}Sent`] },
     { labels: { protocol, direction: 'received' }, value: counts[`${what}Received`] },
   ])
 
 /** The problems that `populi doctor` and the overview report, for alerts. */
-export function problemFamilies(problems: readonly BannerView[]): readonly MetricFamily[] {
+export function buildProblemMetrics(problems: readonly ProblemBannerView[]): readonly MetricFamily[] {
   const labelled = problems.map(({ code, node = '', schedule = '' }) => ({ code, machine: node, schedule }))
   return [
     {

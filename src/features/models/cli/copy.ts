@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { CodedError, formatSize, LIMITS, unreachable } from '../../../base/index.ts'
 import { addCommand, type Cli, TransferProgressLine } from '../../../cli/index.ts'
-import { createPainter, printable } from '../../../cli/render/index.ts'
+import { createColourizer, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { type CopyModelNotice, type CopyModelRequest, MODELS_CALLS } from '../spec.ts'
 
-export function addCopy(cli: Cli, models: Command): void {
+export function addModelCopyCommand(cli: Cli, models: Command): void {
   addCommand<{ replace?: boolean }>(cli, models, 'copy', {
     summary: "copy a model into another machine's ollama",
     description:
@@ -29,7 +29,7 @@ async function copy(cli: Cli, request: CopyModelRequest): Promise<void> {
   const line = new TransferProgressLine(cli.io)
   const say = async (text: string, colour: 'green' | 'yellow'): Promise<void> => {
     await line.clear()
-    await cli.say(`${createPainter(cli.io, cli.io.stderr)(colour, 'populi:')} ${printable(text)}\n`)
+    await cli.say(`${createColourizer(cli.io, cli.io.stderr)(colour, 'populi:')} ${printable(text)}\n`)
   }
   const tell = async (notice: CopyModelNotice): Promise<void> => {
     if (cli.json) return cli.io.stdout.write(`${toJson(notice)}\n`)

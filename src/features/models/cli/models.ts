@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { CodedError, toCodedError } from '../../../base/index.ts'
-import { parseValueOrThrow, switchKind } from '../../../base/values/index.ts'
+import { onOffKind, parseValueOrThrow } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { MODELS_CALLS } from '../spec.ts'
-import { addCopy } from './copy.ts'
+import { addModelCopyCommand } from './copy.ts'
 import { renderModelChoice, renderModels } from './render.ts'
 
 /** The exit code when turning the proxy or sharing on or off did not take effect. */
@@ -37,9 +37,9 @@ export function addModels(cli: Cli, program: Command): void {
     summary: 'let your other machines use the models of this one, or end that',
     description: KEPT,
     examples: ['populi models share on'],
-    run: (_, [word]) => change(cli, 'share', parseValueOrThrow(switchKind, 'argument', word)),
+    run: (_, [word]) => change(cli, 'share', parseValueOrThrow(onOffKind, 'argument', word)),
   }).argument('<on|off>', 'whether the other machines may send requests')
-  addCopy(cli, command)
+  addModelCopyCommand(cli, command)
 }
 
 async function change(cli: Cli, name: 'enabled' | 'share', on: boolean): Promise<void> {

@@ -6,17 +6,17 @@ import zlib from 'node:zlib'
 import { CodedError, formatSize, LIMITS, toCodedError } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
 import {
-  BodyParts,
-  type CallPath,
-  Cancel,
-  findCallPath,
   isGetPath,
   isMediaPath,
+  type ModelApiPath,
+  matchModelApiPath,
+  RequestBodyCollector,
   RequestBudget,
+  RequestCancellation,
 } from './call.ts'
-import { type CallerRules, checkCaller } from './callers.ts'
+import { authorizeProxyRequest, type ProxyAccessRules } from './callers.ts'
 import { parseFormBoundary } from './form.ts'
-import { Listeners } from './listeners.ts'
+import { ModelProxyListeners } from './listeners.ts'
 import {
   findListHandler,
   type ListedModel,
@@ -26,29 +26,29 @@ import {
 } from './lists.ts'
 import { type PullHandler, refusePull } from './pull.ts'
 import { type ParsedModelRequest, parseModelRequest } from './question.ts'
-import { Reply } from './reply.ts'
+import { ProxyResponseWriter } from './reply.ts'
 
 export interface ModelService {
   /** Lists all models, or only the models that match `model`, which may end in `@machine`. */
   list(model?: string): Promise<readonly ListedModel[]>
   /** Routes a request to a model server, and resolves when `reply` is finished. @param cancel fires when the client disconnects. */
-  answer(question: ParsedModelRequest, reply: Reply, cancel: Cancel): Promise<void>
+  answer(question: ParsedModelRequest, reply: ProxyResponseWriter, cancel: RequestCancellation): Promise<void>
 }
 
 interface Exchange {
   readonly request: IncomingMessage
   readonly response: ServerResponse
-  readonly reply: Reply
+  readonly reply: ProxyResponseWriter
 }
 
 const COMMENT_EVERY_MS = 10_000
 
 export class ModelProxy {
-  readonly listeners: Listeners
+  readonly listeners: ModelProxyListeners
   private readonly pull: PullHandler
   private readonly service: ModelService
   private readonly mayBeGuest: ((socket: Socket) => Promise<boolean>) | undefined
-  private rules: CallerRules = { origins: [], token: undefined }
+  private rules: ProxyAccessRules = { origins: [], token: undefined }
   private readonly budget = new RequestBudget()
 
   /** @param mayBeGuest returns true for a caller that needs the token even on loopback. */
@@ -60,14 +60,14 @@ export class ModelProxy {
     this.pull = pull
     this.service = service
     this.mayBeGuest = mayBeGuest
-    this.listeners = new Listeners((request, response, isOnLoopback) => {
+    this.listeners = new ModelProxyListeners((request, response, isOnLoopback) => {
       // Programs that join a base URL and a path often double the slash.
       const asked = (request.url ?? '')
         .replace(/\?.*/, '')
         .replace(/\/+/g, '/')
         .replace(/(?<=.)\/$/, '')
-      const path = findCallPath(request.method ?? '', asked) ?? asked
-      const reply = new Reply(response, path)
+      const path = matchModelApiPath(request.method ?? '', asked) ?? asked
+      const reply = new ProxyResponseWriter(response, path)
       this.serve({ request, response, reply }, path, isOnLoopback).catch((thrown) =>
         reply.fail(toCodedError(thrown)),
       )
@@ -75,7 +75,7 @@ export class ModelProxy {
   }
 
   /** Applies new addresses and rules without interrupting open requests. Calls must not overlap. */
-  follow(addresses: readonly string[], rules: CallerRules): Promise<void> {
+  follow(addresses: readonly string[], rules: ProxyAccessRules): Promise<void> {
     this.rules = rules
     return this.listeners.follow(addresses, rules.token !== undefined)
   }
@@ -85,9 +85,9 @@ export class ModelProxy {
     const { method = '', headers } = request
     const mayBeGuest = isOnLoopback && (await this.mayBeGuest?.(request.socket)) === true
     if (mayBeGuest && this.rules.token === undefined) throw new CodedError('guest.needs_token')
-    checkCaller(method, headers, this.rules, isOnLoopback && !mayBeGuest)
+    authorizeProxyRequest(method, headers, this.rules, isOnLoopback && !mayBeGuest)
     if (headers.origin !== undefined) allowOrigin(exchange, headers.origin)
-    const callPath = findCallPath(method, path)
+    const callPath = matchModelApiPath(method, path)
     if (callPath !== undefined)
       return this.read(exchange, callPath, (question, cancel) => this.service.answer(question, reply, cancel))
     if (method === 'OPTIONS') return void response.writeHead(204).end()
@@ -121,11 +121,11 @@ export class ModelProxy {
 
   private async read(
     { request, response, reply }: Exchange,
-    path: CallPath,
-    answer: (question: ParsedModelRequest, cancel: Cancel) => Promise<void>,
+    path: ModelApiPath,
+    answer: (question: ParsedModelRequest, cancel: RequestCancellation) => Promise<void>,
   ): Promise<void> {
     this.budget.take(1, 0)
-    const cancel = new Cancel()
+    const cancel = new RequestCancellation()
     let bytes = 0
     let comments: NodeJS.Timeout | undefined
     response.on('close', () => {
@@ -191,7 +191,9 @@ function readBody(request: IncomingMessage, admit: (bytes: number) => void): Pro
   return new Promise((resolve, reject) => {
     const decoder = DECODERS.get(encoding)?.()
     const source = decoder === undefined ? request : request.pipe(decoder)
-    const parts = new BodyParts(decoder === undefined ? Number(request.headers['content-length'] ?? 0) : 0)
+    const parts = new RequestBodyCollector(
+      decoder === undefined ? Number(request.headers['content-length'] ?? 0) : 0,
+    )
     const refuse = (refusal: unknown): void => {
       parts.clear()
       source.off('data', take)

@@ -25,7 +25,7 @@ export async function findBodyFields(
   const fields = new Map<string, BodyField>()
   let [start, itemStart] = [0, 0]
   let [name, items]: [string | undefined, ByteRange[]] = [undefined, []]
-  const outline = new JsonOutline((mark, at, depth) => {
+  const outline = new JsonStructureScanner((mark, at, depth) => {
     if (depth === 2) {
       const endsItem = mark === 'comma' || mark === 'close'
       if (endsItem && name !== undefined && items.length < ITEMS_KEPT) items.push([itemStart, at])
@@ -58,7 +58,7 @@ export async function parseBoundedBody(body: Buffer): Promise<unknown> {
   let values = 0
   await readInSlices(
     body,
-    new JsonOutline((mark) => {
+    new JsonStructureScanner((mark) => {
       if (mark === 'open' || mark === 'comma') values += 1
     }, LIMITS.modelBodyDepthMax),
   )
@@ -71,7 +71,7 @@ export async function parseBoundedBody(body: Buffer): Promise<unknown> {
   }
 }
 
-async function readInSlices(body: Buffer, outline: JsonOutline): Promise<void> {
+async function readInSlices(body: Buffer, outline: JsonStructureScanner): Promise<void> {
   for (let at = 0; at < body.length && !outline.isTooDeep; at += SLICE_BYTES) {
     if (at > 0) await setImmediate()
     outline.read(body.subarray(at, at + SLICE_BYTES))
@@ -101,7 +101,7 @@ type OnMark = (mark: 'open' | 'close' | 'comma' | 'colon', offset: number, depth
  * Scans the structure of JSON without building values. `JSON.parse` can take a minute and gigabytes for a body with millions of arrays,
  * which would block the node's heartbeats.
  */
-export class JsonOutline {
+export class JsonStructureScanner {
   isTooDeep = false
   private depth = 0
   private outerValues = 0

@@ -77,39 +77,40 @@ const ROUTES = [...FIRST_PATHS, ...LATER_PATHS, ...MEDIA_PATHS, '/v1/moderations
 /** Asks a node to stop a server that it has started. Used only between nodes: the proxy does not serve it, and no server receives it. */
 export const STOP_SERVER_PATH = '/stop'
 
-export const CALL_PATHS = [...ROUTES, STOP_SERVER_PATH] as const
-export type CallPath = (typeof CALL_PATHS)[number]
+export const MODEL_API_PATHS = [...ROUTES, STOP_SERVER_PATH] as const
+export type ModelApiPath = (typeof MODEL_API_PATHS)[number]
 
-const isIn = (paths: readonly CallPath[], path: string): boolean => paths.some((one) => one === path)
+const isIn = (paths: readonly ModelApiPath[], path: string): boolean => paths.some((one) => one === path)
 
 /** These paths are always forwarded as GET, because a POST would change the server's settings or voices. */
 export const isGetPath = (path: string): boolean =>
   isIn(['/props', '/v1/audio/voices', '/sdapi/v1/loras'], path)
 
 /** Finds the route for a request. Like llama-server, it accepts clients whose base URL lacks `/v1`. */
-export function findCallPath(method: string, path: string): CallPath | undefined {
+export function matchModelApiPath(method: string, path: string): ModelApiPath | undefined {
   const full = /^\/(chat\/completions$|responses$|audio\/|images\/)/.test(path) ? `/v1${path}` : path
   return method === (isGetPath(full) ? 'GET' : 'POST') ? ROUTES.find((one) => one === full) : undefined
 }
 
 /** The protocol feature that another node needs for this route. */
-export function requiredFeatureForPath(path: CallPath): 'models' | 'model_routes' | 'model_forms' {
+export function requiredFeatureForPath(path: ModelApiPath): 'models' | 'model_routes' | 'model_forms' {
   if (isIn(FIRST_PATHS, path)) return 'models'
   return isIn(LATER_PATHS, path) ? 'model_routes' : 'model_forms'
 }
 
-export const isMediaPath = (path: CallPath): boolean => isIn(MEDIA_PATHS, path)
+export const isMediaPath = (path: ModelApiPath): boolean => isIn(MEDIA_PATHS, path)
 
-export const mayOmitModel = (path: CallPath): boolean =>
+export const mayOmitModel = (path: ModelApiPath): boolean =>
   isIn(LLAMA_PATHS, path) || isIn(OWN_MEDIA_PATHS, path)
 
 export const isOllamaPath = (path: string): boolean => path.startsWith('/api/')
 
 /** Whether the route returns embeddings. These must not mix models: their vectors are incompatible, and the client could not tell. */
-export const isEmbeddingPath = (path: CallPath): boolean => /\/(embed|embeddings?|pooling)$/.test(path)
+export const isEmbeddingPath = (path: ModelApiPath): boolean => /\/(embed|embeddings?|pooling)$/.test(path)
 
 /** Whether the route needs the model in memory. `/api/show` only reads a file. */
-export const runsModel = (path: CallPath): boolean => path !== '/api/show' && path !== STOP_SERVER_PATH
+export const routeNeedsLoadedModel = (path: ModelApiPath): boolean =>
+  path !== '/api/show' && path !== STOP_SERVER_PATH
 
 /** Normalizes a model name. As in ollama, case is ignored, and `:latest` and the default registry are implied. */
 export const normalizeModelName = (name: string): string =>
@@ -129,22 +130,22 @@ export const countBodyBytes = (body: Body): number =>
 export const joinBodyPieces = (body: Body): Buffer => (Buffer.isBuffer(body) ? body : Buffer.concat(body))
 
 export interface ModelCall {
-  readonly path: CallPath
+  readonly path: ModelApiPath
   readonly body: Body
   /** Set if the body is a multipart form instead of JSON. */
   readonly boundary?: string | undefined
 }
 
-export interface AnswerSink {
+export interface ModelResponseSink {
   head(status: number, contentType: string): void
   /** Returns a promise for backpressure: the source pauses until the promise resolves. */
   data(chunk: Buffer): Promise<void> | undefined
 }
 
-export const DISCARDING_SINK: AnswerSink = { head: () => undefined, data: () => undefined }
+export const DISCARDING_SINK: ModelResponseSink = { head: () => undefined, data: () => undefined }
 
 /** Cancels a request. Unlike an `AbortSignal`, it has a single listener: the request's current step. */
-export class Cancel {
+export class RequestCancellation {
   reason: CodedError | undefined
   private endStep: ((reason: CodedError) => void) | undefined
 
@@ -204,7 +205,7 @@ export class RequestBudget {
 }
 
 /** Collects a body. If its length is known, chunks are copied into one buffer, so that a long recording is in memory only once. */
-export class BodyParts {
+export class RequestBodyCollector {
   private readonly expectedBytes: number
   private chunks: Buffer[] = []
   private whole: Buffer | undefined

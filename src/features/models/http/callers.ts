@@ -4,11 +4,11 @@
  */
 import { hash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
-import { CodedError, isForwarded, isLocalHost } from '../../../base/index.ts'
+import { CodedError, hasReverseProxyHeaders, isLocalHost } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
 import { POPULI_VIA_HEADER } from './model-server.ts'
 
-export interface CallerRules {
+export interface ProxyAccessRules {
   /** The allowed CORS origins. `*` matches any host or port. */
   readonly origins: readonly string[]
   readonly token: string | undefined
@@ -18,10 +18,10 @@ export interface CallerRules {
  * @param isOnLoopback whether the connection came in at a loopback address of `models.listen`.
  * @throws CodedError `models.website`, `models.foreign_host`, `models.wrong_token`, `models.loop`
  */
-export function checkCaller(
+export function authorizeProxyRequest(
   method: string,
   headers: IncomingHttpHeaders,
-  { origins, token }: CallerRules,
+  { origins, token }: ProxyAccessRules,
   isOnLoopback: boolean,
 ): void {
   const { origin, host = '', via, authorization, 'sec-fetch-site': site = 'none' } = headers
@@ -29,7 +29,7 @@ export function checkCaller(
   if (origin === undefined ? site !== 'none' : !origins.some((one) => isOrigin(one, origin.toLowerCase())))
     throw new CodedError('models.website', { origin: formatValueForError(origin ?? 'another site') })
   // Loopback alone does not prove a local caller: reverse proxies and userspace Tailscale also deliver remote requests there.
-  if (isOnLoopback && isLocalHost(host) && (token === undefined || !isForwarded(headers))) return
+  if (isOnLoopback && isLocalHost(host) && (token === undefined || !hasReverseProxyHeaders(headers))) return
   if (token === undefined) throw new CodedError('models.foreign_host', { host: formatValueForError(host) })
   const given = authorization?.replace(/^bearer +/i, '') ?? String(headers['x-api-key'] ?? '')
   // A browser's CORS preflight request carries no token.

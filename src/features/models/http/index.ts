@@ -5,34 +5,34 @@
 export { ModelProxy, type ModelService } from './address.ts'
 export { parseBoundedBody, parseSmallJson } from './body-fields.ts'
 export {
-  type AnswerSink,
   type Body,
-  BodyParts,
-  CALL_PATHS,
-  type CallPath,
-  Cancel,
   countBodyBytes,
   DISCARDING_SINK,
   isEmbeddingPath,
   isOllamaPath,
   joinBodyPieces,
   listBodyPieces,
+  MODEL_API_PATHS,
+  type ModelApiPath,
   type ModelCall,
+  type ModelResponseSink,
   normalizeModelName,
+  RequestBodyCollector,
   RequestBudget,
+  RequestCancellation,
   requiredFeatureForPath,
-  runsModel,
+  routeNeedsLoadedModel,
   STOP_SERVER_PATH,
   waitForDrain,
 } from './call.ts'
 export { FORM_BOUNDARY_PATTERN } from './form.ts'
 export { type ListedModel, unknownModelError } from './lists.ts'
-export { freePort, ModelServerClient } from './model-server.ts'
+export { findFreeLoopbackPort, ModelServerClient } from './model-server.ts'
 export { type ParsedModelRequest, parseModelRequest, replaceModelInBody } from './question.ts'
-export type { Reply } from './reply.ts'
+export type { ProxyResponseWriter } from './reply.ts'
 export {
   fetchServerInventory,
-  type Inventory,
+  type ModelServerInventory,
   type NoInventoryReason,
   type ServerModel,
 } from './server-kinds.ts'

@@ -4,7 +4,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { isLoopback, splitHostPort } from '../../../base/values/index.ts'
-import { refusePortShadowing } from '../../../os/index.ts'
+import { assertPortFreeOnMacos } from '../../../os/index.ts'
 
 type Handler = (request: IncomingMessage, response: ServerResponse, isOnLoopback: boolean) => void
 
@@ -23,7 +23,7 @@ interface Opened {
   readonly servers: readonly Server[]
 }
 
-export class Listeners {
+export class ModelProxyListeners {
   /** One error for each address that could not be opened. */
   failures: readonly CodedError[] = []
   private readonly handler: Handler
@@ -108,7 +108,7 @@ export class Listeners {
         socket.once('close', () => this.connections.delete(socket))
       })
     server.maxConnections = LIMITS.modelConnectionsMax
-    await refusePortShadowing(host, port)
+    await assertPortFreeOnMacos(host, port)
     await once(server.listen(port, host), 'listening')
     // Ignore accept errors, which would otherwise crash the node.
     return server.on('error', () => undefined)

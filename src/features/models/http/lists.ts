@@ -1,7 +1,7 @@
 /** The model listing routes. The proxy answers them itself, by combining the models of all machines. */
 import { hash } from 'node:crypto'
 import { CodedError } from '../../../base/index.ts'
-import { parseModelFacts, UNKNOWN_DETAILS } from '../core/ollama/index.ts'
+import { EMPTY_OLLAMA_DETAILS, parseModelFacts } from '../core/ollama/index.ts'
 import { normalizeModelName } from './call.ts'
 import type { ServerModel } from './server-kinds.ts'
 
@@ -77,7 +77,7 @@ function tagsEntry(model: ListedModel): object {
     name: tagged,
     model: tagged,
     size: Math.round(sizeBytes),
-    details: UNKNOWN_DETAILS,
+    details: EMPTY_OLLAMA_DETAILS,
     // `ollama list` crashes without a digest, and shows this date as "Never".
     digest: hash('sha256', normalizeModelName(name)),
     modified_at: '0001-01-01T00:00:00.000Z',

@@ -5,16 +5,16 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { splitHostPort } from '../../../base/values/index.ts'
-import { JsonOutline, parseSmallJson } from './body-fields.ts'
+import { JsonStructureScanner, parseSmallJson } from './body-fields.ts'
 import {
-  type AnswerSink,
   type Body,
-  Cancel,
   countBodyBytes,
   isGetPath,
   joinBodyPieces,
   listBodyPieces,
   type ModelCall,
+  type ModelResponseSink,
+  RequestCancellation,
 } from './call.ts'
 import { buildFormContentType } from './form.ts'
 
@@ -70,11 +70,11 @@ export class ModelServerClient {
    * Resolves when the whole answer is in `sink`. There is no idle timeout, because a model can take minutes to load.
    * @throws CodedError `models.server_failed`, or the reason of `cancel`.
    */
-  async ask(call: ModelCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
+  async ask(call: ModelCall, sink: ModelResponseSink, cancel: RequestCancellation): Promise<void> {
     if (isGetPath(call.path))
       return this.exchange({ path: `${call.path}?model=${modelIn(joinBodyPieces(call.body))}` }, sink, cancel)
     if (!this.checksHealth) return this.exchange(call, sink, cancel)
-    const attempt = new Cancel()
+    const attempt = new RequestCancellation()
     cancel.during((reason) => attempt.fire(reason))
     let [chunks, checkedAt] = [0, 0]
     const check = async (): Promise<void> => {
@@ -83,7 +83,7 @@ export class ModelServerClient {
       if (isSilent && !(await this.isAlive()) && chunks === before)
         attempt.fire(this.failure('it does not answer'))
     }
-    const data: AnswerSink['data'] = (chunk) => {
+    const data: ModelResponseSink['data'] = (chunk) => {
       chunks += 1
       return sink.data(chunk)
     }
@@ -97,11 +97,11 @@ export class ModelServerClient {
 
   /** Sends a GET (or a POST, if `body` is given) and parses the JSON response. @throws CodedError `models.server_failed` */
   async json(path: string, body?: object): Promise<JsonAnswer> {
-    const cancel = new Cancel()
+    const cancel = new RequestCancellation()
     const timer = setTimeout(() => cancel.fire(this.failure('it does not answer')), LIMITS.modelSilenceMsMax)
     const chunks: Buffer[] = []
     let [status, bytes] = [0, 0]
-    const sink: AnswerSink = {
+    const sink: ModelResponseSink = {
       head: (received) => {
         status = received
       },
@@ -148,7 +148,7 @@ export class ModelServerClient {
     return this.checking
   }
 
-  private exchange(asked: HttpRequest, sink: AnswerSink, cancel: Cancel): Promise<void> {
+  private exchange(asked: HttpRequest, sink: ModelResponseSink, cancel: RequestCancellation): Promise<void> {
     const { path, body, boundary } = asked
     const type = boundary === undefined ? 'application/json' : buildFormContentType(boundary)
     return new Promise((resolve, reject) => {
@@ -199,7 +199,7 @@ function modelIn(body: Buffer): string {
   return encodeURIComponent(typeof model === 'string' ? model.toWellFormed() : '')
 }
 
-function passOn(response: IncomingMessage, sink: AnswerSink, cancel: Cancel): void {
+function passOn(response: IncomingMessage, sink: ModelResponseSink, cancel: RequestCancellation): void {
   sink.head(response.statusCode ?? 0, response.headers['content-type'] ?? 'application/json')
   response.on('data', (chunk: Buffer) => {
     const drained = cancel.reason === undefined ? sink.data(chunk) : undefined
@@ -224,7 +224,7 @@ interface AnswerEnd {
  * the connection. Returns `undefined` for content types that cannot be checked.
  */
 function answerEndOf(contentType: string): AnswerEnd | undefined {
-  if (contentType.startsWith('application/json')) return new JsonOutline()
+  if (contentType.startsWith('application/json')) return new JsonStructureScanner()
   return /^(text\/event-stream|application\/x-ndjson)/.test(contentType) ? new StreamEnd() : undefined
 }
 
@@ -240,7 +240,7 @@ class StreamEnd implements AnswerEnd {
 }
 
 /** A port of loopback that is free at this moment, for a server that cannot choose one itself. */
-export async function freePort(): Promise<number> {
+export async function findFreeLoopbackPort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo

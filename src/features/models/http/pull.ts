@@ -1,16 +1,16 @@
 /** Answers `POST /api/pull`, with which ollama's clients ask for a download. */
 import type { ServerResponse } from 'node:http'
 import { CodedError } from '../../../base/index.ts'
-import type { Cancel } from './call.ts'
+import type { RequestCancellation } from './call.ts'
 import type { ListedModel } from './lists.ts'
 import type { ParsedModelRequest } from './question.ts'
-import type { Reply } from './reply.ts'
+import type { ProxyResponseWriter } from './reply.ts'
 
 interface PullRequest {
   readonly question: ParsedModelRequest
-  readonly reply: Reply
+  readonly reply: ProxyResponseWriter
   readonly response: ServerResponse
-  readonly cancel: Cancel
+  readonly cancel: RequestCancellation
   /** @throws CodedError `models.unknown` */
   readonly find: (model: string) => Promise<ListedModel>
 }

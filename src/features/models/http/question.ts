@@ -3,7 +3,14 @@ import { crc32 } from 'node:zlib'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
 import { type BodyField, type ByteRange, findBodyFields, parseSmallJson } from './body-fields.ts'
-import { type Body, type CallPath, isMediaPath, isOllamaPath, type ModelCall, mayOmitModel } from './call.ts'
+import {
+  type Body,
+  isMediaPath,
+  isOllamaPath,
+  type ModelApiPath,
+  type ModelCall,
+  mayOmitModel,
+} from './call.ts'
 import { findFormModelRange, replaceModelInForm } from './form.ts'
 
 export interface ParsedModelRequest extends ModelCall {
@@ -38,7 +45,7 @@ const OPENING_CHARS = 512
 
 /** @throws CodedError `input.invalid`, which never contains the prompt, or `limit.exceeded`. */
 export async function parseModelRequest(
-  path: CallPath,
+  path: ModelApiPath,
   sent: Buffer,
   boundary?: string,
 ): Promise<ParsedModelRequest> {
@@ -77,7 +84,7 @@ export async function parseModelRequest(
   }
 }
 
-async function readForm(path: CallPath, body: Buffer, boundary: string): Promise<ParsedModelRequest> {
+async function readForm(path: ModelApiPath, body: Buffer, boundary: string): Promise<ParsedModelRequest> {
   const modelSpan = await findFormModelRange(body, boundary)
   const [start, end] = modelSpan ?? [0, 0]
   // Decode only enough bytes to detect an overlong name: a UTF-8 character has at most four.

@@ -5,7 +5,7 @@
 import type { ServerResponse } from 'node:http'
 import { type CodedError, LIMITS } from '../../../base/index.ts'
 import { parseSmallJson } from './body-fields.ts'
-import { type AnswerSink, isOllamaPath, waitForDrain } from './call.ts'
+import { isOllamaPath, type ModelResponseSink, waitForDrain } from './call.ts'
 
 const EVENTS = 'text/event-stream'
 const LINES = 'application/x-ndjson'
@@ -18,7 +18,7 @@ interface Answer {
   heldBytes: number
 }
 
-export class Reply {
+export class ProxyResponseWriter {
   /** Whether any part of a server's answer has been sent to the client. */
   hasBegun = false
   private readonly response: ServerResponse
@@ -35,7 +35,7 @@ export class Reply {
   }
 
   /** Returns a sink for the answer of a server on `node`, which replaces any earlier answer. */
-  from(node: string): AnswerSink {
+  from(node: string): ModelResponseSink {
     const answer: Answer = { node, status: 0, contentType: '', held: [], heldBytes: 0 }
     this.current = answer
     return {

@@ -20,7 +20,7 @@ export interface ServerModel {
   readonly path?: string | undefined
 }
 
-export interface Inventory {
+export interface ModelServerInventory {
   readonly kind: 'ollama' | 'llama-server' | 'vLLM' | 'LM Studio' | 'other'
   readonly models: readonly ServerModel[]
   /** The requests that would unload all loaded models. Absent for a server that cannot unload. */
@@ -74,9 +74,9 @@ export type NoInventoryReason = 'stranger' | 'loading' | 'unavailable' | 'needs_
  */
 export async function fetchServerInventory(
   server: ModelServerClient,
-  known?: Inventory['kind'],
+  known?: ModelServerInventory['kind'],
   isBusy = false,
-): Promise<Inventory | NoInventoryReason> {
+): Promise<ModelServerInventory | NoInventoryReason> {
   if (isBusy && known === 'other') return 'busy'
   const mustTell = isBusy && known === undefined
   const same =
@@ -109,7 +109,10 @@ const modelOf = ({ id, status, meta, created, max_model_len }: Listed): ServerMo
   entry: short({ created, meta, max_model_len }),
 })
 
-async function llamaInventory(server: ModelServerClient, listed: readonly Listed[]): Promise<Inventory> {
+async function llamaInventory(
+  server: ModelServerClient,
+  listed: readonly Listed[],
+): Promise<ModelServerInventory> {
   // llama-server lists its models without a key, so `/props` is used to check the key.
   const props = await server.json('/props')
   const ownPath = z.object({ model_path: z.string() }).safeParse(props.json).data?.model_path
@@ -130,7 +133,7 @@ async function llamaInventory(server: ModelServerClient, listed: readonly Listed
   }
 }
 
-async function ollamaInventory(server: ModelServerClient): Promise<Inventory | undefined> {
+async function ollamaInventory(server: ModelServerClient): Promise<ModelServerInventory | undefined> {
   const loaded = await read(server, '/api/ps', ollamaList)
   if (loaded === undefined) return undefined
   const [tags, about] = await Promise.all([
@@ -156,7 +159,7 @@ async function ollamaInventory(server: ModelServerClient): Promise<Inventory | u
   return { kind: 'ollama', models, unloads }
 }
 
-async function studioInventory(server: ModelServerClient): Promise<Inventory | undefined> {
+async function studioInventory(server: ModelServerClient): Promise<ModelServerInventory | undefined> {
   const list = await read(server, '/api/v1/models', studioList)
   if (list === undefined) return undefined
   const models = list.models.flatMap(

@@ -3,12 +3,12 @@ import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
   type AnswerTiming,
   type AnswerTranslator,
-  BadAnswer,
+  BadModelResponseError,
   findServerErrorText,
-  type Translation,
+  type TranslatedOllamaRequest,
 } from '../core/ollama/index.ts'
-import { JsonOutline, parseSmallJson } from './body-fields.ts'
-import type { AnswerSink } from './call.ts'
+import { JsonStructureScanner, parseSmallJson } from './body-fields.ts'
+import type { ModelResponseSink } from './call.ts'
 
 /** Passes the JSON of each part to the translator, and returns the text for the client. */
 interface Splitter {
@@ -19,15 +19,15 @@ interface Splitter {
 }
 
 interface TranslatedInit {
-  readonly translation: Translation
-  readonly toClient: AnswerSink
+  readonly translation: TranslatedOllamaRequest
+  readonly toClient: ModelResponseSink
   /** The server's description in error messages, such as `the server for qwen3 on desk`. */
   readonly server: string
   /** Ends the request to the server. */
   readonly abort: (reason: CodedError) => void
 }
 
-export class TranslatedAnswer implements AnswerSink {
+export class TranslatedAnswer implements ModelResponseSink {
   private readonly init: TranslatedInit
   private readonly begin = performance.now()
   private splitter: Splitter | undefined
@@ -87,7 +87,7 @@ export class TranslatedAnswer implements AnswerSink {
       return this.failure === undefined ? work() : ''
     } catch (thrown) {
       this.failure = this.failed(
-        thrown instanceof BadAnswer ? thrown.message : 'its answer is not valid JSON',
+        thrown instanceof BadModelResponseError ? thrown.message : 'its answer is not valid JSON',
       )
       return ''
     }
@@ -175,7 +175,7 @@ const PLACEHOLDER = Buffer.from('0')
 class Items implements Splitter {
   private readonly item: Whole
   private readonly rest: Whole
-  private readonly outline: JsonOutline
+  private readonly outline: JsonStructureScanner
   /** Where items begin and end in the chunk that is being read. */
   private readonly cuts: number[] = []
   private offset = 0
@@ -184,7 +184,7 @@ class Items implements Splitter {
   constructor(answer: AnswerTranslator, now: () => AnswerTiming) {
     this.item = new Whole((bytes) => answer.item?.(parsed(bytes)) ?? '')
     this.rest = new Whole((bytes) => answer.part(parsed(bytes), now()))
-    this.outline = new JsonOutline((mark, at, depth) => {
+    this.outline = new JsonStructureScanner((mark, at, depth) => {
       if (depth === ITEM_DEPTH && (mark === 'open' || mark === 'close'))
         this.cuts.push(at - this.offset + (mark === 'close' ? 1 : 0))
     }, ITEM_DEPTH)

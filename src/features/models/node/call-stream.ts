@@ -7,14 +7,14 @@
 
 import type { Duplex } from 'node:stream'
 import { CodedError, KiB, MiB } from '../../../base/index.ts'
-import { frameHeader, frameSplitter } from '../../../node/index.ts'
+import { createBinaryFrameParser, encodeFrameHeader } from '../../../node/index.ts'
 import { ignoreStreamErrors } from '../../../node/peers/index.ts'
 import { type Body, listBodyPieces, waitForDrain } from '../http/index.ts'
 
 const KINDS = ['call', 'head', 'data', 'end', 'error', 'alive'] as const
 type FrameKind = (typeof KINDS)[number]
 
-export const ALIVE_EVERY_MS = 500
+export const MODEL_KEEPALIVE_MS = 500
 const CONTENT_BYTES_MAX = 64 * KiB
 const UPLOAD_SLICE_BYTES = MiB
 const NOTHING: Buffer = Buffer.alloc(0)
@@ -22,7 +22,7 @@ const NOTHING: Buffer = Buffer.alloc(0)
 export const unexpectedFrameError = (kind: string): CodedError =>
   new CodedError('wire.unknown_type', { what: 'frame of a request for a model', got: kind })
 
-export class CallStream {
+export class ModelRequestStream {
   readonly stream: Duplex
   /** Called for each received frame. If it throws, the stream is reset. */
   onFrame: (kind: FrameKind, content: Buffer) => void = () => this.stream.destroy()
@@ -32,7 +32,7 @@ export class CallStream {
   constructor(stream: Duplex) {
     this.stream = ignoreStreamErrors(stream)
     stream.on('close', () => this.onClose()).on('end', () => stream.destroy())
-    const split = frameSplitter((code, length) => {
+    const split = createBinaryFrameParser((code, length) => {
       const kind = KINDS[code]
       if (kind === undefined || length > CONTENT_BYTES_MAX) throw unexpectedFrameError(String(kind))
       return kind
@@ -59,7 +59,7 @@ export class CallStream {
       queueMicrotask(() => this.stream.write(Buffer.concat(this.unsent.splice(0))))
     for (let at = 0; at === 0 || at < content.length; at += CONTENT_BYTES_MAX) {
       const part = content.subarray(at, at + CONTENT_BYTES_MAX)
-      this.unsent.push(frameHeader(KINDS.indexOf(kind), part.length), part)
+      this.unsent.push(encodeFrameHeader(KINDS.indexOf(kind), part.length), part)
     }
     return this.stream.writableNeedDrain ? waitForDrain(this.stream) : undefined
   }

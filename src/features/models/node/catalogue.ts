@@ -7,26 +7,26 @@ import {
   canAnswerSoon,
   compareModelVariants,
   type ModelCandidate,
+  type ModelFingerprint,
   type ModelVerdict,
   pickReferenceServer,
-  rankModels,
-  type VariantFacts,
+  rankModelServers,
 } from '../../../placement/index.ts'
 import {
-  type CallPath,
   isEmbeddingPath,
   isOllamaPath,
   type ListedModel,
+  type ModelApiPath,
   normalizeModelName,
   type ParsedModelRequest,
   requiredFeatureForPath,
-  runsModel,
+  routeNeedsLoadedModel,
 } from '../http/index.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsContext } from './context.ts'
 import type { ModelOffer } from './messages.ts'
-import type { OwnModels } from './own-models.ts'
-import { PeerOffers } from './peer-offers.ts'
+import type { LocalModelServers } from './own-models.ts'
+import { PeerModelListCache } from './peer-offers.ts'
 
 export interface ModelLocation extends ModelCandidate {
   /** A unique key for the combination of machine, server and model. */
@@ -34,15 +34,15 @@ export interface ModelLocation extends ModelCandidate {
   readonly node: Candidate
   readonly offer: ModelOffer
 }
-export type ServerVerdict = ModelVerdict<ModelLocation>
+export type RankedModelServer = ModelVerdict<ModelLocation>
 
 /** How long a server is ranked last after it has failed. */
 const FAILED_MS = 30_000
 
-export class Catalogue {
-  readonly peers: PeerOffers
+export class MeshModelCatalogue {
+  readonly peers: PeerModelListCache
   private readonly context: ModelsContext
-  private readonly own: OwnModels
+  private readonly own: LocalModelServers
   private aliasNames: readonly string[] = []
   private aliases: ReadonlyMap<string, readonly string[]> = new Map()
   private readonly open = new Map<string, number>()
@@ -51,10 +51,10 @@ export class Catalogue {
   /** Maps each response id from `/v1/responses` to the server that produced it. */
   private readonly responses = new Map<string | undefined, string>()
 
-  constructor(context: ModelsContext, own: OwnModels) {
+  constructor(context: ModelsContext, own: LocalModelServers) {
     this.context = context
     this.own = own
-    this.peers = new PeerOffers(context)
+    this.peers = new PeerModelListCache(context)
   }
 
   follow({ aliases }: ModelsConfig): void {
@@ -70,7 +70,7 @@ export class Catalogue {
   }
 
   /** The servers for a request, the best one first. Without a model: all models of all servers. */
-  rank(asked: Partial<ParsedModelRequest>, nodes = this.context.nodes()): readonly ServerVerdict[] {
+  rank(asked: Partial<ParsedModelRequest>, nodes = this.context.nodes()): readonly RankedModelServer[] {
     const { key, on } =
       asked.model === undefined ? { key: undefined, on: undefined } : splitModelName(asked.model, nodes)
     const wishes = this.aliases.get(key ?? '')?.map((name) => splitModelName(name, nodes)) ?? [{ key, on }]
@@ -92,7 +92,7 @@ export class Catalogue {
     const alike = isForVectors && wishes.length > 1 ? excludeUnlikeFirst(wished) : wished
     const places = isForVectors && isOllamaPath(asked.path ?? '') ? ollamasIfAny(alike) : alike
     const author = places.filter(({ key }) => key === this.responses.get(asked.continues))
-    return rankModels(author.length > 0 ? author : places, buildPlacementPolicy(this.context.config))
+    return rankModelServers(author.length > 0 ? author : places, buildPlacementPolicy(this.context.config))
   }
 
   /** The candidates for a request that names no model: the distinct models of all servers except ollama and LM Studio. */
@@ -116,7 +116,7 @@ export class Catalogue {
   }
 
   /** One warning for each name that refers to different models on different servers. */
-  variantWarnings(verdicts: readonly ServerVerdict[]): readonly string[] {
+  variantWarnings(verdicts: readonly RankedModelServer[]): readonly string[] {
     const places = verdicts.map(({ candidate }) => candidate)
     return [...Map.groupBy(places, ({ offer }) => normalizeModelName(offer.name))].flatMap(
       ([name, holders]) => {
@@ -140,7 +140,7 @@ export class Catalogue {
     const rented = all.flatMap(({ candidate: { node, offer } }) =>
       node.surface === 'cloud' ? [`${offer.name}@${node.nodeId}`] : [],
     )
-    const listed = (verdicts: readonly ServerVerdict[], name?: string): readonly ListedModel[] =>
+    const listed = (verdicts: readonly RankedModelServer[], name?: string): readonly ListedModel[] =>
       verdicts.filter(canAnswerSoon).map(({ candidate: { node, offer } }) => ({
         ...offer,
         name: name ?? offer.name,
@@ -159,7 +159,7 @@ export class Catalogue {
   }
 
   /** Whether the node's version supports this API route. */
-  knowsRoute({ self, peer }: Candidate, path: CallPath): boolean {
+  knowsRoute({ self, peer }: Candidate, path: ModelApiPath): boolean {
     return self || this.context.knows(peer, requiredFeatureForPath(path))
   }
 
@@ -185,7 +185,9 @@ export class Catalogue {
     const key = `${node.nodeId} ${offer.server} ${offer.name}`
     const { fitsGpu, isLastResort, loadMs, othersRequests } = offer
     const objection =
-      path === undefined || runsModel(path) || isServerObjection(offer) ? offer.objection : undefined
+      path === undefined || routeNeedsLoadedModel(path) || isServerObjection(offer)
+        ? offer.objection
+        : undefined
     const isTooOld = path !== undefined && !this.knowsRoute(node, path)
     return {
       key,
@@ -211,7 +213,7 @@ const isServerObjection = ({ objection }: ModelOffer): boolean =>
   objection?.reason.startsWith('model_server_') === true
 
 /** The facts used to compare two models. Omits the size for a server that the node starts, where it is the configured memory. */
-const factsOf = ({ offer }: ModelLocation): VariantFacts => ({
+const factsOf = ({ offer }: ModelLocation): ModelFingerprint => ({
   weights: offer.weights,
   sizeBytes: offer.entry === undefined && offer.kind !== 'LM Studio' ? undefined : offer.sizeBytes,
 })
@@ -295,7 +297,7 @@ const REQUEST_SENTENCES: Partial<Record<Reason, string>> = {
 export function formatServerObjections({
   candidate: { offer, node },
   objections,
-}: ServerVerdict): string | undefined {
+}: RankedModelServer): string | undefined {
   if (objections.join() === 'worker_not_woken') return node.sleep?.notice
   const sentenceOf = (reason: Reason): string | undefined =>
     offer.objection !== undefined &&

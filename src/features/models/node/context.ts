@@ -1,18 +1,18 @@
 import type { Logger, NodeId, PeerId, ProtocolFeature } from '../../../base/index.ts'
 import type { ProcessOwner } from '../../../exec/index.ts'
 import type { NodeConfig } from '../../../node/config/index.ts'
-import type { GpuManager, PeerContext } from '../../../node/index.ts'
-import type { Rights } from '../../../node/roles/index.ts'
+import type { GpuManager, PeerAccessContext } from '../../../node/index.ts'
+import type { RoleChecker } from '../../../node/roles/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 import type { StartContext } from './started/context.ts'
 
 /** The parts of the node that the model proxy and the model servers use. */
-export interface ModelsContext extends Omit<PeerContext, 'remote'> {
+export interface ModelsContext extends Omit<PeerAccessContext, 'remote'> {
   readonly self: NodeId
   readonly config: NodeConfig
   readonly logger: Logger
-  readonly rights: Rights
+  readonly rights: RoleChecker
   readonly gpus: GpuManager
   readonly pollGpus: () => Promise<void>
   readonly ownerOf: (pid: number) => ProcessOwner

@@ -5,24 +5,24 @@ import { splitHostPort } from '../../../base/values/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
 import {
-  ancestryOf,
   canSeeSocketsOf,
   clientPortsOf,
   findSocketPid,
-  hasSocket,
-  listeningPorts,
-  pathSeenBy,
+  listLoopbackListeners,
+  listProcessAncestry,
+  processHasSocket,
+  resolvePathInProcess,
 } from '../../../os/index.ts'
 import {
   fetchServerInventory,
   fingerprintOllamaModel,
   fingerprintWeightsFile,
-  type Inventory,
   ModelServerClient,
+  type ModelServerInventory,
   type NoInventoryReason,
   type ServerModel,
 } from '../http/index.ts'
-import { type Objection, OwnServer } from './own-server.ts'
+import { LocalModelServer, type ModelUnavailableReason } from './own-server.ts'
 
 /** Why the last poll of the port gave no usable model list. */
 interface ServerProblem {
@@ -40,7 +40,7 @@ const PROBLEMS: Readonly<Record<Exclude<NoInventoryReason, 'needs_key'>, string>
 /** A server that is loading its model is polled often, because requests are waiting for it. */
 const LOADING_POLL_MS = 1000
 
-export class FoundServer extends OwnServer {
+export class DiscoveredModelServer extends LocalModelServer {
   problem: ServerProblem | undefined
   /** Whether the setting `models.servers` lists this address. */
   isNamed = false
@@ -50,7 +50,7 @@ export class FoundServer extends OwnServer {
   private readonly port = Number(splitHostPort(this.id).port)
   private readonly processes = new ServerProcesses(this.port)
   /** The last known model list. Kept while the server is stopped or loading, so that errors for its models can name the server. */
-  private inventory: Inventory | undefined
+  private inventory: ModelServerInventory | undefined
   /** Fingerprints of the weights, keyed by `sourceOf`. */
   private weights = new Map<string, string | undefined>()
   private polling: Promise<void> | undefined
@@ -75,7 +75,7 @@ export class FoundServer extends OwnServer {
     return this.kind !== 'other' || this.problem?.is === 'absent' || this.inventory === undefined
   }
 
-  override get objection(): Objection | undefined {
+  override get objection(): ModelUnavailableReason | undefined {
     const text = (what: string): string => `the server at ${this.id} ${what}`
     if (this.problem?.is === 'absent') return { reason: 'model_server_down', text: text('has stopped') }
     if (this.problem?.is === 'loading')
@@ -96,7 +96,7 @@ export class FoundServer extends OwnServer {
     return this.weights.get(sourceOf(model) ?? '')
   }
 
-  override async ask(...request: Parameters<OwnServer['ask']>): Promise<void> {
+  override async ask(...request: Parameters<LocalModelServer['ask']>): Promise<void> {
     try {
       await super.ask(...request)
     } catch (thrown) {
@@ -181,7 +181,7 @@ export class FoundServer extends OwnServer {
     this.client.checksHealth = this.kind === 'ollama'
   }
 
-  private take(found: Inventory | NoInventoryReason): void {
+  private take(found: ModelServerInventory | NoInventoryReason): void {
     if (typeof found === 'object') {
       this.inventory = found
       this.problem = found.needsKey === true ? { is: 'needs_key', why: this.keyProblem() } : undefined
@@ -268,7 +268,7 @@ class ServerProcesses {
   /** @returns whether the socket that listens on the port has changed. */
   async renew(): Promise<boolean> {
     const before = this.inode
-    this.inode = (await listeningPorts())?.get(this.port)
+    this.inode = (await listLoopbackListeners())?.get(this.port)
     this.known.clear()
     return this.inode !== before
   }
@@ -282,13 +282,14 @@ class ServerProcesses {
   /** Translates a path that the server reports into one that this node can open. */
   async pathOf(path: string): Promise<string> {
     const pid = await findSocketPid(this.inode)
-    return pid === undefined ? path : pathSeenBy(pid, path)
+    return pid === undefined ? path : resolvePathInProcess(pid, path)
   }
 
   private descends({ pid, name = '' }: DeviceProcess, kind: string): boolean {
     const { inode } = this
-    const ancestry = ancestryOf(pid)
-    if (canSeeSocketsOf(pid)) return inode !== undefined && ancestry.some((one) => hasSocket(one.pid, inode))
+    const ancestry = listProcessAncestry(pid)
+    if (canSeeSocketsOf(pid))
+      return inode !== undefined && ancestry.some((one) => processHasSocket(one.pid, inode))
     return [name, ...ancestry.map((one) => one.name)].some((one) => PROGRAMS[kind]?.test(one) === true)
   }
 }

@@ -17,10 +17,10 @@ import {
   sleep,
   type UnloadableModelServers,
 } from '../../../node/index.ts'
-import { findGpuObjections } from '../../../placement/index.ts'
+import { findGpuBlockers } from '../../../placement/index.ts'
 import type { ServerModel } from '../http/index.ts'
 import type { ModelsContext } from './context.ts'
-import type { Objection, OwnServer } from './own-server.ts'
+import type { LocalModelServer, ModelUnavailableReason } from './own-server.ts'
 
 /** How long a request to vacate a GPU stays in effect. The waiting task's node repeats it every second. */
 const WANTED_MS = 3000
@@ -30,18 +30,18 @@ const FREED_CHECKS_MAX = 50
 
 export class GpuSharing implements UnloadableModelServers {
   private readonly context: ModelsContext
-  private readonly servers: readonly OwnServer[]
+  private readonly servers: readonly LocalModelServer[]
   private readonly onChange: () => void
   private readonly owner: OwnerUse
   /** GPUs that models must vacate, by uuid, each with the tasks that were using it at the time of the request. */
   private readonly wanted = new Map<string, { readonly tasks: readonly string[]; readonly stop: StopTimer }>()
-  private readonly unloading = new Set<OwnServer>()
+  private readonly unloading = new Set<LocalModelServer>()
   /** Servers that already unloaded once to free the GPU for the machine's owner. A model loaded after that is the owner's choice, and stays. */
-  private readonly yielded = new Set<OwnServer>()
-  private readonly besideTask = new Set<OwnServer>()
+  private readonly yielded = new Set<LocalModelServer>()
+  private readonly besideTask = new Set<LocalModelServer>()
   private pids = ''
 
-  constructor(context: ModelsContext, servers: readonly OwnServer[], onChange: () => void) {
+  constructor(context: ModelsContext, servers: readonly LocalModelServer[], onChange: () => void) {
     this.context = context
     this.servers = servers
     this.onChange = onChange
@@ -103,7 +103,7 @@ export class GpuSharing implements UnloadableModelServers {
   }
 
   /** Frees a GPU for a user-run server, which cannot queue for one, by evicting a server that the node started. @returns whether it must wait. */
-  clearFor(server: OwnServer): boolean {
+  clearFor(server: LocalModelServer): boolean {
     const { gpus } = this.context
     const usable = gpus.inventory.filter((gpu) => !this.isTaken(gpu))
     const [first] = usable
@@ -118,7 +118,7 @@ export class GpuSharing implements UnloadableModelServers {
   }
 
   /** Returns why this model cannot take requests at the moment, or `undefined` if it can. */
-  objectionTo(server: OwnServer, { isLoaded }: ServerModel): Objection | undefined {
+  objectionTo(server: LocalModelServer, { isLoaded }: ServerModel): ModelUnavailableReason | undefined {
     const { inventory } = this.context.gpus
     if (server.objection !== undefined) return server.objection
     if (server.task?.needs.gpus === 0) return undefined
@@ -139,7 +139,7 @@ export class GpuSharing implements UnloadableModelServers {
   }
 
   /** Unloads the server if it must vacate its GPU and has no open request. */
-  giveWay(server: OwnServer): void {
+  giveWay(server: LocalModelServer): void {
     if (!server.canUnload) return
     this.reportBesideTask(server)
     const hasOwner = this.ownerBeside(server) !== undefined
@@ -157,13 +157,13 @@ export class GpuSharing implements UnloadableModelServers {
   }
 
   /** Why no GPU is available to start a server. Other loaded models do not count, because they would be unloaded for it. */
-  private objectionToStart(needs: Resources): Objection | undefined {
-    const reasons = findGpuObjections(needs, this.context.gpus.facts.gpus)
+  private objectionToStart(needs: Resources): ModelUnavailableReason | undefined {
+    const reasons = findGpuBlockers(needs, this.context.gpus.facts.gpus)
     const [reason] = reasons.includes('gpu_serving') ? [] : reasons
     return reason && { reason, text: REASONS[reason].sentence }
   }
 
-  private async unload(server: OwnServer, reason: Reason): Promise<void> {
+  private async unload(server: LocalModelServer, reason: Reason): Promise<void> {
     const { events, self, scheduler, pollGpus } = this.context
     this.unloading.add(server)
     events.record({
@@ -182,7 +182,7 @@ export class GpuSharing implements UnloadableModelServers {
     this.unloading.delete(server)
   }
 
-  private reportBesideTask(server: OwnServer): void {
+  private reportBesideTask(server: LocalModelServer): void {
     const { gpus, events, self } = this.context
     const gpu = gpus.inventory.find(
       (one) => this.tasksOn(one).length > 0 && this.processOf(server, one) !== undefined,
@@ -200,7 +200,7 @@ export class GpuSharing implements UnloadableModelServers {
   }
 
   /** Finds a program of the machine's owner that competes with the server for a GPU. If the server has no GPU yet, all must be in such use. */
-  private ownerBeside(server: OwnServer): string | undefined {
+  private ownerBeside(server: LocalModelServer): string | undefined {
     const { inventory } = this.context.gpus
     const own = inventory.filter((gpu) => this.isSeenOn(server, gpu))
     if (own.length > 0) return own.flatMap((gpu) => this.owner.programOn(gpu) ?? [])[0]
@@ -214,7 +214,7 @@ export class GpuSharing implements UnloadableModelServers {
     return this.tasksOn(gpu).length > 0 || this.owner.programOn(gpu) !== undefined
   }
 
-  private isWanted(server: OwnServer): boolean {
+  private isWanted(server: LocalModelServer): boolean {
     return this.wanted.size > 0 && this.gpusOf(server).some(({ uuid }) => this.wanted.has(uuid))
   }
 
@@ -223,11 +223,11 @@ export class GpuSharing implements UnloadableModelServers {
     this.wanted.delete(uuid)
   }
 
-  private gpusOf(server: OwnServer): readonly Gpu[] {
+  private gpusOf(server: LocalModelServer): readonly Gpu[] {
     return this.context.gpus.inventory.filter((gpu) => server.isLoading || this.isSeenOn(server, gpu))
   }
 
-  private isSeenOn(server: OwnServer, gpu: Gpu): boolean {
+  private isSeenOn(server: LocalModelServer, gpu: Gpu): boolean {
     const id = server.task?.id
     return id === undefined
       ? this.processOf(server, gpu) !== undefined
@@ -235,7 +235,7 @@ export class GpuSharing implements UnloadableModelServers {
   }
 
   /** Finds the server's process on a GPU. A server without a model is ignored while it uses no more than `gpu.desktopMib`. */
-  private processOf(server: OwnServer, gpu: Gpu): DeviceProcess | undefined {
+  private processOf(server: LocalModelServer, gpu: Gpu): DeviceProcess | undefined {
     const { gpuDesktopMib } = this.context.config
     return listProcessesOnGpu(gpu).find(
       (process) =>

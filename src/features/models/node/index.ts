@@ -1,14 +1,14 @@
 /** Connects the model proxy and the model servers with the parts of the node that they use. */
 
 import { CodedError, type PeerId } from '../../../base/index.ts'
-import { knowsFeature, type NodeRecord } from '../../../membership/index.ts'
+import { type NodeRecord, supportsProtocolFeature } from '../../../membership/index.ts'
 import { readFeatureSettings } from '../../../node/config/index.ts'
 import { buildPeerContext, type FeatureParts, type Host } from '../../../node/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
 import { MODELS_SETTINGS, type ModelsConfig, modelsConfig } from '../settings.ts'
 import type { MODELS_CALLS } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
-import { createCopies } from './copy/index.ts'
+import { createModelCopyService } from './copy/index.ts'
 import { waitForFirstContacts } from './first-contacts.ts'
 import { CLEAR_GPUS } from './messages.ts'
 import { Models } from './models.ts'
@@ -45,9 +45,9 @@ export function create(host: Host): FeatureParts<typeof MODELS_CALLS, Models> {
     contacted: () => waitForFirstContacts(context, readyAt),
     versionAt: (peer) => {
       const record = recordOf(peer)
-      return knowsFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
+      return supportsProtocolFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
     },
-    knows: (peer, feature) => knowsFeature(recordOf(peer), feature),
+    knows: (peer, feature) => supportsProtocolFeature(recordOf(peer), feature),
     isWakeable: (peer) => Array.isArray(recordOf(peer)?.wake_cards),
     wake: (peer) => host.hooks.one('sleepers')?.want(peer),
     meta: host.stores.meta,
@@ -57,7 +57,7 @@ export function create(host: Host): FeatureParts<typeof MODELS_CALLS, Models> {
   }
   const atStart = possibleConfig(config)
   const readConfig = (): ModelsConfig => possibleConfig(host.readConfig())
-  const copies = createCopies(host, context, {
+  const copies = createModelCopyService(host, context, {
     readConfig,
     isSharing: () => models.isSharing,
     onReceived: () => models.scan(),

@@ -2,9 +2,9 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import { NO_FIELDS, peerRequest, type StreamKind } from '../../../node/peers/index.ts'
+import { EMPTY_OBJECT_SCHEMA, peerRequest, type StreamKind } from '../../../node/peers/index.ts'
 import { SUBMITTING_ROLES } from '../../../node/roles/index.ts'
-import { CALL_PATHS, FORM_BOUNDARY_PATTERN } from '../http/index.ts'
+import { FORM_BOUNDARY_PATTERN, MODEL_API_PATHS } from '../http/index.ts'
 
 const name = z.string().max(LIMITS.modelNameCharsMax)
 const text = z.string().max(LIMITS.errorTextBytesMax)
@@ -54,7 +54,7 @@ export const LIST_MODELS = peerRequest('models.list', {
 export const CLEAR_GPUS = peerRequest('models.clear', {
   roles: SUBMITTING_ROLES,
   input: z.object({ uuids: z.array(name).max(LIMITS.gpuDevicesMax) }),
-  output: NO_FIELDS,
+  output: EMPTY_OBJECT_SCHEMA,
 })
 
 /** Carries requests for the models that the other node shares. */
@@ -64,10 +64,10 @@ export const MODELS_STREAM: StreamKind = {
   header: 'populi-models-v1',
 }
 
-export const callFrame = z.object({
+export const modelRequestFrameSchema = z.object({
   server: name,
   name,
-  path: z.enum(CALL_PATHS),
+  path: z.enum(MODEL_API_PATHS),
   /** Sent only for routes of the feature `model_forms`. */
   boundary: z.string().regex(FORM_BOUNDARY_PATTERN).optional(),
   /** The body's length. The limit has headroom, because replacing the model name can make a body longer. */
@@ -76,8 +76,8 @@ export const callFrame = z.object({
     .positive()
     .max(LIMITS.modelFormBytesMax + LIMITS.modelBodyBytesMax),
 })
-export const headFrame = z.object({
+export const responseHeadFrameSchema = z.object({
   status: z.int().min(200).max(599),
   contentType: z.string().regex(/^[ -~]{0,256}$/),
 })
-export const errorFrame = z.object({ code: name, message: text, hint: text })
+export const modelErrorFrameSchema = z.object({ code: name, message: text, hint: text })

@@ -6,13 +6,13 @@ import {
   writeSettings,
 } from '../../../node/config/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
-import { refusalByAdminOrder, type StopTimer } from '../../../node/index.ts'
+import { findAdminOrderAccessError, type StopTimer } from '../../../node/index.ts'
 import type { PullHandler } from '../http/pull.ts'
 import { MODELS_SETTINGS, type ModelsConfig } from '../settings.ts'
 import type { ModelsRequest, ModelsView } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
 import { CLEAR_GPUS, LIST_MODELS, MODELS_STREAM } from './messages.ts'
-import type { RunningModels } from './running-models.ts'
+import type { ModelProxyRuntime } from './running-models.ts'
 import { serveHelpers } from './started/helper-requests.ts'
 
 const OFF: ModelsView = { enabled: false, share: false, urls: [], models: [], waiting: 0, warnings: [] }
@@ -30,7 +30,7 @@ interface ModelsInit {
 export class Models {
   private readonly context: ModelsContext
   private readonly init: ModelsInit
-  private running: RunningModels | undefined
+  private running: ModelProxyRuntime | undefined
   private stopRetry: StopTimer | undefined
   /**
    * The `models_version` to advertise while the node starts or stops. Without it, peers would treat its models as unknown during a
@@ -49,7 +49,7 @@ export class Models {
       const mayRunHere =
         user === owner ||
         (context.config.remote.lends &&
-          refusalByAdminOrder(context, 'models', { user, owner }, false) === undefined)
+          findAdminOrderAccessError(context, 'models', { user, owner }, false) === undefined)
       if (mayRunHere) this.running?.own.sharing.clear(uuids)
       return {}
     })
@@ -132,7 +132,7 @@ export class Models {
     return changed
   }
 
-  private get shared(): RunningModels | undefined {
+  private get shared(): ModelProxyRuntime | undefined {
     return this.running?.config.share === true ? this.running : undefined
   }
 
@@ -162,8 +162,8 @@ export class Models {
       const token =
         trimToUndefined(process.env['POPULI_MODELS_TOKEN']) ??
         readSecretFile('POPULI_MODELS_TOKEN_FILE', process.env)
-      const { RunningModels } = await import('./running-models.ts')
-      this.running ??= new RunningModels(this.context, config, this.init.pull)
+      const { ModelProxyRuntime } = await import('./running-models.ts')
+      this.running ??= new ModelProxyRuntime(this.context, config, this.init.pull)
       this.versionAtRest = undefined
       await this.running.follow(config, token)
     } else if (this.running !== undefined || this.versionAtRest !== undefined) {

@@ -3,26 +3,26 @@
 import { CodedError, LIMITS, MiB, type PeerId, type TaskId } from '../../../base/index.ts'
 import { type StopTimer, sleep } from '../../../node/index.ts'
 import {
-  type AnswerSink,
-  type Cancel,
-  freePort,
+  findFreeLoopbackPort,
   type ModelCall,
-  runsModel,
+  type ModelResponseSink,
+  type RequestCancellation,
+  routeNeedsLoadedModel,
   type ServerModel,
   STOP_SERVER_PATH,
 } from '../http/index.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsContext } from './context.ts'
-import { FoundServer } from './found-server.ts'
+import { DiscoveredModelServer } from './found-server.ts'
 import { GpuSharing } from './gpu-sharing.ts'
 import type { ModelOffer } from './messages.ts'
-import type { OwnServer } from './own-server.ts'
+import type { LocalModelServer } from './own-server.ts'
 import type { StartContext } from './started/context.ts'
-import { HostedHelper } from './started/hosted-helper.ts'
+import { LocalGpuHelper } from './started/hosted-helper.ts'
 import { ServerMemoryQueue } from './started/memory-turns.ts'
-import { StartedServer } from './started/started-server.ts'
+import { OnDemandModelServer } from './started/started-server.ts'
 
-export type AddressedCall = ModelCall & Pick<ModelOffer, 'server' | 'name'>
+export type RoutedModelCall = ModelCall & Pick<ModelOffer, 'server' | 'name'>
 
 export const DEFAULT_SERVER_ADDRESSES = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
 /** Scans are rare, because servers log every request. A request for the model list or for an unknown model triggers a scan at once. */
@@ -32,12 +32,12 @@ const SCAN_TIMEOUT_MS = 1000
 /** GPU memory up to this size indicates an integrated GPU, which is no faster than the CPU. */
 const BUILT_IN_GPU_MIB = 2048
 
-export class OwnModels {
+export class LocalModelServers {
   /** Changes whenever the offers do. Other nodes see it in the node record, and then fetch the offers again. */
   version: number
   readonly sharing: GpuSharing
   private readonly context: ModelsContext
-  private readonly servers: OwnServer[] = []
+  private readonly servers: LocalModelServer[] = []
   private readonly memoryQueue = new ServerMemoryQueue(() => this.context.starts.memory())
   private readonly stopScans: StopTimer
   private announcedOffers = ''
@@ -61,10 +61,11 @@ export class OwnModels {
     const started = config.start.map((model) => {
       const known = this.started.find(({ id }) => id === model.name)
       known?.follow(model)
-      return known ?? new StartedServer(context, model, memoryQueue, changed)
+      return known ?? new OnDemandModelServer(context, model, memoryQueue, changed)
     })
     const found = (config.servers ?? DEFAULT_SERVER_ADDRESSES).map(
-      (address) => this.found.find(({ id }) => id === address) ?? new FoundServer(context, address, changed),
+      (address) =>
+        this.found.find(({ id }) => id === address) ?? new DiscoveredModelServer(context, address, changed),
     )
     for (const server of found) server.isNamed = config.servers !== undefined
     const before = this.servers.splice(0, this.servers.length, ...started, ...found, ...this.helpers)
@@ -77,11 +78,11 @@ export class OwnModels {
   /** @throws CodedError `models.refused` */
   helperPort(): Promise<number> {
     if (this.sharing.isClearing) throw this.refusal('its GPU is being cleared for other work')
-    return freePort()
+    return findFreeLoopbackPort()
   }
 
   /** Registers a peer's task as a helper, which lends this machine's GPU to that peer's model server. `undefined` if the task is not running here. */
-  helperFor(from: PeerId, taskId: TaskId): HostedHelper | undefined {
+  helperFor(from: PeerId, taskId: TaskId): LocalGpuHelper | undefined {
     const running = (): ReturnType<StartContext['taskOf']> => this.context.starts.taskOf(from, taskId)
     if (running() === undefined) return undefined
     const known = this.helpers.find(({ task }) => task.id === taskId)
@@ -90,14 +91,14 @@ export class OwnModels {
       this.servers.splice(this.servers.indexOf(helper), 1)
       this.refresh()
     }
-    const helper = new HostedHelper(this.context, { taskId, running, onEnd })
+    const helper = new LocalGpuHelper(this.context, { taskId, running, onEnd })
     this.servers.push(helper)
     this.refresh()
     return helper
   }
 
-  private get started(): readonly StartedServer[] {
-    return this.servers.filter((server) => server instanceof StartedServer)
+  private get started(): readonly OnDemandModelServer[] {
+    return this.servers.filter((server) => server instanceof OnDemandModelServer)
   }
 
   /** Resolves once this machine's model servers have stopped using helper processes on other machines. */
@@ -105,8 +106,8 @@ export class OwnModels {
     await Promise.all(this.started.map((server) => server.leftHelpers()))
   }
 
-  private get helpers(): readonly HostedHelper[] {
-    return this.servers.filter((server) => server instanceof HostedHelper)
+  private get helpers(): readonly LocalGpuHelper[] {
+    return this.servers.filter((server) => server instanceof LocalGpuHelper)
   }
 
   /** The servers that have not reported their model names yet, usually because they are loading a model. */
@@ -127,8 +128,8 @@ export class OwnModels {
     })
   }
 
-  private get found(): readonly FoundServer[] {
-    return this.servers.filter((server) => server instanceof FoundServer)
+  private get found(): readonly DiscoveredModelServer[] {
+    return this.servers.filter((server) => server instanceof DiscoveredModelServer)
   }
 
   async scan(): Promise<void> {
@@ -149,18 +150,25 @@ export class OwnModels {
   }
 
   /** @throws CodedError `models.refused`, `models.server_failed`, or the reason of `cancel`. */
-  async ask(from: PeerId, call: AddressedCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
+  async ask(
+    from: PeerId,
+    call: RoutedModelCall,
+    sink: ModelResponseSink,
+    cancel: RequestCancellation,
+  ): Promise<void> {
     const server = this.servers.find(({ id }) => id === call.server)
     const model = server?.models.find(({ name }) => name === call.name)
     if (server === undefined || model === undefined)
       throw this.refusal('its server does not have the model any more')
     if (call.path === STOP_SERVER_PATH) return this.stopStarted(server, sink)
-    const objection = runsModel(call.path) ? this.offerOf(server, model, from).objection : undefined
+    const objection = routeNeedsLoadedModel(call.path)
+      ? this.offerOf(server, model, from).objection
+      : undefined
     if (objection !== undefined) throw this.refusal(objection.text)
-    if (runsModel(call.path) && !model.isLoaded && this.sharing.clearFor(server))
+    if (routeNeedsLoadedModel(call.path) && !model.isLoaded && this.sharing.clearFor(server))
       throw this.refusal('another model has to leave the GPU first')
     const answered = server.ask(from, model, call, sink, cancel).finally(() => this.sharing.giveWay(server))
-    await (runsModel(call.path) ? this.context.awakeDuring(answered) : answered)
+    await (routeNeedsLoadedModel(call.path) ? this.context.awakeDuring(answered) : answered)
   }
 
   warnings(): readonly string[] {
@@ -190,7 +198,7 @@ export class OwnModels {
    * Handles `ollama stop`. The server must have been started by the node, because other servers would unload all their models.
    * The server must also be idle, because an open request may be hours of work.
    */
-  private async stopStarted(server: OwnServer, sink: AnswerSink): Promise<void> {
+  private async stopStarted(server: LocalModelServer, sink: ModelResponseSink): Promise<void> {
     if (server.task === undefined || !server.isIdle) {
       const why =
         server.task === undefined ? 'the node has not started its server' : 'it is answering a request'
@@ -200,7 +208,7 @@ export class OwnModels {
     sink.head(200, 'application/json')
   }
 
-  private offerOf(server: OwnServer, model: ServerModel, to: PeerId): ModelOffer {
+  private offerOf(server: LocalModelServer, model: ServerModel, to: PeerId): ModelOffer {
     const { name, sizeBytes, entry, running, ollamaVersion, isUnlisted } = model
     const against = this.sharing.objectionTo(server, model)
     const isLastResort = against?.sparesOwner === true && to === this.context.transport.self
@@ -226,7 +234,7 @@ export class OwnModels {
   }
 
   /** Whether at least half of the model fits in GPU memory, which is already faster than the CPU alone. */
-  private fitsGpu({ task }: OwnServer, { sizeBytes = 0 }: ServerModel): boolean {
+  private fitsGpu({ task }: LocalModelServer, { sizeBytes = 0 }: ServerModel): boolean {
     const { gpus, others } = this.context.gpus.facts
     if (others.some(({ layer }) => layer === 'metal')) return true
     const mib = [

@@ -12,11 +12,11 @@ import {
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import { readSecretFile } from '../../../node/config/index.ts'
 import {
-  type AnswerSink,
-  type Cancel,
   type ModelCall,
+  type ModelResponseSink,
   type ModelServerClient,
-  runsModel,
+  type RequestCancellation,
+  routeNeedsLoadedModel,
   type ServerModel,
 } from '../http/index.ts'
 import type { ModelsContext } from './context.ts'
@@ -24,14 +24,14 @@ import type { ModelsContext } from './context.ts'
 /** The assumed loading time of a model until it has been measured. */
 const USUAL_LOAD_MS = 5000
 
-export interface Objection {
+export interface ModelUnavailableReason {
   readonly reason: Reason
   readonly text: string
   /** Set if the only problem is that the machine's owner is using the GPU. Local requests are the owner's, so they may still use it as a last resort. */
   readonly sparesOwner?: boolean
 }
 
-export abstract class OwnServer {
+export abstract class LocalModelServer {
   readonly id: string
   /** The path of the file with the server's API key. The key never leaves this machine. */
   keyFile: string | undefined
@@ -66,7 +66,7 @@ export abstract class OwnServer {
   }
 
   /** Why the server cannot take requests at the moment, regardless of GPU availability. */
-  get objection(): Objection | undefined {
+  get objection(): ModelUnavailableReason | undefined {
     return undefined
   }
 
@@ -115,16 +115,16 @@ export abstract class OwnServer {
     from: PeerId,
     { name, isLoaded }: ServerModel,
     call: ModelCall,
-    sink: AnswerSink,
-    cancel: Cancel,
+    sink: ModelResponseSink,
+    cancel: RequestCancellation,
   ): Promise<void> {
     const { scheduler } = this.context
     const request = { from, name }
     const begin = scheduler.now()
-    const loads = !isLoaded && runsModel(call.path)
+    const loads = !isLoaded && routeNeedsLoadedModel(call.path)
     const answered = Promise.withResolvers<void>()
     let isStale = false
-    const head: AnswerSink['head'] = (status, contentType) => {
+    const head: ModelResponseSink['head'] = (status, contentType) => {
       // Measure the load time only for streamed responses: the headers of other responses arrive after the last token.
       if (loads && status === 200 && !contentType.startsWith('application/json'))
         this.loadTimes.set(name, scheduler.now() - begin)
@@ -160,7 +160,7 @@ export abstract class OwnServer {
   }
 
   /** Returns the HTTP client for this server, once it can take a request. */
-  protected abstract reach(cancel: Cancel): ModelServerClient | Promise<ModelServerClient>
+  protected abstract reach(cancel: RequestCancellation): ModelServerClient | Promise<ModelServerClient>
 
   /** Brings `models` up to date. Never rejects. */
   abstract renew(): Promise<void>

@@ -2,11 +2,11 @@
 
 import { CodedError, decode, encode, LIMITS, type PeerId } from '../../../base/index.ts'
 import { KEEP_CONNECTED_MS, sleep } from '../../../node/index.ts'
-import { type AnswerSink, type Cancel, countBodyBytes } from '../http/index.ts'
-import { ALIVE_EVERY_MS, CallStream, unexpectedFrameError } from './call-stream.ts'
+import { countBodyBytes, type ModelResponseSink, type RequestCancellation } from '../http/index.ts'
+import { MODEL_KEEPALIVE_MS, ModelRequestStream, unexpectedFrameError } from './call-stream.ts'
 import type { ModelsContext } from './context.ts'
-import { errorFrame, headFrame, MODELS_STREAM } from './messages.ts'
-import type { AddressedCall } from './own-models.ts'
+import { MODELS_STREAM, modelErrorFrameSchema, responseHeadFrameSchema } from './messages.ts'
+import type { RoutedModelCall } from './own-models.ts'
 
 const UNUSED_MS = 60_000
 /** The timeout for failing over early. Applies if no response has begun and membership no longer reports the peer as alive. */
@@ -14,16 +14,21 @@ const DOUBT_MS = 1500
 const CONNECT_MS = 3000
 const CONNECT_CHECK_MS = 20
 
-export class PeerCalls {
+export class RemoteModelClient {
   private readonly context: ModelsContext
-  private readonly unused = new Map<PeerId, Set<CallStream>>()
+  private readonly unused = new Map<PeerId, Set<ModelRequestStream>>()
 
   constructor(context: ModelsContext) {
     this.context = context
   }
 
   /** @throws CodedError `models.machine_lost`, the error of the other node, or the reason of `cancel`. */
-  async ask(peer: PeerId, call: AddressedCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
+  async ask(
+    peer: PeerId,
+    call: RoutedModelCall,
+    sink: ModelResponseSink,
+    cancel: RequestCancellation,
+  ): Promise<void> {
     const [kept] = this.unused.get(peer) ?? []
     // Take the stream out of the idle pool by calling its close handler. This does not close the stream.
     kept?.onClose()
@@ -41,7 +46,7 @@ export class PeerCalls {
     for (const streams of this.unused.values()) for (const { stream } of streams) stream.destroy()
   }
 
-  private async open(peer: PeerId): Promise<CallStream> {
+  private async open(peer: PeerId): Promise<ModelRequestStream> {
     const { transport, streams, scheduler } = this.context
     const signal = AbortSignal.timeout(CONNECT_MS)
     // In a large mesh, nodes connect only when they have something to send.
@@ -51,10 +56,10 @@ export class PeerCalls {
     const stream = await streams.open(peer, signal).catch(() => undefined)
     if (stream === undefined || stream.destroyed) throw this.lost(peer)
     stream.write(MODELS_STREAM.header)
-    return new CallStream(stream)
+    return new ModelRequestStream(stream)
   }
 
-  private keep(peer: PeerId, calls: CallStream): void {
+  private keep(peer: PeerId, calls: ModelRequestStream): void {
     const streams = this.unused.get(peer) ?? new Set()
     const close = (): void => void calls.stream.destroy()
     if (streams.size >= LIMITS.modelIdleStreamsMax || calls.stream.destroyed) return close()
@@ -70,10 +75,10 @@ export class PeerCalls {
 
   private exchange(
     peer: PeerId,
-    calls: CallStream,
-    { body, ...call }: AddressedCall,
-    sink: AnswerSink,
-    cancel: Cancel,
+    calls: ModelRequestStream,
+    { body, ...call }: RoutedModelCall,
+    sink: ModelResponseSink,
+    cancel: RequestCancellation,
   ): Promise<void> {
     const { scheduler, transport, nodes } = this.context
     const { promise, resolve, reject } = Promise.withResolvers<void>()
@@ -88,19 +93,20 @@ export class PeerCalls {
         if (drained !== undefined) stream.pause()
         void drained?.then(() => stream.resume())
       } else if (kind === 'head' && !hasHead) {
-        const { status, contentType } = decode(headFrame, content, 'head of an answer')
+        const { status, contentType } = decode(responseHeadFrameSchema, content, 'head of an answer')
         hasHead = true
         sink.head(status, contentType)
       } else if (kind === 'end' && hasHead) resolve()
-      else if (kind === 'error') reject(CodedError.fromShape(decode(errorFrame, content, 'error of a model')))
+      else if (kind === 'error')
+        reject(CodedError.fromShape(decode(modelErrorFrameSchema, content, 'error of a model')))
       else if (kind !== 'alive') throw unexpectedFrameError(kind)
     }
     void calls.send('call', encode({ ...call, bytes: countBodyBytes(body) }))
     void calls.upload(body)
     // Counts ticks instead of elapsed time, so that a suspend of this machine does not look like silence from the peer.
-    const stopWatch = scheduler.every(ALIVE_EVERY_MS, () => {
+    const stopWatch = scheduler.every(MODEL_KEEPALIVE_MS, () => {
       transport.want(peer, KEEP_CONNECTED_MS)
-      silentMs = stream.isPaused() ? 0 : silentMs + ALIVE_EVERY_MS
+      silentMs = stream.isPaused() ? 0 : silentMs + MODEL_KEEPALIVE_MS
       const isDoubted =
         !hasHead && silentMs >= DOUBT_MS && nodes().find((node) => node.peer === peer)?.status !== 'alive'
       if (isDoubted || silentMs >= LIMITS.modelSilenceMsMax) reject(this.lost(peer))

@@ -7,7 +7,7 @@ import { type PeerId, toCodedError } from '../../../base/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { ModelsContext } from './context.ts'
 import { LIST_MODELS, type ModelOffer } from './messages.ts'
-import { SleeperOffers } from './sleeper-offers.ts'
+import { WakeableNodeModelStore } from './sleeper-offers.ts'
 
 const FETCH_MS = 2000
 /** Request counts from other machines are ignored when they are older than this. */
@@ -21,15 +21,15 @@ interface Known {
   readonly failure: string | undefined
 }
 
-export class PeerOffers {
+export class PeerModelListCache {
   private readonly context: ModelsContext
   private readonly known = new Map<PeerId, Known>()
   private readonly fetching = new Map<string, Promise<void>>()
-  private readonly sleepers: SleeperOffers
+  private readonly sleepers: WakeableNodeModelStore
 
   constructor(context: ModelsContext) {
     this.context = context
-    this.sleepers = new SleeperOffers(context)
+    this.sleepers = new WakeableNodeModelStore(context)
   }
 
   /** Returns a node's cached models, even if the node is unreachable, so that an error can name it. */

@@ -4,36 +4,36 @@ import { CodedError, type Reason, toCodedError } from '../../../base/index.ts'
 import { sleep } from '../../../node/index.ts'
 import { type Candidate, canAnswerSoon } from '../../../placement/index.ts'
 import {
-  type AnswerSink,
-  type Cancel,
   DISCARDING_SINK,
   isOllamaPath,
   joinBodyPieces,
   type ListedModel,
   type ModelCall,
+  type ModelResponseSink,
   type ModelService,
   normalizeModelName,
   type ParsedModelRequest,
+  type ProxyResponseWriter,
   parseModelRequest,
-  type Reply,
+  type RequestCancellation,
   replaceModelInBody,
   unknownModelError,
 } from '../http/index.ts'
 import {
-  type Catalogue,
   formatServerObjections,
+  type MeshModelCatalogue,
   type ModelLocation,
-  type ServerVerdict,
+  type RankedModelServer,
 } from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
-import type { OwnModels } from './own-models.ts'
-import { PeerCalls } from './peer-calls.ts'
+import type { LocalModelServers } from './own-models.ts'
+import { RemoteModelClient } from './peer-calls.ts'
 import {
-  askTranslated,
   isLoadedOrStarting,
   isStartedByNode,
   type ModelServerLink,
   type RequestWithModel,
+  sendTranslatedRequest,
 } from './translated-calls.ts'
 
 /** How often a waiting request checks for a usable server. A check causes network traffic only if an offer has changed. */
@@ -45,8 +45,8 @@ const OVERLOADED = [429, 503]
 const REFUSALS: readonly string[] = ['models.refused', 'models.cannot_stop']
 
 interface RouterInit {
-  readonly own: OwnModels
-  readonly catalogue: Catalogue
+  readonly own: LocalModelServers
+  readonly catalogue: MeshModelCatalogue
   readonly waitMs: () => number
 }
 
@@ -55,12 +55,12 @@ export class Router implements ModelService {
   waiting = 0
   private readonly context: ModelsContext
   private readonly init: RouterInit
-  private readonly peers: PeerCalls
+  private readonly peers: RemoteModelClient
 
   constructor(context: ModelsContext, init: RouterInit) {
     this.context = context
     this.init = init
-    this.peers = new PeerCalls(context)
+    this.peers = new RemoteModelClient(context)
   }
 
   async list(model?: string): Promise<readonly ListedModel[]> {
@@ -68,7 +68,11 @@ export class Router implements ModelService {
     return this.init.catalogue.listed(model)
   }
 
-  async answer(request: ParsedModelRequest, reply: Reply, cancel: Cancel): Promise<void> {
+  async answer(
+    request: ParsedModelRequest,
+    reply: ProxyResponseWriter,
+    cancel: RequestCancellation,
+  ): Promise<void> {
     const model = request.model ?? (await this.soleModel())
     const { path, boundary } = request
     const full =
@@ -80,7 +84,11 @@ export class Router implements ModelService {
       await this.route(asked, reply, cancel)
   }
 
-  private async route(request: RequestWithModel, reply: Reply, cancel: Cancel): Promise<void> {
+  private async route(
+    request: RequestWithModel,
+    reply: ProxyResponseWriter,
+    cancel: RequestCancellation,
+  ): Promise<void> {
     const { catalogue, waitMs } = this.init
     const { scheduler } = this.context
     let waitsUntil = scheduler.now() + waitMs()
@@ -126,7 +134,7 @@ export class Router implements ModelService {
   }
 
   /** Wakes one machine with the model, unless another one is loading it. @returns whether the request waits for a sleeping machine. */
-  private wakeFor(left: readonly ServerVerdict[]): boolean {
+  private wakeFor(left: readonly RankedModelServer[]): boolean {
     const only = (reason: Reason): readonly Candidate[] =>
       left.filter(({ objections }) => objections.join() === reason).map(({ candidate }) => candidate.node)
     const asleep = only('worker_asleep')
@@ -136,7 +144,7 @@ export class Router implements ModelService {
     return true
   }
 
-  private async pause(cancel: Cancel): Promise<void> {
+  private async pause(cancel: RequestCancellation): Promise<void> {
     this.waiting += 1
     await cancel.race(sleep(this.context.scheduler, RETRY_MS)).finally(() => {
       this.waiting -= 1
@@ -156,7 +164,11 @@ export class Router implements ModelService {
   }
 
   /** Unloads a model on all machines. @returns false if it was not loaded anywhere. @throws CodedError if a machine fails to unload it. */
-  private async unloadEverywhere(request: RequestWithModel, reply: Reply, cancel: Cancel): Promise<boolean> {
+  private async unloadEverywhere(
+    request: RequestWithModel,
+    reply: ProxyResponseWriter,
+    cancel: RequestCancellation,
+  ): Promise<boolean> {
     await this.init.catalogue.scan()
     const loaded = this.init.catalogue
       .rank(request)
@@ -180,8 +192,8 @@ export class Router implements ModelService {
   private async attempt(
     place: ModelLocation,
     request: RequestWithModel,
-    reply: Reply,
-    cancel: Cancel,
+    reply: ProxyResponseWriter,
+    cancel: RequestCancellation,
     isForClient = true,
   ): Promise<CodedError | undefined> {
     const { catalogue, own } = this.init
@@ -191,13 +203,13 @@ export class Router implements ModelService {
     let [error, hasFailed]: [CodedError | undefined, boolean] = [undefined, false]
     let status = 200
     const ask: ModelServerLink['ask'] = async (call, sink) => {
-      const head: AnswerSink['head'] = (received, contentType) => {
+      const head: ModelResponseSink['head'] = (received, contentType) => {
         status = received
         // Only an overload status counts as a server failure, because servers also answer a bad request with 500 or 404.
         hasFailed = OVERLOADED.includes(received)
         sink.head(received, contentType)
       }
-      const observed: AnswerSink = { head, data: (chunk) => sink.data(chunk) }
+      const observed: ModelResponseSink = { head, data: (chunk) => sink.data(chunk) }
       try {
         await (node.self ? own : this.peers).ask(node.peer, { server, name, ...call }, observed, cancel)
       } catch (thrown) {
@@ -212,7 +224,7 @@ export class Router implements ModelService {
     try {
       if (ollamaVersion === undefined && isOllamaPath(request.path)) {
         const knows: ModelServerLink['knows'] = (path) => catalogue.knowsRoute(node, path)
-        await askTranslated(request, { place, ask, knows }, toClient, cancel)
+        await sendTranslatedRequest(request, { place, ask, knows }, toClient, cancel)
       } else await ask(callFor(request, place), toClient)
     } catch (thrown) {
       error = toCodedError(thrown)
@@ -233,11 +245,11 @@ export class Router implements ModelService {
   private recordingResponseId(
     place: ModelLocation,
     { path }: ParsedModelRequest,
-    sink: AnswerSink,
-  ): AnswerSink {
+    sink: ModelResponseSink,
+  ): ModelResponseSink {
     if (path !== '/v1/responses') return sink
     let beginning: string | undefined = ''
-    const data: AnswerSink['data'] = (chunk) => {
+    const data: ModelResponseSink['data'] = (chunk) => {
       if (beginning !== undefined) {
         beginning += chunk.toString('latin1', 0, ID_WITHIN_BYTES)
         const id = /"id": ?"([^"]{1,256})"/.exec(beginning)?.[1]
@@ -249,7 +261,7 @@ export class Router implements ModelService {
     return { head: sink.head, data }
   }
 
-  private noServer(request: RequestWithModel, all: readonly ServerVerdict[]): CodedError {
+  private noServer(request: RequestWithModel, all: readonly RankedModelServer[]): CodedError {
     const { model } = request
     const loading = this.init.catalogue.loading(this.context.nodes())
     if (all.length === 0 && loading.length > 0)
@@ -293,7 +305,7 @@ class Tries {
   }
 }
 
-const isAwakeAndMayAnswer = (verdict: ServerVerdict): boolean =>
+const isAwakeAndMayAnswer = (verdict: RankedModelServer): boolean =>
   verdict.candidate.node.sleep === undefined && canAnswerSoon(verdict)
 
 const canUnload = (place: ModelLocation): boolean =>

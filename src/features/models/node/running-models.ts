@@ -4,30 +4,30 @@ import { ModelProxy, unknownModelError } from '../http/index.ts'
 import type { PullHandler } from '../http/pull.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsView, ModelView } from '../spec.ts'
-import { Catalogue, formatServerObjections, type ServerVerdict } from './catalogue.ts'
+import { formatServerObjections, MeshModelCatalogue, type RankedModelServer } from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
-import { OwnModels } from './own-models.ts'
+import { LocalModelServers } from './own-models.ts'
 import { Router } from './router.ts'
-import { ServedCalls } from './served-calls.ts'
+import { PeerModelRequestHandler } from './served-calls.ts'
 
 /** How often the model lists of wakeable machines are checked. Only a changed list causes network traffic. */
 const WAKEABLE_POLL_MS = 5000
 
-export class RunningModels {
+export class ModelProxyRuntime {
   config: ModelsConfig
-  readonly own: OwnModels
-  readonly served: ServedCalls
+  readonly own: LocalModelServers
+  readonly served: PeerModelRequestHandler
   readonly proxy: ModelProxy
   private token: string | undefined
-  private readonly catalogue: Catalogue
+  private readonly catalogue: MeshModelCatalogue
   private readonly router: Router
   private readonly stopPolling: StopTimer
 
   constructor(context: ModelsContext, config: ModelsConfig, pull: PullHandler | undefined) {
     this.config = config
-    this.own = new OwnModels(context)
-    this.served = new ServedCalls(context, this.own)
-    this.catalogue = new Catalogue(context, this.own)
+    this.own = new LocalModelServers(context)
+    this.served = new PeerModelRequestHandler(context, this.own)
+    this.catalogue = new MeshModelCatalogue(context, this.own)
     this.router = new Router(context, {
       own: this.own,
       catalogue: this.catalogue,
@@ -98,7 +98,7 @@ export class RunningModels {
   }
 }
 
-function viewOf(verdict: ServerVerdict): ModelView {
+function viewOf(verdict: RankedModelServer): ModelView {
   const { node, offer, fitsGpu, openRequests, hasFailed } = verdict.candidate
   const { name, kind, state, detail, sizeBytes } = offer
   return {

@@ -3,24 +3,29 @@
 import type { Duplex } from 'node:stream'
 import type { z } from 'zod'
 import { CodedError, decode, encode, type PeerId, toCodedError } from '../../../base/index.ts'
-import { KEEP_CONNECTED_MS, refusalByAdminOrder } from '../../../node/index.ts'
-import { type AnswerSink, BodyParts, Cancel, RequestBudget } from '../http/index.ts'
-import { ALIVE_EVERY_MS, CallStream, unexpectedFrameError } from './call-stream.ts'
+import { findAdminOrderAccessError, KEEP_CONNECTED_MS } from '../../../node/index.ts'
+import {
+  type ModelResponseSink,
+  RequestBodyCollector,
+  RequestBudget,
+  RequestCancellation,
+} from '../http/index.ts'
+import { MODEL_KEEPALIVE_MS, ModelRequestStream, unexpectedFrameError } from './call-stream.ts'
 import type { ModelsContext } from './context.ts'
-import { callFrame } from './messages.ts'
-import type { OwnModels } from './own-models.ts'
+import { modelRequestFrameSchema } from './messages.ts'
+import type { LocalModelServers } from './own-models.ts'
 
 /** A no-op at module level. A closure inside `answer` would keep the request body in memory for the life of the stream. */
 const IGNORE = (): void => undefined
 
-export class ServedCalls {
+export class PeerModelRequestHandler {
   private readonly context: ModelsContext
-  private readonly own: OwnModels
+  private readonly own: LocalModelServers
   private readonly budget = new RequestBudget()
   private readonly streams = new Set<Duplex>()
-  private readonly answering = new Map<Duplex, Cancel>()
+  private readonly answering = new Map<Duplex, RequestCancellation>()
 
-  constructor(context: ModelsContext, own: OwnModels) {
+  constructor(context: ModelsContext, own: LocalModelServers) {
     this.context = context
     this.own = own
   }
@@ -29,7 +34,7 @@ export class ServedCalls {
     if (stream.destroyed) return
     this.streams.add(stream)
     stream.once('close', () => this.streams.delete(stream))
-    this.expectCall(from, new CallStream(stream))
+    this.expectCall(from, new ModelRequestStream(stream))
   }
 
   /** Fails the open requests because sharing has stopped. The other node closes each stream after reading the error. */
@@ -47,27 +52,29 @@ export class ServedCalls {
     for (const stream of this.streams) stream.destroy()
   }
 
-  private expectCall(from: PeerId, calls: CallStream): void {
+  private expectCall(from: PeerId, calls: ModelRequestStream): void {
     calls.onFrame = (kind, content) => {
       if (kind !== 'call') throw unexpectedFrameError(kind)
-      this.answer(from, calls, decode(callFrame, content, 'request for a model')).catch((thrown) => {
-        // Ignore the remaining body frames. The peer closes the stream after reading the error.
-        calls.onFrame = () => undefined
-        void calls.send('error', encode({ ...toCodedError(thrown).toShape() }))
-      })
+      this.answer(from, calls, decode(modelRequestFrameSchema, content, 'request for a model')).catch(
+        (thrown) => {
+          // Ignore the remaining body frames. The peer closes the stream after reading the error.
+          calls.onFrame = () => undefined
+          void calls.send('error', encode({ ...toCodedError(thrown).toShape() }))
+        },
+      )
     }
   }
 
   private async answer(
     from: PeerId,
-    calls: CallStream,
-    { bytes, ...call }: z.output<typeof callFrame>,
+    calls: ModelRequestStream,
+    { bytes, ...call }: z.output<typeof modelRequestFrameSchema>,
   ): Promise<void> {
     const { scheduler, transport } = this.context
     const body = readBody(calls, bytes)
-    const cancel = new Cancel()
+    const cancel = new RequestCancellation()
     const obeyOrders = (isOpen: boolean): void => {
-      const refusal = refusalByAdminOrder(
+      const refusal = findAdminOrderAccessError(
         this.context,
         'models',
         { user: from, owner: transport.self },
@@ -80,12 +87,12 @@ export class ServedCalls {
     obeyOrders(false)
     this.budget.take(1, bytes)
     calls.onClose = () => cancel.fire(new CodedError('operation.cancelled', { what: 'the request' }))
-    const stopTicks = scheduler.every(ALIVE_EVERY_MS, () => {
+    const stopTicks = scheduler.every(MODEL_KEEPALIVE_MS, () => {
       obeyOrders(true)
       transport.want(from, KEEP_CONNECTED_MS)
       if (!calls.stream.writableNeedDrain) void calls.send('alive')
     })
-    const sink: AnswerSink = {
+    const sink: ModelResponseSink = {
       head: (status, contentType) => void calls.send('head', encode({ status, contentType })),
       data: (chunk) => calls.send('data', chunk),
     }
@@ -104,9 +111,9 @@ export class ServedCalls {
   }
 }
 
-function readBody(calls: CallStream, bytes: number): Promise<Buffer> {
+function readBody(calls: ModelRequestStream, bytes: number): Promise<Buffer> {
   return new Promise((resolve) => {
-    const parts = new BodyParts(bytes)
+    const parts = new RequestBodyCollector(bytes)
     let missing = bytes
     calls.onFrame = (kind, content) => {
       if (kind !== 'data' || content.length === 0 || content.length > missing)

@@ -9,7 +9,7 @@ import { type ModelOffer, offerSchema } from './messages.ts'
 const KEY = 'sleeper-offers'
 const ITEM = z.tuple([z.string(), z.array(offerSchema)])
 
-export class SleeperOffers {
+export class WakeableNodeModelStore {
   private readonly context: ModelsContext
   /** Offers by peer id. The size of the roster bounds this map. */
   private readonly known: Map<string, readonly ModelOffer[]>

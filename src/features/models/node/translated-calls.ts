@@ -4,20 +4,20 @@ import { CodedError, LIMITS } from '../../../base/index.ts'
 import {
   type AnswerTiming,
   buildLoadOrUnloadAnswer,
-  buildShowAnswer,
+  buildOllamaShowResponse,
   parseModelFacts,
-  type Translation,
+  type TranslatedOllamaRequest,
   translateOllamaRequest,
 } from '../core/ollama/index.ts'
 import {
-  type AnswerSink,
-  type CallPath,
-  type Cancel,
   DISCARDING_SINK,
+  type ModelApiPath,
   type ModelCall,
+  type ModelResponseSink,
   type ParsedModelRequest,
   parseBoundedBody,
   parseSmallJson,
+  type RequestCancellation,
   STOP_SERVER_PATH,
   TranslatedAnswer,
 } from '../http/index.ts'
@@ -26,8 +26,8 @@ import type { ModelLocation } from './catalogue.ts'
 export interface ModelServerLink {
   readonly place: ModelLocation
   /** Whether the node that hosts the server is new enough to support this route. */
-  knows(path: CallPath): boolean
-  ask(call: ModelCall, sink: AnswerSink): Promise<void>
+  knows(path: ModelApiPath): boolean
+  ask(call: ModelCall, sink: ModelResponseSink): Promise<void>
 }
 
 /** Whether the server is from `[models.start]`. Such a server is identified by its model name instead of an address. */
@@ -40,11 +40,11 @@ export const isLoadedOrStarting = ({ offer }: ModelLocation): boolean =>
 export type RequestWithModel = ParsedModelRequest & { readonly model: string }
 
 /** @throws CodedError why this server cannot take the request, `models.bad_answer`, or the errors of `link.ask`. */
-export async function askTranslated(
+export async function sendTranslatedRequest(
   request: RequestWithModel,
   link: ModelServerLink,
-  toClient: AnswerSink,
-  cancel: Cancel,
+  toClient: ModelResponseSink,
+  cancel: RequestCancellation,
 ): Promise<void> {
   const translation = await translationFor(request, link)
   const { call } = translation
@@ -64,7 +64,7 @@ export async function askTranslated(
 async function translationFor(
   { path, body, model, unloads }: RequestWithModel,
   link: ModelServerLink,
-): Promise<Translation> {
+): Promise<TranslatedOllamaRequest> {
   const { offer, node } = link.place
   const isLoaded = offer.state === 'loaded'
   if (unloads) {
@@ -77,7 +77,9 @@ async function translationFor(
     // Editors call `/api/show` for every listed model, so the call must not start a server.
     const props =
       isLoaded && offer.objection === undefined ? await propsOf(link).catch(() => undefined) : undefined
-    return answered(() => `${JSON.stringify(buildShowAnswer(model, parseModelFacts(offer.entry, props)))}\n`)
+    return answered(
+      () => `${JSON.stringify(buildOllamaShowResponse(model, parseModelFacts(offer.entry, props)))}\n`,
+    )
   }
   const translation = translateOllamaRequest(path, await parseBoundedBody(body), {
     model,
@@ -95,7 +97,7 @@ async function translationFor(
 
 const NEEDS_UPGRADE = 'the node needs a newer populi for this request'
 
-const answered = (end: (now: AnswerTiming) => string): Translation => ({
+const answered = (end: (now: AnswerTiming) => string): TranslatedOllamaRequest => ({
   call: undefined,
   answer: { part: () => '', end },
 })
@@ -118,7 +120,7 @@ async function propsOf(link: ModelServerLink): Promise<unknown> {
   if ((kind !== 'llama-server' && !isStartedByNode(link.place)) || !link.knows('/props')) return undefined
   const chunks: Buffer[] = []
   let bytes = 0
-  const data: AnswerSink['data'] = (chunk) => {
+  const data: ModelResponseSink['data'] = (chunk) => {
     bytes += chunk.length
     if (bytes <= LIMITS.modelHeldBytesMax) chunks.push(chunk)
     return undefined

@@ -11,15 +11,15 @@ import {
 } from '../../../task/index.ts'
 import type { OtelConfig } from '../spec.ts'
 import { ExportQueue } from './export-queue.ts'
-import { otelOptions, type Sampler } from './otel-options.ts'
+import { resolveOtelOptions, type Sampler } from './otel-options.ts'
 import {
   type Attributes,
   buildAuditRecordJson,
   buildOtlpRequestJson,
+  encodeOtlpSpan,
   type OtlpSignal,
-  spanJson,
 } from './otlp-json.ts'
-import { type Destination, postOtlpRequest } from './otlp-post.ts'
+import { type OtlpEndpoint, postOtlpRequest } from './otlp-post.ts'
 import { executionSpans, taskSpans } from './task-spans.ts'
 
 interface OtelExportInit {
@@ -36,14 +36,14 @@ interface OtelExportInit {
 export class OtelExport implements TaskTracer {
   private readonly exporters = new Map<
     OtlpSignal,
-    { readonly to: Destination; readonly queue: ExportQueue }
+    { readonly to: OtlpEndpoint; readonly queue: ExportQueue }
   >()
   private readonly sampler: Sampler
   private readonly configWarnings: readonly string[]
 
   /** @throws CodedError `config.invalid` */
   constructor({ config, dataDir, env, nodeId, version, events, scheduler, logger }: OtelExportInit) {
-    const options = otelOptions(config, dataDir, env)
+    const options = resolveOtelOptions(config, dataDir, env)
     this.sampler = options.sampler
     this.configWarnings = options.warnings
     for (const warning of options.warnings) logger.warn({}, warning)
@@ -75,7 +75,7 @@ export class OtelExport implements TaskTracer {
     if (trace === undefined) return
     const isCallersChoice = this.sampler.followsCaller && record.continuesTrace === true
     if (isCallersChoice ? trace.isSampled : this.isSampledByRatio(trace))
-      this.exporters.get('traces')?.queue.add(taskSpans(record, trace).map(spanJson))
+      this.exporters.get('traces')?.queue.add(taskSpans(record, trace).map(encodeOtlpSpan))
   }
 
   /** Exports the worker's span only if the submitter is sure to export the trace. The worker cannot tell whether a caller's sampling decision applies. */
@@ -86,7 +86,7 @@ export class OtelExport implements TaskTracer {
       this.isSampledByRatio(trace) &&
       (trace.isSampled || !this.sampler.followsCaller)
     )
-      this.exporters.get('traces')?.queue.add(executionSpans(record, trace).map(spanJson))
+      this.exporters.get('traces')?.queue.add(executionSpans(record, trace).map(encodeOtlpSpan))
   }
 
   get counts(): ReadonlyMap<OtlpSignal, ExportQueue['counts']> {
@@ -112,5 +112,5 @@ export class OtelExport implements TaskTracer {
 }
 
 /** Only the origin is shown, because the rest of the URL can contain an API key. */
-const problemText = (signal: OtlpSignal, { url }: Destination, why: string): string =>
+const problemText = (signal: OtlpSignal, { url }: OtlpEndpoint, why: string): string =>
   `the collector at ${url.origin} does not take the ${signal} of this node, because ${why}; check the collector, its address and the headers`

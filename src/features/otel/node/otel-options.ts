@@ -9,7 +9,7 @@ import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
 import type { OtelConfig } from '../spec.ts'
-import type { Destination } from './otlp-post.ts'
+import type { OtlpEndpoint } from './otlp-post.ts'
 
 type Pairs = Readonly<Record<string, string>>
 type Environment = Readonly<Record<string, string | undefined>>
@@ -22,8 +22,8 @@ export interface Sampler {
 }
 
 interface OtelOptions {
-  readonly traces: Destination | undefined
-  readonly logs: Destination | undefined
+  readonly traces: OtlpEndpoint | undefined
+  readonly logs: OtlpEndpoint | undefined
   readonly resource: Pairs
   readonly sampler: Sampler
   readonly warnings: readonly string[]
@@ -34,7 +34,7 @@ const SAMPLERS = ['parentbased_', ''].flatMap((prefix) =>
 )
 
 /** @throws CodedError `config.invalid` for the file of `otel.headersFile`. */
-export function otelOptions(config: OtelConfig, dataDir: string, env: Environment): OtelOptions {
+export function resolveOtelOptions(config: OtelConfig, dataDir: string, env: Environment): OtelOptions {
   const variables = new Variables(env)
   const ownHeaders = config.headersFile === undefined ? {} : readHeaders(dataDir, config.headersFile)
   const destination = (signal: 'TRACES' | 'LOGS') => destinationOf(signal, config, ownHeaders, variables)
@@ -58,7 +58,7 @@ function destinationOf(
   { endpoint }: OtelConfig,
   ownHeaders: Pairs,
   variables: Variables,
-): Destination | undefined {
+): OtlpEndpoint | undefined {
   if (variables.text('OTEL_SDK_DISABLED')?.toLowerCase() === 'true') return undefined
   if (!/\botlp\b/i.test(variables.text(`OTEL_${signal}_EXPORTER`) ?? 'otlp')) return undefined
   const name = (option: string): string => {

@@ -31,7 +31,7 @@ const INFO = { severityNumber: 9, severityText: 'INFO' }
 const WARN = { severityNumber: 13, severityText: 'WARN' }
 const CONTROL_EVENT = 'populi_control_event'
 
-export function spanJson(span: Span): string {
+export function encodeOtlpSpan(span: Span): string {
   const { traceId, spanId, parentSpanId, startUnixMs, endUnixMs, failure } = span
   return JSON.stringify({
     traceId,
@@ -68,7 +68,7 @@ export function buildAuditRecordJson({ atUnixMs, sequence, reason, detail }: Nod
   })
 }
 
-/** The body of a request. @param items from `spanJson` or `buildAuditRecordJson`. */
+/** The body of a request. @param items from `encodeOtlpSpan` or `buildAuditRecordJson`. */
 export function buildOtlpRequestJson(
   signal: OtlpSignal,
   resource: Attributes,

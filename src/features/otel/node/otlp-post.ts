@@ -6,7 +6,7 @@ import { gzip } from 'node:zlib'
 import { LIMITS } from '../../../base/index.ts'
 import { readUpTo, requestExternalUrl } from '../../../node/index.ts'
 
-export interface Destination {
+export interface OtlpEndpoint {
   readonly url: URL
   readonly headers: Readonly<Record<string, string>>
   readonly timeoutMs: number
@@ -26,7 +26,7 @@ const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504])
 
 /** Never rejects. Redirects are not followed, so the headers reach no other host. */
 export async function postOtlpRequest(
-  to: Destination,
+  to: OtlpEndpoint,
   json: string,
   stop: AbortSignal,
 ): Promise<OtlpPostResult> {
@@ -46,7 +46,7 @@ export async function postOtlpRequest(
   }
 }
 
-async function send(to: Destination, json: string, signal: AbortSignal): Promise<IncomingMessage> {
+async function send(to: OtlpEndpoint, json: string, signal: AbortSignal): Promise<IncomingMessage> {
   const { url, isCompressed, tls } = to
   const body = isCompressed ? await promisify(gzip)(json) : Buffer.from(json)
   const headers = {

@@ -5,11 +5,11 @@
 import { basename } from 'node:path'
 import { type LeaseId, workTypeOf } from '../../../base/index.ts'
 import {
+  deriveAttemptSpanId,
   deriveSpanId,
   type OfferRecord,
   type Outcome,
-  runSpanId,
-  type TaskChange,
+  type TaskHistoryEntry,
   type TaskRecord,
   type TraceContext,
   type Work,
@@ -18,9 +18,9 @@ import type { Attributes, Span } from './otlp-json.ts'
 
 /** The time that a task spent in one state. */
 interface Stage {
-  readonly change: TaskChange
+  readonly change: TaskHistoryEntry
   /** The state change that ended this stage. */
-  readonly next: TaskChange
+  readonly next: TaskHistoryEntry
   /** The reason code of the most recent placement. */
   readonly placedFor: string | undefined
 }
@@ -31,7 +31,7 @@ interface Run {
   last: Stage
 }
 
-const STAGE_NAMES: Readonly<Partial<Record<TaskChange['state'], string>>> = {
+const STAGE_NAMES: Readonly<Partial<Record<TaskHistoryEntry['state'], string>>> = {
   queued: 'wait',
   placing: 'place',
   leasing: 'lease',
@@ -56,7 +56,7 @@ export function taskSpans(record: TaskRecord, trace: TraceContext): readonly Spa
     spans.push({
       traceId: root.traceId,
       spanId: deriveSpanId(record.taskId, `${name} ${index}`),
-      parentSpanId: run === undefined ? root.spanId : runSpanId(record.taskId, leaseId),
+      parentSpanId: run === undefined ? root.spanId : deriveAttemptSpanId(record.taskId, leaseId),
       name,
       kind: 'internal',
       startUnixMs: stage.change.atUnixMs,
@@ -77,7 +77,7 @@ export function executionSpans(record: OfferRecord, { traceId }: TraceContext): 
   const span: Span = {
     traceId,
     spanId: deriveSpanId(taskId, `execute ${leaseId}`),
-    parentSpanId: runSpanId(taskId, leaseId),
+    parentSpanId: deriveAttemptSpanId(taskId, leaseId),
     name: `execute ${programOf(work)}`,
     kind: 'server',
     startUnixMs: start.atUnixMs,
@@ -93,7 +93,7 @@ export function executionSpans(record: OfferRecord, { traceId }: TraceContext): 
   return [span]
 }
 
-function stagesOf(history: readonly TaskChange[]): readonly Stage[] {
+function stagesOf(history: readonly TaskHistoryEntry[]): readonly Stage[] {
   const stages: Stage[] = []
   let [change] = history
   let placedFor: string | undefined
@@ -142,7 +142,7 @@ function runSpan(record: TaskRecord, root: Span, { first, last }: Run, isFinal: 
   const givenUpFor = state === 'fallback' ? reason : 'attempt_given_up'
   return {
     traceId: root.traceId,
-    spanId: runSpanId(taskId, leaseId),
+    spanId: deriveAttemptSpanId(taskId, leaseId),
     parentSpanId: root.spanId,
     name: `run ${programOf(work)}`,
     kind: 'client',

@@ -5,20 +5,20 @@ import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import {
   ago,
   formatActiveOrders,
+  formatLinkStatus,
   formatReasonSentence,
+  formatReasonWithCode,
   hasLinkProblem,
-  linkText,
-  reasonText,
 } from '../../../cli/render/index.ts'
-import { formatMibAsGib, isMachineOnline, timeSince } from '../render/overview.ts'
+import { formatMibAsGib, formatTimeSince, isMachineOnline } from '../render/overview.ts'
 import type { MeshMachineView, MeshTaskView } from '../spec.ts'
 import { type Display, type Line, renderSparkline, wrapAtWords } from './spans.ts'
 import { currentViewTime, findSelectedItem, type TopScreenData, type TopState } from './state.ts'
-import { waitingLines } from './task-rows.ts'
+import { renderWaitingTaskRows } from './task-rows.ts'
 
 const LABEL = 12
 
-export function detailLines(what: TopScreenData, state: TopState, display: Display): readonly Line[] {
+export function renderDetailPane(what: TopScreenData, state: TopState, display: Display): readonly Line[] {
   const { machine, task } = findSelectedItem(state, what.view)
   if (state.pane === 'output') return outputLines(what, task)
   if (machine !== undefined) return machineLines(machine, what, display)
@@ -45,7 +45,7 @@ function machineLines(machine: MeshMachineView, { view }: TopScreenData, display
   const isFromRecord = machine.figures.from === 'record'
   const tasks = view.tasks.filter(({ node, state }) => node === nodeId && state === 'running')
   const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
-  const link = `${linkText(machine) ?? 'none'}${hasLinkProblem(machine) ? ' (worse than it could be)' : ''}`
+  const link = `${formatLinkStatus(machine) ?? 'none'}${hasLinkProblem(machine) ? ' (worse than it could be)' : ''}`
   const faults = view.banners.filter(({ node }) => node === nodeId)
   return [
     [['bold', nodeId], isMachineOnline(machine) ? '' : `  ${seen}`],
@@ -88,7 +88,7 @@ function gpuLines(
   return [
     [],
     [['bold', name], `  ${state}${heldBy === undefined ? '' : `, ${heldBy}`}`, ['dim', `  ${uuid}`]],
-    ...fields(display, [['because', reason === undefined ? undefined : reasonText(reason)]]),
+    ...fields(display, [['because', reason === undefined ? undefined : formatReasonWithCode(reason)]]),
     ...bars('load', hour?.gpuPercent, 100, `${now?.gpuPercent ?? '?'} %`),
     ...bars('memory', hour?.usedMib, memoryMib, `${formatMibAsGib(now?.usedMib ?? 0)} GiB`),
     ...bars('heat', hour?.temperatureC, 100, `${now?.temperatureC ?? '?'} °C`),
@@ -100,14 +100,15 @@ function taskLines(task: MeshTaskView, what: TopScreenData, display: Display): r
   const { view } = what
   const time = currentViewTime(what)
   const detail = what.task?.taskId === task.taskId ? what.task.detail : undefined
-  const waits = task.waits === undefined ? [] : waitingLines(task, view, time, display.columns).slice(1)
+  const waits =
+    task.waits === undefined ? [] : renderWaitingTaskRows(task, view, time, display.columns).slice(1)
   return [
     [['bold', `"${task.name}"`], `  task ${task.taskId}`],
     ...fields(display, [
       ['state', task.now],
       [
         'since',
-        `${timeSince(task.sinceUnixMs, time)}, submitted ${ago(time - task.createdUnixMs)} on ${task.submitter}`,
+        `${formatTimeSince(task.sinceUnixMs, time)}, submitted ${ago(time - task.createdUnixMs)} on ${task.submitter}`,
       ],
       ['lease', task.leaseId === undefined ? undefined : String(task.leaseId)],
       ['command', detail && quoteForShell(detail.argv)],

@@ -3,7 +3,7 @@
 import { ago, stateColour } from '../../../cli/render/index.ts'
 import type { ListedTask } from '../render/listed-task.ts'
 import type { ModelsSummary } from '../render/models.ts'
-import { NO_SCHEDULES, type ScheduleSummary } from '../render/schedules.ts'
+import { NO_SCHEDULES_MESSAGE, type ScheduleSummary } from '../render/schedules.ts'
 import { type Line, wrapAtWords } from './spans.ts'
 
 export function renderListedTask(task: ListedTask, self: string, nowUnixMs: number): Line {
@@ -18,11 +18,11 @@ export function renderListedTask(task: ListedTask, self: string, nowUnixMs: numb
   ]
 }
 
-export const noticeLines = (notice: string, columns: number): readonly Line[] =>
+export const renderWrappedNotice = (notice: string, columns: number): readonly Line[] =>
   wrapAtWords(notice, columns - 2).map((part) => ['  ', ['dim', part]])
 
-export function scheduleLines(schedules: readonly ScheduleSummary[], columns: number): readonly Line[] {
-  if (schedules.length === 0) return noticeLines(NO_SCHEDULES, columns)
+export function renderSchedulePane(schedules: readonly ScheduleSummary[], columns: number): readonly Line[] {
+  if (schedules.length === 0) return renderWrappedNotice(NO_SCHEDULES_MESSAGE, columns)
   return schedules.flatMap(({ name, when, next, problem = '', runs: [last] }): Line[] => [
     ['  ', ['bold', name], `  ${next}`, ['dim', `  ${when}`]],
     last === undefined ? ['      has not run yet'] : ['      last: ', [last.colour, last.text]],
@@ -30,10 +30,10 @@ export function scheduleLines(schedules: readonly ScheduleSummary[], columns: nu
   ])
 }
 
-export const modelLines = ({ models, notices }: ModelsSummary, columns: number): readonly Line[] => [
+export const renderModelPane = ({ models, notices }: ModelsSummary, columns: number): readonly Line[] => [
   ...models.flatMap(({ name, about, machines }): Line[] => [
     ['  ', ['bold', name], ['dim', `  ${about}`]],
     ...machines.map((machine) => ['      ', machine]),
   ]),
-  ...notices.flatMap((notice) => noticeLines(notice, columns)),
+  ...notices.flatMap((notice) => renderWrappedNotice(notice, columns)),
 ]

@@ -2,10 +2,10 @@
 
 import { CodedError, type TaskId, toCodedError } from '../../../base/index.ts'
 import { type Cli, exitCodeOfSignal } from '../../../cli/index.ts'
-import { orderText } from '../../../cli/render/index.ts'
+import { formatAdminOrder } from '../../../cli/render/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
-import { OutputLines } from '../output-lines.ts'
-import { findCancelNode, formatRemoteTaskHint } from '../render/overview.ts'
+import { TaskOutputLineBuffer } from '../output-lines.ts'
+import { findOnlineRemoteSubmitter, formatRemoteTaskHint } from '../render/overview.ts'
 import { OVERVIEW_CALLS, type OverviewView } from '../spec.ts'
 import { KeyReader } from './keys.ts'
 import { clampScrollOffset, renderTopScreen, type Screen } from './picture.ts'
@@ -33,7 +33,7 @@ const CLOSE = '\u001b[?7h\u001b[?25h\u001b[?1049l'
 const CLEAR = '\u001b[2J'
 const SHOWN_BYTES = 65_536
 
-export class LiveTop {
+export class InteractiveTopScreen {
   private readonly cli: Cli
   private readonly left = Promise.withResolvers<void>()
   private isOver = false
@@ -181,7 +181,7 @@ export class LiveTop {
         return this.redraw()
       case 'stop': {
         const { taskId, name } = action.task
-        const node = findCancelNode(action.task, this.view)
+        const node = findOnlineRemoteSubmitter(action.task, this.view)
         const stopped = node === undefined ? client.cancel(taskId) : client.cancelAt({ taskId, node })
         return this.report(
           stopped.then(() => `"${name}" ${node === undefined ? 'was stopped' : 'is being stopped'}`),
@@ -198,7 +198,7 @@ export class LiveTop {
           drainMs: undefined,
         } as const
         return this.report(
-          client.order(order).then((given) => `${orderText(given)}${on ? '; d takes it back' : ''}`),
+          client.order(order).then((given) => `${formatAdminOrder(given)}${on ? '; d takes it back' : ''}`),
         )
       }
       case 'details':
@@ -235,7 +235,7 @@ export class LiveTop {
     this.output?.abort()
     const reader = new AbortController()
     this.output = reader
-    const output = new OutputLines()
+    const output = new TaskOutputLineBuffer()
     this.task = { taskId, lines: [] }
     try {
       await this.cli.client.logs(

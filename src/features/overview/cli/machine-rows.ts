@@ -1,5 +1,5 @@
 /** The machine rows of `populi top`: one for each GPU or for a machine without any, and one for CPU, memory and disk. */
-import { type Colour, hasLinkProblem, linkText, shortenGpuName } from '../../../cli/render/index.ts'
+import { type Colour, formatLinkStatus, hasLinkProblem, shortenGpuName } from '../../../cli/render/index.ts'
 import {
   describeGpuWork,
   describeMachineWork,
@@ -8,7 +8,7 @@ import {
   formatOfflineStatus,
   type Gpu,
   isMachineOnline,
-  machineNotices,
+  machineStatusLabels,
 } from '../render/overview.ts'
 import { buildUsageMeters } from '../render/usage.ts'
 import type { MeshMachineView, OverviewView } from '../spec.ts'
@@ -60,13 +60,13 @@ const unit = (value: number | undefined, text: string): string | undefined =>
 
 function placeOf(machine: MeshMachineView): string | undefined {
   if (machine.self) return 'this machine'
-  return isMachineOnline(machine) ? linkText(machine) : undefined
+  return isMachineOnline(machine) ? formatLinkStatus(machine) : undefined
 }
 
 /** The status cell of a row: why the machine or GPU gets no tasks, or else the tasks that it runs. */
 function workOf({ machine, gpu, isFirst }: Row, view: OverviewView): Line {
   const work = gpu === undefined ? describeMachineWork(machine, view) : describeGpuWork(gpu, view)
-  const spans = [...(isFirst ? machineNotices(machine) : []), ...work]
+  const spans = [...(isFirst ? machineStatusLabels(machine) : []), ...work]
   return spans.flatMap((span, at) => (at === 0 ? [span] : [', ', span]))
 }
 
@@ -74,7 +74,7 @@ const GAP = 2
 const GAP_TEXT = ' '.repeat(GAP)
 
 /** @param width the width available for a row. Less important columns are dropped until the rest fit. */
-export function machineRows(
+export function renderMachineRows(
   view: OverviewView,
   machines: readonly MeshMachineView[],
   width: number,

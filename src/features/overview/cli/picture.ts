@@ -1,24 +1,24 @@
 /** Renders the screen of `populi top` as a pure function of the overview and the UI state. */
 import { formatDuration as duration } from '../../../base/values/index.ts'
 import { type Colour, shortenGpuName } from '../../../cli/render/index.ts'
-import type { BannerView } from '../../../node/control/index.ts'
-import { counted, filterOverview, summarizeOverview } from '../render/overview.ts'
-import { detailLines } from './details.ts'
-import { modelLines, noticeLines, renderListedTask, scheduleLines } from './list-rows.ts'
-import { machineRows } from './machine-rows.ts'
+import type { ProblemBannerView } from '../../../node/control/index.ts'
+import { filterOverview, formatCountWithNoun, summarizeOverview } from '../render/overview.ts'
+import { renderDetailPane } from './details.ts'
+import { renderListedTask, renderModelPane, renderSchedulePane, renderWrappedNotice } from './list-rows.ts'
+import { renderMachineRows } from './machine-rows.ts'
 import { type Display, type Line, renderSpanLine, wrapAtWords } from './spans.ts'
 import {
   currentViewTime,
   findTaskByKey,
   INITIAL_TOP_STATE,
   isViewStale,
-  machineKey,
+  machineSelectionKey,
   type TopScreenData,
   type TopState,
   type TopView,
-  taskKey,
+  taskSelectionKey,
 } from './state.ts'
-import { endedLine, runningLine, waitingLines } from './task-rows.ts'
+import { renderEndedTaskRow, renderRunningTaskRow, renderWaitingTaskRows } from './task-rows.ts'
 
 /** A line on the screen. `key` identifies the selectable machine or task that it belongs to. */
 interface Row {
@@ -72,7 +72,7 @@ function title(what: TopScreenData): Line {
   return [['bold', `Populi on ${view.node}`], '  ', ...state, `  ${summarizeOverview(view).join(' · ')}`]
 }
 
-type ShownBanner = Pick<BannerView, 'fault'> & Partial<BannerView>
+type ShownBanner = Pick<ProblemBannerView, 'fault'> & Partial<ProblemBannerView>
 
 /** @param height the number of lines available. Only banners that fit completely are shown, but always at least the first. */
 function bannerRows({ view, problem }: TopScreenData, { columns }: Display, height: number): readonly Row[] {
@@ -103,17 +103,19 @@ function meshRows(what: TopScreenData, filter: string, { columns }: Display): re
   const marked = (key: string, line: Line): Row => ({ key, line: [MARK, ...line] })
   return [
     text('bold', 'MACHINES'),
-    ...machineRows(view, machines, width).map(({ machine, line }) => marked(machineKey(machine), line)),
+    ...renderMachineRows(view, machines, width).map(({ machine, line }) =>
+      marked(machineSelectionKey(machine), line),
+    ),
     ...(view.tasks.length === 0 ? [text('dim', 'Nothing runs and nothing waits.')] : []),
     ...(running.length === 0 ? [] : [text('bold', 'RUNNING')]),
-    ...running.map((task) => marked(taskKey(task), runningLine(task, view, time))),
+    ...running.map((task) => marked(taskSelectionKey(task), renderRunningTaskRow(task, view, time))),
     ...(waiting.length === 0 ? [] : [text('bold', 'WAITING, AND WHY')]),
     ...waiting.flatMap((task) =>
-      waitingLines(task, view, time, width).map((line) => marked(taskKey(task), line)),
+      renderWaitingTaskRows(task, view, time, width).map((line) => marked(taskSelectionKey(task), line)),
     ),
-    ...(more === 0 ? [] : [text('dim', `and ${counted(more, 'task')} more`)]),
+    ...(more === 0 ? [] : [text('dim', `and ${formatCountWithNoun(more, 'task')} more`)]),
     ...(ended.length === 0 ? [] : [text('bold', 'ENDED')]),
-    ...ended.map((task) => marked(taskKey(task), endedLine(task, time))),
+    ...ended.map((task) => marked(taskSelectionKey(task), renderEndedTaskRow(task, time))),
   ]
 }
 
@@ -121,9 +123,9 @@ function listRows(what: TopScreenData, { partOf }: TopState, { columns }: Displa
   const { found = { tasks: [], notices: [LOADING] }, node } = what.view
   return [
     text('bold', partOf === undefined ? 'ALL TASKS' : `MEMBERS OF TASK ${partOf}`),
-    ...found.notices.flatMap((notice) => noticeLines(notice, columns)).map((line) => ({ line })),
+    ...found.notices.flatMap((notice) => renderWrappedNotice(notice, columns)).map((line) => ({ line })),
     ...found.tasks.map((task) => ({
-      key: taskKey(task),
+      key: taskSelectionKey(task),
       line: [MARK, ...renderListedTask(task, node, currentViewTime(what))],
     })),
   ]
@@ -152,16 +154,19 @@ function meshBody(what: TopScreenData, state: TopState, display: Display, height
 
 function paneLines(what: TopScreenData, state: TopState, display: Display): readonly Line[] {
   const { schedules, models } = what.view
-  const loading = noticeLines(LOADING, display.columns)
+  const loading = renderWrappedNotice(LOADING, display.columns)
   switch (state.pane) {
     case 'help':
       return HELP
     case 'schedules':
-      return [[['bold', 'SCHEDULES']], ...(schedules ? scheduleLines(schedules, display.columns) : loading)]
+      return [
+        [['bold', 'SCHEDULES']],
+        ...(schedules ? renderSchedulePane(schedules, display.columns) : loading),
+      ]
     case 'models':
-      return [[['bold', 'MODELS']], ...(models ? modelLines(models, display.columns) : loading)]
+      return [[['bold', 'MODELS']], ...(models ? renderModelPane(models, display.columns) : loading)]
     default:
-      return detailLines(what, state, display)
+      return renderDetailPane(what, state, display)
   }
 }
 

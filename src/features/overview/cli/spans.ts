@@ -1,13 +1,19 @@
 /** Lines of coloured text that fit into a terminal, also one without colours or Unicode. */
 
 import type { CliIo } from '../../../cli/index.ts'
-import { cutText, type Paint, printable, type Span, textWidth } from '../../../cli/render/index.ts'
+import {
+  type ColouredSpan,
+  printable,
+  type TextColourizer,
+  textWidth,
+  truncateToWidth,
+} from '../../../cli/render/index.ts'
 
-export type Line = readonly Span[]
+export type Line = readonly ColouredSpan[]
 
 export interface Display {
   readonly columns: number
-  readonly paint: Paint
+  readonly paint: TextColourizer
   /** Whether the terminal shows more than ASCII. */
   readonly isUnicode: boolean
 }
@@ -32,7 +38,7 @@ const IN_ASCII: Readonly<Record<string, string>> = {
 const inAscii = (text: string): string =>
   text.replace(/[^\x20-\x7e]/gu, (character) => IN_ASCII[character] ?? '?')
 
-const textOf = (span: Span): string => (typeof span === 'string' ? span : span[1])
+const textOf = (span: ColouredSpan): string => (typeof span === 'string' ? span : span[1])
 
 /** Renders a line, truncated to the terminal's width. Text is sanitized, so that other machines cannot move the cursor. */
 export function renderSpanLine(line: Line, { columns, paint, isUnicode }: Display): string {
@@ -40,7 +46,7 @@ export function renderSpanLine(line: Line, { columns, paint, isUnicode }: Displa
   let text = ''
   for (const span of line) {
     const clean = printable(textOf(span))
-    const shown = cutText(isUnicode ? clean : inAscii(clean), columnsLeft)
+    const shown = truncateToWidth(isUnicode ? clean : inAscii(clean), columnsLeft)
     const cut = isUnicode ? shown : inAscii(shown)
     columnsLeft -= textWidth(cut)
     text += typeof span === 'string' ? cut : paint(span[0], cut)

@@ -92,25 +92,25 @@ interface Pressed {
   readonly action?: TopAction
 }
 
-export const machineKey = ({ nodeId }: MeshMachineView): string => `machine ${nodeId}`
-export const taskKey = ({ taskId }: MeshTaskView): string => `task ${taskId}`
+export const machineSelectionKey = ({ nodeId }: MeshMachineView): string => `machine ${nodeId}`
+export const taskSelectionKey = ({ taskId }: MeshTaskView): string => `task ${taskId}`
 
 function keysOf(view: TopView, { filter, listsAll }: TopState): readonly string[] {
-  if (listsAll) return view.found?.tasks.map(taskKey) ?? []
+  if (listsAll) return view.found?.tasks.map(taskSelectionKey) ?? []
   const { machines, running, waiting, ended } = filterOverview(view, filter)
-  return [...machines.map(machineKey), ...[...running, ...waiting, ...ended].map(taskKey)]
+  return [...machines.map(machineSelectionKey), ...[...running, ...waiting, ...ended].map(taskSelectionKey)]
 }
 
 export const findTaskByKey = (
   { tasks, ended, found }: TopView,
   key: string | undefined,
 ): MeshTaskView | undefined =>
-  [...(found?.tasks ?? []), ...tasks, ...ended].find((one) => taskKey(one) === key)
+  [...(found?.tasks ?? []), ...tasks, ...ended].find((one) => taskSelectionKey(one) === key)
 
 /** The selected machine or task, if it still exists. */
 export function findSelectedItem({ selected }: TopState, view: TopView) {
   return {
-    machine: view.machines.find((one) => machineKey(one) === selected),
+    machine: view.machines.find((one) => machineSelectionKey(one) === selected),
     task: findTaskByKey(view, selected),
   }
 }

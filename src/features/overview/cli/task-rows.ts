@@ -6,7 +6,11 @@ import type { MeshTaskView, OverviewView } from '../spec.ts'
 import { type Line, wrapAtWords } from './spans.ts'
 
 /** A running task takes one line, so that many fit on the screen. */
-export function runningLine(task: MeshTaskView, { node: self }: OverviewView, nowUnixMs: number): Line {
+export function renderRunningTaskRow(
+  task: MeshTaskView,
+  { node: self }: OverviewView,
+  nowUnixMs: number,
+): Line {
   const { taskId, name, submitter, typedOn = submitter, leaseId } = task
   const from = typedOn === self ? '' : `, from ${typedOn}`
   const lease = leaseId === undefined ? '' : `, lease ${leaseId}`
@@ -17,7 +21,10 @@ export function runningLine(task: MeshTaskView, { node: self }: OverviewView, no
   ]
 }
 
-export function endedLine({ taskId, name, state, now, sinceUnixMs }: MeshTaskView, nowUnixMs: number): Line {
+export function renderEndedTaskRow(
+  { taskId, name, state, now, sinceUnixMs }: MeshTaskView,
+  nowUnixMs: number,
+): Line {
   return [
     [stateColour(state), `"${name}"`],
     ` ${now}, ${ago(nowUnixMs - sinceUnixMs)}`,
@@ -26,7 +33,7 @@ export function endedLine({ taskId, name, state, now, sinceUnixMs }: MeshTaskVie
 }
 
 /** Renders a waiting task, followed by what blocks it on each machine. */
-export function waitingLines(
+export function renderWaitingTaskRows(
   task: MeshTaskView,
   view: OverviewView,
   nowUnixMs: number,

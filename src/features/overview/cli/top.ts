@@ -17,8 +17,8 @@ export function addTop(cli: Cli, program: Command): void {
       const view = await cli.clientOf(OVERVIEW_CALLS).overview()
       const isLive = once !== true && !json && io.stdout.isTerminal && io.env['TERM'] !== 'dumb'
       if (isLive && (io.isStdinTerminal || io.terminal.streams.length > 0)) {
-        const { LiveTop } = await import('./live.ts')
-        return new LiveTop(cli, view).run()
+        const { InteractiveTopScreen } = await import('./live.ts')
+        return new InteractiveTopScreen(cli, view).run()
       }
       // Imported lazily, so that other commands start faster.
       const [{ renderTopSnapshot }, { hasUnicode }, { readModels, readSchedules }] = await Promise.all([

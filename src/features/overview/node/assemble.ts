@@ -2,12 +2,12 @@
 
 import { type NodeId, type UnixMs, unixMs } from '../../../base/index.ts'
 import type { NodeGpusView, NodeView, StatusView } from '../../../node/control/index.ts'
-import type { MeshMachineView, MeshTaskView, OverviewPart, OverviewView } from '../spec.ts'
+import type { MeshMachineView, MeshTaskView, NodeOverviewReport, OverviewView } from '../spec.ts'
 
 /** The latest report of one machine. */
 export interface MachineReport {
   /** The machine's tasks and load. `undefined` until it has reported. */
-  readonly part: OverviewPart | undefined
+  readonly part: NodeOverviewReport | undefined
   readonly ageMs: number
   readonly silence: MeshMachineView['figures']['silence']
 }

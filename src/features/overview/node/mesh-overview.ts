@@ -26,10 +26,15 @@ import {
   type Worker,
 } from '../../../node/index.ts'
 import { EMPTY_BODY, jsonBodyCodec, peerRequest, type Rpc } from '../../../node/peers/index.ts'
-import { ADMIN, type Rights, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
-import { type CancelRequest, type OverviewPart, type OverviewView, overviewPartSchema } from '../spec.ts'
+import { ADMIN, type RoleChecker, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
+import {
+  type CancelRequest,
+  type NodeOverviewReport,
+  nodeOverviewReportSchema,
+  type OverviewView,
+} from '../spec.ts'
 import { assembleOverview, type MachineReport } from './assemble.ts'
-import { buildLocalOverviewPart } from './own-part.ts'
+import { buildNodeOverviewReport } from './own-part.ts'
 import { UsageMeter } from './usage-meter.ts'
 
 const FEATURE: ProtocolFeature = 'overview'
@@ -47,7 +52,7 @@ interface OverviewInit {
   readonly gpus: Pick<GpuManager, 'facts' | 'hours'>
   readonly node: {
     readonly rpc: Rpc
-    readonly rights: Rights
+    readonly rights: RoleChecker
     readonly features: FeatureGate
     readonly membership: { members(): readonly MemberView[] }
     readonly submitter: Submitter
@@ -61,14 +66,14 @@ interface OverviewInit {
 interface Asked {
   readonly at: number
   isOpen: boolean
-  response: { readonly part: OverviewPart; readonly at: number } | undefined
+  response: { readonly part: NodeOverviewReport; readonly at: number } | undefined
 }
 
 /** Fetches a machine's report for the overview. Only submitting roles may ask, because a rented worker must not learn task names. */
 const READ_PART = peerRequest('overview.part', {
   roles: SUBMITTING_ROLES,
   input: EMPTY_BODY,
-  output: jsonBodyCodec(overviewPartSchema, LIMITS.overviewBytesMax),
+  output: jsonBodyCodec(nodeOverviewReportSchema, LIMITS.overviewBytesMax),
 })
 const CANCEL_TASK = peerRequest('tasks.cancel', {
   roles: ADMIN,
@@ -122,10 +127,10 @@ export class MeshOverview {
     await node.rpc.request(member.peer, CANCEL_TASK, { task }, REQUEST_TIMEOUT_MS)
   }
 
-  private own(): OverviewPart {
+  private own(): NodeOverviewReport {
     const { node, gpus, clock, self } = this.init
     const members = node.membership.members().filter((member) => member.self)
-    return buildLocalOverviewPart({
+    return buildNodeOverviewReport({
       gpus: buildMeshGpuViews(members, gpus.facts)[0],
       usage: this.usage.read(clock.now()),
       hourOf: (uuid) => gpus.hours.of(uuid, clock.now()),

@@ -4,18 +4,18 @@
  */
 
 import { LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
-import type { GpuHour, NodeGpusView } from '../../../node/control/index.ts'
-import { describeTaskState, nameOfWork, toJson } from '../../../node/index.ts'
+import type { GpuLastHourMetrics, NodeGpusView } from '../../../node/control/index.ts'
+import { defaultTaskNameOf, describeTaskState, toJson } from '../../../node/index.ts'
 import { isTransientReason, type PlacementPlan } from '../../../placement/index.ts'
 import { isFinal, type OfferRecord, type TaskRecord } from '../../../task/index.ts'
-import type { OverviewPart, UsageView } from '../spec.ts'
+import type { NodeOverviewReport, UsageView } from '../spec.ts'
 
-type ReportedTask = OverviewPart['tasks'][number]
+type ReportedTask = NodeOverviewReport['tasks'][number]
 
 interface OwnFacts {
   readonly gpus: NodeGpusView | undefined
   readonly usage?: UsageView
-  readonly hourOf: (uuid: string) => GpuHour | undefined
+  readonly hourOf: (uuid: string) => GpuLastHourMetrics | undefined
   /** Tasks that were submitted here, the oldest first. */
   readonly tasks: readonly TaskRecord[]
   /** The placement plans of the first waiting tasks, in queue order. */
@@ -26,7 +26,7 @@ interface OwnFacts {
   readonly now: UnixMs
 }
 
-export function buildLocalOverviewPart(facts: OwnFacts): OverviewPart {
+export function buildNodeOverviewReport(facts: OwnFacts): NodeOverviewReport {
   const { gpus, others = [], driver, cuda, trouble: problem } = facts.gpus ?? { gpus: [] }
   const { now, nameOf, hourOf } = facts
   // Sort queued tasks last, so that thousands of them cannot push running tasks out of the truncated list.
@@ -55,7 +55,7 @@ export function buildLocalOverviewPart(facts: OwnFacts): OverviewPart {
         taskId: String(taskId) as ReportedTask['taskId'],
         leaseId,
         submitter: nameOf(submitter),
-        name: shared?.name ?? (work === undefined ? 'unknown' : nameOfWork(work)),
+        name: shared?.name ?? (work === undefined ? 'unknown' : defaultTaskNameOf(work)),
         inStateMs: age(runs[0]?.atUnixMs ?? now, now),
       })),
   })
@@ -83,7 +83,7 @@ function reportTask(record: TaskRecord, { waiting, now }: OwnFacts): ReportedTas
     node: attempt?.nodeId,
     leaseId: attempt?.leaseId,
     ...(record.typedOn && { typedOn: record.typedOn }),
-    name: name ?? nameOfWork(work),
+    name: name ?? defaultTaskNameOf(work),
     // Errors are omitted, because they may quote the command.
     now: describeTaskState({
       ...record,
@@ -108,7 +108,7 @@ const placesOf = ({ verdicts }: PlacementPlan) =>
 const age = (at: UnixMs, now: UnixMs): number => Math.max(0, Math.round(now - at))
 
 /** Drops tasks from the end of the list until the report fits the size limit. */
-function trimToSizeLimit(part: OverviewPart): OverviewPart {
+function trimToSizeLimit(part: NodeOverviewReport): NodeOverviewReport {
   const { tasks, moreTasks } = part
   if (tasks.length === 0 || Buffer.byteLength(toJson(part)) <= LIMITS.overviewBytesMax) return part
   const kept = tasks.slice(0, Math.floor(tasks.length / 2))

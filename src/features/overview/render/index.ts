@@ -3,25 +3,25 @@
 export { formatMissingTasksNotice, hasEnded, type ListedTask, toListedTask } from './listed-task.ts'
 export { type ModelsSummary, modelsSummary } from './models.ts'
 export {
-  counted,
   describeGpuWork,
   describeMachineWork,
   filterOverview,
-  findCancelNode,
+  findOnlineRemoteSubmitter,
+  formatCountWithNoun,
   formatGpuMemory,
   formatMibAsGib,
   formatNoGpuLabel,
   formatOfflineStatus,
   formatRemoteTaskHint,
   formatTaskProgress,
+  formatTimeSince,
   type Gpu,
   isMachineOnline,
   METRICS_STALE_MS,
-  machineNotices,
+  machineStatusLabels,
   replaceIdsWithNames,
   summarizeOverview,
-  timeSince,
   waitingReasons,
 } from './overview.ts'
-export { NO_SCHEDULES, type RunSummary, type ScheduleSummary, scheduleSummary } from './schedules.ts'
-export { buildUsageMeters, type Meter } from './usage.ts'
+export { NO_SCHEDULES_MESSAGE, type RunSummary, type ScheduleSummary, scheduleSummary } from './schedules.ts'
+export { buildUsageMeters, type ResourceUsageGauge } from './usage.ts'

@@ -3,7 +3,7 @@
 import type { NodeId } from '../../../base/index.ts'
 import type { TaskState, TaskView, UnqueriedNode } from '../../../node/control/index.ts'
 import type { MeshTaskView } from '../spec.ts'
-import { timeSince } from './overview.ts'
+import { formatTimeSince } from './overview.ts'
 
 export interface ListedTask extends MeshTaskView, Pick<TaskView, 'array' | 'partOf' | 'source'> {
   /** Whether the task is an array or a group. */
@@ -55,7 +55,7 @@ function statusText(task: TaskView): string {
     state,
     ...(nodes === '' ? [] : [`on ${nodes}`]),
     ...(state === 'failed' && exitCode !== 0 ? [`with exit code ${exitCode}`] : []),
-    ...(endedUnixMs === undefined ? [] : [`after ${timeSince(createdUnixMs, endedUnixMs)}`]),
+    ...(endedUnixMs === undefined ? [] : [`after ${formatTimeSince(createdUnixMs, endedUnixMs)}`]),
   ].join(' ')
 }
 

@@ -1,9 +1,9 @@
 /** Describes the models of the mesh, each with the machines that have it. */
 
 import { formatSize } from '../../../base/index.ts'
-import type { Span } from '../../../cli/render/index.ts'
+import type { ColouredSpan } from '../../../cli/render/index.ts'
 import type { ModelsView, ModelView } from '../../models/spec.ts'
-import { counted } from './overview.ts'
+import { formatCountWithNoun } from './overview.ts'
 
 export interface ModelsSummary {
   readonly models: readonly {
@@ -11,7 +11,7 @@ export interface ModelsSummary {
     /** The model's size and the kinds of server that offer it, as display text. */
     readonly about: string
     /** One status per machine, such as `attic: loaded, 2 requests`. */
-    readonly machines: readonly Span[]
+    readonly machines: readonly ColouredSpan[]
   }[]
   /** Hints and warnings to show below the model list. */
   readonly notices: readonly string[]
@@ -37,8 +37,8 @@ export function modelsSummary({ enabled, share, urls, models, warnings }: Models
   }
 }
 
-function placeSpan({ node, state, why, hasFailed, openRequests }: ModelView): Span {
+function placeSpan({ node, state, why, hasFailed, openRequests }: ModelView): ColouredSpan {
   if (why !== undefined || hasFailed) return ['yellow', `${node}: ${why ?? 'failed a moment ago'}`]
-  const requests = openRequests === 0 ? '' : `, ${counted(openRequests, 'request')}`
+  const requests = openRequests === 0 ? '' : `, ${formatCountWithNoun(openRequests, 'request')}`
   return [state === 'loaded' ? 'green' : 'dim', `${node}: ${state.replace('_', ' ')}${requests}`]
 }

@@ -2,7 +2,7 @@
 
 import { unreachable } from '../../../base/index.ts'
 import { formatDuration as duration } from '../../../base/values/index.ts'
-import { ago, formatActiveOrders, type Span, shortenGpuName } from '../../../cli/render/index.ts'
+import { ago, type ColouredSpan, formatActiveOrders, shortenGpuName } from '../../../cli/render/index.ts'
 import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 
 export type Gpu = MeshMachineView['gpus'][number]
@@ -10,7 +10,8 @@ export type Gpu = MeshMachineView['gpus'][number]
 /** The age from which metrics are shown as stale. */
 export const METRICS_STALE_MS = 5000
 
-export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
+export const formatCountWithNoun = (count: number, noun: string): string =>
+  `${count} ${noun}${count === 1 ? '' : 's'}`
 
 export const isMachineOnline = ({ self, status }: MeshMachineView): boolean =>
   self || status === 'alive' || status === 'suspect' || status === 'legacy'
@@ -39,8 +40,8 @@ export function summarizeOverview({ machines, tasks }: OverviewView): readonly s
   const atWork = gpus.filter(({ state }) => state === 'leased' || state === 'shared').length
   const waiting = tasks.filter(({ state }) => state === 'queued').length
   return [
-    `${machines.filter(isMachineOnline).length} of ${counted(machines.length, 'machine')}`,
-    ...(gpus.length === 0 ? [] : [`${atWork} of ${counted(gpus.length, 'GPU')} busy`]),
+    `${machines.filter(isMachineOnline).length} of ${formatCountWithNoun(machines.length, 'machine')}`,
+    ...(gpus.length === 0 ? [] : [`${atWork} of ${formatCountWithNoun(gpus.length, 'GPU')} busy`]),
     `${tasks.length - waiting} running`,
     ...(waiting === 0 ? [] : [`${waiting} waiting`]),
   ]
@@ -61,7 +62,7 @@ export function formatOfflineStatus({ status, lastSeenAgoMs, isAsleep }: MeshMac
 }
 
 /** A machine's status labels: unresponsive, under an admin order, or with stale or missing metrics. */
-export function machineNotices(machine: MeshMachineView): readonly Span[] {
+export function machineStatusLabels(machine: MeshMachineView): readonly ColouredSpan[] {
   const orders = formatActiveOrders(machine)
   return [
     ...(machine.status === 'suspect' ? [['yellow', 'does not answer'] as const] : []),
@@ -70,7 +71,7 @@ export function machineNotices(machine: MeshMachineView): readonly Span[] {
   ]
 }
 
-function staleness(machine: MeshMachineView): readonly Span[] {
+function staleness(machine: MeshMachineView): readonly ColouredSpan[] {
   const { from, ageMs = 0, silence } = machine.figures
   if (from === 'told' && ageMs >= METRICS_STALE_MS) return [['yellow', `metrics are ${duration(ageMs)} old`]]
   if (silence === 'too_many') return [['dim', 'was not asked for its load']]
@@ -80,7 +81,7 @@ function staleness(machine: MeshMachineView): readonly Span[] {
 export function describeGpuWork(
   { uuid, state, heldBy = '' }: Gpu,
   { tasks, machines }: OverviewView,
-): readonly Span[] {
+): readonly ColouredSpan[] {
   if (state === 'quarantined' || state === 'withheld') return [['red', state]]
   if (state === 'foreign') return [['yellow', `used by ${heldBy}`]]
   const isBarred = ({ gpus, orders }: MeshMachineView): boolean =>
@@ -98,7 +99,7 @@ export function describeGpuWork(
 export function describeMachineWork(
   { nodeId, runningTasks }: MeshMachineView,
   { tasks }: OverviewView,
-): readonly Span[] {
+): readonly ColouredSpan[] {
   const here = tasks.filter(({ node, state }) => node === nodeId && state === 'running')
   if (here.length === 0) return runningTasks === 0 ? [] : [`${runningTasks} running`]
   const [first, ...more] = here
@@ -106,7 +107,7 @@ export function describeMachineWork(
 }
 
 /** Formats the elapsed time in whole seconds, because the screen refreshes only once a second. */
-export const timeSince = (atUnixMs: number, nowUnixMs: number): string =>
+export const formatTimeSince = (atUnixMs: number, nowUnixMs: number): string =>
   duration(Math.max(1, Math.floor((nowUnixMs - atUnixMs) / 1000)) * 1000)
 
 /** The status text that is shown after the task's name. */
@@ -114,7 +115,7 @@ export function formatTaskProgress(
   { state, node: known, submitter, waits, sinceUnixMs }: MeshTaskView,
   nowUnixMs: number,
 ): string {
-  const since = timeSince(sinceUnixMs, nowUnixMs)
+  const since = formatTimeSince(sinceUnixMs, nowUnixMs)
   const node = known ?? 'an unknown machine'
   switch (state) {
     case 'running':
@@ -148,7 +149,7 @@ export function waitingReasons({ waits, now }: MeshTaskView, view: OverviewView)
 
 function turnText(ahead: number): string {
   if (ahead === 0) return 'is next, and '
-  return `comes after ${counted(ahead, 'other')}, and `
+  return `comes after ${formatCountWithNoun(ahead, 'other')}, and `
 }
 
 /** Replaces task ids and GPU uuids with the names that people know. */
@@ -171,7 +172,10 @@ function gpuName(start: string, machines: OverviewView['machines']): string | un
  * Picks the node to send a cancel to: the task's submitter, if remote and online (this also works with version 0.2). `undefined` means
  * the local node, which finds the worker if the submitter is unreachable.
  */
-export const findCancelNode = ({ submitter }: MeshTaskView, { machines }: OverviewView): string | undefined =>
+export const findOnlineRemoteSubmitter = (
+  { submitter }: MeshTaskView,
+  { machines }: OverviewView,
+): string | undefined =>
   machines.find((one) => one.nodeId === submitter && !one.self && isMachineOnline(one))?.nodeId
 
 /** The message for a listed task whose details only its submitter has. Returns `undefined` for other errors. */

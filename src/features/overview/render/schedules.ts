@@ -55,4 +55,5 @@ function runSummary(view: ScheduleRunView, nowUnixMs: number): RunSummary {
   return { run, taskId, colour, text: `${result.join(' ')}, ${ago(nowUnixMs - beganUnixMs)}` }
 }
 
-export const NO_SCHEDULES = 'There are no schedules. `populi schedule add --help` shows how to add one.'
+export const NO_SCHEDULES_MESSAGE =
+  'There are no schedules. `populi schedule add --help` shows how to add one.'

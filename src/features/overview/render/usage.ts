@@ -2,9 +2,9 @@
 
 import { formatSize, MiB } from '../../../base/index.ts'
 import type { MeshMachineView } from '../spec.ts'
-import { counted, formatMibAsGib } from './overview.ts'
+import { formatCountWithNoun, formatMibAsGib } from './overview.ts'
 
-export interface Meter {
+export interface ResourceUsageGauge {
   readonly name: 'CPU' | 'RAM' | 'Disk'
   readonly text: string
   /** The part that is in use, from 0 to 1. Absent where the machine does not report it. */
@@ -16,10 +16,14 @@ export interface Meter {
 const LOW_FROM_USED = 0.95
 
 /** Builds a machine's CPU, RAM and disk meters. Older versions report no usage, so their gossiped cores and free memory are shown. */
-export function buildUsageMeters({ usage, cores, freeMemoryBytes }: MeshMachineView): readonly Meter[] {
-  const meters: Meter[] = []
+export function buildUsageMeters({
+  usage,
+  cores,
+  freeMemoryBytes,
+}: MeshMachineView): readonly ResourceUsageGauge[] {
+  const meters: ResourceUsageGauge[] = []
   if (!usage) {
-    if (cores) meters.push({ name: 'CPU', text: counted(cores, 'core') })
+    if (cores) meters.push({ name: 'CPU', text: formatCountWithNoun(cores, 'core') })
     if (freeMemoryBytes)
       meters.push({ name: 'RAM', text: `${formatMibAsGib(freeMemoryBytes / MiB)} GiB free` })
     return meters
@@ -27,14 +31,24 @@ export function buildUsageMeters({ usage, cores, freeMemoryBytes }: MeshMachineV
   const { cpuPercent, memory, disk } = usage
   const memoryText = `${formatMibAsGib((memory.bytes - memory.freeBytes) / MiB)} of ${Math.round(memory.bytes / MiB / 1024)} GiB`
   meters.push(
-    { name: 'CPU', text: `${cpuPercent} % of ${counted(usage.cores, 'core')}`, used: cpuPercent / 100 },
+    {
+      name: 'CPU',
+      text: `${cpuPercent} % of ${formatCountWithNoun(usage.cores, 'core')}`,
+      used: cpuPercent / 100,
+    },
     { name: 'RAM', text: memoryText, ...fillOf(memory) },
   )
   if (disk) meters.push({ name: 'Disk', text: `${formatSize(disk.freeBytes)} free`, ...fillOf(disk) })
   return meters
 }
 
-function fillOf({ bytes, freeBytes }: { bytes: number; freeBytes: number }): Pick<Meter, 'used' | 'isLow'> {
+function fillOf({
+  bytes,
+  freeBytes,
+}: {
+  bytes: number
+  freeBytes: number
+}): Pick<ResourceUsageGauge, 'used' | 'isLow'> {
   const used = 1 - freeBytes / (bytes || 1)
   return { used, isLow: used >= LOW_FROM_USED }
 }

@@ -57,7 +57,7 @@ export function splitRayCommand(argv: readonly string[]): Parts {
 }
 
 /** Wraps a command in the Ray launcher. @param node the machine of this rank. @param resources the task's resources per machine. */
-export function rayCommand(command: Command, node: string, resources: Resources = {}): Command {
+export function wrapInRayLauncher(command: Command, node: string, resources: Resources = {}): Command {
   const { gpus = 0, cores = resources.max_cores, memory_mib: mib = resources.max_memory_mib } = resources
   const settings = {
     node,

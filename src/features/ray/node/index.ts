@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { CodedError, LAUNCHER_TOKEN } from '../../../base/index.ts'
+import { CodedError, LAUNCHER_TOKEN_VARIABLE } from '../../../base/index.ts'
 import type { FeatureParts } from '../../../node/index.ts'
-import { rayCommand, splitRayCommand } from './command.ts'
+import { splitRayCommand, wrapInRayLauncher } from './command.ts'
 
 export const create = (): FeatureParts => ({
   handlers: {},
@@ -11,10 +11,10 @@ export const create = (): FeatureParts => ({
     splitRayCommand(request.argv)
     return {
       ...request,
-      secrets: { ...request.secrets, [LAUNCHER_TOKEN]: '' },
-      secretValues: { ...request.secretValues, [LAUNCHER_TOKEN]: randomBytes(32).toString('hex') },
+      secrets: { ...request.secrets, [LAUNCHER_TOKEN_VARIABLE]: '' },
+      secretValues: { ...request.secretValues, [LAUNCHER_TOKEN_VARIABLE]: randomBytes(32).toString('hex') },
     }
   },
   rankCommand: ({ group, demand }, command, node) =>
-    group?.ray && rayCommand(command, node, demand.resources),
+    group?.ray && wrapInRayLauncher(command, node, demand.resources),
 })

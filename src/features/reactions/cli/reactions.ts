@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../../base/index.ts'
 import { formatDuration as duration } from '../../../base/values/index.ts'
-import { addCommand, type Cli, durationOption, sinceOption } from '../../../cli/index.ts'
+import { addCommand, type Cli, durationOptionParser, sinceOptionParser } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
 import { REACTIONS_CALLS } from '../spec.ts'
-import { counted, renderReactions, renderReplay, warningLines } from './render.ts'
+import { pluralizeCount, renderReactions, renderRuleDryRun, renderRuleWarnings } from './render.ts'
 
 const WEEK_MS = 7 * 24 * 3_600_000
 
@@ -18,8 +18,8 @@ export function addReload(cli: Cli, program: Command): void {
     run: async () =>
       cli.answer(await cli.clientOf(REACTIONS_CALLS).reactions({ does: 'reload' }), (view) => {
         const { rules, channels, paths = [] } = view
-        const named = paths.length === 0 ? '' : `${counted(paths.length, 'path')}, `
-        return `${named}${counted(rules.length, 'rule')} and ${counted(channels.length, 'channel')} are in force.\n${warningLines(view, cli.display)}`
+        const named = paths.length === 0 ? '' : `${pluralizeCount(paths.length, 'path')}, `
+        return `${named}${pluralizeCount(rules.length, 'rule')} and ${pluralizeCount(channels.length, 'channel')} are in force.\n${renderRuleWarnings(view, cli.display)}`
       }),
   })
 }
@@ -49,12 +49,12 @@ function addTestCommands(cli: Cli, reactions: Command): void {
     run: async ({ since = WEEK_MS }) =>
       cli.answer(
         await cli.clientOf(REACTIONS_CALLS).replayRules({ sinceUnixMs: cli.io.now() - since }),
-        (view) => renderReplay(view, cli.display),
+        (view) => renderRuleDryRun(view, cli.display),
       ),
   }).option(
     '--since <when>',
     'use the events since this time, or of this last period (default: 7d)',
-    sinceOption('--since', LIMITS.ruleSpanMsMax, cli.io),
+    sinceOptionParser('--since', LIMITS.ruleSpanMsMax, cli.io),
   )
   addCommand(cli, reactions, 'send', {
     summary: 'send a test message through a channel',
@@ -80,7 +80,7 @@ function addMuting(cli: Cli, reactions: Command): void {
     const state = forMs === 0 ? 'not muted' : `muted for ${duration(forMs)}`
     await cli.answer(
       await cli.clientOf(REACTIONS_CALLS).reactions({ does: 'mute', forMs }),
-      (view) => `The rules are ${state}.\n${warningLines(view, cli.display)}`,
+      (view) => `The rules are ${state}.\n${renderRuleWarnings(view, cli.display)}`,
     )
   }
   addCommand(cli, reactions, 'mute', {
@@ -88,7 +88,7 @@ function addMuting(cli: Cli, reactions: Command): void {
     description:
       'Events during this time are counted, but only problems that still last are reported afterwards. The command names machines that it could not mute. Only an admin can mute other machines.',
     examples: ['populi reactions mute 8h'],
-    run: (_, [span = '1h']) => mute(durationOption('duration', LIMITS.ruleSpanMsMax)(span)),
+    run: (_, [span = '1h']) => mute(durationOptionParser('duration', LIMITS.ruleSpanMsMax)(span)),
   }).argument('[duration]', 'how long, such as 30m (default: 1h)')
   addCommand(cli, reactions, 'unmute', {
     summary: 'let muted rules notify and act again',

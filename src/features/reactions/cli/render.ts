@@ -2,7 +2,7 @@
 import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { type Column, printable, renderFields, renderTable } from '../../../cli/render/index.ts'
-import type { ReactionsView, ReplayView } from '../spec.ts'
+import type { ReactionsView, RuleReplayView } from '../spec.ts'
 
 type Display = Cli['display']
 
@@ -26,14 +26,15 @@ ranLongerThan = "5m"
 do = { notify = "desktop" }
 `
 
-export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
+export const pluralizeCount = (count: number, noun: string): string =>
+  `${count} ${noun}${count === 1 ? '' : 's'}`
 
 const countsText = (counts: Readonly<Record<string, number>>): string =>
   Object.entries(counts)
     .flatMap(([outcome, count]) => (count === 0 ? [] : [`${count} ${OUTCOMES[outcome] ?? outcome}`]))
     .join(', ') || 'nothing'
 
-export const warningLines = ({ warnings }: ReactionsView, { paint }: Display): string =>
+export const renderRuleWarnings = ({ warnings }: ReactionsView, { paint }: Display): string =>
   warnings.map((text) => `${paint('yellow', `! ${printable(text)}`)}\n`).join('')
 
 const CHANNELS: readonly Column<ReactionsView['channels'][number]>[] = [
@@ -64,13 +65,13 @@ export function renderReactions(view: ReactionsView, display: Display): string {
     ),
     channels.length === 0 ? '' : renderTable(CHANNELS, channels, display),
     others.length === 0 ? '' : `Other machines with rules: ${printable(others.join(', '))}.\n`,
-    warningLines(view, display),
+    renderRuleWarnings(view, display),
   ]
     .filter((part) => part !== '')
     .join('\n')
 }
 
-const MATCHES: readonly Column<ReplayView['matches'][number]>[] = [
+const MATCHES: readonly Column<RuleReplayView['matches'][number]>[] = [
   { title: 'TIME', cell: ({ atUnixMs }) => moment(atUnixMs) },
   { title: 'RULE', cell: ({ rule }) => rule },
   {
@@ -81,8 +82,8 @@ const MATCHES: readonly Column<ReplayView['matches'][number]>[] = [
   { title: 'MESSAGE', cell: ({ text }) => text },
 ]
 
-export function renderReplay({ rules, events, matches }: ReplayView, display: Display): string {
+export function renderRuleDryRun({ rules, events, matches }: RuleReplayView, display: Display): string {
   const fired = matches.filter(({ outcome }) => outcome === 'fired').length
   const table = matches.length === 0 ? '' : `${renderTable(MATCHES, matches, display)}\n`
-  return `${table}${counted(rules, 'rule')} would have fired ${counted(fired, 'time')} for ${counted(events, 'event')} of this machine. Nothing was sent or changed.\n`
+  return `${table}${pluralizeCount(rules, 'rule')} would have fired ${pluralizeCount(fired, 'time')} for ${pluralizeCount(events, 'event')} of this machine. Nothing was sent or changed.\n`
 }

@@ -10,7 +10,7 @@ import { type Scheduler, sleep } from '../../../node/index.ts'
 import { peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 import { setBoundedEntry } from './memory.ts'
-import { DIGEST_CHARS } from './rule.ts'
+import { SHORT_HASH_CHARS } from './rule.ts'
 
 const ANSWER_MS_MAX = 2000
 const ASK_AGAIN_MS = 250
@@ -19,20 +19,20 @@ const RECONNECT_MS = 15_000
 /** Events without a unique id count as duplicates if they have the same key within this time. */
 const ALIKE_MS = 60_000
 
-export const claimSchema = z.object({
-  key: z.string().max(DIGEST_CHARS),
+export const eventDedupeClaimSchema = z.object({
+  key: z.string().max(SHORT_HASH_CHARS),
   isUnique: z.boolean(),
   /** A submitter that just stopped responding, and so is not asked to grant the claim. If it is alive, it asks this machine, so only one wins. */
   silent: z.string().nullish(),
 })
-export type Claim = z.infer<typeof claimSchema>
+export type EventDedupeClaim = z.infer<typeof eventDedupeClaimSchema>
 
 const grantSchema = z.object({ to: z.string(), atUnixMs: z.number() })
-export const grantsSchema = z.array(z.tuple([z.string(), grantSchema]))
+export const grantedEventClaimsSchema = z.array(z.tuple([z.string(), grantSchema]))
 
 const CLAIM = peerRequest('reactions.claim', {
   roles: SUBMITTING_ROLES,
-  input: claimSchema,
+  input: eventDedupeClaimSchema,
   output: z.object({ isGranted: z.boolean() }),
 })
 
@@ -42,7 +42,7 @@ interface ClaimsInit {
   readonly scheduler: Scheduler
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   /** The other machines that have (or may have) rules, and so must grant a claim. */
-  readonly rivals: (except?: Claim['silent']) => readonly PeerId[]
+  readonly rivals: (except?: EventDedupeClaim['silent']) => readonly PeerId[]
   /** Whether the peer is alive or suspect. */
   readonly mayAnswer: (peer: PeerId) => boolean
   readonly onChanged: () => void
@@ -53,7 +53,7 @@ export class EventClaims {
   private readonly init: ClaimsInit
   private retryUntil = Number.NEGATIVE_INFINITY
 
-  constructor(init: ClaimsInit, saved: z.infer<typeof grantsSchema> = []) {
+  constructor(init: ClaimsInit, saved: z.infer<typeof grantedEventClaimsSchema> = []) {
     this.init = init
     this.grants = new Map(saved)
     init.rpc.handle(CLAIM, (claim, from) => ({ isGranted: this.grant(from, claim) }))
@@ -65,7 +65,7 @@ export class EventClaims {
   }
 
   /** Resolves to whether every machine with rules has granted the claim to this machine. Never rejects. */
-  readonly wins = async (claim: Claim): Promise<boolean> => {
+  readonly wins = async (claim: EventDedupeClaim): Promise<boolean> => {
     const { self, rivals } = this.init
     for (const peer of [self, ...rivals(claim.silent)].sort())
       if (!(peer === self ? this.grant(self, claim) : await this.ask(peer, claim))) return false
@@ -76,7 +76,7 @@ export class EventClaims {
    * Asks a peer to grant a claim. An unreachable peer counts as granting, because a duplicate message is better than none. Failures are
    * retried first, since connections return one at a time after a brief stall.
    */
-  private async ask(peer: PeerId, claim: Claim): Promise<boolean> {
+  private async ask(peer: PeerId, claim: EventDedupeClaim): Promise<boolean> {
     const { key, isUnique } = claim
     const { rpc, scheduler, mayAnswer, rivals } = this.init
     const askUntil = scheduler.now() + RECONNECT_MS
@@ -92,7 +92,7 @@ export class EventClaims {
     return true
   }
 
-  private grant(to: PeerId, { key, isUnique }: Claim): boolean {
+  private grant(to: PeerId, { key, isUnique }: EventDedupeClaim): boolean {
     const atUnixMs = this.init.clock.wall()
     const known = this.grants.get(key)
     const holds = known !== undefined && (isUnique || atUnixMs - known.atUnixMs < ALIKE_MS)

@@ -3,26 +3,31 @@
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
-import { type Audit, CAUSED_BY_VARIABLE } from '../../../node/index.ts'
-import type { Claim } from './claims.ts'
+import { type AuditRecorder, CAUSED_BY_VARIABLE } from '../../../node/index.ts'
+import type { EventDedupeClaim } from './claims.ts'
 import { buildEventEnv, type NotificationMessage } from './deliver.ts'
-import { RULE_OUTCOMES, type Verdict } from './judge.ts'
+import { RULE_OUTCOMES, type RuleEvaluation } from './judge.ts'
 import { OutcomeTally } from './memory.ts'
 import type { Notification } from './outbox.ts'
 import { redactRuleEvent } from './relay.ts'
-import { type Argv, type Channel, hashValues, type RuleAction, type RuleSet } from './rule.ts'
-import { formatRuleOrderReason, identifyRuleEvent, isFault, listCausingRules } from './rule-event.ts'
+import { type Argv, hashValues, type NotificationChannel, type RuleAction, type RuleSet } from './rule.ts'
+import {
+  buildEventDedupKey,
+  formatRuleOrderReason,
+  isFaultEventType,
+  listCausingRules,
+} from './rule-event.ts'
 import { describeRuleEvent } from './wording.ts'
 
 interface RuleActionRunnerInit {
   readonly self: string
   readonly logger: Logger
-  readonly audit: Pick<Audit, 'record'>
+  readonly audit: Pick<AuditRecorder, 'record'>
   /** Returns a client for the node's control calls, which the audit log attributes to `who`. */
   readonly controlFor: (who: string) => Pick<CoreClient, 'submit' | 'order' | 'orders'>
   readonly post: (message: Notification) => Promise<void>
-  readonly deliver: (channel: Channel, message: NotificationMessage) => Promise<void>
-  readonly wins: (claim: Claim) => Promise<boolean>
+  readonly deliver: (channel: NotificationChannel, message: NotificationMessage) => Promise<void>
+  readonly wins: (claim: EventDedupeClaim) => Promise<boolean>
 }
 
 export class RuleActionRunner {
@@ -38,7 +43,7 @@ export class RuleActionRunner {
     this.init = init
   }
 
-  carryOut(verdict: Verdict, set: RuleSet): void {
+  carryOut(verdict: RuleEvaluation, set: RuleSet): void {
     const { rule, news: event, outcome } = verdict
     this.tally.add(rule.name, outcome)
     const who = `rule ${rule.name}`
@@ -53,9 +58,9 @@ export class RuleActionRunner {
     else if (outcome === 'fired') this.fire(verdict, set)
   }
 
-  private fire(verdict: Verdict, { channels }: RuleSet): void {
+  private fire(verdict: RuleEvaluation, { channels }: RuleSet): void {
     const { rule, news: event } = verdict
-    const { key, isUnique } = identifyRuleEvent(event)
+    const { key, isUnique } = buildEventDedupKey(event)
     const id = hashValues(rule.id, key, isUnique ? 0 : event.atUnixMs)
     const message = { id, text: describeRuleEvent(event), rule: rule.name, event: redactRuleEvent(event) }
     // The claim key includes the rule's `lasts` duration, so that a second rule can send a later reminder about the same fault.
@@ -64,7 +69,7 @@ export class RuleActionRunner {
       isUnique,
       silent: event.detail['silentSubmitter']?.toString(),
     }
-    const waitedMs = isFault(event.type) ? rule.lastsMs : 0
+    const waitedMs = isFaultEventType(event.type) ? rule.lastsMs : 0
     const posted = this.post(
       channels.filter(({ name }) => rule.notify.includes(name)),
       { message, atUnixMs: event.atUnixMs + waitedMs, claim },
@@ -79,8 +84,8 @@ export class RuleActionRunner {
 
   /** Queues a message on each channel. Machines deduplicate by destination, not channel name, except for desktops, which are per machine. */
   private async post(
-    channels: readonly Channel[],
-    message: Omit<Notification, 'channel'> & { claim: Claim },
+    channels: readonly NotificationChannel[],
+    message: Omit<Notification, 'channel'> & { claim: EventDedupeClaim },
   ): Promise<void> {
     await Promise.all(
       channels.map(({ name: channel, ...to }) => {
@@ -91,7 +96,7 @@ export class RuleActionRunner {
   }
 
   /** Reports that a rule was muted for firing too often, so that silence is not misread. Uses the rule's channels, or else those of other rules. */
-  private reportFlood({ rule, atUnixMs }: Verdict, { rules, channels }: RuleSet): void {
+  private reportFlood({ rule, atUnixMs }: RuleEvaluation, { rules, channels }: RuleSet): void {
     const { self, audit } = this.init
     const span = formatDuration(LIMITS.ruleFloodMuteMs)
     const text = `The rule ${rule.name} of ${self} is muted for ${span}, because it has fired more than ${LIMITS.ruleFiringsPerMinuteMax} times in a minute. To end this, run: populi reactions unmute`
@@ -123,7 +128,7 @@ export class RuleActionRunner {
 
   private async act(
     act: RuleAction,
-    { rule, news: event }: Verdict,
+    { rule, news: event }: RuleEvaluation,
     message: NotificationMessage,
   ): Promise<void> {
     const control = this.init.controlFor(`rule ${rule.name}`)

@@ -4,12 +4,18 @@ import { spawn } from 'node:child_process'
 import type { IncomingMessage } from 'node:http'
 import { homedir } from 'node:os'
 import { z } from 'zod'
-import { CodedError, describeFileError, isSecretVariable, LIMITS, unreachable } from '../../../base/index.ts'
+import {
+  CodedError,
+  describeFileError,
+  isNodeSecretVariable,
+  LIMITS,
+  unreachable,
+} from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import { requestExternalUrl, toJson } from '../../../node/index.ts'
 import { isMacos, isOutsideMacDesktop } from '../../../os/index.ts'
-import type { Argv, Channel } from './rule.ts'
+import type { Argv, NotificationChannel } from './rule.ts'
 import { ruleEventSchema } from './rule-event.ts'
 
 const TITLE = 'Populi'
@@ -29,7 +35,7 @@ export type NotificationMessage = z.infer<typeof messageSchema>
 
 /** @throws CodedError `notify.failed`; `notify.refused` when another attempt is useless. Neither contains a secret. */
 export async function deliverMessage(
-  channel: Channel,
+  channel: NotificationChannel,
   message: NotificationMessage,
   stopping: AbortSignal,
 ): Promise<void> {
@@ -45,7 +51,11 @@ export async function deliverMessage(
   }
 }
 
-function send(channel: Channel, message: NotificationMessage, signal: AbortSignal): Promise<void> {
+function send(
+  channel: NotificationChannel,
+  message: NotificationMessage,
+  signal: AbortSignal,
+): Promise<void> {
   const { text } = message
   switch (channel.type) {
     case 'webhook':
@@ -68,7 +78,7 @@ function send(channel: Channel, message: NotificationMessage, signal: AbortSigna
 
 /** Shows a desktop notification. Fails outside a macOS desktop session, where `osascript` can succeed without showing anything. */
 async function showOnDesktop(
-  channel: Channel,
+  channel: NotificationChannel,
   message: NotificationMessage,
   signal: AbortSignal,
 ): Promise<void> {
@@ -105,7 +115,11 @@ export function buildEventEnv({ text, rule, event }: NotificationMessage): Reado
   )
 }
 
-async function post(to: Extract<Channel, { url: string }>, body: object, signal: AbortSignal): Promise<void> {
+async function post(
+  to: Extract<NotificationChannel, { url: string }>,
+  body: object,
+  signal: AbortSignal,
+): Promise<void> {
   const { name: channel, url, token } = to
   const headers = {
     'content-type': 'application/json',
@@ -145,7 +159,7 @@ async function beginningOf(answer: IncomingMessage): Promise<string> {
 }
 
 /** Redacts secrets from a response. A server may echo any part of the URL, and Discord's secret is in the path. */
-function withoutSecrets(text: string, to: Extract<Channel, { url: string }>): string {
+function withoutSecrets(text: string, to: Extract<NotificationChannel, { url: string }>): string {
   const { username, password, pathname, searchParams } = new URL(to.url)
   const login = [username, password].map((part) =>
     process.getBuiltinModule('node:querystring').unescape(part),
@@ -181,12 +195,12 @@ function networkProblem(thrown: unknown): string {
 }
 
 function execute(
-  { name: channel }: Channel,
+  { name: channel }: NotificationChannel,
   [program, ...args]: Argv,
   message: NotificationMessage,
   signal: AbortSignal,
 ): Promise<void> {
-  const inherited = Object.entries(process.env).filter(([name]) => !isSecretVariable(name))
+  const inherited = Object.entries(process.env).filter(([name]) => !isNodeSecretVariable(name))
   const env = { ...Object.fromEntries(inherited), ...buildEventEnv(message) }
   return new Promise((resolve, reject) => {
     const fail = (why: string): void => reject(new CodedError('notify.failed', { channel, why }))

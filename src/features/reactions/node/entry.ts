@@ -16,7 +16,7 @@ type Table = Readonly<Record<string, unknown>>
 const isTable = (value: unknown): value is Table =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-export const ENTRY_NAME_KIND: ValueKind<string> = wordKind(
+export const RULE_OR_CHANNEL_NAME_KIND: ValueKind<string> = wordKind(
   'up to 40 letters, digits, dots, - and _',
   (text) => {
     if (/^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]{0,39}$/u.test(text)) return text

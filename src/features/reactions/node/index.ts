@@ -4,14 +4,14 @@ import { CORE_CALLS } from '../../../node/control/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { hasBattery } from '../../../os/index.ts'
 import type { REACTIONS_CALLS } from '../spec.ts'
-import { Reactions, type ReactionsInit } from './reactions.ts'
-import { RuleControl } from './rule-control.ts'
+import { ReactionEngine, type ReactionEngineInit } from './reactions.ts'
+import { RuleCallHandler } from './rule-control.ts'
 import { buildRuleMetrics } from './rule-series.ts'
 
-export function create(host: Host): FeatureParts<typeof REACTIONS_CALLS, Reactions> {
+export function create(host: Host): FeatureParts<typeof REACTIONS_CALLS, ReactionEngine> {
   const { node, control } = host
   const { deviceClass } = host.config
-  const init: ReactionsInit = {
+  const init: ReactionEngineInit = {
     ...host,
     logger: host.logger.child({ room: 'reactions' }),
     meta: host.stores.meta,
@@ -24,8 +24,8 @@ export function create(host: Host): FeatureParts<typeof REACTIONS_CALLS, Reactio
       [...node.worker.attemptTable.ended].some(({ task }) => String(task.record.taskId) === id),
     controlFor: (who) => control.as(who, CORE_CALLS),
   }
-  const reactions = new Reactions(init)
-  const rules = new RuleControl({ ...host, ...init, role: node.rights.role ?? 'admin' }, reactions)
+  const reactions = new ReactionEngine(init)
+  const rules = new RuleCallHandler({ ...host, ...init, role: node.rights.role ?? 'admin' }, reactions)
   return {
     handlers: { reactions: (request) => rules.ask(request), replayRules: (request) => rules.replay(request) },
     service: reactions,

@@ -8,12 +8,12 @@ import { LIMITS } from '../../../base/index.ts'
 import { setBoundedEntry, timestampEntriesSchema } from './memory.ts'
 import type { Rule } from './rule.ts'
 import {
+  buildEventDedupKey,
   END_EVENTS_BY_FAULT,
-  ENDS_OF_FAULTS,
   eventSubjectKey,
-  identifyRuleEvent,
+  FAULT_END_EVENT_TYPES,
   isConnectivityFault,
-  isFault,
+  isFaultEventType,
   listCausingRules,
   RECOVERY_EVENT_TYPES,
   RELAYED_EVENT_TYPES,
@@ -43,7 +43,7 @@ export const RULE_OUTCOMES = [
   'member',
 ] as const
 
-export interface Verdict {
+export interface RuleEvaluation {
   readonly rule: Rule
   readonly news: RuleEvent
   readonly outcome: (typeof RULE_OUTCOMES)[number]
@@ -67,7 +67,7 @@ const waitSchema = z.object({
 })
 type Wait = z.infer<typeof waitSchema>
 
-export const judgeStateSchema = z.object({
+export const ruleEvaluatorStateSchema = z.object({
   waits: z.array(z.tuple([z.string(), waitSchema])),
   cooldowns: timestampEntriesSchema,
   told: timestampEntriesSchema,
@@ -75,9 +75,9 @@ export const judgeStateSchema = z.object({
   mutedUntilUnixMs: z.number(),
   floods: timestampEntriesSchema.optional(),
 })
-type JudgeState = z.infer<typeof judgeStateSchema>
+type JudgeState = z.infer<typeof ruleEvaluatorStateSchema>
 
-export class RuleJudge {
+export class RuleEvaluator {
   private mutedUntilUnixMs: number
   private rules: readonly Rule[] = []
   private readonly around: Surroundings
@@ -145,7 +145,7 @@ export class RuleJudge {
     for (const [key, { rule }] of this.waits) if (!rules.some(({ id }) => id === rule)) this.waits.delete(key)
   }
 
-  hear(event: RuleEvent, now: number): readonly Verdict[] {
+  hear(event: RuleEvent, now: number): readonly RuleEvaluation[] {
     if (event.type === 'node:slept' || event.type === 'node:started') this.cameBack(event, now)
     return this.rules.flatMap((rule) => {
       const brief = this.endWaits(rule, event, now)
@@ -154,9 +154,9 @@ export class RuleJudge {
     })
   }
 
-  tick(now: number): readonly Verdict[] {
+  tick(now: number): readonly RuleEvaluation[] {
     const due = [...this.waits].filter(([, { dueUnixMs }]) => dueUnixMs <= now)
-    const verdicts: Verdict[] = []
+    const verdicts: RuleEvaluation[] = []
     for (const rule of this.rules)
       for (const [key, wait] of due) {
         if (wait.rule !== rule.id || this.postponeWhileOffline(wait, now)) continue
@@ -186,7 +186,7 @@ export class RuleJudge {
     }
   }
 
-  private endWaits(rule: Rule, event: RuleEvent, now: number): readonly Verdict[] {
+  private endWaits(rule: Rule, event: RuleEvent, now: number): readonly RuleEvaluation[] {
     return faultsEndedBy(rule, event).flatMap((key) => {
       const wait = this.waits.get(key)
       this.waits.delete(key)
@@ -195,7 +195,7 @@ export class RuleJudge {
   }
 
   /** @returns `undefined` when the rule does not match, or its firing is deferred. */
-  private consider(rule: Rule, event: RuleEvent, now: number): Verdict['outcome'] | undefined {
+  private consider(rule: Rule, event: RuleEvent, now: number): RuleEvaluation['outcome'] | undefined {
     const faults = faultsEndedBy(rule, event)
     const wasTold = faults.filter((key) => this.told.delete(key)).length > 0
     if (!rule.on.some((type) => type === event.type)) return undefined
@@ -217,7 +217,7 @@ export class RuleJudge {
 
   private isRepeated(rule: Rule, event: RuleEvent, now: number): boolean {
     if (!RELAYED_EVENT_TYPES.includes(event.type)) return false
-    const key = `${rule.id} ${identifyRuleEvent(event).key}`
+    const key = `${rule.id} ${buildEventDedupKey(event).key}`
     const isKnown = this.seen.has(key)
     setBoundedEntry(this.seen, key, now)
     return isKnown
@@ -230,12 +230,12 @@ export class RuleJudge {
   }
 
   private dueOf({ lastsMs }: Rule, { type }: RuleEvent, now: number): number {
-    if (!isFault(type)) return now
+    if (!isFaultEventType(type)) return now
     const mayBeAway = now < this.settledUnixMs || this.around.isLaptop(this.around.self)
     return now + Math.max(lastsMs, isConnectivityFault(type) && mayBeAway ? SETTLE_MS : 0)
   }
 
-  private fire(rule: Rule, event: RuleEvent, now: number): Verdict['outcome'] {
+  private fire(rule: Rule, event: RuleEvent, now: number): RuleEvaluation['outcome'] {
     const causes = listCausingRules(event)
     if (causes.includes(rule.name) || causes.length >= LIMITS.ruleChainMax) return 'recursion'
     const key = keyOf(rule, event.type, event)
@@ -245,7 +245,7 @@ export class RuleJudge {
     const outcome = rule.watch ? 'watched' : this.admit(rule, now)
     if (outcome === 'muted' || outcome === 'flood') {
       const dueUnixMs = Math.max(this.mutedUntilUnixMs, this.floods.get(rule.id) ?? 0)
-      if (isFault(event.type))
+      if (isFaultEventType(event.type))
         setBoundedEntry(this.waits, key, {
           rule: rule.id,
           news: event,
@@ -256,7 +256,7 @@ export class RuleJudge {
       return outcome
     }
     if (rule.cooldownMs > 0) setBoundedEntry(this.cooldowns, key, now)
-    if (isFault(event.type)) setBoundedEntry(this.told, key, now)
+    if (isFaultEventType(event.type)) setBoundedEntry(this.told, key, now)
     return outcome
   }
 
@@ -282,7 +282,7 @@ const keyOf = ({ id }: Rule, type: string, event: RuleEvent): string =>
   `${id} ${type} ${eventSubjectKey(event)}`
 
 const faultsEndedBy = (rule: Rule, event: RuleEvent): readonly string[] =>
-  ENDS_OF_FAULTS.has(event.type)
+  FAULT_END_EVENT_TYPES.has(event.type)
     ? rule.on
         .filter((type) => END_EVENTS_BY_FAULT[type]?.includes(event.type))
         .map((type) => keyOf(rule, type, event))
@@ -316,10 +316,10 @@ export function replayRuleEvents(
   events: readonly RuleEvent[],
   around: Omit<Surroundings, 'isAlone'> & { readonly others: readonly string[] },
   now: number,
-): readonly Verdict[] {
+): readonly RuleEvaluation[] {
   const alive = new Set(around.others)
-  const judge = new RuleJudge({ ...around, isAlone: () => alive.size === 0 })
-  const verdicts: Verdict[] = []
+  const judge = new RuleEvaluator({ ...around, isAlone: () => alive.size === 0 })
+  const verdicts: RuleEvaluation[] = []
   const passUntil = (end: number): void => {
     for (let due = judge.dueUnixMs; due !== undefined && due <= end; due = judge.dueUnixMs)
       verdicts.push(...judge.tick(due))

@@ -5,9 +5,9 @@ import { type Clock, type CodedError, LIMITS, toCodedError } from '../../../base
 import { formatDuration } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
-import { type Claim, claimSchema } from './claims.ts'
+import { type EventDedupeClaim, eventDedupeClaimSchema } from './claims.ts'
 import { messageSchema, type NotificationMessage } from './deliver.ts'
-import type { Channel } from './rule.ts'
+import type { NotificationChannel } from './rule.ts'
 
 const PAUSE_MS_MIN = 1000
 const PAUSE_MS_MAX = 60_000
@@ -23,15 +23,15 @@ export const notificationSchema = z.object({
   message: messageSchema,
   atUnixMs: z.number(),
   /** The claim to win before sending, so that only one machine sends the message. Absent if no coordination is needed. */
-  claim: absent(claimSchema),
+  claim: absent(eventDedupeClaimSchema),
 })
 export type Notification = z.infer<typeof notificationSchema>
 
 interface OutboxInit {
   readonly clock: Pick<Clock, 'wall'>
   readonly scheduler: Scheduler
-  readonly deliver: (channel: Channel, message: NotificationMessage) => Promise<void>
-  readonly wins: (claim: Claim) => Promise<boolean>
+  readonly deliver: (channel: NotificationChannel, message: NotificationMessage) => Promise<void>
+  readonly wins: (claim: EventDedupeClaim) => Promise<boolean>
   readonly onOutcome: (message: Notification, outcome: MessageOutcome, error?: CodedError) => void
 }
 
@@ -46,7 +46,7 @@ export class Outbox {
   pending: readonly Notification[]
   private readonly init: OutboxInit
   private readonly lanes = new Map<string, Lane>()
-  private channels: readonly Channel[] = []
+  private channels: readonly NotificationChannel[] = []
   private isStopped = false
 
   constructor(init: OutboxInit, saved: readonly Notification[] = []) {
@@ -64,7 +64,7 @@ export class Outbox {
   }
 
   /** Sets the channels and retries all queued messages immediately, because the configuration may have been corrected. */
-  use(channels: readonly Channel[]): void {
+  use(channels: readonly NotificationChannel[]): void {
     this.channels = channels
     for (const [name, lane] of this.lanes) {
       lane.stopPause?.()

@@ -12,7 +12,7 @@ import {
 import type { MemberView, NodeRecord } from '../../../membership/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
 import {
-  type Audit,
+  type AuditRecorder,
   CancellableScheduler,
   type EventLog,
   type MemberRegistry,
@@ -25,12 +25,12 @@ import type { MetaStore } from '../../../store/index.ts'
 import { EventClaims } from './claims.ts'
 import { RuleActionRunner } from './deeds.ts'
 import { deliverMessage, type NotificationMessage } from './deliver.ts'
-import { RuleJudge, type Verdict } from './judge.ts'
+import { type RuleEvaluation, RuleEvaluator } from './judge.ts'
 import { OutcomeTally } from './memory.ts'
 import { MESSAGE_OUTCOMES, type MessageOutcome, type Notification, Outbox } from './outbox.ts'
 import { listEventSubscriptions, RuleEventRelay } from './relay.ts'
-import { type Channel, NO_RULES, type RuleSet } from './rule.ts'
-import { isFault, type RuleEvent } from './rule-event.ts'
+import { NO_RULES, type NotificationChannel, type RuleSet } from './rule.ts'
+import { isFaultEventType, type RuleEvent } from './rule-event.ts'
 import { RuleStateStore } from './saved-state.ts'
 
 /** Timers do not follow the wall clock, so a long wait is split into short timers. */
@@ -38,14 +38,14 @@ const TIMER_MS_MAX = 60_000
 /** How long a stopping node waits for queued messages to be sent. The rest are sent after the next start. */
 const FLUSH_TIMEOUT_MS = 2000
 
-export interface ReactionsInit {
+export interface ReactionEngineInit {
   readonly identity: { readonly peerId: PeerId; readonly nodeId: NodeId }
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly meta: MetaStore
   readonly events: Pick<EventLog, 'listen' | 'query'>
-  readonly audit: Pick<Audit, 'record'>
+  readonly audit: Pick<AuditRecorder, 'record'>
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly registry: Pick<MemberRegistry, 'isAdmin' | 'nodeIdOf' | 'roleOf'>
   readonly isLaptop: boolean
@@ -57,14 +57,14 @@ export interface ReactionsInit {
   readonly controlFor: (who: string) => CoreClient
 }
 
-export class Reactions {
+export class ReactionEngine {
   set: RuleSet = NO_RULES
   readonly outbox: Outbox
   readonly actions: RuleActionRunner
   readonly messageTally = new OutcomeTally(MESSAGE_OUTCOMES)
-  private readonly init: ReactionsInit
+  private readonly init: ReactionEngineInit
   private readonly scheduler: CancellableScheduler
-  private readonly judge: RuleJudge
+  private readonly judge: RuleEvaluator
   private readonly claims: EventClaims
   private readonly state: RuleStateStore
   private readonly sinceUnixMs: UnixMs
@@ -73,7 +73,7 @@ export class Reactions {
   private subscriptions = listEventSubscriptions([])
   private stopTimer: StopTimer | undefined
 
-  constructor(init: ReactionsInit) {
+  constructor(init: ReactionEngineInit) {
     this.init = init
     this.sinceUnixMs = init.clock.wall()
     this.scheduler = new CancellableScheduler(init.scheduler)
@@ -87,7 +87,7 @@ export class Reactions {
       }),
     })
     const saved = this.state.load()
-    this.judge = new RuleJudge(
+    this.judge = new RuleEvaluator(
       { self: parts.self, isLaptop: this.isLaptop, isAlone: () => this.alive().length === 0 },
       saved?.judge,
     )
@@ -181,7 +181,7 @@ export class Reactions {
     await this.state.close()
   }
 
-  readonly deliver = (channel: Channel, message: NotificationMessage): Promise<void> =>
+  readonly deliver = (channel: NotificationChannel, message: NotificationMessage): Promise<void> =>
     deliverMessage(channel, message, this.stopping.signal)
 
   /** Whether rules treat `node` as a laptop. A peer with Wake-on-LAN counts as one, because it also goes offline routinely. */
@@ -216,10 +216,10 @@ export class Reactions {
     if (type === 'node:slept' || type === 'node:started' || (type === 'link:up' && this.alive().length === 0))
       this.claims.cameBack()
     const verdicts = this.judge.hear(event, this.init.clock.wall())
-    if (verdicts.length > 0 || isFault(type)) this.carryOut(verdicts)
+    if (verdicts.length > 0 || isFaultEventType(type)) this.carryOut(verdicts)
   }
 
-  private carryOut(verdicts: readonly Verdict[]): void {
+  private carryOut(verdicts: readonly RuleEvaluation[]): void {
     for (const verdict of verdicts) this.actions.carryOut(verdict, this.set)
     if (verdicts.some(({ outcome }) => outcome === 'fired' || outcome === 'flood')) void this.state.save()
     else if (verdicts.length > 0 || this.judge.dueUnixMs !== undefined) this.state.saveLater()

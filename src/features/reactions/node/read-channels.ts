@@ -5,15 +5,15 @@ import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
 import { choiceKind, Refused, textKind, type ValueKind } from '../../../base/values/index.ts'
 import type { TomlFile } from '../../../node/config/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
-import { ENTRY_COMMAND_KIND, ENTRY_NAME_KIND, TomlTableReader } from './entry.ts'
-import type { Channel } from './rule.ts'
+import { ENTRY_COMMAND_KIND, RULE_OR_CHANNEL_NAME_KIND, TomlTableReader } from './entry.ts'
+import type { NotificationChannel } from './rule.ts'
 
 const KEYS = {
   ntfy: ['url', 'urlFile', 'topic', 'topicFile', 'tokenFile'],
   webhook: ['url', 'urlFile', 'tokenFile'],
   command: ['command'],
   desktop: [],
-} as const satisfies Record<Channel['type'], readonly string[]>
+} as const satisfies Record<NotificationChannel['type'], readonly string[]>
 
 const secretKind = (accepts: string, isValid: (text: string) => boolean): ValueKind<string> => ({
   accepts,
@@ -29,8 +29,8 @@ const TOPIC = secretKind('a topic of up to 64 letters, digits, - and _', (text) 
 const TOKEN = secretKind('one token, without spaces and quotes', (text) => /^[!#-&(-~]+$/.test(text))
 
 /** @throws CodedError `reaction.invalid` */
-export function readChannels(file: TomlFile): readonly Channel[] {
-  const channels: Channel[] = []
+export function readChannels(file: TomlFile): readonly NotificationChannel[] {
+  const channels: NotificationChannel[] = []
   for (const entry of TomlTableReader.allOf(file, 'notify')) {
     const channel = channelOf(entry, dirname(file.path))
     if (channels.some(({ name }) => name.toLowerCase() === channel.name.toLowerCase()))
@@ -40,10 +40,10 @@ export function readChannels(file: TomlFile): readonly Channel[] {
   return channels
 }
 
-function channelOf(entry: TomlTableReader, folder: string): Channel {
-  const type = entry.required('type', choiceKind(Object.keys(KEYS) as Channel['type'][]))
+function channelOf(entry: TomlTableReader, folder: string): NotificationChannel {
+  const type = entry.required('type', choiceKind(Object.keys(KEYS) as NotificationChannel['type'][]))
   entry.allow(['name', 'type', ...KEYS[type]])
-  const name = entry.optional('name', ENTRY_NAME_KIND) ?? type
+  const name = entry.optional('name', RULE_OR_CHANNEL_NAME_KIND) ?? type
   if (type === 'desktop') return { name, type }
   if (type === 'command') return { name, type, command: entry.required('command', ENTRY_COMMAND_KIND) }
   const url = new URL(fromFile(entry, 'url', ADDRESS, folder) ?? entry.required('url', ADDRESS))

@@ -6,17 +6,17 @@ import {
   findClosestWord,
   integerKind,
   listKind,
-  mapKind,
+  mapValueKind,
+  onOffKind,
   Refused,
-  switchKind,
   textKind,
   type ValueKind,
 } from '../../../base/values/index.ts'
 import type { TomlFile } from '../../../node/config/index.ts'
-import { ENTRY_COMMAND_KIND, ENTRY_NAME_KIND, TomlTableReader } from './entry.ts'
+import { ENTRY_COMMAND_KIND, RULE_OR_CHANNEL_NAME_KIND, TomlTableReader } from './entry.ts'
 import { matchesRuleFilter } from './judge.ts'
 import { readChannels } from './read-channels.ts'
-import { type Channel, hashValues, type Rule, type RuleAction, type RuleSet } from './rule.ts'
+import { hashValues, type NotificationChannel, type Rule, type RuleAction, type RuleSet } from './rule.ts'
 import {
   END_EVENTS_BY_FAULT,
   RELAYED_EVENT_TYPES,
@@ -54,7 +54,7 @@ const TYPES = (Object.keys(EVENT_TYPES) as EventType[]).filter(
 )
 
 const some = <Item>(item: ValueKind<Item>, accepts: string): ValueKind<readonly Item[]> =>
-  mapKind(listKind(item, { accepts, max: TYPES.length }), (items) =>
+  mapValueKind(listKind(item, { accepts, max: TYPES.length }), (items) =>
     items.length === 0 ? new Refused('the list is empty') : [...new Set(items)],
   )
 
@@ -72,7 +72,7 @@ export function readRules(file: TomlFile, role: Role): RuleSet {
   const rules: Rule[] = []
   for (const entry of TomlTableReader.allOf(file, 'reaction')) {
     entry.allow(KEYS)
-    const name = entry.optional('name', ENTRY_NAME_KIND) ?? `rule-${rules.length + 1}`
+    const name = entry.optional('name', RULE_OR_CHANNEL_NAME_KIND) ?? `rule-${rules.length + 1}`
     const content = { ...conditionsOf(entry), ...actionsOf(entry.inner('do', SOME_ACTION), channels, role) }
     const id = hashValues(content)
     if (rules.some((rule) => rule.name === name))
@@ -100,11 +100,11 @@ function conditionsOf(entry: TomlTableReader): Omit<Rule, 'id' | 'name' | keyof 
     lastsMs: entry.optional('lasts', SPAN) ?? 0,
     cooldownMs: entry.optional('cooldown', SPAN) ?? 0,
     priority: entry.optional('priority', integerKind(0, PRIORITY_MAX)) ?? 0,
-    watch: entry.optional('watch', switchKind) ?? false,
+    watch: entry.optional('watch', onOffKind) ?? false,
   }
 }
 
-function actionsOf(entry: TomlTableReader, channels: readonly Channel[], role: Role): Actions {
+function actionsOf(entry: TomlTableReader, channels: readonly NotificationChannel[], role: Role): Actions {
   entry.allow(ACTIONS)
   const names = channels.map(({ name }) => name)
   const accepts = `the name of a [[notify]] table, and the file has ${names.join(', ') || 'none'}`

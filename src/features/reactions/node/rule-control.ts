@@ -7,9 +7,9 @@ import {
   choiceKind,
   formatDuration,
   parseValueOrThrow,
-  type SettingsOwner,
+  type SettingsContributor,
 } from '../../../base/values/index.ts'
-import { readConfigFile, SETTINGS, type TomlFile, type WholeConfig } from '../../../node/config/index.ts'
+import { type FullNodeConfig, readConfigFile, SETTINGS, type TomlFile } from '../../../node/config/index.ts'
 import { EMPTY_BODY, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { isOutsideMacDesktop } from '../../../os/index.ts'
@@ -17,13 +17,13 @@ import {
   buildMuteAuditEntry,
   type ReactionsRequest,
   type ReactionsView,
-  type ReplayRequest,
-  type ReplayView,
   RULE_TABLES,
+  type RuleReplayRequest,
+  type RuleReplayView,
 } from '../spec.ts'
 import { NO_DESKTOP_WARNING } from './deliver.ts'
 import { matchesRuleFilter, replayRuleEvents } from './judge.ts'
-import type { Reactions, ReactionsInit } from './reactions.ts'
+import type { ReactionEngine, ReactionEngineInit } from './reactions.ts'
 import { readChannels } from './read-channels.ts'
 import { listUnknownReasonWarnings, readRules } from './read-rules.ts'
 import { hashValues } from './rule.ts'
@@ -37,11 +37,11 @@ const MUTE = peerRequest('reactions.mute', {
   audit: ({ forMs }) => buildMuteAuditEntry(forMs),
 })
 
-type Reloaded = Pick<WholeConfig, 'remote' | 'paths' | 'peerOn' | 'memberAddresses'>
+type Reloaded = Pick<FullNodeConfig, 'remote' | 'paths' | 'peerOn' | 'memberAddresses'>
 
-interface RuleControlInit extends ReactionsInit {
+interface RuleControlInit extends ReactionEngineInit {
   readonly dataDir: string
-  readonly features: readonly SettingsOwner[]
+  readonly features: readonly SettingsContributor[]
   readonly role: Role
   readonly config: Reloaded
   /** Applies changed network and address settings. */
@@ -50,14 +50,14 @@ interface RuleControlInit extends ReactionsInit {
   readonly readConfig: () => Reloaded
 }
 
-export class RuleControl {
-  private readonly reactions: Reactions
+export class RuleCallHandler {
+  private readonly reactions: ReactionEngine
   private readonly init: RuleControlInit
   private readonly atStart: TomlFile
   /** The error that prevented the rules from loading at startup. */
   private loadError: CodedError | undefined
 
-  constructor(init: RuleControlInit, reactions: Reactions) {
+  constructor(init: RuleControlInit, reactions: ReactionEngine) {
     this.init = init
     this.reactions = reactions
     this.atStart = readConfigFile(init.dataDir, init.features)
@@ -84,7 +84,7 @@ export class RuleControl {
     ])
   }
 
-  replay({ sinceUnixMs }: ReplayRequest): ReplayView {
+  replay({ sinceUnixMs }: RuleReplayRequest): RuleReplayView {
     const { events, clock, role, identity, members } = this.init
     const { rules } = readRules(this.read().file, role)
     const past = events.query({

@@ -25,7 +25,7 @@ export const END_EVENTS_BY_FAULT: Readonly<Record<string, readonly string[]>> = 
   'gpu:withheld': ['gpu:released'],
 } satisfies Partial<Record<EventType, readonly EventType[]>>
 
-export const ENDS_OF_FAULTS: ReadonlySet<string> = new Set(Object.values(END_EVENTS_BY_FAULT).flat())
+export const FAULT_END_EVENT_TYPES: ReadonlySet<string> = new Set(Object.values(END_EVENTS_BY_FAULT).flat())
 
 /** The event types that signal a recovery. They matter only if a fault came before them. */
 export const RECOVERY_EVENT_TYPES: readonly string[] = [
@@ -58,10 +58,11 @@ export const RELAYED_EVENT_TYPES: readonly string[] = [
   'gpu:released',
 ]
 
-export const isFault = (type: string): boolean => Object.hasOwn(END_EVENTS_BY_FAULT, type)
+export const isFaultEventType = (type: string): boolean => Object.hasOwn(END_EVENTS_BY_FAULT, type)
 
 /** Whether `type` is a connectivity fault. Such a fault may only mean that the observing machine was itself asleep or offline. */
-export const isConnectivityFault = (type: string): boolean => isFault(type) && type !== 'gpu:withheld'
+export const isConnectivityFault = (type: string): boolean =>
+  isFaultEventType(type) && type !== 'gpu:withheld'
 
 /** The event's subject: the machine, plus the GPU or task name. Cooldowns and faults are tracked per subject. */
 export function eventSubjectKey({ type, node, reason, detail }: RuleEvent): string {
@@ -71,7 +72,7 @@ export function eventSubjectKey({ type, node, reason, detail }: RuleEvent): stri
 }
 
 /** Builds a key that identifies the event on every machine. If `isUnique` is false, a later event can have the same key. */
-export function identifyRuleEvent(event: RuleEvent): { readonly key: string; readonly isUnique: boolean } {
+export function buildEventDedupKey(event: RuleEvent): { readonly key: string; readonly isUnique: boolean } {
   const { type, node, reason, detail, sequence } = event
   const { taskId, leaseId, incarnation, uuid, on } = detail
   if (SCHEDULE_END_EVENTS.includes(type))

@@ -1,12 +1,12 @@
 /** Metrics about the rules of this node and their channels. */
 
-import type { MetricFamily, Sample } from '../../../node/index.ts'
+import type { MetricFamily, MetricSample } from '../../../node/index.ts'
 import { samplesByOutcome } from '../../../node/index.ts'
 import type { ReactionsView } from '../spec.ts'
 
 type RuleStats = Pick<ReactionsView, 'rules' | 'channels' | 'mutedUntilUnixMs'>
 
-const outcomes = (label: string, counted: RuleStats['rules' | 'channels']): readonly Sample[] =>
+const outcomes = (label: string, counted: RuleStats['rules' | 'channels']): readonly MetricSample[] =>
   samplesByOutcome(label, new Map(counted.map(({ name, counts }) => [name, counts])))
 
 export const buildRuleMetrics = ({

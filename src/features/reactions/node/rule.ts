@@ -5,7 +5,7 @@ import type { EventType } from '../../../base/index.ts'
 export type Argv = readonly [string, ...string[]]
 
 /** A destination for notifications. Its URL, topic and token are secrets. */
-export type Channel = { readonly name: string } & (
+export type NotificationChannel = { readonly name: string } & (
   | { readonly type: 'webhook'; readonly url: string; readonly token: string | undefined }
   | {
       readonly type: 'ntfy'
@@ -46,12 +46,12 @@ export interface Rule {
 export interface RuleSet {
   /** The highest priority comes first. */
   readonly rules: readonly Rule[]
-  readonly channels: readonly Channel[]
+  readonly channels: readonly NotificationChannel[]
 }
 
 export const NO_RULES: RuleSet = { rules: [], channels: [] }
 
-export const DIGEST_CHARS = 16
+export const SHORT_HASH_CHARS = 16
 
 export const hashValues = (...values: readonly unknown[]): string =>
-  createHash('sha256').update(JSON.stringify(values)).digest('base64url').slice(0, DIGEST_CHARS)
+  createHash('sha256').update(JSON.stringify(values)).digest('base64url').slice(0, SHORT_HASH_CHARS)

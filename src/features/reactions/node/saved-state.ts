@@ -4,8 +4,8 @@ import { z } from 'zod'
 import { type Logger, toCodedError } from '../../../base/index.ts'
 import { fromJson, type Scheduler, type StopTimer, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
-import { grantsSchema } from './claims.ts'
-import { judgeStateSchema } from './judge.ts'
+import { grantedEventClaimsSchema } from './claims.ts'
+import { ruleEvaluatorStateSchema } from './judge.ts'
 import { notificationSchema } from './outbox.ts'
 
 const KEY = 'reactions'
@@ -13,9 +13,9 @@ const KEY = 'reactions'
 const LATER_MS = 2000
 
 const stateSchema = z.object({
-  judge: judgeStateSchema,
+  judge: ruleEvaluatorStateSchema,
   letters: z.array(notificationSchema).readonly(),
-  grants: grantsSchema,
+  grants: grantedEventClaimsSchema,
 })
 type State = z.infer<typeof stateSchema>
 

@@ -4,12 +4,12 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CodedError, type ErrorShape } from '../../../base/index.ts'
+import { CodedError, type SerializedError } from '../../../base/index.ts'
 import {
   type Client,
   CORE_CALLS,
   type CoreClient,
-  connect,
+  createControlClient,
   type RunRequest,
   type SwitchName,
   type TaskDetailView,
@@ -46,7 +46,7 @@ export class DrillNode {
     this.nodeId = nodeId
     this.dataDir = dataDir
     this.secret = secret
-    this.client = connect(dataDir, { ...CORE_CALLS, ...OVERVIEW_CALLS })
+    this.client = createControlClient(dataDir, { ...CORE_CALLS, ...OVERVIEW_CALLS })
   }
 
   async start(flags: readonly string[], signal: AbortSignal): Promise<void> {
@@ -67,7 +67,7 @@ export class DrillNode {
         reject(new CodedError('rollout.drill_stuck', { what: 'its node has started' })),
       )
     })
-    const { error } = JSON.parse(line) as { readonly error?: ErrorShape }
+    const { error } = JSON.parse(line) as { readonly error?: SerializedError }
     if (error !== undefined) throw CodedError.fromShape(error)
     this.url = (await this.client.status()).facadeUrls[0] ?? ''
   }

@@ -23,7 +23,7 @@ const INVITE_MS = 600_000
 /** A short lease makes the task of the killed worker fall back soon. The debug log is the one most likely to leak a secret. */
 const FLAGS = ['--lease-ttl-ms=6000', '--log-level=debug']
 
-export async function drill(cli: Cli): Promise<void> {
+export async function runRolloutDrill(cli: Cli): Promise<void> {
   refuseOnMacos('rollout drill')
   if (!cli.json)
     await cli.say('Two temporary nodes run on loopback for up to a minute. Your mesh is not touched.\n')

@@ -4,24 +4,24 @@ import {
   type Column,
   joinPrintableLines,
   joinWithAnd,
-  type Paint,
   renderTable,
+  type TextColourizer,
 } from '../../../cli/render/index.ts'
 import {
-  type Canary,
+  type CanarySelection,
+  type DrillTrialView,
   type DrillView,
+  type GateVerdict,
   type GateView,
   type RolloutView,
   type StageView,
   TASK_CHANNELS,
-  type TrialView,
-  type Verdict,
 } from '../spec.ts'
 
 /** The maximum number of sessions listed in text output. `--json` lists all of them. */
 const SESSIONS_SHOWN = 8
 
-const VERDICTS: Readonly<Record<Verdict, { word: string; colour: Colour; sentence: string }>> = {
+const VERDICTS: Readonly<Record<GateVerdict, { word: string; colour: Colour; sentence: string }>> = {
   go: { word: 'go', colour: 'green', sentence: 'GO: every gate says go.' },
   not_yet: {
     word: 'not yet',
@@ -42,7 +42,7 @@ const GATE_COLUMNS: readonly Column<GateView>[] = [
   { title: 'EVIDENCE', cell: ({ evidence }) => evidence },
 ]
 
-export function formatRolloutCheck(view: RolloutView, paint: Paint): string {
+export function formatRolloutCheck(view: RolloutView, paint: TextColourizer): string {
   const table = `${renderTable(GATE_COLUMNS, view.gates, { paint, width: undefined })}\n${joinPrintableLines(VERDICTS[view.verdict].sentence)}`
   if (!view.gates.some(({ feature }) => feature === 'remote')) return table
   const notices = joinPrintableLines(
@@ -77,7 +77,7 @@ function some(names: readonly string[]): string {
   return joinWithAnd(more > 0 ? [...names.slice(0, SESSIONS_SHOWN), `${more} more`] : names)
 }
 
-function canaryText({ sessions, share, channels }: Canary): string {
+function canaryText({ sessions, share, channels }: CanarySelection): string {
   const parts = [...(share > 0 ? [`${share} % of the sessions`] : []), ...sessions.map(sessionName)]
   const which = share === 100 ? 'all sessions' : some(parts) || 'no session'
   return channels.length < TASK_CHANNELS.length
@@ -109,18 +109,18 @@ const STAGE_COLUMNS: readonly Column<StageView>[] = [
   },
 ]
 
-export const formatStageComparison = (stages: readonly StageView[], paint: Paint): string =>
+export const formatStageComparison = (stages: readonly StageView[], paint: TextColourizer): string =>
   stages.length === 0
     ? 'There are no stages to compare. `populi rollout start` begins a rollout.\n'
     : renderTable(STAGE_COLUMNS, stages, { paint, width: undefined })
 
-export function formatDrillResult({ trials }: DrillView, paint: Paint): string {
-  const result: Column<TrialView> = {
+export function formatDrillResult({ trials }: DrillView, paint: TextColourizer): string {
+  const result: Column<DrillTrialView> = {
     title: 'RESULT',
     cell: ({ passed }) => (passed ? 'passed' : 'FAILED'),
     colour: ({ passed }) => (passed ? 'green' : 'red'),
   }
-  const column = (title: string, field: 'name' | 'whileOn' | 'seen'): Column<TrialView> => ({
+  const column = (title: string, field: 'name' | 'whileOn' | 'seen'): Column<DrillTrialView> => ({
     title,
     cell: (trial) => trial[field],
   })

@@ -6,10 +6,10 @@ import {
   addParentCommand,
   addSwitchScopeOptions,
   type Cli,
-  choiceOption,
+  choiceOptionParser,
   createOptionParser,
-  numberOption,
-  repeatableOption,
+  integerOptionParser,
+  repeatableOptionParser,
   type SwitchScopeOptions,
   setKillSwitch,
 } from '../../../cli/index.ts'
@@ -46,7 +46,7 @@ function addDrill(cli: Cli, rollout: Command): void {
     description:
       'The drill starts two nodes on loopback, and does not touch your mesh. For each switch it must count traffic while the switch is on, and none at either end while it is off. It also cancels tasks, kills a worker, and searches the logs for planted secrets. The exit code is 1 if a trial fails.',
     examples: ['populi rollout drill'],
-    run: async () => (await import('./drill.ts')).drill(cli),
+    run: async () => (await import('./drill.ts')).runRolloutDrill(cli),
   })
 }
 
@@ -58,7 +58,7 @@ function addCheck(cli: Cli, rollout: Command): void {
       'The evidence comes from the tasks and events of this machine, and from the last drill. The exit code is 0 for go, 5 for not yet and 4 for no-go.',
     examples: ['populi rollout check', 'populi rollout check reactions --json'],
     run: async (_, [named]) => {
-      const feature = named === undefined ? undefined : choiceOption('feature', GATED_FEATURES)(named)
+      const feature = named === undefined ? undefined : choiceOptionParser('feature', GATED_FEATURES)(named)
       const view = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check', feature })
       if (view.verdict !== 'go') cli.exitCode = new CodedError(`rollout.${view.verdict}`).exitCode
       await cli.answer(view, () => formatRolloutCheck(view, cli.display.paint))
@@ -143,7 +143,7 @@ const withFeatureArgument = (command: Command): Command =>
   command.argument(
     '[feature]',
     'remote, the only feature with stages',
-    choiceOption('feature with stages', ['remote']),
+    choiceOptionParser('feature with stages', ['remote']),
   )
 
 const stepOptions = (command: Command): Command =>
@@ -151,13 +151,13 @@ const stepOptions = (command: Command): Command =>
     .option(
       '--session <name>',
       'a session of `populi run --session`; can be repeated',
-      repeatableOption(createOptionParser('--session', SESSION_NAME_KIND)),
+      repeatableOptionParser(createOptionParser('--session', SESSION_NAME_KIND)),
     )
     .option('--share <percent>', 'this share of all sessions', (text) =>
-      numberOption('--share', 100)(text.replace(/\s*%$/, '')),
+      integerOptionParser('--share', 100)(text.replace(/\s*%$/, '')),
     )
     .option(
       '--channel <name>',
       'cli for commands, program for a program that embeds the node',
-      repeatableOption(choiceOption('--channel', TASK_CHANNELS)),
+      repeatableOptionParser(choiceOptionParser('--channel', TASK_CHANNELS)),
     )

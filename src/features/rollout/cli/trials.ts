@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { LIMITS } from '../../../base/index.ts'
 import type { SwitchName } from '../../../node/control/index.ts'
 import { buildProcessGoneCheck } from '../../../os/index.ts'
-import type { TrialView } from '../spec.ts'
+import type { DrillTrialView } from '../spec.ts'
 import { type DrillNode, type DrillNodePair, pollUntil } from './drill-node.ts'
 
 /** Long enough to see traffic: nodes probe each other every second, and redial a lost neighbour even sooner. */
@@ -29,7 +29,7 @@ const countsText = (counts: Counts): string =>
 
 const isNothing = (counts: Counts): boolean => Object.values(counts).every((count) => count === 0)
 
-function judged(name: SwitchName, on: Counts, off: Counts): TrialView {
+function judged(name: SwitchName, on: Counts, off: Counts): DrillTrialView {
   const passed = Object.values(on).every((count) => count > 0) && isNothing(off)
   return { name, passed, whileOn: countsText(on), seen: countsText(off) }
 }
@@ -41,8 +41,11 @@ async function whileOff(node: DrillNode, name: SwitchName, count: () => Promise<
   return counts
 }
 
-const trial = async (node: DrillNode, name: SwitchName, count: () => Promise<Counts>): Promise<TrialView> =>
-  judged(name, await count(), await whileOff(node, name, count))
+const trial = async (
+  node: DrillNode,
+  name: SwitchName,
+  count: () => Promise<Counts>,
+): Promise<DrillTrialView> => judged(name, await count(), await whileOff(node, name, count))
 
 /** Counts the bytes that one node sends and the other receives during `action`. */
 async function traffic(
@@ -75,7 +78,7 @@ function taskTraffic({ submitter, worker }: DrillNodePair): Promise<Counts> {
 }
 
 /** Turning the switch off on either node alone must stop remote work. */
-async function remote(pair: DrillNodePair): Promise<TrialView> {
+async function remote(pair: DrillNodePair): Promise<DrillTrialView> {
   const { submitter, worker } = pair
   const on = await taskTraffic(pair)
   const off = await whileOff(submitter, 'remote', () => taskTraffic(pair))
@@ -86,7 +89,7 @@ async function remote(pair: DrillNodePair): Promise<TrialView> {
 }
 
 /** Tests the `scoring` switch. The worker runs with `--lending=last`, which affects its placement score only while scoring is on. */
-const scoring = ({ submitter, worker }: DrillNodePair): Promise<TrialView> =>
+const scoring = ({ submitter, worker }: DrillNodePair): Promise<DrillTrialView> =>
   trial(submitter, 'scoring', async () => {
     await submitter.untilCanUse(worker)
     const { nodes } = await submitter.client.plan(worker.command('true'))
@@ -106,13 +109,13 @@ async function visit(node: DrillNode, paths: readonly string[]): Promise<Counts>
   return { 'requests served': answers.filter(({ ok }) => ok).length, 'clients joined': joined.length }
 }
 
-const clients = ({ submitter }: DrillNodePair): Promise<TrialView> =>
+const clients = ({ submitter }: DrillNodePair): Promise<DrillTrialView> =>
   trial(submitter, 'clients', () => visit(submitter, ['/v1/populi/nodes', '/v1/populi/exec/leases']))
 
-const joining = ({ submitter }: DrillNodePair): Promise<TrialView> =>
+const joining = ({ submitter }: DrillNodePair): Promise<DrillTrialView> =>
   trial(submitter, 'join', () => visit(submitter, []))
 
-async function mesh({ submitter, worker }: DrillNodePair): Promise<TrialView> {
+async function mesh({ submitter, worker }: DrillNodePair): Promise<DrillTrialView> {
   const [address = ''] = (await worker.client.status()).peerAddresses
   const port = Number(/\/tcp\/(\d+)/.exec(address)?.[1])
   const result = await trial(worker, 'mesh', async () => {
@@ -139,12 +142,12 @@ function isOpen(port: number): Promise<boolean> {
 
 export const SWITCH_TRIALS = { remote, scoring, clients, join: joining, mesh } as const satisfies Record<
   SwitchName,
-  (pair: DrillNodePair) => Promise<TrialView>
+  (pair: DrillNodePair) => Promise<DrillTrialView>
 >
 
 const CANCELS = 20
 
-const result = (name: TrialView['name'], passed: boolean, counts: Counts): TrialView => ({
+const result = (name: DrillTrialView['name'], passed: boolean, counts: Counts): DrillTrialView => ({
   name,
   passed,
   whileOn: undefined,
@@ -152,7 +155,7 @@ const result = (name: TrialView['name'], passed: boolean, counts: Counts): Trial
 })
 
 /** Checks that a newly joined machine runs no remote tasks, and listens only on loopback. */
-export async function runDefaultsTrial(pair: DrillNodePair): Promise<TrialView> {
+export async function runDefaultsTrial(pair: DrillNodePair): Promise<DrillTrialView> {
   const { peerAddresses, facadeUrls } = await pair.worker.client.status()
   const beyond = [...peerAddresses, ...facadeUrls].filter((address) => !address.includes('/127.0.0.1'))
   const counts = { ...(await taskTraffic(pair)), 'ports beyond loopback': beyond.length }
@@ -163,7 +166,7 @@ export async function runDefaultsTrial(pair: DrillNodePair): Promise<TrialView> 
 export async function runCancelTrial({
   submitter,
   worker,
-}: DrillNodePair): Promise<{ trial: TrialView; cancelsMs: number[] }> {
+}: DrillNodePair): Promise<{ trial: DrillTrialView; cancelsMs: number[] }> {
   const { client } = submitter
   const cancelsMs: number[] = []
   for (let count = 0; count < CANCELS; count++) {
@@ -181,7 +184,7 @@ export async function runCancelTrial({
   return { trial: result('cancel', cancelsMs.length === CANCELS, counts), cancelsMs }
 }
 
-export async function runSecretsTrial({ submitter, worker }: DrillNodePair): Promise<TrialView> {
+export async function runSecretsTrial({ submitter, worker }: DrillNodePair): Promise<DrillTrialView> {
   const texts = (await Promise.all([submitter, worker].map(telemetryOf))).flat()
   const lines = texts.flatMap((text) => text.split('\n'))
   const found = lines.filter((line) => line.includes(worker.secret)).length
@@ -199,7 +202,7 @@ async function telemetryOf(node: DrillNode): Promise<readonly string[]> {
 const ONE_OWNER = `if [ -e "$0" ]; then ${buildProcessGoneCheck('$(cat "$0")')}; else echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 60; fi`
 
 /** Kills the worker during a task, which must then run locally and have one result. */
-export async function runLostWorkerTrial({ submitter, worker }: DrillNodePair): Promise<TrialView> {
+export async function runLostWorkerTrial({ submitter, worker }: DrillNodePair): Promise<DrillTrialView> {
   const mark = join(worker.dataDir, 'first-run')
   const command = worker.command('sh', '-c', ONE_OWNER, mark)
   const task = await submitter.client.submit({ ...command, fallback: 'local', demand: {} })

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../../base/index.ts'
 import { formatLocalTime as moment } from '../../../base/values/index.ts'
-import { addCommand, type Cli, numberOption } from '../../../cli/index.ts'
+import { addCommand, type Cli, integerOptionParser } from '../../../cli/index.ts'
 import { type Column, renderTable } from '../../../cli/render/index.ts'
-import { findWrongReactionIds, isReaction, ROLLOUT_CALLS } from '../spec.ts'
+import { findWrongReactionIds, isRuleActionAuditEntry, ROLLOUT_CALLS } from '../spec.ts'
 
 const REACTIONS_SHOWN = 50
 
@@ -21,7 +21,7 @@ const COLUMNS: readonly Column<Reaction>[] = [
   { title: 'REACTION', cell: ({ what }) => what },
 ]
 
-export function addWrongReaction(cli: Cli, program: Command): void {
+export function addMarkWrongCommand(cli: Cli, program: Command): void {
   const reactions = program.commands.find((command) => command.name() === 'reactions')
   if (reactions === undefined) return
   addCommand(cli, reactions, 'wrong', {
@@ -32,7 +32,7 @@ export function addWrongReaction(cli: Cli, program: Command): void {
     examples: ['populi reactions wrong', 'populi reactions wrong 4711'],
     run: async (_, [typed]) => {
       if (typed === undefined) return list(cli)
-      const id = numberOption('id', Number.MAX_SAFE_INTEGER)(typed)
+      const id = integerOptionParser('id', Number.MAX_SAFE_INTEGER)(typed)
       await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'wrong', id })
       await cli.answer({ id, isWrong: true }, () => `Reaction ${id} is marked as wrong.\n`)
     },
@@ -48,7 +48,7 @@ async function list(cli: Cli): Promise<void> {
   })
   const wrong = findWrongReactionIds(entries)
   const newest = entries
-    .filter(isReaction)
+    .filter(isRuleActionAuditEntry)
     .slice(-REACTIONS_SHOWN)
     .map(({ sequence: id, atUnixMs, detail: { who, action, subject } }) => ({
       id,

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import { type Canary, type CanaryOptions, TASK_CHANNELS } from '../spec.ts'
+import { type CanaryOptions, type CanarySelection, TASK_CHANNELS } from '../spec.ts'
 
 const ALL = 100
 const USUAL_SHARES = [10, 50, ALL]
@@ -11,11 +11,11 @@ const USUAL_SHARES = [10, 50, ALL]
 export const minCanaryShareOf = (session: string): number =>
   (createHash('sha256').update(`remote/${session}`).digest().readUInt32BE() % ALL) + 1
 
-export const canaryIncludesSession = ({ sessions, share }: Canary, session: string): boolean =>
+export const canaryIncludesSession = ({ sessions, share }: CanarySelection, session: string): boolean =>
   sessions.includes(session) || share >= minCanaryShareOf(session)
 
 export const canaryIncludesTask = (
-  canary: Canary,
+  canary: CanarySelection,
   { demand, channel = 'cli' }: Pick<TaskRecord, 'demand' | 'channel'>,
 ): boolean => canary.channels.includes(channel) && canaryIncludesSession(canary, demand.session ?? '')
 
@@ -23,14 +23,17 @@ const isEmpty = ({ sessions, share, channels }: CanaryOptions): boolean =>
   sessions.length + channels.length === 0 && share === undefined
 
 /** If only channels are given, the stage includes all their sessions. @throws CodedError `rollout.no_canary` */
-export function firstCanary(wish: CanaryOptions): Canary {
+export function buildFirstCanaryStage(wish: CanaryOptions): CanarySelection {
   if (isEmpty(wish)) throw new CodedError('rollout.no_canary')
   const channels = wish.channels.length === 0 ? TASK_CHANNELS : []
   return widened({ sessions: [], share: wish.sessions.length === 0 ? ALL : 0, channels }, wish)
 }
 
 /** @returns `undefined` if the current stage already includes all tasks. @throws CodedError `input.invalid` */
-export function nextCanary(canary: Canary, wish: CanaryOptions): Canary | undefined {
+export function buildNextCanaryStage(
+  canary: CanarySelection,
+  wish: CanaryOptions,
+): CanarySelection | undefined {
   if (wish.share !== undefined && wish.share < canary.share) {
     const accepts = `at least the present ${canary.share}; \`populi rollout start\` begins again with less`
     throw new CodedError('input.invalid', { field: '--share', got: wish.share, accepts })
@@ -41,7 +44,7 @@ export function nextCanary(canary: Canary, wish: CanaryOptions): Canary | undefi
   return canary.channels.length < TASK_CHANNELS.length ? { ...canary, channels: TASK_CHANNELS } : undefined
 }
 
-function widened(canary: Canary, wish: CanaryOptions): Canary {
+function widened(canary: CanarySelection, wish: CanaryOptions): CanarySelection {
   const sessions = [...new Set([...canary.sessions, ...wish.sessions])]
   const max = LIMITS.canarySessionsMax
   if (sessions.length > max)

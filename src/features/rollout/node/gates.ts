@@ -5,13 +5,13 @@ import type { NodeEvent } from '../../../node/control/index.ts'
 import { type ConnectionKind, isWorkTypeAllowed } from '../../../placement/index.ts'
 import { parseTraceId, type TaskRecord } from '../../../task/index.ts'
 import {
+  type DrillTrialView,
   type DrillView,
   findWrongReactionIds,
   type GatedFeature,
+  type GateVerdict,
   type GateView,
-  isReaction,
-  type TrialView,
-  type Verdict,
+  isRuleActionAuditEntry,
 } from '../spec.ts'
 import {
   cancelLatenciesMsOf,
@@ -47,7 +47,7 @@ export interface MachineEvidence {
   readonly rulesWithoutText: readonly string[]
 }
 
-export interface Evidence extends MachineEvidence {
+export interface RolloutEvidence extends MachineEvidence {
   readonly self: NodeId
   readonly nowUnixMs: number
   /** The statistics of the current stage, or of the last week if there is no rollout. */
@@ -61,7 +61,7 @@ export interface Evidence extends MachineEvidence {
 }
 
 /** A gate's verdict and the evidence for it, or `undefined` if the gated feature is not in use. */
-type Finding = readonly [Verdict, evidence: string] | undefined
+type Finding = readonly [GateVerdict, evidence: string] | undefined
 
 const NO_REMOTE_TASK: Finding = ['not_yet', 'no task has ended on another machine']
 const NEEDS_DRILL = 'run `populi rollout drill`'
@@ -73,13 +73,13 @@ const tooFew = (count: number, min: number, what: string): Finding => [
 ]
 const percent = ({ ended, failed }: FailureTally): number => (100 * failed) / ended
 
-const freshDrill = ({ drill, version, nowUnixMs }: Evidence): DrillView | undefined =>
+const freshDrill = ({ drill, version, nowUnixMs }: RolloutEvidence): DrillView | undefined =>
   drill?.version === version && Math.abs(nowUnixMs - drill.atUnixMs) <= WEEK_MS ? drill : undefined
 
-const hasPassed = (evidence: Evidence, trial: TrialView['name']): boolean =>
+const hasPassed = (evidence: RolloutEvidence, trial: DrillTrialView['name']): boolean =>
   freshDrill(evidence)?.trials.some(({ name, passed }) => name === trial && passed) === true
 
-function drill(evidence: Evidence): Finding {
+function drill(evidence: RolloutEvidence): Finding {
   const trials = freshDrill(evidence)?.trials ?? []
   if (trials.length === 0) return ['not_yet', NEEDS_DRILL]
   const failed = trials.filter(({ passed }) => !passed).map(({ name }) => name)
@@ -89,7 +89,7 @@ function drill(evidence: Evidence): Finding {
 }
 
 /** Checks that each running remote task's work type is allowed on its connection, which may have changed since the task was placed. */
-function matrix({ runningElsewhere, gatesOpen, statistics }: Evidence): Finding {
+function matrix({ runningElsewhere, gatesOpen, statistics }: RolloutEvidence): Finding {
   for (const { record, surface } of runningElsewhere) {
     const workType = workTypeOf(record.demand)
     if (!isWorkTypeAllowed(workType, surface, { gatesOpen, isNamed: record.on !== undefined }))
@@ -99,14 +99,14 @@ function matrix({ runningElsewhere, gatesOpen, statistics }: Evidence): Finding 
   return ['go', `no running task is on a forbidden path (remote tasks now: ${runningElsewhere.length})`]
 }
 
-function ports({ exposures, unopened }: Evidence): Finding {
+function ports({ exposures, unopened }: RolloutEvidence): Finding {
   if (exposures.length > 0) return ['no_go', exposures.join('; ')]
   return unopened.length > 0
     ? ['not_yet', unopened.join('; ')]
     : ['go', 'keys are private, and no token is taken in the clear']
 }
 
-function owner(evidence: Evidence): Finding {
+function owner(evidence: RolloutEvidence): Finding {
   const { owner: violation, remote } = evidence.statistics
   if (violation !== undefined) return ['no_go', violation]
   if (!hasPassed(evidence, 'lost worker')) return ['not_yet', NEEDS_DRILL]
@@ -123,10 +123,10 @@ function cancelTimes(own: readonly number[], drilled: readonly number[] = []): F
   return within(ms <= CANCEL_MS_MAX, `${ms} ms over ${all.length} cancels${drillNotice}`)
 }
 
-const cancel = (evidence: Evidence): Finding =>
+const cancel = (evidence: RolloutEvidence): Finding =>
   cancelTimes(evidence.statistics.cancelsMs, freshDrill(evidence)?.cancelsMs)
 
-function failures({ statistics: { remote }, home }: Evidence): Finding {
+function failures({ statistics: { remote }, home }: RolloutEvidence): Finding {
   if (remote.ended < SAMPLES_MIN) return tooFew(remote.ended, SAMPLES_MIN, 'remote tasks')
   const seen = `${remote.failed} of ${remote.ended} remote tasks, ${home.failed} of ${home.ended} at home`
   // A remote failure rate this low is within the limit, whatever the local rate is.
@@ -135,7 +135,7 @@ function failures({ statistics: { remote }, home }: Evidence): Finding {
   return within(percent(remote) - percent(home) <= FAILED_POINTS_MAX, seen)
 }
 
-function traces({ traceProblems, ended, events, self }: Evidence): Finding {
+function traces({ traceProblems, ended, events, self }: RolloutEvidence): Finding {
   if (traceProblems.length > 0) return ['no_go', traceProblems.join('; ')]
   const taskEvents = events.filter(({ kind }) => kind === 'task')
   const keptSince = taskEvents[0]?.atUnixMs ?? Number.POSITIVE_INFINITY
@@ -161,14 +161,14 @@ function isTraceable(record: TaskRecord, events: readonly NodeEvent[], self: Nod
   )
 }
 
-function secrets(evidence: Evidence): Finding {
+function secrets(evidence: RolloutEvidence): Finding {
   if (evidence.statistics.secrets !== undefined) return ['no_go', evidence.statistics.secrets]
   return hasPassed(evidence, 'secrets')
     ? ['go', 'none in the events, and none in the drill']
     : ['not_yet', NEEDS_DRILL]
 }
 
-function interrupts({ ended }: Evidence): Finding {
+function interrupts({ ended }: RolloutEvidence): Finding {
   const cancelsMs = ended.filter(({ replacedBy }) => replacedBy !== undefined).flatMap(cancelLatenciesMsOf)
   return cancelsMs.length === 0 ? undefined : cancelTimes(cancelsMs)
 }
@@ -186,8 +186,8 @@ function shareOfBad(
   return within(isWithin, `${tally.failed} of ${tally.ended} ${what} were ${bad}`)
 }
 
-function reactions({ events }: Evidence): Finding {
-  const [all, wrong] = [events.filter(isReaction), findWrongReactionIds(events)]
+function reactions({ events }: RolloutEvidence): Finding {
+  const [all, wrong] = [events.filter(isRuleActionAuditEntry), findWrongReactionIds(events)]
   const failed = all.filter(({ sequence }) => wrong.has(sequence)).length
   return shareOfBad({ ended: all.length, failed }, SAMPLES_MIN, WRONG_PERCENT_MAX, [
     'reactions',
@@ -195,20 +195,20 @@ function reactions({ events }: Evidence): Finding {
   ])
 }
 
-function companions({ events }: Evidence): Finding {
+function companions({ events }: RolloutEvidence): Finding {
   const all = events.filter(({ type }) => type === 'node:companion_back')
   const failed = all.filter(({ detail }) => Number(detail['tookMs']) > RETURN_MS_MAX).length
   return shareOfBad({ ended: all.length, failed }, RETURNS_MIN, LATE_PERCENT_MAX, ['returns', 'late'])
 }
 
-function artifacts({ events, tasksWithArtifacts: count }: Evidence): Finding {
+function artifacts({ events, tasksWithArtifacts: count }: RolloutEvidence): Finding {
   const lost = events.findLast(({ type }) => type === 'task:artifacts_lost')
   if (lost !== undefined)
     return ['no_go', `task ${lost.detail['taskId']} has lost artifacts (${lost.reason})`]
   return count === 0 ? undefined : ['go', `0 of ${count} tasks with artifacts have lost any`]
 }
 
-function speech({ events, rulesWithoutText }: Evidence): Finding {
+function speech({ events, rulesWithoutText }: RolloutEvidence): Finding {
   const entries = (action: string): readonly NodeEvent[] =>
     events.filter(({ detail }) => detail['action'] === action)
   const failedBy = (action: string): readonly string[] =>
@@ -226,7 +226,7 @@ function speech({ events, rulesWithoutText }: Evidence): Finding {
 }
 
 interface Gate extends Pick<GateView, 'feature' | 'limit'> {
-  readonly judge: (evidence: Evidence) => Finding
+  readonly judge: (evidence: RolloutEvidence) => Finding
   readonly takesBack?: true
 }
 
@@ -253,10 +253,10 @@ const GATES: Readonly<Record<string, Gate>> = {
 }
 
 /** @param asked the feature to check; if absent, all features that are in use. */
-export function judgeGates(
-  evidence: Evidence,
+export function evaluateRolloutGates(
+  evidence: RolloutEvidence,
   asked: GatedFeature | undefined,
-): { verdict: Verdict; gates: readonly GateView[] } {
+): { verdict: GateVerdict; gates: readonly GateView[] } {
   const gates = Object.entries(GATES).flatMap(([gate, { feature, limit, judge, takesBack = false }]) => {
     if (feature !== (asked ?? feature)) return []
     const finding: Finding =

@@ -2,7 +2,7 @@
 
 import { CodedError } from '../../../base/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'
-import { loadSecrets, secretFiles } from '../../../node/config/index.ts'
+import { listSecretFilePaths, loadSecrets } from '../../../node/config/index.ts'
 import { nodeKeyPath, rootKeyPath } from '../../../node/identity/index.ts'
 import { errorToBanner, type FeatureParts, type Host, VERSION } from '../../../node/index.ts'
 import { artifactsFeature } from '../../artifacts/index.ts'
@@ -10,7 +10,7 @@ import { otelFeature } from '../../otel/index.ts'
 import { reactionsFeature } from '../../reactions/index.ts'
 import type { ROLLOUT_CALLS } from '../spec.ts'
 import type { MachineEvidence } from './gates.ts'
-import { exposedFiles, exposedUrls, readDrill } from './machine-evidence.ts'
+import { listPlaintextUrlWarnings, listReadableSecretWarnings, readDrillResult } from './machine-evidence.ts'
 import { Rollout } from './rollout.ts'
 
 /** Events are searched only for tokens of at least this length, because a shorter token could match an ordinary word. */
@@ -41,16 +41,16 @@ async function surroundingsOf(
     nodeKeyPath(dataDir),
     rootKeyPath(dataDir),
     config.facade.tls?.key ?? [],
-    secretFiles(process.env),
+    listSecretFilePaths(process.env),
   ]
   const unopened = listening.warnings().filter(({ code }) => code !== 'switch.off' || !switches.isOn('mesh'))
   return {
     version: VERSION,
-    drill: await readDrill(dataDir),
+    drill: await readDrillResult(dataDir),
     gatesOpen: config.gatesOpen,
     exposures: [
-      ...exposedFiles(files.flat()),
-      ...exposedUrls(hasTokens ? facadeUrls('listening') : [], ownInterfaces()),
+      ...listReadableSecretWarnings(files.flat()),
+      ...listPlaintextUrlWarnings(hasTokens ? facadeUrls('listening') : [], ownInterfaces()),
     ],
     unopened: unopened.map(({ message }) => message),
     traceProblems: use(otelFeature)?.warnings() ?? [],

@@ -11,32 +11,32 @@ import {
 } from '../../../base/index.ts'
 import type { NodeEvent } from '../../../node/control/index.ts'
 import type {
-  Audit,
+  AuditRecorder,
   EventLog,
+  KillSwitches,
   PlacementQueue,
   Submitter,
   SwitchControl,
-  Switches,
 } from '../../../node/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
 import {
-  type Canary,
   type CanaryOptions,
+  type CanarySelection,
   type GatedFeature,
-  isReaction,
+  isRuleActionAuditEntry,
   type RolloutRequest,
   type RolloutView,
   type StageView,
 } from '../spec.ts'
 import {
+  buildFirstCanaryStage,
+  buildNextCanaryStage,
   canaryIncludesSession,
   canaryIncludesTask,
-  firstCanary,
   minCanaryShareOf,
-  nextCanary,
 } from './canary.ts'
-import { type Evidence, judgeGates, type MachineEvidence, WEEK_MS } from './gates.ts'
-import { type Stage, Stages, type StagesInit } from './stages.ts'
+import { evaluateRolloutGates, type MachineEvidence, type RolloutEvidence, WEEK_MS } from './gates.ts'
+import { type RolloutStage, RolloutStageStore, type RolloutStageStoreInit } from './stages.ts'
 import {
   addFailureTallies,
   mergeStageStatistics,
@@ -51,12 +51,12 @@ const TASK_ENDS: ReadonlySet<string> = new Set(['task:completed', 'task:failed',
 /** Evidence covers four weeks, because rules fire and phones reconnect too rarely for one week to have enough samples. */
 const EVIDENCE_MS = 4 * WEEK_MS
 
-interface RolloutInit extends StagesInit {
+interface RolloutInit extends RolloutStageStoreInit {
   readonly self: NodeId
   readonly clock: Clock
   readonly events: Pick<EventLog, 'listen' | 'query' | 'record'>
-  readonly audit: Pick<Audit, 'attempt'>
-  readonly switches: Switches
+  readonly audit: Pick<AuditRecorder, 'attempt'>
+  readonly switches: KillSwitches
   readonly switchControl: Pick<SwitchControl, 'turn'>
   readonly node: { readonly submitter: Submitter; readonly queue: PlacementQueue }
   /** Values that must not appear in any event. */
@@ -66,11 +66,11 @@ interface RolloutInit extends StagesInit {
 
 export class Rollout {
   private readonly init: RolloutInit
-  private readonly stages: Stages
+  private readonly stages: RolloutStageStore
 
   constructor(init: RolloutInit) {
     this.init = init
-    this.stages = new Stages(init)
+    this.stages = new RolloutStageStore(init)
     init.node.queue.isOutsideCanary = (task) =>
       this.stages.canary !== undefined && !canaryIncludesTask(this.stages.canary, task)
     init.events.listen((event) => {
@@ -90,11 +90,15 @@ export class Rollout {
         return this.view(around, request.feature)
       case 'wrong':
         // Nothing is stored here: this call's own audit entry marks the reaction as wrong.
-        if (!this.eventsOf(EVIDENCE_MS).some((event) => event.sequence === request.id && isReaction(event)))
+        if (
+          !this.eventsOf(EVIDENCE_MS).some(
+            (event) => event.sequence === request.id && isRuleActionAuditEntry(event),
+          )
+        )
           throw new CodedError('rollout.no_such_reaction', { id: request.id })
         break
       case 'start':
-        await this.enter(firstCanary(request.wish))
+        await this.enter(buildFirstCanaryStage(request.wish))
         break
       case 'next':
         await this.next(around, request.wish, request.anyway)
@@ -112,8 +116,8 @@ export class Rollout {
   private next(around: MachineEvidence, wish: CanaryOptions, anyway: string | undefined): Promise<void> {
     const { canary } = this.stages
     if (canary === undefined) throw new CodedError('rollout.not_started')
-    const wider = nextCanary(canary, wish)
-    const { verdict, gates } = judgeGates(this.evidence(around), 'remote')
+    const wider = buildNextCanaryStage(canary, wish)
+    const { verdict, gates } = evaluateRolloutGates(this.evidence(around), 'remote')
     if (verdict === 'go' || anyway !== undefined)
       return this.enter(wider, verdict === 'go' ? undefined : anyway)
     const names = gates.filter((one) => one.verdict === verdict).map(({ gate }) => gate)
@@ -122,7 +126,7 @@ export class Rollout {
     })
   }
 
-  private enter(canary: Canary | undefined, anyway?: string): Promise<void> {
+  private enter(canary: CanarySelection | undefined, anyway?: string): Promise<void> {
     const { clock, node } = this.init
     const stage = canary && { canary, anyway, sinceUnixMs: clock.wall(), figures: NO_STATISTICS }
     const saved = this.stages.enter(stage, this.stagesSoFar())
@@ -161,7 +165,7 @@ export class Rollout {
   }
 
   /** The stages of the rollout. If no rollout is under way, the last week is returned as a single stage. */
-  private stagesSoFar(): readonly Stage[] {
+  private stagesSoFar(): readonly RolloutStage[] {
     const { clock, self, secrets } = this.init
     if (this.isUnderWay) return this.stages.all
     const statistics = [
@@ -190,7 +194,7 @@ export class Rollout {
     return this.init.events.query({ kinds: [], node: undefined, sinceUnixMs, limit: Number.MAX_SAFE_INTEGER })
   }
 
-  private evidence(around: MachineEvidence): Evidence {
+  private evidence(around: MachineEvidence): RolloutEvidence {
     const { self, clock, node } = this.init
     const all = this.stagesSoFar().map(({ figures }) => figures)
     const others = node.queue.members().filter((member) => !member.self && member.connected)
@@ -222,7 +226,7 @@ export class Rollout {
       .sort((one, other) => one.fromShare - other.fromShare)
     const offBecause = switches.view.switches.find(({ name }) => name === 'remote')?.because ?? []
     return {
-      ...judgeGates(this.evidence(around), feature),
+      ...evaluateRolloutGates(this.evidence(around), feature),
       canary,
       sessions,
       stages: all.map(stageView),
@@ -231,7 +235,7 @@ export class Rollout {
   }
 }
 
-function stageView({ canary, sinceUnixMs, anyway, figures }: Stage): StageView {
+function stageView({ canary, sinceUnixMs, anyway, figures }: RolloutStage): StageView {
   const { remote, home, cancelsMs, owner, secrets } = figures
   const violations = [owner ?? [], secrets ?? []].flat()
   return { canary, sinceUnixMs, anyway, remote, home, cancelP95Ms: p95(cancelsMs), violations }

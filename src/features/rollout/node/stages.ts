@@ -5,7 +5,7 @@ import { type Clock, LIMITS, type Logger, toCodedError } from '../../../base/ind
 import { list, number, optional, text } from '../../../node/control/index.ts'
 import { fromJson, type Scheduler, type StopTimer, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
-import { type Canary, canarySchema } from '../spec.ts'
+import { type CanarySelection, canarySchema } from '../spec.ts'
 import { mergeStageStatistics, NO_STATISTICS, type StageStatistics, statisticsSchema } from './statistics.ts'
 
 const KEY = 'rollout'
@@ -18,25 +18,25 @@ const stageSchema = z.object({
   anyway: optional(text),
   figures: statisticsSchema,
 })
-export type Stage = z.infer<typeof stageSchema>
+export type RolloutStage = z.infer<typeof stageSchema>
 
 /** The first entry of `past` is the week before the rollout. */
 const stateSchema = z.object({ past: list(stageSchema), present: optional(stageSchema) })
 
-export interface StagesInit {
+export interface RolloutStageStoreInit {
   readonly meta: MetaStore
   readonly clock: Pick<Clock, 'wall'>
   readonly scheduler: Scheduler
   readonly logger: Logger
 }
 
-export class Stages {
-  private readonly init: StagesInit
+export class RolloutStageStore {
+  private readonly init: RolloutStageStoreInit
   private state: z.infer<typeof stateSchema>
   private stopTimer: StopTimer | undefined
   private isClosed = false
 
-  constructor(init: StagesInit) {
+  constructor(init: RolloutStageStoreInit) {
     this.init = init
     this.state = this.load()
   }
@@ -57,17 +57,17 @@ export class Stages {
   }
 
   /** `undefined` while no rollout is under way. */
-  get canary(): Canary | undefined {
+  get canary(): CanarySelection | undefined {
     return this.state.present?.canary
   }
 
-  get all(): readonly Stage[] {
+  get all(): readonly RolloutStage[] {
     const { past, present } = this.state
     return present === undefined ? past : [...past, present]
   }
 
   /** Begins a stage and saves it. @param present the new stage, or `undefined` to end the rollout. @throws CodedError `store.write_failed` */
-  enter(present: Stage | undefined, past = this.all): Promise<void> {
+  enter(present: RolloutStage | undefined, past = this.all): Promise<void> {
     this.state = { past: past.length < LIMITS.rolloutStagesMax ? past : past.toSpliced(1, 1), present }
     return this.save()
   }

@@ -3,13 +3,13 @@
 import { z } from 'zod'
 import { LIMITS, type NodeId } from '../../../base/index.ts'
 import { list, type NodeEvent, number, optional, text } from '../../../node/control/index.ts'
-import { cancelLatencyMs, type TaskChange, type TaskRecord } from '../../../task/index.ts'
-import { tallySchema } from '../spec.ts'
+import { cancelLatencyMs, type TaskHistoryEntry, type TaskRecord } from '../../../task/index.ts'
+import { failureTallySchema } from '../spec.ts'
 
 export const statisticsSchema = z.object({
   /** Tasks that were offered to another machine. One that fell back to this machine counts as failed. */
-  remote: tallySchema,
-  home: tallySchema,
+  remote: failureTallySchema,
+  home: failureTallySchema,
   cancelsMs: list(number),
   /** `owner` and `secrets` describe the latest violation of the gate with that name. Either violation triggers a rollback. */
   owner: optional(text),
@@ -65,7 +65,7 @@ const isFaultOfCommand = ({ outcome }: TaskRecord): boolean =>
 function violationOf(record: TaskRecord, self: NodeId): string | undefined {
   const { taskId, finalResults, fallback, on = self, attempt } = record
   if (finalResults > 1) return `task ${taskId} has ${finalResults} final results`
-  const isUnleased = ({ leaseId, reason }: TaskChange): boolean =>
+  const isUnleased = ({ leaseId, reason }: TaskHistoryEntry): boolean =>
     leaseId === undefined && reason !== 'bound_without_lease'
   if (listRemoteOffers(record, self).some(isUnleased))
     return `task ${taskId} went to another machine without a lease`

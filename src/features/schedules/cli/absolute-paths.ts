@@ -12,7 +12,7 @@ const DATA_ROOT =
 const PATTERN = /^\/[^/]*(\/([dpqD!=]?$|[!,{}&|)]|[sy][/|#])|[|\\^[\]()+])/
 const SCRIPTED = /(^|[\s/|;&(])([gmn]?awk|g?sed|perl|[ef]?grep|rg|jq)\s/
 
-export function absolutePathIn(text: string): string | undefined {
+export function findAbsolutePathInText(text: string): string | undefined {
   return [...text.matchAll(ABSOLUTE)].find(({ 0: word, index }) => {
     if (DATA_ROOT.test(word) || !SCRIPTED.test(text.slice(0, index))) return true
     // Also rule out a regex with a space, such as `/disk full/`, whose closing slash is in a later word.
@@ -30,13 +30,18 @@ interface AbsolutePath {
   readonly keys: readonly string[]
 }
 
-export function firstAbsolutePath({ argv, cwd = '', env, demand }: ScheduleInput): AbsolutePath | undefined {
+export function findScheduleAbsolutePath({
+  argv,
+  cwd = '',
+  env,
+  demand,
+}: ScheduleInput): AbsolutePath | undefined {
   // Absolute paths are fine in a container, because its image is the same on every machine.
   if (demand?.resources?.image !== undefined) return undefined
   for (const [key, text] of Object.entries({ command: argv.join(' '), cwd })) {
-    const what = absolutePathIn(text)
+    const what = findAbsolutePathInText(text)
     if (what !== undefined) return { what, keys: [key] }
   }
-  const [name] = Object.entries(env).find(([, value]) => absolutePathIn(value) !== undefined) ?? []
+  const [name] = Object.entries(env).find(([, value]) => findAbsolutePathInText(value) !== undefined) ?? []
   return name === undefined ? undefined : { what: `the value of ${name}`, keys: ['env', name] }
 }

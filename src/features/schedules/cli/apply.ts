@@ -2,7 +2,13 @@
 
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
-import { addCommand, type Cli, type CommandText, DEV_PROFILE, type MeshOptions } from '../../../cli/index.ts'
+import {
+  addCommand,
+  type Cli,
+  type CommandMetadata,
+  type DataDirOptions,
+  DEV_PROFILE,
+} from '../../../cli/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
 import { type ApplyOptions, applySchedules, formatApplyResult } from './mesh-file/apply.ts'
 
@@ -18,7 +24,7 @@ const SAMPLE = `The keys of a schedule are the options of \`populi schedule add\
 `
 
 export function addApply(cli: Cli, program: Command): void {
-  const text: CommandText = {
+  const text: CommandMetadata = {
     group: 'automation',
     summary: 'compare the schedules with mesh.toml; --yes changes them',
     description: 'The whole file is checked before anything changes. A second call changes nothing.',
@@ -44,7 +50,7 @@ export function addApply(cli: Cli, program: Command): void {
 }
 
 export function addDev(cli: Cli, program: Command): void {
-  const text: CommandText = {
+  const text: CommandMetadata = {
     group: 'automation',
     summary: 'try mesh.toml in an offline mesh, with its schedules paused',
     description:
@@ -52,7 +58,7 @@ export function addDev(cli: Cli, program: Command): void {
     examples: ['populi dev', 'populi --profile dev schedule run -f photos', 'populi --profile dev down'],
     hasOwnMesh: true,
   }
-  addCommand<MeshOptions>(cli, program, 'dev', {
+  addCommand<DataDirOptions>(cli, program, 'dev', {
     ...text,
     run: async ({ dataDir, profile = DEV_PROFILE }, [file]) => {
       refuseOnMacos('dev')

@@ -8,7 +8,7 @@ import {
   buildRunRequest,
   type Cli,
   createOptionParser,
-  envOption,
+  parseScheduleEnvOption,
   type TaskFlags,
 } from '../../../cli/index.ts'
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
@@ -43,7 +43,7 @@ const OVERRIDES: Readonly<Record<string, Partial<TaskOption>>> = {
   env: {
     flag: '--env <name=value>',
     help: 'set an environment variable for the command; can be repeated',
-    parse: envOption,
+    parse: parseScheduleEnvOption,
   },
   secret: {
     help: 'set this variable to the value that `populi secret set` has stored on the machine of --on; can be repeated',

@@ -6,18 +6,18 @@ import {
   addParentCommand,
   type Cli,
   type CliFeature,
-  type CommandText,
+  type CommandMetadata,
   type CompletionSource,
   canPromptUser,
   checkNodeSupportsRequest,
   confirmWithUser,
   EXIT_FAILED,
-  envOption,
   exitCodeOfTask,
+  integerOptionParser,
   needsShell,
-  numberOption,
-  printLog,
-  tailOption,
+  parseScheduleEnvOption,
+  parseTailOption,
+  printTaskLogEvent,
   warnAboutUnreplacedPaths,
   wrapInShell,
 } from '../../../cli/index.ts'
@@ -31,7 +31,7 @@ import {
   type SchedulesView,
   type ScheduleView,
 } from '../spec.ts'
-import { firstAbsolutePath } from './absolute-paths.ts'
+import { findScheduleAbsolutePath } from './absolute-paths.ts'
 import {
   formatNextRuns,
   formatScheduleRunResult,
@@ -96,12 +96,12 @@ function addAdd(cli: Cli, group: Command): void {
 function refuseWhatWouldFail(settings: ScheduleInput, { on, absolutePaths = false }: ScheduleOptions): void {
   if (needsShell(settings.argv))
     throw new CodedError('schedule.needs_shell', { command: wrapInShell(settings.argv) })
-  const found = on !== undefined || absolutePaths ? undefined : firstAbsolutePath(settings)
+  const found = on !== undefined || absolutePaths ? undefined : findScheduleAbsolutePath(settings)
   if (found !== undefined) throw new CodedError('schedule.absolute_path', { what: found.what })
 }
 
 function addList(cli: Cli, parent: Command, name: string): void {
-  const text: CommandText = {
+  const text: CommandMetadata = {
     ...(parent.parent === null ? { group: 'automation' } : { guessedAs: { ls: () => [] } }),
     summary: 'list the schedules of the mesh with their next and last runs',
     examples: [`populi ${name === 'list' ? 'schedule list' : name}`],
@@ -151,13 +151,13 @@ function addRuns(cli: Cli, group: Command): void {
     .option(
       '--run <number>',
       'an earlier run, from `populi schedule show`',
-      numberOption('--run', NUMBER_MAX, 1),
+      integerOptionParser('--run', NUMBER_MAX, 1),
     )
     .option('-f, --follow', 'follow the output until the run has ended')
     .option(
       '--tail <amount>',
       'print only the end of the output: 100 means lines, 64KiB means bytes',
-      tailOption,
+      parseTailOption,
     )
   addNamed<{ follow?: boolean; env?: Record<string, string> }>(
     cli,
@@ -172,7 +172,11 @@ function addRuns(cli: Cli, group: Command): void {
       if (follow) await followRun(cli, begun)
     },
   )
-    .option('--env <name=value>', 'set an environment variable for this run; can be repeated', envOption)
+    .option(
+      '--env <name=value>',
+      'set an environment variable for this run; can be repeated',
+      parseScheduleEnvOption,
+    )
     .option(
       '-f, --follow',
       'print the output and return the exit code of the command; Ctrl-C does not end the run',
@@ -197,7 +201,7 @@ function addChanges(cli: Cli, group: Command): void {
   ).option(
     '--to <version>',
     'an older version, from `populi schedule show`',
-    numberOption('--to', NUMBER_MAX, 1),
+    integerOptionParser('--to', NUMBER_MAX, 1),
   )
   addNamed<{ yes?: boolean }>(
     cli,
@@ -267,7 +271,7 @@ async function sayBlockers(
 const printRun = (cli: Cli, request: ScheduleLogRequest): Promise<void> =>
   cli
     .clientOf(SCHEDULE_CALLS)
-    .scheduleLogs(request, (event) => printLog(cli, 'this run', event), cli.untilEnd)
+    .scheduleLogs(request, (event) => printTaskLogEvent(cli, 'this run', event), cli.untilEnd)
 
 async function followRun(cli: Cli, { name, runs }: ScheduleView): Promise<void> {
   const run = runs.find(({ dueUnixMs }) => dueUnixMs === undefined)?.run

@@ -4,17 +4,17 @@
  * it has dropped the copy, or is expelled.
  */
 
-import { findLastRunDueTime, type Schedule, type ScheduleStep } from '../../../authority/index.ts'
+import { findLastRunDueTime, type LeaderScheduleCommand, type Schedule } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, type TaskId, unixMs } from '../../../base/index.ts'
 import {
   type AnchorRunsReport,
   type AnchorSyncRequest,
-  KEEP_SCHEDULES,
+  PRUNE_SCHEDULE_COPIES,
   SYNC_SCHEDULE,
 } from './own-schedules.ts'
 import { findPinnedMachine } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { parseScheduleText } from './schedule-text.ts'
+import { parseSignedSchedule } from './schedule-text.ts'
 
 const REQUEST_TIMEOUT_MS = 2000
 
@@ -48,12 +48,14 @@ export class ScheduleAnchorSync {
       if (this.told.get(peer) === list || !this.isThere(peer)) continue
       this.told.set(peer, list)
       const body = { index: machine.appliedIndex, names }
-      node.rpc.request(peer, KEEP_SCHEDULES, body, REQUEST_TIMEOUT_MS).catch(() => this.told.delete(peer))
+      node.rpc
+        .request(peer, PRUNE_SCHEDULE_COPIES, body, REQUEST_TIMEOUT_MS)
+        .catch(() => this.told.delete(peer))
     }
   }
 
   /** Syncs a pinned schedule with its machine. @returns a step to propose, `wait` if no run or miss may be recorded yet, or `undefined` to proceed. */
-  async step(row: Schedule, isDue: boolean): Promise<ScheduleStep | 'wait' | undefined> {
+  async step(row: Schedule, isDue: boolean): Promise<LeaderScheduleCommand | 'wait' | undefined> {
     const { node, registry } = this.context
     const { name, anchor, isPaused, versions } = row
     const wanted = findPinnedMachine(this.context, row)
@@ -97,7 +99,11 @@ export class ScheduleAnchorSync {
   }
 
   /** Builds the step that records the pinned machine's oldest unrecorded run. Due times missed before that run are recorded first. */
-  private reportOf(row: Schedule, peer: PeerId, { runs }: AnchorRunsReport): ScheduleStep | undefined {
+  private reportOf(
+    row: Schedule,
+    peer: PeerId,
+    { runs }: AnchorRunsReport,
+  ): LeaderScheduleCommand | undefined {
     const { name, versions, doneUntilUnixMs: done } = row
     const from = Math.max(findLastRunDueTime(row), versions.at(-1)?.atUnixMs ?? 0)
     const until = this.context.clock.wall() + LIMITS.scheduleClocksApartMsMax
@@ -105,7 +111,7 @@ export class ScheduleAnchorSync {
     const [oldest] = unlisted
     if (oldest === undefined) return undefined
     const { taskId, ...run } = oldest
-    const reading = parseScheduleText(versions[0].text)
+    const reading = parseSignedSchedule(versions[0].text)
     // A list at its size limit may have dropped older runs, so earlier due times are not recorded as missed.
     const mayHaveGap = unlisted.length < LIMITS.scheduleRunsKeptMax && !row.isPaused
     if (mayHaveGap && !(reading instanceof CodedError)) {

@@ -1,7 +1,12 @@
 /** Decides whether an idle schedule's past due times start a run or are recorded as missed. Only the newest due time can start a run. */
 
 import { createHash } from 'node:crypto'
-import type { ClientCommand, RunAssignment, Schedule, ScheduleStep } from '../../../authority/index.ts'
+import type {
+  ClientCommand,
+  LeaderScheduleCommand,
+  RunAssignment,
+  Schedule,
+} from '../../../authority/index.ts'
 import { CodedError, LIMITS, type TaskId, taskId, type UnixMs } from '../../../base/index.ts'
 import { ON_TIME_TOLERANCE_MS } from '../spec.ts'
 import type { ParsedSchedule, ScheduleSettings } from './schedule-text.ts'
@@ -53,15 +58,15 @@ interface Situation {
   readonly findPlace: () => RunAssignment | undefined
 }
 
-export function decideDueStep(
+export function decideRunOrMiss(
   row: Schedule,
   { settings, timetable }: ParsedSchedule,
   situation: Situation,
-): ScheduleStep | undefined {
+): LeaderScheduleCommand | undefined {
   const { now, blocker = 'the mesh had no leader that could begin it' } = situation
   const { name, doneUntilUnixMs: done, takenOverUnixMs = 0 } = row
   const version = row.versions[0].number
-  const miss = (dueUnixMs: UnixMs, why: string): ScheduleStep => {
+  const miss = (dueUnixMs: UnixMs, why: string): LeaderScheduleCommand => {
     const times = timetable.count(done, dueUnixMs)
     return { type: 'schedule.miss', name, version, dueUnixMs, times, why: truncateRunReason(why) }
   }

@@ -2,32 +2,32 @@
 
 import { createOrderSigner, type Identity } from '../../../node/identity/index.ts'
 import {
+  type AdminOrderSigner,
   type FeatureParts,
-  type OrderKeys,
   type TaskIdGenerator,
   unpredictableTaskIds,
 } from '../../../node/index.ts'
 import type { SCHEDULE_CALLS, ScheduleView } from '../spec.ts'
 import { PinnedScheduleRunner } from './own-schedules.ts'
 import { findScheduleProblems } from './problems.ts'
-import { RunHost } from './run-host.ts'
-import { RunOutput } from './run-output.ts'
+import { ScheduleRunHost } from './run-host.ts'
+import { ScheduleRunLogReader } from './run-output.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { ScheduleLeader } from './schedule-leader.ts'
-import { ScheduleRequests } from './schedule-requests.ts'
+import { ScheduleRequestHandler } from './schedule-requests.ts'
 
 interface SchedulesInit extends Omit<ScheduleContext, 'self' | 'keys' | 'meta' | 'taskIds'> {
   readonly stores: Pick<ScheduleContext, 'meta'>
   readonly identity: Identity
   /** Simulations override `taskIds` and `orderKeys`. */
   readonly taskIds?: TaskIdGenerator
-  readonly orderKeys?: OrderKeys
+  readonly orderKeys?: AdminOrderSigner
 }
 
 /** Creates the schedules feature. It takes only the node components that it needs, so that simulations can create it too. */
 export function create(
   init: SchedulesInit,
-): FeatureParts<typeof SCHEDULE_CALLS> & { readonly service: ScheduleRequests } {
+): FeatureParts<typeof SCHEDULE_CALLS> & { readonly service: ScheduleRequestHandler } {
   const {
     identity,
     registry,
@@ -45,10 +45,10 @@ export function create(
     logger,
   }
   const leader = new ScheduleLeader(context)
-  const host: RunHost = new RunHost(context, () => own)
+  const host: ScheduleRunHost = new ScheduleRunHost(context, () => own)
   const own = new PinnedScheduleRunner(context, host)
-  const requests = new ScheduleRequests(context, own)
-  const output = new RunOutput(context, requests)
+  const requests = new ScheduleRequestHandler(context, own)
+  const output = new ScheduleRunLogReader(context, requests)
   const observe = (leads: boolean): void => {
     leader.lead(leads)
     requests.observe()

@@ -16,10 +16,10 @@ import { EMPTY_BODY, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { loadSavedItems } from '../../../store/index.ts'
 import { deriveRunTaskId, startDeadlineOf } from './due-times.ts'
-import { buildHostRunResponse, type RunHost } from './run-host.ts'
+import { buildHostRunResponse, type ScheduleRunHost } from './run-host.ts'
 import { placeScheduleRun } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { parseScheduleText } from './schedule-text.ts'
+import { parseSignedSchedule } from './schedule-text.ts'
 
 const TICK_MS = 500
 /** How long to wait for the leader before starting a due run locally. A live leader starts the run or syncs the schedule within this time. */
@@ -64,7 +64,7 @@ export const SYNC_SCHEDULE = peerRequest('schedules.own', {
   output: ownRunsSchema,
 })
 /** The receiver drops its copies of all schedules that are not in `names`. */
-export const KEEP_SCHEDULES = peerRequest('schedules.keep', {
+export const PRUNE_SCHEDULE_COPIES = peerRequest('schedules.keep', {
   roles: ADMIN,
   input: keepSchema,
   output: EMPTY_BODY,
@@ -72,7 +72,7 @@ export const KEEP_SCHEDULES = peerRequest('schedules.keep', {
 
 export class PinnedScheduleRunner {
   private readonly context: ScheduleContext
-  private readonly host: Pick<RunHost, 'submit' | 'runsFor' | 'isBusy'>
+  private readonly host: Pick<ScheduleRunHost, 'submit' | 'runsFor' | 'isBusy'>
   private readonly copies: Map<string, Copy>
   /** By schedule name: the latest due time for which this machine has started a run. */
   private readonly ranUntil: Map<string, UnixMs>
@@ -88,7 +88,7 @@ export class PinnedScheduleRunner {
     this.copies = new Map(loadSavedItems(meta, COPIES_KEY, z.tuple([name, copySchema]), 'schedule', logger))
     this.ranUntil = new Map(loadSavedItems(meta, RAN_KEY, z.tuple([name, time]), 'due time', logger))
     node.rpc.handle(SYNC_SCHEDULE, (asked) => this.sync(asked))
-    node.rpc.handle(KEEP_SCHEDULES, async ({ index, names }) => {
+    node.rpc.handle(PRUNE_SCHEDULE_COPIES, async ({ index, names }) => {
       this.refuseStale(index, '')
       for (const gone of [...this.copies.keys()].filter((one) => !names.includes(one))) await this.keep(gone)
     })
@@ -209,7 +209,7 @@ export class PinnedScheduleRunner {
 
   private beginIfDue(schedule: string, { version, text, doneUntilUnixMs }: Copy, silentMs: number): void {
     const { clock, self, node, logger } = this.context
-    const reading = parseScheduleText(text)
+    const reading = parseSignedSchedule(text)
     if (reading instanceof CodedError) return
     const { settings, timetable } = reading
     const now = clock.wall()

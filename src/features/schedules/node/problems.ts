@@ -1,7 +1,7 @@
 /** The problems of schedules that `status`, `doctor`, `top` and the metrics show. */
 
 import { CodedError } from '../../../base/index.ts'
-import type { BannerView } from '../../../node/control/index.ts'
+import type { ProblemBannerView } from '../../../node/control/index.ts'
 import { errorToBanner } from '../../../node/index.ts'
 import type { ScheduleView } from '../spec.ts'
 
@@ -31,7 +31,10 @@ function describeProblem(schedule: ScheduleView, now: number): CodedError | unde
   return new CodedError('problem.schedule_failing', { name, result: result + before })
 }
 
-export function findScheduleProblems(schedules: readonly ScheduleView[], now: number): readonly BannerView[] {
+export function findScheduleProblems(
+  schedules: readonly ScheduleView[],
+  now: number,
+): readonly ProblemBannerView[] {
   return schedules.flatMap((schedule) => {
     const error = describeProblem(schedule, now)
     return error === undefined ? [] : { ...errorToBanner(error), schedule: schedule.name }

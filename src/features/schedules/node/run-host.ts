@@ -13,7 +13,7 @@ import { ADMIN } from '../../../node/roles/index.ts'
 import { hasSecrets, type TaskRecord } from '../../../task/index.ts'
 import { deriveRunTaskId, startDeadlineOf, truncateRunReason } from './due-times.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { listMissingLocalSecrets, MISSING_SECRETS } from './schedule-secrets.ts'
+import { listMissingLocalSecrets, QUERY_MISSING_SECRETS } from './schedule-secrets.ts'
 import { hasValidScheduleSignature, parseScheduleSettings } from './schedule-text.ts'
 
 /** The latest time that a `Date` can have. */
@@ -41,7 +41,7 @@ const runAnswerSchema = z.discriminatedUnion('type', [
 export type HostRunResponse = z.output<typeof runAnswerSchema>
 
 /** The leader sends this request to poll the machine that hosts a run. The first request also starts the run. */
-export const HOST_RUN = peerRequest('schedules.run', {
+export const START_OR_POLL_RUN = peerRequest('schedules.run', {
   roles: ADMIN,
   input: requestSchema,
   output: runAnswerSchema,
@@ -54,15 +54,15 @@ interface PinnedSchedules {
   ran(schedule: string, dueUnixMs: UnixMs): void
 }
 
-export class RunHost {
+export class ScheduleRunHost {
   private readonly context: ScheduleContext
   private readonly own: () => PinnedSchedules
 
   constructor(context: ScheduleContext, own: () => PinnedSchedules) {
     this.own = own
     this.context = context
-    context.node.rpc.handle(HOST_RUN, (request) => this.answer(request))
-    context.node.rpc.handle(MISSING_SECRETS, ({ names }) => ({
+    context.node.rpc.handle(START_OR_POLL_RUN, (request) => this.answer(request))
+    context.node.rpc.handle(QUERY_MISSING_SECRETS, ({ names }) => ({
       names: listMissingLocalSecrets(context, names),
     }))
     // Cancel the runs of an expelled author locally, so that the expulsion takes effect even without a leader.

@@ -1,7 +1,7 @@
 /** Reads the output of a run in chunks from the machine that has it. That machine keeps no state for a reader. */
 
 import { z } from 'zod'
-import type { EndedRun, OpenRun, RunAssignment, Schedule } from '../../../authority/index.ts'
+import type { EndedRun, RunAssignment, Schedule, UnfinishedScheduleRun } from '../../../authority/index.ts'
 import { bytesSchema, CodedError, type TaskId, taskId } from '../../../base/index.ts'
 import {
   type LogEvent,
@@ -14,7 +14,7 @@ import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import type { ScheduleLogRequest } from '../spec.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import type { ScheduleRequests } from './schedule-requests.ts'
+import type { ScheduleRequestHandler } from './schedule-requests.ts'
 import { listScheduleRuns } from './schedule-views.ts'
 
 const REQUEST_TIMEOUT_MS = 10_000
@@ -46,11 +46,11 @@ const READ_OUTPUT = peerRequest('schedules.output', {
 type Report = (event: LogEvent) => Promise<void>
 type Tail = NonNullable<LogRequest['tail']>
 
-export class RunOutput {
+export class ScheduleRunLogReader {
   private readonly context: ScheduleContext
-  private readonly requests: ScheduleRequests
+  private readonly requests: ScheduleRequestHandler
 
-  constructor(context: ScheduleContext, requests: ScheduleRequests) {
+  constructor(context: ScheduleContext, requests: ScheduleRequestHandler) {
     this.context = context
     this.requests = requests
     context.node.rpc.handle(READ_OUTPUT, (question) => this.serve(question))
@@ -131,11 +131,11 @@ export class RunOutput {
 }
 
 /** Whether the run has started. `tookMs` is checked too, because a run on a pinned machine can start without a lease. */
-const hasStarted = (run: OpenRun | EndedRun): boolean =>
+const hasStarted = (run: UnfinishedScheduleRun | EndedRun): boolean =>
   run.leases > 0 || ('result' in run && run.result.tookMs !== undefined)
 
 /** @param waits whether to include a run that has not started yet. */
-function runOf(row: Schedule, number: number | undefined, waits: boolean): OpenRun | EndedRun {
+function runOf(row: Schedule, number: number | undefined, waits: boolean): UnfinishedScheduleRun | EndedRun {
   const runs = listScheduleRuns(row).filter(
     (run) => hasStarted(run) || (waits && (run === row.open || run.number === number)),
   )

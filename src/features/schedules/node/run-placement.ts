@@ -12,7 +12,7 @@ import {
   planPlacement,
 } from '../../../placement/index.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { parseScheduleText, type ScheduleSettings } from './schedule-text.ts'
+import { parseSignedSchedule, type ScheduleSettings } from './schedule-text.ts'
 
 interface RunToPlace {
   readonly name: string
@@ -106,7 +106,7 @@ export function explainRunPlacement(context: ScheduleContext, wish: RunToPlace):
 
 /** The machine that the current version names with `--on`. */
 export function findPinnedMachine({ registry }: ScheduleContext, { versions }: Schedule): PeerId | undefined {
-  const reading = parseScheduleText(versions[0].text)
+  const reading = parseSignedSchedule(versions[0].text)
   const on = reading instanceof CodedError ? undefined : reading.settings.on
   const peer = on === undefined ? undefined : registry.peerOf(on)
   return peer !== undefined && registry.isAdmitted(peer) ? peer : undefined

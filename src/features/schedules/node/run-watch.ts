@@ -5,19 +5,19 @@
 
 import {
   isRunFromBeforeTakeover,
+  type LeaderScheduleCommand,
   leaseKeyOfRun,
-  type OpenRun,
   type RunAssignment,
   type RunResult,
   type Schedule,
-  type ScheduleStep,
+  type UnfinishedScheduleRun,
 } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, type TaskId } from '../../../base/index.ts'
 import { startDeadlineOf, truncateRunReason } from './due-times.ts'
-import { HOST_RUN, type HostRunRequest, type HostRunResponse } from './run-host.ts'
+import { type HostRunRequest, type HostRunResponse, START_OR_POLL_RUN } from './run-host.ts'
 import { explainRunPlacement, findAuthorGoneError, placeScheduleRun } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { parseScheduleText } from './schedule-text.ts'
+import { parseSignedSchedule } from './schedule-text.ts'
 
 const REQUEST_TIMEOUT_MS = 2000
 /** How long the leader waits for an unresponsive machine that had a lease. The machine may have the result, which saves repeating the run. */
@@ -28,7 +28,7 @@ const BACKOFF_MS_MAX = 300_000
 
 type Heard = HostRunResponse | { readonly type: 'silent'; readonly why: string }
 
-export class RunWatch {
+export class ScheduleRunMonitor {
   readonly number: number
   private readonly context: ScheduleContext
   private readonly failures = new Map<PeerId, { taskId: TaskId; pauseMs: number; at: number }>()
@@ -39,7 +39,7 @@ export class RunWatch {
     this.number = number
   }
 
-  async step(row: Schedule, run: OpenRun): Promise<ScheduleStep | undefined> {
+  async step(row: Schedule, run: UnfinishedScheduleRun): Promise<LeaderScheduleCommand | undefined> {
     const { name } = row
     const { place, text } = run
     const { machine } = this.context.node.authority
@@ -62,19 +62,19 @@ export class RunWatch {
     return this.move(name, run)
   }
 
-  private isPastLate({ dueUnixMs, text }: OpenRun): boolean {
-    const reading = parseScheduleText(text)
+  private isPastLate({ dueUnixMs, text }: UnfinishedScheduleRun): boolean {
+    const reading = parseSignedSchedule(text)
     if (dueUnixMs === undefined || reading instanceof CodedError) return false
     return this.context.clock.wall() > startDeadlineOf(dueUnixMs, reading.settings)
   }
 
-  private mayHaveResult({ leases }: OpenRun): boolean {
+  private mayHaveResult({ leases }: UnfinishedScheduleRun): boolean {
     if (leases === 0 || this.silentSince === undefined) return false
     return this.context.scheduler.now() - this.silentSince < RESULT_TIMEOUT_MS
   }
 
-  private move(name: string, run: OpenRun): ScheduleStep | undefined {
-    const reading = parseScheduleText(run.text)
+  private move(name: string, run: UnfinishedScheduleRun): LeaderScheduleCommand | undefined {
+    const reading = parseSignedSchedule(run.text)
     if (reading instanceof CodedError) return failed(name, run, reading.message)
     const wish = { name, settings: reading.settings, author: run.text.author }
     const place = placeScheduleRun(this.context, { ...wish, exclude: this.avoided(run.place) })
@@ -104,7 +104,7 @@ export class RunWatch {
 
   private async ask(
     name: string,
-    run: OpenRun,
+    run: UnfinishedScheduleRun,
     { peer, taskId }: RunAssignment,
     cancels: boolean,
   ): Promise<Heard> {
@@ -113,7 +113,7 @@ export class RunWatch {
     const isByHand = run.dueUnixMs === undefined
     const question: HostRunRequest = { name, taskId, dueUnixMs, text, cancels, version, isByHand }
     try {
-      const answer = await node.rpc.request(peer, HOST_RUN, question, REQUEST_TIMEOUT_MS)
+      const answer = await node.rpc.request(peer, START_OR_POLL_RUN, question, REQUEST_TIMEOUT_MS)
       this.silentSince = undefined
       return answer
     } catch (thrown) {
@@ -124,7 +124,11 @@ export class RunWatch {
   }
 }
 
-const ended = (name: string, { number, leases }: OpenRun, result: RunResult): ScheduleStep => ({
+const ended = (
+  name: string,
+  { number, leases }: UnfinishedScheduleRun,
+  result: RunResult,
+): LeaderScheduleCommand => ({
   type: 'schedule.end',
   name,
   run: number,
@@ -132,5 +136,5 @@ const ended = (name: string, { number, leases }: OpenRun, result: RunResult): Sc
   result,
 })
 
-const failed = (name: string, run: OpenRun, why: string): ScheduleStep =>
+const failed = (name: string, run: UnfinishedScheduleRun, why: string): LeaderScheduleCommand =>
   ended(name, run, { state: 'failed', why: truncateRunReason(why) })

@@ -1,10 +1,10 @@
 import type { Clock, Logger, PeerId } from '../../../base/index.ts'
 import type { NodeConfig } from '../../../node/config/index.ts'
 import type {
+  AdminOrderSigner,
   EventSink,
   MemberRegistry,
   MeshNode,
-  OrderKeys,
   Scheduler,
   TaskIdGenerator,
 } from '../../../node/index.ts'
@@ -14,7 +14,7 @@ import type { MetaStore } from '../../../store/index.ts'
 /** The parts of the node that schedules use. */
 export interface ScheduleContext {
   readonly self: PeerId
-  readonly keys: OrderKeys
+  readonly keys: AdminOrderSigner
   readonly config: NodeConfig
   readonly registry: MemberRegistry
   readonly meta: MetaStore

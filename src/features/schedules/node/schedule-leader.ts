@@ -5,15 +5,15 @@
 
 import {
   type AuthorityEvent,
+  type LeaderScheduleCommand,
   leaseKeyOfRun,
   type RunAssignment,
   type Schedule,
-  type ScheduleStep,
 } from '../../../authority/index.ts'
 import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../../base/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
 import { ScheduleAnchorSync } from './anchors.ts'
-import { decideDueStep, delaysCatchUpRuns } from './due-times.ts'
+import { decideRunOrMiss, delaysCatchUpRuns } from './due-times.ts'
 import {
   explainRunPlacement,
   findAuthorGoneError,
@@ -21,9 +21,9 @@ import {
   placeScheduleRun,
   wakeMachinesForRun,
 } from './run-placement.ts'
-import { RunWatch } from './run-watch.ts'
+import { ScheduleRunMonitor } from './run-watch.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { type ParsedSchedule, parseScheduleText } from './schedule-text.ts'
+import { type ParsedSchedule, parseSignedSchedule } from './schedule-text.ts'
 
 /** A due time this close gets its own timer. The value must exceed the interval between two ticks. */
 const TIMER_AHEAD_MS = 1000
@@ -35,7 +35,7 @@ interface Tracked {
   next?: { readonly of: Schedule; readonly dueUnixMs: number }
   stopTimer?: StopTimer
   blocker?: string | undefined
-  watch?: RunWatch | undefined
+  watch?: ScheduleRunMonitor | undefined
   /** The schedule's unfinished or just proposed run. Used to stagger the catch-up runs of other schedules. */
   run?: Parameters<typeof delaysCatchUpRuns>[0] | undefined
 }
@@ -113,7 +113,7 @@ export class ScheduleLeader {
     if (state === 'again') this.check(name)
   }
 
-  private async stepOf(name: string, tracked: Tracked): Promise<ScheduleStep | undefined> {
+  private async stepOf(name: string, tracked: Tracked): Promise<LeaderScheduleCommand | undefined> {
     const { machine } = this.context.node.authority
     const row = machine.schedule(name)
     tracked.run = row?.open
@@ -124,19 +124,20 @@ export class ScheduleLeader {
     if (anchorStep !== undefined) return anchorStep === 'wait' ? undefined : anchorStep
     if (machine.schedule(name) !== row) return undefined
     if (row.open === undefined) return this.stepWhileIdle(row, tracked)
-    if (tracked.watch?.number !== row.open.number) tracked.watch = new RunWatch(this.context, row.open.number)
+    if (tracked.watch?.number !== row.open.number)
+      tracked.watch = new ScheduleRunMonitor(this.context, row.open.number)
     tracked.blocker = `run ${row.open.number} had not ended`
     return await tracked.watch.step(row, row.open)
   }
 
-  private stepWhileIdle(row: Schedule, tracked: Tracked): ScheduleStep | undefined {
+  private stepWhileIdle(row: Schedule, tracked: Tracked): LeaderScheduleCommand | undefined {
     const { clock, self } = this.context
     tracked.watch = undefined
-    const reading = parseScheduleText(row.versions[0].text)
+    const reading = parseSignedSchedule(row.versions[0].text)
     const now = clock.wall()
     if (row.isPaused || reading instanceof CodedError) return undefined
     if (!this.isDue(row, reading, tracked, now) || this.isUnfit(self)) return undefined
-    const step = decideDueStep(row, reading, {
+    const step = decideRunOrMiss(row, reading, {
       now,
       blocker: tracked.blocker,
       isHeldUp: () => [...this.byName.values()].some(({ run }) => run && delaysCatchUpRuns(run, now)),
@@ -149,7 +150,7 @@ export class ScheduleLeader {
   /** Whether a schedule that is pinned to a machine is due and has no unfinished run. */
   private isWaiting(row: Schedule, tracked: Tracked): boolean {
     if (row.anchor === undefined || row.isPaused || row.open !== undefined) return false
-    const reading = parseScheduleText(row.versions[0].text)
+    const reading = parseSignedSchedule(row.versions[0].text)
     return !(reading instanceof CodedError) && this.isDue(row, reading, tracked, this.context.clock.wall())
   }
 
@@ -179,7 +180,7 @@ export class ScheduleLeader {
     return place
   }
 
-  private record(step: ScheduleStep): void {
+  private record(step: LeaderScheduleCommand): void {
     const { events } = this.context
     const schedule = step.name
     if (step.type === 'schedule.miss')

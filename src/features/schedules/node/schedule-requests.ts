@@ -16,8 +16,13 @@ import {
   requiredFeature,
   type TaskOption,
 } from '../../../node/task-options/index.ts'
-import { SCHEDULE_NAME, type ScheduleInput, type ScheduleRequest, type SchedulesView } from '../spec.ts'
-import { CRON, STRICT_CRON, STRICT_ZONE, ZONE } from '../timetable.ts'
+import { SCHEDULE_NAME_KIND, type ScheduleInput, type ScheduleRequest, type SchedulesView } from '../spec.ts'
+import {
+  CRON_PATTERN_KIND,
+  STRICT_CRON_PATTERN_KIND,
+  STRICT_TIME_ZONE_KIND,
+  TIME_ZONE_KIND,
+} from '../timetable.ts'
 import { carryOverDueTimes } from './due-times.ts'
 import type { PinnedScheduleRunner } from './own-schedules.ts'
 import {
@@ -27,14 +32,14 @@ import {
   findUnreachableAnchor,
 } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { checkSecrets } from './schedule-secrets.ts'
+import { checkScheduleSecretsExist } from './schedule-secrets.ts'
 import {
   parseScheduleSettings,
-  parseScheduleText,
+  parseSignedSchedule,
   type ScheduleSettings,
-  signSettings,
+  signScheduleSettings,
 } from './schedule-text.ts'
-import { planScheduleChange, scheduleView, withNextDueTimes } from './schedule-views.ts'
+import { buildScheduleView, planScheduleChange, withNextDueTimes } from './schedule-views.ts'
 
 /** The timeouts are longer than an election, and short enough for an interactive command. */
 const READ_TIMEOUT_MS = 2000
@@ -45,7 +50,7 @@ const LOG_FEATURES = ['secrets', 'images', 'gpu_kinds'] as const
 type Change = Exclude<ScheduleRequest, { does: 'list' | 'plan' }>
 type Draft = Extract<ScheduleRequest, { does: 'add' | 'plan' }>
 
-export class ScheduleRequests {
+export class ScheduleRequestHandler {
   private readonly context: ScheduleContext
   private noLeaderSince: UnixMs | undefined
   /** Whether the last `catchUp` reached no leader. */
@@ -53,7 +58,7 @@ export class ScheduleRequests {
 
   private readonly own: Pick<PinnedScheduleRunner, 'withOwnRuns'>
 
-  constructor(context: ScheduleContext, own: ScheduleRequests['own']) {
+  constructor(context: ScheduleContext, own: ScheduleRequestHandler['own']) {
     this.own = own
     this.context = context
     this.noLeaderSince = context.clock.wall()
@@ -73,7 +78,7 @@ export class ScheduleRequests {
     if (request.does === 'cancel' && !isCurrent && this.cancelHere(this.find(request.name)))
       return this.view([this.find(request.name)], false)
     if (request.does !== 'show' && !isCurrent) throw new CodedError('authority.no_leader')
-    if ('settings' in request) await checkSecrets(this.context, request.settings)
+    if ('settings' in request) await checkScheduleSecretsExist(this.context, request.settings)
     if (request.does === 'plan') return this.plan(request)
     const command = this.commandOf(request)
     if (command === undefined) return this.viewAfter(request, isCurrent)
@@ -113,7 +118,7 @@ export class ScheduleRequests {
       ...put,
       ...carryOverDueTimes(
         row,
-        parseScheduleText(row.versions[0].text),
+        parseSignedSchedule(row.versions[0].text),
         parseScheduleSettings(put.signed),
         now,
       ),
@@ -176,7 +181,7 @@ export class ScheduleRequests {
     return {
       schedules: rows
         .toSorted((a, b) => (a.name < b.name ? -1 : 1))
-        .map((row) => scheduleView(this.context, this.newest(row))),
+        .map((row) => buildScheduleView(this.context, this.newest(row))),
       noLeaderSinceUnixMs: isCurrent ? undefined : (this.noLeaderSince ?? this.context.clock.wall()),
     }
   }
@@ -228,18 +233,18 @@ export class ScheduleRequests {
   private checked(request: Draft): { row: Schedule | undefined; name: string; settings: ScheduleInput } {
     const { settings } = request
     const row = this.named(request.name)
-    const name = row?.name ?? parseValueOrThrow(SCHEDULE_NAME, 'name of a schedule', request.name)
-    const before = row && parseScheduleText(row.versions[0].text)
+    const name = row?.name ?? parseValueOrThrow(SCHEDULE_NAME_KIND, 'name of a schedule', request.name)
+    const before = row && parseSignedSchedule(row.versions[0].text)
     const stored = before instanceof CodedError ? undefined : before?.settings
     const [cron, zone] = [
-      parseValueOrThrow(CRON, '--cron', settings.cron),
-      parseValueOrThrow(ZONE, '--zone', settings.zone),
+      parseValueOrThrow(CRON_PATTERN_KIND, '--cron', settings.cron),
+      parseValueOrThrow(TIME_ZONE_KIND, '--zone', settings.zone),
     ]
     // An unchanged pattern or zone skips the stricter parsing, so that reapplying a script or mesh.toml keeps the schedule's times.
     const read = {
       ...settings,
-      cron: cron === stored?.cron ? cron : parseValueOrThrow(STRICT_CRON, '--cron', cron),
-      zone: zone === stored?.zone ? zone : parseValueOrThrow(STRICT_ZONE, '--zone', zone),
+      cron: cron === stored?.cron ? cron : parseValueOrThrow(STRICT_CRON_PATTERN_KIND, '--cron', cron),
+      zone: zone === stored?.zone ? zone : parseValueOrThrow(STRICT_TIME_ZONE_KIND, '--zone', zone),
       on: settings.on === undefined ? undefined : this.context.registry.find(settings.on).nodeId,
     }
     return { row, name, settings: read }
@@ -317,7 +322,7 @@ export class ScheduleRequests {
     if (config.witness) throw new CodedError('node.witness')
     const settings = { ...given, policy: buildPlacementPolicy(config) }
     this.refuseUnknownOptions(given)
-    const signed = signSettings(keys, name, settings)
+    const signed = signScheduleSettings(keys, name, settings)
     const { machines, blocker: why = '' } = explainRunPlacement(this.context, {
       name,
       settings,

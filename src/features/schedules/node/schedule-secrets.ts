@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import { CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
-import { secretName } from '../../../node/control/index.ts'
+import { secretNameSchema } from '../../../node/control/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
 import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
@@ -11,10 +11,10 @@ import type { ScheduleContext } from './schedule-context.ts'
 
 const TIMEOUT_MS = 2000
 
-const namesSchema = z.object({ names: z.array(secretName).max(LIMITS.storedSecretsMax) })
+const namesSchema = z.object({ names: z.array(secretNameSchema).max(LIMITS.storedSecretsMax) })
 
 /** Responds with the requested secret names that the machine has not stored. */
-export const MISSING_SECRETS = peerRequest('schedules.secrets', {
+export const QUERY_MISSING_SECRETS = peerRequest('schedules.secrets', {
   roles: ADMIN,
   input: namesSchema,
   output: namesSchema,
@@ -29,7 +29,7 @@ export function listMissingLocalSecrets({ node }: ScheduleContext, names: readon
  * Reports a missing secret before the first run. The check is skipped if the machine does not answer.
  * @throws CodedError `secret.schedule_needs_machine`, `secret.unknown`
  */
-export async function checkSecrets(
+export async function checkScheduleSecretsExist(
   context: ScheduleContext,
   { secrets = {}, on }: ScheduleInput,
 ): Promise<void> {
@@ -45,7 +45,7 @@ export async function checkSecrets(
   const missing =
     peer === self
       ? listMissingLocalSecrets(context, names)
-      : (await node.rpc.request(peer, MISSING_SECRETS, { names }, TIMEOUT_MS).catch(unanswered)).names
+      : (await node.rpc.request(peer, QUERY_MISSING_SECRETS, { names }, TIMEOUT_MS).catch(unanswered)).names
   const name = names.find((one) => missing.includes(one))
   if (name !== undefined) throw new CodedError('secret.unknown', { name, node: nodeId })
 }

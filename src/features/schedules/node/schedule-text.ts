@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import type { SignedScheduleDefinition } from '../../../authority/index.ts'
 import { CodedError, LIMITS } from '../../../base/index.ts'
-import { fromJson, type OrderKeys, toJson } from '../../../node/index.ts'
+import { type AdminOrderSigner, fromJson, toJson } from '../../../node/index.ts'
 import { scheduleInputSchema } from '../spec.ts'
 import { Timetable } from '../timetable.ts'
 
@@ -21,8 +21,8 @@ export type ScheduleSettings = z.output<typeof settingsSchema>
 const statementOf = (name: string, json: string): Uint8Array => new TextEncoder().encode(`${name}\n${json}`)
 
 /** @throws CodedError `limit.exceeded` */
-export function signSettings(
-  keys: OrderKeys,
+export function signScheduleSettings(
+  keys: AdminOrderSigner,
   name: string,
   settings: ScheduleSettings,
 ): Omit<SignedScheduleDefinition, 'author'> {
@@ -34,7 +34,7 @@ export function signSettings(
 }
 
 export const hasValidScheduleSignature = (
-  keys: OrderKeys,
+  keys: AdminOrderSigner,
   name: string,
   { author, json, signature }: SignedScheduleDefinition,
 ): boolean => keys.verify(author, statementOf(name, json), signature)
@@ -52,7 +52,7 @@ export interface ParsedSchedule {
 const readings = new WeakMap<SignedScheduleDefinition, ParsedSchedule | CodedError>()
 
 /** Parses a signed schedule, with caching. Returns an error if parsing fails, for example because this machine does not know the time zone. */
-export function parseScheduleText(text: SignedScheduleDefinition): ParsedSchedule | CodedError {
+export function parseSignedSchedule(text: SignedScheduleDefinition): ParsedSchedule | CodedError {
   const reading = readings.get(text) ?? read(text)
   readings.set(text, reading)
   return reading

@@ -5,9 +5,9 @@ import {
   type EndedRun,
   isRunningOnAnchor,
   leaseKeyOfRun,
-  type OpenRun,
   type Schedule,
   type ScheduleVersion,
+  type UnfinishedScheduleRun,
 } from '../../../authority/index.ts'
 import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
 import { Refused } from '../../../base/values/index.ts'
@@ -19,7 +19,7 @@ import type {
   ScheduleVersionView,
   ScheduleView,
 } from '../spec.ts'
-import { applyCrontabDayRule, cronWarning, STRICT_ZONE } from '../timetable.ts'
+import { applyCrontabDayRule, cronWarning, STRICT_TIME_ZONE_KIND } from '../timetable.ts'
 import {
   explainRunPlacement,
   findAuthorGoneError,
@@ -31,14 +31,14 @@ import type { ScheduleContext } from './schedule-context.ts'
 import {
   type ParsedSchedule,
   parseScheduleSettings,
-  parseScheduleText,
+  parseSignedSchedule,
   type ScheduleSettings,
 } from './schedule-text.ts'
 
-export const listScheduleRuns = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
+export const listScheduleRuns = ({ open, ended }: Schedule): readonly (UnfinishedScheduleRun | EndedRun)[] =>
   open === undefined ? ended : [open, ...ended]
 
-export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleView {
+export function buildScheduleView(context: ScheduleContext, row: Schedule): ScheduleView {
   const [version, ...older] = row.versions
   return {
     name: row.name,
@@ -46,7 +46,7 @@ export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleV
     paused: row.isPaused,
     ...(row.anchor && row.anchor === findPinnedMachine(context, row) && { runsWithoutLeader: true }),
     ...(findAuthorGoneError(context, row.name, version) && { isOrphaned: true }),
-    ...warningOf(parseScheduleText(version.text)),
+    ...warningOf(parseSignedSchedule(version.text)),
     ...outlookOf(context, row),
     runs: listScheduleRuns(row).map((run) => runView(context, run, runsAtAnchor(context, row))),
     olderVersions: older.map((one) => versionView(context, one)),
@@ -57,7 +57,7 @@ const COMING_TIMES = 5
 
 /** Adds the next few due times, which reveal pattern mistakes that a single time would hide. */
 export function withNextDueTimes(view: ScheduleView, { versions }: Schedule): ScheduleView {
-  const reading = parseScheduleText(versions[0].text)
+  const reading = parseSignedSchedule(versions[0].text)
   if (reading instanceof CodedError) return view
   const comingUnixMs: UnixMs[] = []
   for (
@@ -79,7 +79,7 @@ function warningOf(reading: ParsedSchedule | CodedError): Pick<ScheduleView, 'wa
     }
   const warning = cronWarning(cron)
   if (warning !== undefined) return { warning }
-  if (!(STRICT_ZONE.read(zone) instanceof Refused)) return {}
+  if (!(STRICT_TIME_ZONE_KIND.read(zone) instanceof Refused)) return {}
   const { timeZone } = new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions()
   return { warning: `the zone ${zone} is read as ${timeZone}; write the name of the zone that you mean` }
 }
@@ -89,7 +89,7 @@ type Outlook = Pick<ScheduleView, 'nextUnixMs' | 'dueSinceUnixMs' | 'machines' |
 function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
   const [version] = row.versions
   const never = { nextUnixMs: undefined, dueSinceUnixMs: undefined }
-  const reading = findAuthorGoneError(context, row.name, version) ?? parseScheduleText(version.text)
+  const reading = findAuthorGoneError(context, row.name, version) ?? parseSignedSchedule(version.text)
   if (reading instanceof CodedError)
     return { ...never, machines: [], obstacle: `${reading.message}; ${reading.hint}` }
   const { settings, timetable } = reading
@@ -134,7 +134,7 @@ function versionView(
   { number, atUnixMs, text }: ScheduleVersion,
 ): ScheduleVersionView {
   const about = { version: number, author: context.registry.nameOf(text.author), atUnixMs }
-  const reading = parseScheduleText(text)
+  const reading = parseSignedSchedule(text)
   return { ...about, settings: reading instanceof CodedError ? undefined : settingsView(reading.settings) }
 }
 
@@ -143,7 +143,7 @@ function settingsView(settings: ScheduleSettings): NonNullable<ScheduleView['set
   return { ...shown, demand, variables: Object.keys(env), ...(secrets && { secrets: Object.keys(secrets) }) }
 }
 
-const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>
+const isLeased = ({ node }: ScheduleContext, { place }: UnfinishedScheduleRun | EndedRun): boolean =>
   place !== undefined && node.authority.machine.leaseOf(leaseKeyOfRun(place)) !== undefined
 
 /** Whether the unfinished run is executing on the pinned machine. False if an admin order has stopped the run and prevents its restart. */
@@ -153,7 +153,11 @@ function runsAtAnchor({ node }: ScheduleContext, row: Schedule): boolean {
   return isRunningOnAnchor(row) && !isBarred
 }
 
-function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boolean): ScheduleRunView {
+function runView(
+  context: ScheduleContext,
+  run: UnfinishedScheduleRun | EndedRun,
+  isBound: boolean,
+): ScheduleRunView {
   const { number, version, dueUnixMs, beganUnixMs, place, leases } = run
   const ended = 'result' in run ? run : undefined
   const { state, tookMs, exitCode, signal, reason, errorCode, why } = ended?.result ?? {}
@@ -193,11 +197,11 @@ export function planScheduleChange(
   const { machines } = explainRunPlacement(context, { name, settings, author: context.self })
   const wanted = { settings: settingsView(settings), machines, changedVariables: [] }
   if (row === undefined) return { ...wanted, effect: 'adds' }
-  const reading = parseScheduleText(row.versions[0].text)
+  const reading = parseSignedSchedule(row.versions[0].text)
   if (reading instanceof CodedError) return { ...wanted, effect: 'changes' }
   const { env, policy } = reading.settings
   if (isDeepStrictEqual(reading.settings, { ...settings, policy }))
-    return { ...wanted, effect: scheduleView(context, row).machines.length === 0 ? 'renews' : 'none' }
+    return { ...wanted, effect: buildScheduleView(context, row).machines.length === 0 ? 'renews' : 'none' }
   const changedVariables = Object.keys(settings.env).filter(
     (name) => Object.hasOwn(env, name) && env[name] !== settings.env[name],
   )

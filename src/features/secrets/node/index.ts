@@ -1,12 +1,12 @@
 import { join } from 'node:path'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import type { SECRET_CALLS } from '../spec.ts'
-import { SealedFiles } from './sealed-files.ts'
+import { EncryptedFileStore } from './sealed-files.ts'
 import { Vault } from './vault.ts'
 
 export async function create(host: Host): Promise<FeatureParts<typeof SECRET_CALLS>> {
   const { dataDir, identity, clock, node, hooks } = host
-  const files = new SealedFiles(join(dataDir, 'secrets'), identity.key.exportSeed())
+  const files = new EncryptedFileStore(join(dataDir, 'secrets'), identity.key.exportSeed())
   const vault = new Vault({
     files,
     clock,

@@ -21,7 +21,7 @@ const DRAFT = '.new'
 
 const isAbsent = (cause: unknown): boolean => (cause as NodeJS.ErrnoException).code === 'ENOENT'
 
-export class SealedFiles {
+export class EncryptedFileStore {
   private readonly folder: string
   private readonly machineKey: Uint8Array
   private last: Promise<unknown> = Promise.resolve()

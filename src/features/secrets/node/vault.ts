@@ -11,10 +11,10 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import { type RunRequest, unixMsField } from '../../../node/control/index.ts'
-import { fromJson, type SecretsOwner, type TaskSecrets, toJson } from '../../../node/index.ts'
+import { fromJson, type SecretsLookup, type TaskSecretStore, toJson } from '../../../node/index.ts'
 import type { SecretValues } from '../../../task/index.ts'
 import type { StoredSecretView } from '../spec.ts'
-import type { SealedFiles } from './sealed-files.ts'
+import type { EncryptedFileStore } from './sealed-files.ts'
 
 const STORED = 'stored-'
 const OF_TASK = 'task-'
@@ -23,13 +23,13 @@ const storedSchema = z.object({ value: z.string(), setUnixMs: unixMsField })
 const valuesSchema = z.record(z.string(), z.string())
 
 interface VaultInit {
-  readonly files: Pick<SealedFiles, 'names' | 'read' | 'write' | 'destroy'>
+  readonly files: Pick<EncryptedFileStore, 'names' | 'read' | 'write' | 'destroy'>
   readonly self: NodeId
   readonly clock: Pick<Clock, 'wall'>
   readonly logger: Logger
 }
 
-export class Vault implements TaskSecrets {
+export class Vault implements TaskSecretStore {
   private readonly init: VaultInit
   private readonly stored = new Map<string, z.infer<typeof storedSchema>>()
   private readonly ofTasks = new Map<TaskId, SecretValues>()
@@ -97,7 +97,7 @@ export class Vault implements TaskSecrets {
     this.stored.delete(name)
   }
 
-  valuesOf({ taskId, secrets = {}, secretValues }: SecretsOwner): SecretValues {
+  valuesOf({ taskId, secrets = {}, secretValues }: SecretsLookup): SecretValues {
     const own = { ...(taskId && this.ofTasks.get(taskId)), ...secretValues }
     const entries = Object.entries(secrets).map(([name, source]) => {
       if (Object.hasOwn(own, name)) return [name, own[name]]

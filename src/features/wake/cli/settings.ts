@@ -1,11 +1,17 @@
 /** `populi wakeable` and `populi sleep-when-idle`, which set how this machine wakes and sleeps. */
 
 import type { Command } from 'commander'
-import { formatDuration, parseValueOrThrow, switchKind } from '../../../base/values/index.ts'
+import { formatDuration, onOffKind, parseValueOrThrow } from '../../../base/values/index.ts'
 import { addCommand, type Cli, EXIT_FAILED } from '../../../cli/index.ts'
 import { joinWithAnd, printable } from '../../../cli/render/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
-import { idleKind, WAKE_CALLS, WAKE_SETTINGS, type WakeChange, type WakeSettingsView } from '../spec.ts'
+import {
+  idleTimeoutKind,
+  WAKE_CALLS,
+  WAKE_SETTINGS,
+  type WakeSettingsChange,
+  type WakeSettingsView,
+} from '../spec.ts'
 
 const KEPT = 'The choice is kept in populi.toml, and the running node follows at once.'
 
@@ -16,7 +22,7 @@ export function addWakeable(cli: Cli, program: Command): void {
     description: `Without on or off, the command shows the setting. Off is the default. With on, the other machines learn the hardware address of this one, and wake it for work that needs it. ${KEPT}`,
     examples: ['populi wakeable on', 'populi wakeable'],
     run: (_, [word]) =>
-      change(cli, word === undefined ? {} : { wakeable: parseValueOrThrow(switchKind, 'argument', word) }),
+      change(cli, word === undefined ? {} : { wakeable: parseValueOrThrow(onOffKind, 'argument', word) }),
   }).argument('[on|off]', 'whether the mesh may wake this machine')
 }
 
@@ -28,14 +34,14 @@ export function addSleepWhenIdle(cli: Cli, program: Command): void {
     examples: ['populi sleep-when-idle 20min', 'populi sleep-when-idle off'],
     run: (_, [word]) => {
       if (word === undefined) return change(cli, {})
-      const sleepWhenIdleMs = parseValueOrThrow(idleKind, 'duration', word)
+      const sleepWhenIdleMs = parseValueOrThrow(idleTimeoutKind, 'duration', word)
       if (sleepWhenIdleMs > 0) refuseOnMacos('sleep-when-idle')
       return change(cli, { sleepWhenIdleMs, ...(sleepWhenIdleMs > 0 && { wakeable: true }) })
     },
   }).argument('[duration|off]', 'such as 20min; without it, the command shows the setting')
 }
 
-async function change(cli: Cli, asked: WakeChange): Promise<void> {
+async function change(cli: Cli, asked: WakeSettingsChange): Promise<void> {
   const view = await cli.clientOf(WAKE_CALLS).wakeSettings(asked)
   await cli.answer(view, textOf)
   if (asked.wakeable === true && view.wakeable && !cli.json) await warnVoter(cli)

@@ -3,7 +3,7 @@ import { LIMITS } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { joinWithAnd } from '../../../cli/render/index.ts'
-import { WAKE_CALLS, type WakeNotice } from '../spec.ts'
+import { WAKE_CALLS, type WakeProgressEvent } from '../spec.ts'
 
 const WAIT = formatDuration(LIMITS.wakeWaitMsMax)
 
@@ -22,7 +22,7 @@ export function addWake(cli: Cli, program: Command): void {
 export const wakeBeforeCommand = (cli: Cli, node: string): Promise<void> =>
   cli.clientOf(WAKE_CALLS).wake({ node }, (notice) => cli.say(`populi: ${textOf(notice)}`), cli.untilEnd)
 
-function textOf(notice: WakeNotice): string {
+function textOf(notice: WakeProgressEvent): string {
   const { node } = notice
   if (notice.type === 'sent')
     return `${joinWithAnd(notice.by)} sent the magic packet to ${node}. Waiting up to ${WAIT} for it.\n`

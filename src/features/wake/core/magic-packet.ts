@@ -7,7 +7,7 @@ export interface WakeCard {
   readonly cidr: string
 }
 
-export interface Broadcast {
+export interface WakeBroadcast {
   /** The local IP address to bind to, which selects the outgoing interface. */
   readonly from: string
   readonly to: string
@@ -30,7 +30,7 @@ export const isWakeableCard = ({ mac, cidr }: WakeCard): boolean =>
 export function buildWakeBroadcasts(
   cards: readonly WakeCard[],
   ownCidrs: readonly string[],
-): readonly Broadcast[] {
+): readonly WakeBroadcast[] {
   return cards.filter(isWakeableCard).flatMap(({ mac, cidr }) => {
     const own = ownCidrs.find((one) => subnetContainsHost(one, hostOf(cidr)))
     const subnet = subnetOf(own ?? '')

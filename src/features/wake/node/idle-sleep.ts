@@ -3,12 +3,12 @@
 import { LIMITS } from '../../../base/index.ts'
 import type { NodeEvent } from '../../../node/control/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
-import { listRecordedGpus } from '../../../node/index.ts'
+import { listNodeRecordGpus } from '../../../node/index.ts'
 import { IdleTimer } from '../core/idle-timer.ts'
 import type { WakeContext } from './context.ts'
 import { CONFIRM_AWAKE } from './messages.ts'
 
-export class IdleSleep {
+export class IdleSuspender {
   /** The error message from the last failed idle check or suspend attempt. */
   problem: string | undefined
   private readonly context: WakeContext
@@ -93,7 +93,7 @@ export class IdleSleep {
 
   private hasWork(): boolean {
     const { node, self } = this.context
-    const gpus = listRecordedGpus(node.membership.member(self)?.record ?? {})
+    const gpus = listNodeRecordGpus(node.membership.member(self)?.record ?? {})
     const isGpuUsed = gpus.some((gpu) => gpu.reason === 'gpu_foreign_use' && gpu.isHolderSmall !== true)
     return this.uses > 0 || node.worker.running > 0 || node.submitter.unfinishedCount > 0 || isGpuUsed
   }

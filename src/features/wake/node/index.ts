@@ -3,9 +3,9 @@
 import { formatDuration } from '../../../base/values/index.ts'
 import { readFeatureSettings, writeSettings } from '../../../node/config/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
-import { idleKind, type WAKE_CALLS, WAKE_SETTINGS, type WakeChange } from '../spec.ts'
+import { idleTimeoutKind, type WAKE_CALLS, WAKE_SETTINGS, type WakeSettingsChange } from '../spec.ts'
 import { LINUX_WAKE_SYSTEM } from './system.ts'
-import { createWaking, type WakeService, type WakeSettings } from './waking.ts'
+import { createWakeFeature, type WakeService, type WakeSettings } from './waking.ts'
 
 export function create(host: Host): FeatureParts<typeof WAKE_CALLS, WakeService> {
   const logger = host.logger.child({ room: 'wake' })
@@ -16,12 +16,15 @@ export function create(host: Host): FeatureParts<typeof WAKE_CALLS, WakeService>
     logger,
     system: LINUX_WAKE_SYSTEM,
   }
-  return createWaking(context, readFeatureSettings(host.config, WAKE_SETTINGS), (change) =>
+  return createWakeFeature(context, readFeatureSettings(host.config, WAKE_SETTINGS), (change) =>
     save(host, change),
   )
 }
 
-function save({ dataDir, readConfig }: Host, { wakeable, sleepWhenIdleMs: ms }: WakeChange): WakeSettings {
+function save(
+  { dataDir, readConfig }: Host,
+  { wakeable, sleepWhenIdleMs: ms }: WakeSettingsChange,
+): WakeSettings {
   // Validate `populi.toml` first: `readConfig` throws if it is invalid, so an invalid file is never modified.
   readConfig()
   writeSettings(dataDir, {
@@ -34,5 +37,5 @@ function save({ dataDir, readConfig }: Host, { wakeable, sleepWhenIdleMs: ms }: 
 /** Falls back to milliseconds if `formatDuration`, which keeps only the two largest units, would lose precision. */
 function idleText(ms: number): string {
   if (ms === 0) return 'off'
-  return idleKind.read(formatDuration(ms)) === ms ? formatDuration(ms) : `${ms} ms`
+  return idleTimeoutKind.read(formatDuration(ms)) === ms ? formatDuration(ms) : `${ms} ms`
 }

@@ -2,11 +2,11 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import { NO_FIELDS, peerRequest } from '../../../node/peers/index.ts'
+import { EMPTY_OBJECT_SCHEMA, peerRequest } from '../../../node/peers/index.ts'
 import { SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 
 /** Asks a peer to send a magic packet to `node`. The peer looks up the addresses in that node's own record. */
-export const SEND_PACKET = peerRequest('wake.send', {
+export const SEND_WAKE_PACKET = peerRequest('wake.send', {
   roles: SUBMITTING_ROLES,
   input: z.object({ node: z.string().max(LIMITS.idBytesMax) }),
   output: z.object({ isSent: z.boolean() }),
@@ -16,5 +16,5 @@ export const SEND_PACKET = peerRequest('wake.send', {
 export const CONFIRM_AWAKE = peerRequest('wake.confirm', {
   roles: SUBMITTING_ROLES,
   input: z.object({ wasPacketSent: z.boolean() }),
-  output: NO_FIELDS,
+  output: EMPTY_OBJECT_SCHEMA,
 })

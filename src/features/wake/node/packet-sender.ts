@@ -1,11 +1,11 @@
 /** Sends a magic packet into a sleeping machine's network, from this node and through a peer in that network. */
 
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import { findNewWorkBlocker, knowsFeature, type MemberView } from '../../../membership/index.ts'
+import { findNewWorkBlocker, type MemberView, supportsProtocolFeature } from '../../../membership/index.ts'
 import { buildWakeBroadcasts, subnetContainsHost } from '../core/magic-packet.ts'
 import type { WakeContext } from './context.ts'
-import { SEND_PACKET } from './messages.ts'
-import type { OwnCards } from './own-cards.ts'
+import { SEND_WAKE_PACKET } from './messages.ts'
+import type { LocalNetworkCards } from './own-cards.ts'
 import type { WakeableTable } from './wakeable-table.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
@@ -13,16 +13,16 @@ const REQUEST_TIMEOUT_MS = 3000
 export class PacketSender {
   private readonly context: WakeContext
   private readonly wakeable: WakeableTable
-  private readonly cards: OwnCards
+  private readonly cards: LocalNetworkCards
   /** When a magic packet was last sent to each peer, for rate limiting. At most one entry per machine in the roster. */
   private readonly sentAt = new Map<PeerId, number>()
 
-  constructor(context: WakeContext, wakeable: WakeableTable, cards: OwnCards) {
+  constructor(context: WakeContext, wakeable: WakeableTable, cards: LocalNetworkCards) {
     const { node, registry } = context
     this.context = context
     this.wakeable = wakeable
     this.cards = cards
-    node.rpc.handle(SEND_PACKET, async ({ node: name }, from) => {
+    node.rpc.handle(SEND_WAKE_PACKET, async ({ node: name }, from) => {
       const how = findNewWorkBlocker(node.orders.adminState(from))
       if (how !== undefined && how !== 'maintenance')
         throw new CodedError('wake.barred', { node: registry.nameOf(from), how })
@@ -46,7 +46,7 @@ export class PacketSender {
     for (const helper of this.helpersFor(peer, round)) {
       try {
         const asked = { node: registry.nameOf(peer) }
-        const { isSent } = await node.rpc.request(helper.peer, SEND_PACKET, asked, REQUEST_TIMEOUT_MS)
+        const { isSent } = await node.rpc.request(helper.peer, SEND_WAKE_PACKET, asked, REQUEST_TIMEOUT_MS)
         if (isSent) return { by: [...by, helper.nodeId] }
       } catch (thrown) {
         if (!(thrown instanceof CodedError)) throw thrown
@@ -71,7 +71,7 @@ export class PacketSender {
     const all = membership
       .members()
       .filter((one) => !one.self && one.peer !== peer && one.status === 'alive')
-      .filter((one) => knowsFeature(one.record, 'waking') && membership.isThere(one.peer))
+      .filter((one) => supportsProtocolFeature(one.record, 'waking') && membership.isThere(one.peer))
     // Try peers with an address in the target's subnet first. The rest follow, because a node that listens only on a VPN may be on that LAN too.
     const isNear = ({ record }: MemberView): boolean =>
       (record?.addresses ?? []).some((address) =>

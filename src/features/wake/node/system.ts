@@ -6,16 +6,16 @@ import { once } from 'node:events'
 import { networkInterfaces, userInfo } from 'node:os'
 import { LIMITS } from '../../../base/index.ts'
 import { findPhysicalCards, kindOfInterface, type NetworkCard } from '../../../os/index.ts'
-import { type Broadcast, isWakeableCard, type WakeCard } from '../core/magic-packet.ts'
+import { isWakeableCard, type WakeBroadcast, type WakeCard } from '../core/magic-packet.ts'
 import type { WakeCheck } from '../spec.ts'
 
-export type OwnCard = NetworkCard & WakeCard
+export type LocalNetworkCard = NetworkCard & WakeCard
 
 /** The operating system calls for waking and suspending. A call that the system refuses rejects with the reason. */
 export interface WakeSystem {
-  cards(): readonly OwnCard[]
-  broadcast(broadcast: Broadcast): Promise<void>
-  wakeOnLan(card: OwnCard): Promise<WakeCheck['cards'][number]['state']>
+  cards(): readonly LocalNetworkCard[]
+  broadcast(broadcast: WakeBroadcast): Promise<void>
+  wakeOnLan(card: LocalNetworkCard): Promise<WakeCheck['cards'][number]['state']>
   isAnyoneLoggedIn(): Promise<boolean>
   /** The node's user name if polkit would deny it a suspend or ask for a password; otherwise `undefined`. */
   suspendDeniedTo(): Promise<string | undefined>
@@ -73,7 +73,7 @@ export const LINUX_WAKE_SYSTEM: WakeSystem = {
 export function listNetworkCards(
   table: ReturnType<typeof networkInterfaces>,
   system?: string,
-): readonly OwnCard[] {
+): readonly LocalNetworkCard[] {
   return Object.entries(table)
     .flatMap(([label, addresses = []]) => {
       // Strip the alias suffix that a secondary address may have, as in `eth0:1`.
@@ -81,7 +81,7 @@ export function listNetworkCards(
       const kind = kindOfInterface(name, system)
       if (kind === 'overlay') return []
       const cards = findPhysicalCards(name, system)
-      return addresses.flatMap(({ address, cidr, mac, internal }): readonly OwnCard[] => {
+      return addresses.flatMap(({ address, cidr, mac, internal }): readonly LocalNetworkCard[] => {
         if (internal || cidr === null || address.startsWith('169.254.')) return []
         if (cards.length > 0) return cards.map((card) => ({ ...card, cidr }))
         // Keep interfaces without a known physical card, except container bridges: a Mac, or a container bridged into the LAN, can still send.

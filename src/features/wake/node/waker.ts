@@ -6,7 +6,7 @@ import type { NodeRecord } from '../../../membership/index.ts'
 import { CancellableScheduler, sleep } from '../../../node/index.ts'
 import type { MachineSleepState } from '../../../placement/index.ts'
 import { toNetworkCidr } from '../core/magic-packet.ts'
-import type { WakeNotice } from '../spec.ts'
+import type { WakeProgressEvent } from '../spec.ts'
 import type { WakeContext } from './context.ts'
 import { CONFIRM_AWAKE } from './messages.ts'
 import type { PacketSender } from './packet-sender.ts'
@@ -82,7 +82,7 @@ export class Waker {
   }
 
   /** The attempt continues if the caller disconnects. @throws CodedError `task.no_such_node`, `wake.*` */
-  async wake(typed: string, report: (notice: WakeNotice) => Promise<void>): Promise<void> {
+  async wake(typed: string, report: (notice: WakeProgressEvent) => Promise<void>): Promise<void> {
     const { registry, clock, self } = this.context
     const { peer, nodeId: node } = registry.find(typed)
     if (peer === self) return report({ type: 'awake', node })

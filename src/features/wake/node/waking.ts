@@ -5,13 +5,13 @@ import type { FeatureParts } from '../../../node/index.ts'
 import {
   type WAKE_CALLS,
   type WAKE_SETTINGS,
-  type WakeChange,
   type WakeCheck,
+  type WakeSettingsChange,
   wakeCheckSchema,
 } from '../spec.ts'
 import type { WakeContext } from './context.ts'
-import { IdleSleep } from './idle-sleep.ts'
-import { OwnCards } from './own-cards.ts'
+import { IdleSuspender } from './idle-sleep.ts'
+import { LocalNetworkCards } from './own-cards.ts'
 import { PacketSender } from './packet-sender.ts'
 import { WakeableTable } from './wakeable-table.ts'
 import { Waker } from './waker.ts'
@@ -26,18 +26,18 @@ export interface WakeService {
 }
 
 /** @param save persists a change, and returns the effective settings. */
-export function createWaking(
+export function createWakeFeature(
   context: WakeContext,
   initial: WakeSettings,
-  save: (change: WakeChange) => WakeSettings,
+  save: (change: WakeSettingsChange) => WakeSettings,
 ): FeatureParts<typeof WAKE_CALLS, WakeService> {
   const { node, system } = context
   let settings = initial
   const idleMs = (): number => (settings.wakeable ? settings.sleepWhenIdleMs : 0)
-  const cards = new OwnCards(context)
+  const cards = new LocalNetworkCards(context)
   const wakeable = new WakeableTable(context)
   const waker = new Waker(context, wakeable, new PacketSender(context, wakeable, cards))
-  const idle = new IdleSleep(context, idleMs)
+  const idle = new IdleSuspender(context, idleMs)
 
   async function check(): Promise<WakeCheck | undefined> {
     if (!settings.wakeable) return undefined

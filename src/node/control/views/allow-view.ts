@@ -3,10 +3,10 @@ import { z } from 'zod'
 import { list, text } from './fields.ts'
 
 /** Both fields are unparsed lists from the command line, and may be empty. */
-export const allowRequestSchema = z.object({ on: text, addresses: text })
-export type AllowRequest = z.infer<typeof allowRequestSchema>
+export const peerAccessRequestSchema = z.object({ on: text, addresses: text })
+export type PeerAccessRequest = z.infer<typeof peerAccessRequestSchema>
 
-export const allowSchema = z.object({
+export const peerAccessSchema = z.object({
   /** The complete value of `peer.on`. Empty when the node listens on `peer.host`. */
   on: list(text),
   /** The peer addresses from the request. */
@@ -15,4 +15,4 @@ export const allowSchema = z.object({
   /** Whether the change survives a restart. False if a startup flag or environment variable overrides `populi.toml`. */
   isKept: z.boolean(),
 })
-export type AllowView = z.infer<typeof allowSchema>
+export type PeerAccessView = z.infer<typeof peerAccessSchema>

@@ -24,12 +24,12 @@ export type NodeEvent = z.infer<typeof eventSchema>
 
 export const eventsSchema = list(eventSchema)
 
-export const eventNoticeSchema = z.discriminatedUnion('type', [
+export const eventStreamItemSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('event'), event: eventSchema }),
   /** Reports that `count` events were overwritten in the ring buffer before they could be read. */
   z.object({ type: z.literal('missed'), count }),
 ])
-export type EventNotice = z.infer<typeof eventNoticeSchema>
+export type EventStreamItem = z.infer<typeof eventStreamItemSchema>
 
 export const eventQuerySchema = z.object({
   /** The event kinds to include. An empty list means all kinds. */

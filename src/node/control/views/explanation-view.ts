@@ -14,7 +14,7 @@ const verdictSchema = z.object({
 })
 export type NodeVerdictView = z.infer<typeof verdictSchema>
 
-export const explanationSchema = z.object({
+export const placementExplanationSchema = z.object({
   /** The task's status and its cause, in one sentence. Absent when no task was submitted. */
   now: absent(text),
   /** The number of tasks ahead in the queue. Absent if the task is not queued. */
@@ -30,4 +30,4 @@ export const explanationSchema = z.object({
   mayWait: z.boolean(),
   nodes: list(verdictSchema),
 })
-export type ExplanationView = z.infer<typeof explanationSchema>
+export type PlacementExplanationView = z.infer<typeof placementExplanationSchema>

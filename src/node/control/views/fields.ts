@@ -26,5 +26,5 @@ export const taskIdField = branded<TaskId>(text)
 export const leaseIdField = branded<LeaseId>(number)
 export const unixMsField = branded<UnixMs>(number)
 /** Id and time schemas for requests. They are stricter than those above, because requests contain user input. */
-export const requestedLeaseId = branded<LeaseId>(z.int().positive())
-export const requestedUnixMs = branded<UnixMs>(z.int().positive())
+export const leaseIdInputSchema = branded<LeaseId>(z.int().positive())
+export const unixMsInputSchema = branded<UnixMs>(z.int().positive())

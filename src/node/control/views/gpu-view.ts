@@ -66,12 +66,12 @@ export type NodeGpusView = z.infer<typeof nodeGpusSchema>
 export const gpusSchema = list(nodeGpusSchema)
 
 /** `uuid` may be any unambiguous prefix, as in NVIDIA's own tools. */
-export const releaseRequestSchema = z.object({ uuid: text.min(1) })
+export const gpuReleaseRequestSchema = z.object({ uuid: text.min(1) })
 
 /** Per-minute averages, oldest first, ending with the current minute. A value is absent if the device slept or the node was off. */
-export const gpuHourSchema = z.object({
+export const gpuLastHourMetricsSchema = z.object({
   gpuPercent: list(absent(number)),
   temperatureC: list(absent(number)),
   usedMib: list(absent(number)),
 })
-export type GpuHour = z.infer<typeof gpuHourSchema>
+export type GpuLastHourMetrics = z.infer<typeof gpuLastHourMetricsSchema>

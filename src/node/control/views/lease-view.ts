@@ -2,10 +2,10 @@ import { z } from 'zod'
 import {
   count,
   leaseIdField,
+  leaseIdInputSchema,
   list,
   nodeIdField,
   number,
-  requestedLeaseId,
   scopeKeyField,
   unixMsField,
 } from './fields.ts'
@@ -24,5 +24,5 @@ export type LeaseView = z.infer<typeof leaseSchema>
 
 export const leasesSchema = list(leaseSchema)
 
-export const revokeRequestSchema = z.object({ leaseId: requestedLeaseId, force: z.boolean() })
+export const revokeRequestSchema = z.object({ leaseId: leaseIdInputSchema, force: z.boolean() })
 export type RevokeRequest = z.infer<typeof revokeRequestSchema>

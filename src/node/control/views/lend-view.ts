@@ -6,9 +6,9 @@ import { list, optional, text } from './fields.ts'
 export const lendRequestSchema = z.object({ on: optional(z.boolean()) })
 export type LendRequest = z.infer<typeof lendRequestSchema>
 
-export const lendSchema = z.object({
+export const lendingStatusSchema = z.object({
   lends: z.boolean(),
   /** The settings that override `populi lend`, each as a human-readable clause. Empty if there are none. */
   because: list(text),
 })
-export type LendView = z.infer<typeof lendSchema>
+export type LendingStatusView = z.infer<typeof lendingStatusSchema>

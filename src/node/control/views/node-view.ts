@@ -48,7 +48,7 @@ export const authoritySchema = z.object({
 export type AuthorityView = z.infer<typeof authoritySchema>
 
 /** A current problem that a person can fix. It is listed only while it lasts. */
-export const bannerSchema = z.object({
+export const problemBannerSchema = z.object({
   /** A reason code or an error code, or `warning` for the warnings of `populi status`. */
   code: text,
   node: absent(nodeIdField),
@@ -58,7 +58,7 @@ export const bannerSchema = z.object({
   fault: text,
   remedy: absent(text),
 })
-export type BannerView = z.infer<typeof bannerSchema>
+export type ProblemBannerView = z.infer<typeof problemBannerSchema>
 
 export const statusSchema = z.object({
   nodeId: nodeIdField,
@@ -88,7 +88,7 @@ export const statusSchema = z.object({
   /** Warnings for the owner, in whole sentences that say what to do. */
   warnings: optional(list(text)),
   /** All current problems in the mesh, including `warnings`. Nodes before version 0.3 do not send this field. */
-  problems: optional(list(bannerSchema)),
+  problems: optional(list(problemBannerSchema)),
 })
 export type StatusView = z.infer<typeof statusSchema>
 

@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import {
-  LAUNCHER_FIELDS,
+  CLUSTER_LAUNCHER_FIELDS,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -10,7 +10,7 @@ import {
   type TaskId,
   taskRequirementsSchema,
 } from '../../../base/index.ts'
-import { sizeOfRanges } from '../../../base/values/index.ts'
+import { countNumbersInRanges } from '../../../base/values/index.ts'
 import {
   absent,
   count,
@@ -19,10 +19,10 @@ import {
   nodeIdField,
   number,
   optional,
-  requestedUnixMs,
   taskIdField,
   text,
   unixMsField,
+  unixMsInputSchema,
 } from './fields.ts'
 
 export type TaskState = (typeof TASK_STATES)[number]
@@ -110,7 +110,7 @@ export const taskSchema = z.object({
   leaseId: absent(leaseIdField),
   /** For a multi-machine task: the subtask on each machine, ordered by rank. Empty while the task is queued. */
   members: optional(list(z.object({ taskId: taskIdField, node: nodeIdField }))),
-  ...LAUNCHER_FIELDS,
+  ...CLUSTER_LAUNCHER_FIELDS,
   /** The array or group that this task belongs to. */
   partOf: optional(taskIdField),
   /** For a task array: its member counts by state. `running` and `away` (bound to an unreachable machine) appear only in the single-task view. */
@@ -307,13 +307,13 @@ export type LogEvent = z.infer<typeof logEventSchema> | OutputEvent
 const withoutNul = text.regex(/^[^\0]*$/, 'must not contain NUL')
 const variableName = text.regex(/^[^=\0]+$/, 'must not be empty nor contain "=" or NUL')
 
-export const secretName = text.regex(/^[A-Za-z_]\w*$/).max(LIMITS.secretNameCharsMax)
-export const secretValue = withoutNul
-const secretValues = optional(z.record(secretName, secretValue).readonly())
+export const secretNameSchema = text.regex(/^[A-Za-z_]\w*$/).max(LIMITS.secretNameCharsMax)
+export const secretValueSchema = withoutNul
+const secretValues = optional(z.record(secretNameSchema, secretValueSchema).readonly())
 
 const side = count.max(LIMITS.terminalSideMax)
-export const windowSchema = z.object({ columns: side, rows: side })
-export type WindowSize = z.infer<typeof windowSchema>
+export const windowSizeSchema = z.object({ columns: side, rows: side })
+export type WindowSize = z.infer<typeof windowSizeSchema>
 
 const indicesSchema = z
   .array(
@@ -323,7 +323,7 @@ const indicesSchema = z
       .readonly(),
   )
   .min(1)
-  .refine((ranges) => sizeOfRanges(ranges) <= LIMITS.arrayMembersMax, 'has too many members')
+  .refine((ranges) => countNumbersInRanges(ranges) <= LIMITS.arrayMembersMax, 'has too many members')
   .readonly()
 
 const arraySchema = z
@@ -358,14 +358,14 @@ export const runRequestSchema = z.object({
   /** Added to the environment of commands on the worker. */
   env: z.record(variableName, withoutNul).readonly(),
   /** Secret environment variables, each mapped to the source of its value: `store` (`populi secret`), `shell`, or the path of an env file. */
-  secrets: optional(z.record(secretName, withoutNul).readonly()),
+  secrets: optional(z.record(secretNameSchema, withoutNul).readonly()),
   /** The values of the secrets that are not in this node's store. They are never written to a record. */
   secretValues,
   /** The only node on which the task may run. If absent, any other eligible node is preferred, and this node is the fallback. */
   on: absent(text),
   /** The command runs on this many machines at once. `on` then names them, separated by commas. */
   machines: optional(count.min(2).max(LIMITS.groupMachinesMax)),
-  ...LAUNCHER_FIELDS,
+  ...CLUSTER_LAUNCHER_FIELDS,
   /** The task's hardware requirements and queueing options. */
   demand: optional(taskRequirementsSchema),
   /** GPU quota: the task is refused if unfinished tasks of sessions starting with `prefix` would then exceed `max` GPUs. Only for `submit`. */
@@ -384,7 +384,7 @@ export const runRequestSchema = z.object({
   /** The W3C Trace Context of the caller. Without a valid one, a trace begins with the task. */
   traceparent: optional(text.max(LIMITS.traceparentCharsMax)),
   /** The task is not started after this time, and is stopped if it is still running then. */
-  deadlineUnixMs: optional(requestedUnixMs),
+  deadlineUnixMs: optional(unixMsInputSchema),
   /** How many times to retry a failed command. `retries` and `after` apply only to `submit`. */
   retries: optional(count.max(LIMITS.retriesMax)),
   /** Tasks of this node that must succeed first. With `anyEnd`, any outcome is enough. */
@@ -400,7 +400,9 @@ export const runRequestSchema = z.object({
   /** Runs the command in the folder and environment of another task. The value is `execution` from that task's detailed view. */
   inside: optional(text.max(LIMITS.idBytesMax)),
   /** Only for `run`: connects the listed streams to a terminal of this size. A command with a terminal is never restarted. */
-  terminal: optional(windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1) })),
+  terminal: optional(
+    windowSizeSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1) }),
+  ),
   /** A folder of this machine that is uploaded with the command. Files that the command makes or changes in it are downloaded. */
   folder: optional(
     z.object({

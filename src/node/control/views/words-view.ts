@@ -1,15 +1,15 @@
 import { z } from 'zod'
 import { absent, list, text, unixMsField } from './fields.ts'
 
-export const wordsRequestSchema = z.object({
+export const joinCodeRequestSchema = z.object({
   /** An invite that this node has made. */
   invite: text,
   /** True for the first call. Later calls poll the status, and get new words if wrong guesses have invalidated the old ones. */
   isNew: z.boolean(),
 })
-export type WordsRequest = z.infer<typeof wordsRequestSchema>
+export type JoinCodeRequest = z.infer<typeof joinCodeRequestSchema>
 
-export const wordsSchema = z.object({
+export const joinCodeViewSchema = z.object({
   /** The secret three-word join code for the invite. If it is absent, `ended` says why. */
   words: absent(text),
   ended: absent(z.enum(['unreachable', 'joined', 'expired', 'replaced', 'guessed'])),
@@ -19,4 +19,4 @@ export const wordsSchema = z.object({
   /** Addresses for the user to enter if the joining machine cannot discover this one. */
   addresses: list(text),
 })
-export type WordsView = z.infer<typeof wordsSchema>
+export type JoinCodeView = z.infer<typeof joinCodeViewSchema>

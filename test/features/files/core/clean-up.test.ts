@@ -1,11 +1,15 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { chooseDeletions, type KeptCopy, spaceAvailable } from '../../../../src/features/files/core/index.ts'
+import {
+  type CachedFolderCopy,
+  chooseDeletions,
+  freeBytesForTaskFiles,
+} from '../../../../src/features/files/core/index.ts'
 
 const DISK = { totalBytes: 1000, freeBytes: 500 }
 const NOW = 100
 
-const copy = (id: string, bytes: number, usedUnixMs: number, isTaken = false): KeptCopy => ({
+const copy = (id: string, bytes: number, usedUnixMs: number, isTaken = false): CachedFolderCopy => ({
   id,
   bytes,
   usedUnixMs,
@@ -30,9 +34,9 @@ it('keeps the last twentieth of the disk free', () => {
 it('has room for a fifth of the disk but the last twentieth, and copies that can be deleted count as free', () => {
   const copies = [copy('a', 20, 1), copy('taken', 30, 2, true)]
   const results = [{ id: 'waiting', bytes: 10, untilUnixMs: NOW + 1 }]
-  expect(spaceAvailable({ copies, results, disk: DISK })).toBe(160)
-  expect(spaceAvailable({ copies, results, disk: { ...DISK, freeBytes: 45 } })).toBe(15)
-  expect(spaceAvailable({ copies: [], results: [], disk: { ...DISK, freeBytes: 40 } })).toBe(0)
+  expect(freeBytesForTaskFiles({ copies, results, disk: DISK })).toBe(160)
+  expect(freeBytesForTaskFiles({ copies, results, disk: { ...DISK, freeBytes: 45 } })).toBe(15)
+  expect(freeBytesForTaskFiles({ copies: [], results: [], disk: { ...DISK, freeBytes: 40 } })).toBe(0)
 })
 
 it('deletes results when they are due, and never for room', () => {

@@ -3,7 +3,7 @@ import {
   compareFolder,
   type Entry,
   type FileEntry,
-  type PlacedFile,
+  type TransferredFileStamps,
 } from '../../../../src/features/files/core/index.ts'
 
 const source = { size: 3, mtimeMs: 100, ctimeMs: 200, ino: 7 }
@@ -15,10 +15,10 @@ const file = (path: string, stamps = source): FileEntry => ({
   isFresh: false,
   ...stamps,
 })
-const placed: PlacedFile = { source, local, isSettled: true }
+const placed: TransferredFileStamps = { source, local, isSettled: true }
 
 describe('a file travels', () => {
-  test.each<[string, FileEntry, FileEntry[], PlacedFile | undefined]>([
+  test.each<[string, FileEntry, FileEntry[], TransferredFileStamps | undefined]>([
     ['that is not here', file('a'), [], undefined],
     ['that another program has put here', file('a'), [file('a', local)], undefined],
     ['that was changed at the source', file('a', { ...source, ctimeMs: 201 }), [file('a', local)], placed],

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest'
 import {
   type Entry,
   type FileEntry,
+  type FileStamps,
   linkStaysInside,
-  type Stamps,
 } from '../../../../src/features/files/core/index.ts'
 
 describe('a symbolic link stays inside its tree', () => {
@@ -33,7 +33,7 @@ describe('a symbolic link may lead out of its tree', () => {
 })
 
 test('an entry for a file has its stamps', () => {
-  const stamps: Stamps = { size: 1, mtimeMs: 2, ctimeMs: 3, ino: 4 }
+  const stamps: FileStamps = { size: 1, mtimeMs: 2, ctimeMs: 3, ino: 4 }
   const file: FileEntry = { kind: 'file', path: 'a', isExecutable: false, isFresh: false, ...stamps }
   const entry: Entry = file
   expect(entry).toMatchObject(stamps)

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { largestFolder } from '../../../../src/features/files/core/entry.ts'
 import {
   conflictName,
-  escapedName,
   findCollision,
   isConflictName,
+  toPortableFileName,
 } from '../../../../src/features/files/core/names.ts'
 
 test.each([
@@ -39,9 +39,9 @@ test('two names that differ in case or in their Unicode form are one on a disk t
 })
 
 test('an escaped name has no character that Windows forbids', () => {
-  expect(escapedName('loss 12:30?.csv')).toBe('loss 12%3A30%3F.csv')
-  expect(escapedName('end.')).toBe('end%2E')
-  expect(Buffer.byteLength(escapedName('x'.repeat(250)))).toBe(140)
+  expect(toPortableFileName('loss 12:30?.csv')).toBe('loss 12%3A30%3F.csv')
+  expect(toPortableFileName('end.')).toBe('end%2E')
+  expect(Buffer.byteLength(toPortableFileName('x'.repeat(250)))).toBe(140)
 })
 
 test('the folder that has most of the files is found, however deep it lies', () => {

@@ -3,10 +3,13 @@ import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { encode } from '../../../../src/base/codec.ts'
-import { COPY_PATHS, requireMatchingSourceName } from '../../../../src/features/files/node/copy-paths.ts'
-import { SERVE } from '../../../../src/features/files/node/messages.ts'
+import {
+  COPY_PATH_RESOLVER,
+  requireMatchingSourceName,
+} from '../../../../src/features/files/node/copy-paths.ts'
+import { SERVE_FILE_TREE } from '../../../../src/features/files/node/messages.ts'
 
-const { findSource, placeOfCopy } = COPY_PATHS
+const { findSource, placeOfCopy } = COPY_PATH_RESOLVER
 const FILE = { name: 'notes', isFolder: false }
 const FOLDER = { name: 'data', isFolder: true }
 
@@ -56,7 +59,7 @@ it.each(['nothing/', 'nothing/new', 'file/new'])('nothing is copied to %s', asyn
 
 it('R23: the source of a copy cannot choose where it lands', () => {
   const served = { id: 'a', port: 1, key: 'k'.repeat(43) }
-  const answerWith = (name: string) => SERVE.output.decode(encode({ ...served, name }), 'answer')
+  const answerWith = (name: string) => SERVE_FILE_TREE.output.decode(encode({ ...served, name }), 'answer')
   expect(answerWith('f').name).toBe('f')
   for (const name of ['../../x', '..', 'a/b', '']) expect(() => answerWith(name)).toThrow('malformed')
   expect(() => requireMatchingSourceName('models/f/', 'f')).not.toThrow()

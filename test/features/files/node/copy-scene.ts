@@ -3,7 +3,7 @@
 import { CodedError, type PeerId, present, silentLogger } from '../../../../src/base/index.ts'
 import { CopyCoordinator } from '../../../../src/features/files/node/copies.ts'
 import { CopyJobs } from '../../../../src/features/files/node/copy-jobs.ts'
-import { RELEASE, SERVE } from '../../../../src/features/files/node/messages.ts'
+import { RELEASE_FILE_TREE, SERVE_FILE_TREE } from '../../../../src/features/files/node/messages.ts'
 import { ServedPaths } from '../../../../src/features/files/node/served-paths.ts'
 import type {
   CopyRequest,
@@ -144,11 +144,11 @@ export class CopyScene {
       },
     }
     const paths = new ServedPaths(parts)
-    rpc.handle(SERVE, (tree, from) => {
+    rpc.handle(SERVE_FILE_TREE, (tree, from) => {
       if (tree.kind !== 'path') throw new RangeError('only paths')
       return paths.serve(from, tree)
     })
-    rpc.handle(RELEASE, async (tree, from) => {
+    rpc.handle(RELEASE_FILE_TREE, async (tree, from) => {
       if (tree.kind === 'path') await paths.release(from, tree)
       return {}
     })

@@ -9,28 +9,28 @@ import {
   type CopySummary,
   type DownloadSummary,
   FilesClient,
-  type FilledWorkspace,
-  type FillRequest,
+  type FileTreeDescriptor,
   type Progress,
   type ResultDownloadRequest,
   type ScanRequest,
   type ScanSummary,
   type ServedTreeAccess,
-  servedSchema,
+  type SyncedWorkspace,
+  servedTreeAccessSchema,
   type TransferSource,
-  type Tree,
+  type WorkspaceSyncRequest,
 } from '../../../../src/features/files/process/index.ts'
 
 /** What a node relies on. The compiler checks it. */
 type Expected = {
   scan(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary>
-  serve(tree: Tree): Promise<ServedTreeAccess>
+  serve(tree: FileTreeDescriptor): Promise<ServedTreeAccess>
   stopServing(id: string): Promise<void>
   fill(
-    request: FillRequest,
+    request: WorkspaceSyncRequest,
     report: (progress: Progress) => void,
     signal?: AbortSignal,
-  ): Promise<FilledWorkspace>
+  ): Promise<SyncedWorkspace>
   collect(execution: string): Promise<CollectedResults>
   bringHome(
     request: ResultDownloadRequest,
@@ -80,6 +80,6 @@ test('a call that was cancelled before it began starts no process', async () => 
 test('an answer of another node is checked', () => {
   const source: TransferSource = { id: 'a', port: 1, key: 'k'.repeat(43), hosts: ['127.0.0.1'] }
   const { hosts: _, ...served } = source
-  expect(servedSchema.safeParse(served).success).toBe(true)
-  expect(servedSchema.safeParse({ ...served, port: 0 }).success).toBe(false)
+  expect(servedTreeAccessSchema.safeParse(served).success).toBe(true)
+  expect(servedTreeAccessSchema.safeParse({ ...served, port: 0 }).success).toBe(false)
 })

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import type { Stamps } from '../../../../src/features/files/core/index.ts'
+import type { FileStamps } from '../../../../src/features/files/core/index.ts'
 import { collectResults } from '../../../../src/features/files/process/copies/changes.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
@@ -32,7 +32,7 @@ const write = (path: string, text = path): void => {
   mkdirSync(join(folder, path, '..'), { recursive: true })
   writeFileSync(join(folder, path), text)
 }
-const placed = (): Map<string, Stamps> =>
+const placed = (): Map<string, FileStamps> =>
   new Map(walk(folder).flatMap((entry) => (entry.kind === 'file' ? [[entry.path, entry]] : [])))
 const paths = (entries: readonly { path: string }[]): string[] => entries.map(({ path }) => path)
 

@@ -5,22 +5,22 @@ import { LIMITS } from '../../../../src/base/index.ts'
 import { FilesOperationRunner } from '../../../../src/features/files/process/files-work.ts'
 import type {
   DownloadSummary,
-  FilledWorkspace,
+  FilesOpRequest,
+  FilesOpResult,
+  FileTreeDescriptor,
   OperationName,
-  Request,
-  Result,
+  SyncedWorkspace,
   TransferSource,
-  Tree,
 } from '../../../../src/features/files/process/operations.ts'
 import { temporaryFolder } from './support.ts'
 
 export type Worker = 'attic' | 'nas'
 type Machine = 'desk' | Worker
-type ScanOptions = Partial<Request<'scan'>>
+type ScanOptions = Partial<FilesOpRequest<'scan'>>
 
 const RUNNING = { signal: new AbortController().signal, report: () => undefined }
 
-export interface Begun extends FilledWorkspace {
+export interface Begun extends SyncedWorkspace {
   readonly task: string
   readonly worker: Worker
   readonly partOf: string | undefined
@@ -41,13 +41,17 @@ export class Household {
     this.works.set(name, new FilesOperationRunner(join(this.root, name)))
   }
 
-  call<Name extends OperationName>(at: Machine, name: Name, request: Request<Name>): Promise<Result<Name>> {
-    return this.works.get(at)?.execute(name, request, RUNNING) as Promise<Result<Name>>
+  call<Name extends OperationName>(
+    at: Machine,
+    name: Name,
+    request: FilesOpRequest<Name>,
+  ): Promise<FilesOpResult<Name>> {
+    return this.works.get(at)?.execute(name, request, RUNNING) as Promise<FilesOpResult<Name>>
   }
 
   async served<Value>(
     at: Machine,
-    tree: Tree,
+    tree: FileTreeDescriptor,
     use: (from: TransferSource) => Promise<Value>,
   ): Promise<Value> {
     const served = await this.call(at, 'serve', tree)

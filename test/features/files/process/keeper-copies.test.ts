@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Random } from '../../../../src/base/index.ts'
 import { statIfExists } from '../../../../src/features/files/process/disk.ts'
-import type { Request } from '../../../../src/features/files/process/operations.ts'
+import type { FilesOpRequest } from '../../../../src/features/files/process/operations.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 import { Household } from './household.ts'
 import { write } from './support.ts'
@@ -15,7 +15,7 @@ const read = (folder: string, path: string): string => readFileSync(join(folder,
 class Kept extends Household {
   copy = ''
 
-  async upload(scan: Partial<Request<'scan'>> = {}, spared: string[] = []): Promise<void> {
+  async upload(scan: Partial<FilesOpRequest<'scan'>> = {}, spared: string[] = []): Promise<void> {
     const { task } = await this.submit(scan)
     const { folder } = await this.served('desk', { kind: 'sent', task }, (from) =>
       this.call('nas', 'updateKeeperCopy', { copy: COPY, name: 'project', from, spared, wanted: [] }),

@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
-import { KeptFiles } from '../../../../src/features/files/process/copies/kept-files.ts'
+import { TaskFileStorage } from '../../../../src/features/files/process/copies/kept-files.ts'
 
 let folder: string
-let kept: KeptFiles
+let kept: TaskFileStorage
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'populi-kept-'))
-  kept = new KeptFiles(folder)
+  kept = new TaskFileStorage(folder)
 })
 
 afterEach(() => rmSync(folder, { recursive: true }))

@@ -18,9 +18,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { DiskMoves, type Moves } from '../../../../src/features/files/process/placing/moves.ts'
+import { type AtomicFileMover, DiskFileMover } from '../../../../src/features/files/process/placing/moves.ts'
 import {
-  type PlaceRequest,
+  type PlaceResultsRequest,
   placeDownloadedResults,
 } from '../../../../src/features/files/process/placing/place-home.ts'
 import type { SentEntry } from '../../../../src/features/files/process/placing/versions.ts'
@@ -69,7 +69,7 @@ function remove(folder: string, path: string): void {
 }
 
 /** Sends a folder, changes it, and fills the staging folder with what came back. */
-function prepare({ sent, here, back, deletes, isHashed }: Versions): PlaceRequest {
+function prepare({ sent, here, back, deletes, isHashed }: Versions): PlaceResultsRequest {
   const folder = join(space, `${rounds}`, 'project')
   const staging = join(space, `${rounds++}`, 'staging')
   write(folder, sent)
@@ -95,7 +95,7 @@ function prepare({ sent, here, back, deletes, isHashed }: Versions): PlaceReques
 }
 
 /** Runs something before a certain step. */
-function before(step: number, act: () => void, disk: Moves = new DiskMoves()): Moves {
+function before(step: number, act: () => void, disk: AtomicFileMover = new DiskFileMover()): AtomicFileMover {
   let steps = 0
   const call = <Result>(work: () => Result): Result => {
     if (steps++ >= step) act()
@@ -111,7 +111,7 @@ function before(step: number, act: () => void, disk: Moves = new DiskMoves()): M
 }
 
 const interruption = new Error('the process was killed')
-function placeInterrupted(request: PlaceRequest, step: number, disk: Moves): void {
+function placeInterrupted(request: PlaceResultsRequest, step: number, disk: AtomicFileMover): void {
   const kill = () => {
     throw interruption
   }
@@ -124,7 +124,7 @@ function placeInterrupted(request: PlaceRequest, step: number, disk: Moves): voi
 }
 
 /** Some disks have no hard links, and some cannot exchange names. */
-class PlainDisk extends DiskMoves {
+class PlainDisk extends DiskFileMover {
   constructor() {
     super(() => 'ENOSYS')
   }
@@ -200,7 +200,7 @@ describe('whatever the three versions of the files are', () => {
         fc.boolean(),
         fc.boolean(),
         (versions, step, isFetchedAgain, isPlain) => {
-          const disk = isPlain ? new PlainDisk() : new DiskMoves()
+          const disk = isPlain ? new PlainDisk() : new DiskFileMover()
           const whole = prepare(versions)
           const home = placeDownloadedResults(whole, disk)
           const files = read(whole.folder)
@@ -258,7 +258,7 @@ describe('whatever the three versions of the files are', () => {
 })
 
 describe('a file that comes home', () => {
-  const place = (versions: Partial<Versions>, moves?: Moves) => {
+  const place = (versions: Partial<Versions>, moves?: AtomicFileMover) => {
     const request = prepare({ sent: {}, here: {}, back: {}, deletes: false, isHashed: false, ...versions })
     return { ...request, home: placeDownloadedResults(request, moves) }
   }
@@ -332,8 +332,8 @@ describe('a file that comes home', () => {
     expect(home.beside).toEqual([{ path: 'runs', as: 'runs.from-attic-98', because: 'unseen' }])
   })
 
-  const failing = (code: string, isFailing: (path: string) => boolean): Moves => {
-    const disk = new DiskMoves()
+  const failing = (code: string, isFailing: (path: string) => boolean): AtomicFileMover => {
+    const disk = new DiskFileMover()
     const name = (from: string, to: string) => {
       if (isFailing(to)) throw Object.assign(new Error(code), { code })
       return disk.name(from, to)

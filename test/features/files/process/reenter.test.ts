@@ -1,7 +1,7 @@
 import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { SETUP_BEGUN, setupFileOf } from '../../../../src/features/files/core/index.ts'
+import { SETUP_RUNNING_MARKER, setupFileOf } from '../../../../src/features/files/core/index.ts'
 import { Pair, write } from './support.ts'
 
 test('the copy of a task with --restart always outlasts a cleanup and an interrupted setup', async () => {
@@ -14,7 +14,7 @@ test('the copy of a task with --restart always outlasts a cleanup and an interru
   const { folder } = await target.fill(request, () => undefined)
   write(folder, { notebook: 'b' })
   const beginSetup = () => {
-    writeFileSync(setupFileOf(folder), SETUP_BEGUN)
+    writeFileSync(setupFileOf(folder), SETUP_RUNNING_MARKER)
     return statSync(setupFileOf(folder)).mtimeMs
   }
   await expect.poll(beginSetup).toBeGreaterThan(statSync(join(folder, 'notebook')).ctimeMs)

@@ -5,8 +5,8 @@ import { randomBytes } from 'node:crypto'
 import { appendFileSync, existsSync, linkSync, readFileSync, rmSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { mergeAppended, withDistinctNames } from '../../../../src/features/files/core/index.ts'
-import { CopyRecord } from '../../../../src/features/files/process/copies/copy-record.ts'
+import { mergeAppended, renameCollidingEntries } from '../../../../src/features/files/core/index.ts'
+import { FolderCopyIndex } from '../../../../src/features/files/process/copies/copy-record.ts'
 import { FolderWatch } from '../../../../src/os/native/index.ts'
 import { Household } from './household.ts'
 import { write } from './support.ts'
@@ -164,7 +164,7 @@ test('E13: results whose names a disk cannot tell apart get distinct ones', () =
     (path) => ({ kind: 'folder', path }) as const,
   )
   expect(
-    withDistinctNames(entries, { hasCases: false, hasForms: true }, 'attic-1').map(({ path }) => path),
+    renameCollidingEntries(entries, { hasCases: false, hasForms: true }, 'attic-1').map(({ path }) => path),
   ).toEqual(['A', 'A/f', 'X.npy', 'a.from-attic-1', 'a.from-attic-1/f', 'model.pt', 'x.from-attic-1.npy'])
 })
 
@@ -249,7 +249,7 @@ test('members that only add files cost no scan of the whole copy', async () => {
   const mesh = new Household()
   write(mesh.folder, Object.fromEntries(Array.from({ length: 50 }, (_, at) => [`in/${at}`, `${at}`])))
   const { task: partOf } = await mesh.submit()
-  const focus = vi.spyOn(CopyRecord.prototype, 'focus')
+  const focus = vi.spyOn(FolderCopyIndex.prototype, 'focus')
   onTestFinished(() => focus.mockRestore())
   for (const task of ['2', '3', '4']) {
     const member = await mesh.begin('attic', { task, partOf })
@@ -265,7 +265,7 @@ test('array members get the right files and results from a full scan when inotif
   write(mesh.folder, { 'in/data': 'input', last: 'none' })
   const { task: partOf } = await mesh.submit()
   using addFiles = vi.spyOn(FolderWatch.prototype, 'addFiles')
-  using focus = vi.spyOn(CopyRecord.prototype, 'focus')
+  using focus = vi.spyOn(FolderCopyIndex.prototype, 'focus')
   let last = 'none'
   for (const [task, hasWatches] of Object.entries({ 2: true, 3: false, 4: false })) {
     if (!hasWatches) addFiles.mockReturnValue(false)

@@ -18,10 +18,10 @@ import {
   type CopySummary,
   type DownloadSummary,
   FilesClient,
-  type FilledWorkspace,
+  type FileTreeDescriptor,
   type Progress,
+  type SyncedWorkspace,
   type TransferSource,
-  type Tree,
 } from '../../../../src/features/files/process/index.ts'
 
 export function temporaryFolder(): string {
@@ -87,7 +87,7 @@ export class Pair {
   /** Keeps the tests apart. */
   private readonly id = `test-${made++}`
 
-  async offer(tree: Tree = { kind: 'sent', task: this.id }): Promise<TransferSource> {
+  async offer(tree: FileTreeDescriptor = { kind: 'sent', task: this.id }): Promise<TransferSource> {
     if (tree.kind === 'sent') await this.source.scan({ task: tree.task, folder: this.folder, also: [] })
     return { ...(await this.source.serve(tree)), hosts: ['127.0.0.1'] }
   }
@@ -95,7 +95,7 @@ export class Pair {
   fill(
     from: TransferSource,
     { execution = 'first', report = () => undefined, signal }: Options = {},
-  ): Promise<FilledWorkspace> {
+  ): Promise<SyncedWorkspace> {
     const request = { workspace: this.id, name: 'project', execution: this.execution(execution), from }
     return this.target.fill(request, report, signal)
   }
@@ -121,7 +121,7 @@ export class Pair {
   }
 
   /** Scans the folder and sends it. */
-  async send(options: Options = {}): Promise<FilledWorkspace> {
+  async send(options: Options = {}): Promise<SyncedWorkspace> {
     const from = await this.offer()
     try {
       return await this.fill(from, options)

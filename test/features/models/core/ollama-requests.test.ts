@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
 import {
-  buildShowAnswer,
+  buildOllamaShowResponse,
   parseModelFacts,
   translateOllamaRequest,
 } from '../../../../src/features/models/core/ollama/index.ts'
@@ -125,10 +125,10 @@ it('a body with too many values is not parsed', async () => {
 
 it('/api/show claims tools and images unless the server denies them, and tells the context where clients look', () => {
   const props = { modalities: { vision: false }, chat_template_caps: { supports_tool_calls: false } }
-  expect(buildShowAnswer('a', parseModelFacts({ meta: 'junk' }, 7))).toMatchObject({
+  expect(buildOllamaShowResponse('a', parseModelFacts({ meta: 'junk' }, 7))).toMatchObject({
     capabilities: ['completion', 'tools', 'vision'],
   })
-  expect(buildShowAnswer('a', parseModelFacts({ max_model_len: 4096 }, props))).toMatchObject({
+  expect(buildOllamaShowResponse('a', parseModelFacts({ max_model_len: 4096 }, props))).toMatchObject({
     capabilities: ['completion'],
     parameters: 'num_ctx 4096',
     model_info: { 'general.architecture': 'unknown', 'unknown.context_length': 4096 },

@@ -5,9 +5,9 @@ import { gzipSync, zstdCompressSync } from 'node:zlib'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { CodedError, LIMITS } from '../../../../src/base/index.ts'
-import { checkCaller } from '../../../../src/features/models/http/callers.ts'
+import { authorizeProxyRequest } from '../../../../src/features/models/http/callers.ts'
 import {
-  freePort,
+  findFreeLoopbackPort,
   ModelProxy,
   type ModelService,
   normalizeModelName,
@@ -82,7 +82,7 @@ it.each([
   [true, { host: '100.64.0.1:9849' }],
 ])('a request from another machine needs the token (on loopback: %s, %j)', (isOnLoopback, headers) => {
   const check = (more: object) => () =>
-    checkCaller('POST', { ...headers, ...more }, { origins: [], token: 'right' }, isOnLoopback)
+    authorizeProxyRequest('POST', { ...headers, ...more }, { origins: [], token: 'right' }, isOnLoopback)
   expect(check({})).toThrow('no valid token')
   expect(check({ authorization: 'Bearer wrong' })).toThrow('no valid token')
   check({ authorization: 'Bearer right' })()
@@ -91,7 +91,7 @@ it.each([
 it('addresses change under an open request, and loopback needs no token beside a wildcard with its port', async () => {
   const other = new ModelProxy(service)
   onTestFinished(() => other.listeners.close())
-  const port = await freePort()
+  const port = await findFreeLoopbackPort()
   const [loopback, all] = [`127.0.0.1:${port}`, `0.0.0.0:${port}`]
   await other.follow([loopback, all], RULES)
   expect(other.listeners.failures).toMatchObject([

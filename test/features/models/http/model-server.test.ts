@@ -2,10 +2,10 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
 import {
-  Cancel,
   fetchServerInventory,
   ModelProxy,
   ModelServerClient,
+  RequestCancellation,
 } from '../../../../src/features/models/http/index.ts'
 import { PlayedServer } from './played-server.ts'
 
@@ -26,7 +26,7 @@ const ask = (): Promise<unknown> =>
     .ask(
       { path: '/v1/completions', body: Buffer.from('{}') },
       { head: () => undefined, data: () => undefined },
-      new Cancel(),
+      new RequestCancellation(),
     )
     .then(() => 'answered', String)
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { waitForFirstContacts } from '../../../../src/features/models/node/first-contacts.ts'
-import { PEER_SETTLING_MS } from '../../../../src/node/index.ts'
+import { PEER_CONNECT_GRACE_MS } from '../../../../src/node/index.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'
 
 it.each([
@@ -23,6 +23,6 @@ it.each([
   Object.assign(other, afterwards)
   await time.run(100)
   expect(isOver).toBe(endsEarly)
-  await time.run(PEER_SETTLING_MS)
+  await time.run(PEER_CONNECT_GRACE_MS)
   expect(isOver).toBe(true)
 })

@@ -3,9 +3,9 @@
 import { spawn } from 'node:child_process'
 import { afterAll, afterEach, beforeEach, expect, it } from 'vitest'
 import { MiB, type PeerId, silentLogger } from '../../../../src/base/index.ts'
-import { Cancel } from '../../../../src/features/models/http/index.ts'
+import { RequestCancellation } from '../../../../src/features/models/http/index.ts'
 import type { ModelsContext } from '../../../../src/features/models/node/context.ts'
-import { OwnModels } from '../../../../src/features/models/node/own-models.ts'
+import { LocalModelServers } from '../../../../src/features/models/node/own-models.ts'
 import type { ModelsConfig } from '../../../../src/features/models/settings.ts'
 import type { DeviceProcess } from '../../../../src/gpu/index.ts'
 import { GpuManager } from '../../../../src/node/devices/gpus.ts'
@@ -25,7 +25,7 @@ const TASK = { taskId: 7, leaseId: 7, resources: { gpus: 1 } } as OfferRecord
 let time: VirtualTime
 let server: PlayedServer
 let gpus: GpuManager
-let own: OwnModels
+let own: LocalModelServers
 let events: string[]
 
 beforeEach(async () => {
@@ -56,7 +56,7 @@ beforeEach(async () => {
     refreshRecord: () => undefined,
     pollGpus: async () => undefined,
   }
-  own = new OwnModels(context as unknown as ModelsContext)
+  own = new LocalModelServers(context as unknown as ModelsContext)
   own.follow({ servers: [server.address], start: [], keyFiles: {} } as unknown as ModelsConfig)
 })
 
@@ -89,7 +89,7 @@ const ask = (from = LAPTOP): Promise<string> =>
       from,
       { server: server.address, name: 'a', path: '/api/chat', body: Buffer.from('{}') },
       { head: () => undefined, data: () => undefined },
-      new Cancel(),
+      new RequestCancellation(),
     )
     .then(() => 'answered', String)
 

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { CodedError, silentLogger } from '../../../../src/base/index.ts'
-import { Cancel, parseModelRequest } from '../../../../src/features/models/http/index.ts'
+import { parseModelRequest, RequestCancellation } from '../../../../src/features/models/http/index.ts'
 import { Router } from '../../../../src/features/models/node/router.ts'
 
 it.each([
@@ -28,7 +28,7 @@ it.each([
     )
     const question = await parseModelRequest('/v1/completions', Buffer.from('{"model":"big"}'))
     const answered = router
-      .answer(question, { from: nothing, finish: () => true } as never, new Cancel())
+      .answer(question, { from: nothing, finish: () => true } as never, new RequestCancellation())
       .then(
         () => 'answered',
         ({ code, message }) => code ?? message,

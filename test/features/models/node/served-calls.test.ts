@@ -1,9 +1,9 @@
 import { duplexPair } from 'node:stream'
 import { expect, it } from 'vitest'
 import { collectGarbage, encode, MiB } from '../../../../src/base/index.ts'
-import type { Cancel } from '../../../../src/features/models/http/index.ts'
-import { CallStream } from '../../../../src/features/models/node/call-stream.ts'
-import { ServedCalls } from '../../../../src/features/models/node/served-calls.ts'
+import type { RequestCancellation } from '../../../../src/features/models/http/index.ts'
+import { ModelRequestStream } from '../../../../src/features/models/node/call-stream.ts'
+import { PeerModelRequestHandler } from '../../../../src/features/models/node/served-calls.ts'
 
 it('a stream that is kept for the next request does not keep the last body in memory', async () => {
   const context = {
@@ -13,14 +13,19 @@ it('a stream that is kept for the next request does not keep the last body in me
     config: { remote: { remoteExecute: true } },
   }
   let received: WeakRef<Buffer> | undefined
-  const ask = async (_from: unknown, { body }: { body: Buffer }, _sink: unknown, cancel: Cancel) => {
+  const ask = async (
+    _from: unknown,
+    { body }: { body: Buffer },
+    _sink: unknown,
+    cancel: RequestCancellation,
+  ) => {
     received = new WeakRef(body)
     // The client of a server also holds the body in this function.
     cancel.during(() => body.length)
   }
   const [near, far] = duplexPair()
-  new ServedCalls(context as never, { ask } as never).serve('laptop' as never, far)
-  const calls = new CallStream(near)
+  new PeerModelRequestHandler(context as never, { ask } as never).serve('laptop' as never, far)
+  const calls = new ModelRequestStream(near)
   const ended = new Promise((resolve) => {
     calls.onFrame = resolve
   })

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import type { ModelsContext } from '../../../../src/features/models/node/context.ts'
-import { PeerOffers } from '../../../../src/features/models/node/peer-offers.ts'
+import { PeerModelListCache } from '../../../../src/features/models/node/peer-offers.ts'
 import { ATTIC, DESK } from '../../../placement/support.ts'
 
 const OFFER = { name: 'big', server: 'a', kind: 'ollama', fitsGpu: true, isLastResort: false }
@@ -28,11 +28,11 @@ it('the models of a wakeable machine are fetched before any request, and are kno
       put: async (key: string, value: Uint8Array) => void disk.set(key, value),
     },
   } as unknown as ModelsContext
-  new PeerOffers(context).updateWakeable()
+  new PeerModelListCache(context).updateWakeable()
   await expect.poll(() => disk.size).toBe(1)
   expect(request).toHaveBeenCalledTimes(1)
   const asleep = { ...DESK, sleep: { state: 'asleep', notice: '' } } as const
-  expect(new PeerOffers(context).of(asleep, () => true)).toEqual([
+  expect(new PeerModelListCache(context).of(asleep, () => true)).toEqual([
     { ...OFFER, state: 'asleep', loadMs: 0, othersRequests: 0 },
   ])
 })

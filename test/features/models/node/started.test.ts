@@ -1,6 +1,6 @@
 /** The choice of helpers and the turns in memory, in virtual time. */
 import { expect, it } from 'vitest'
-import { Cancel } from '../../../../src/features/models/http/index.ts'
+import { RequestCancellation } from '../../../../src/features/models/http/index.ts'
 import type { ModelsContext } from '../../../../src/features/models/node/context.ts'
 import { placeHelpers } from '../../../../src/features/models/node/started/helper-choice.ts'
 import { ServerMemoryQueue } from '../../../../src/features/models/node/started/memory-turns.ts'
@@ -62,7 +62,7 @@ it('a server that is in use keeps the memory for as long as its start has taken'
   const [first, second] = ['a', 'b'].map(
     (name) => new ServerRun({ scheduler: time } as never, name, () => undefined),
   ) as [ServerRun, ServerRun]
-  first.requests.add(new Cancel())
+  first.requests.add(new RequestCancellation())
   await turns.take({ run: first, mib: 60 })
   first.enter('starting')
   void turns.take({ run: second, mib: 60 })

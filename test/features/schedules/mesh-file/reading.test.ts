@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'no
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { createProcessIo } from '../../../../src/cli/io.ts'
-import { absolutePathIn } from '../../../../src/features/schedules/cli/absolute-paths.ts'
+import { findAbsolutePathInText } from '../../../../src/features/schedules/cli/absolute-paths.ts'
 import {
   expandNamedPathsForShell,
   readMeshFile,
@@ -78,7 +78,7 @@ it.each([
   ['x --to="/mnt/a"', '/mnt/a'],
   ['x >/development', '/development'],
   ['/usr/bin/x "$HOME"/a @b/c https://example.org/a host:/srv 4 / 2 2>/dev/null', undefined],
-])('the absolute path in %s is %s', (text, path) => expect(absolutePathIn(text)).toBe(path))
+])('the absolute path in %s is %s', (text, path) => expect(findAbsolutePathInText(text)).toBe(path))
 
 it('a shell gets a path as one word, and keeps quoted and other names', () => {
   const line = expandNamedPathsForShell(`# Ada's\nprintf '%s|' @a-b/x k=@a-b ' @a-b ' " @a-b " me@a-b @c`, [

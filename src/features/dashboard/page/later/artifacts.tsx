@@ -4,7 +4,7 @@ import type { VNode } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { formatSize, KiB, MiB } from '../../../../base/index.ts'
 import type { ArtifactView } from '../../../artifacts/spec.ts'
-import { ServerProblem } from '../banners.tsx'
+import { CallFailureBanner } from '../banners.tsx'
 import { callNode, type PageCallResult } from '../calls.ts'
 import { usePolledCall } from '../live.ts'
 import {
@@ -59,7 +59,7 @@ function Artifact({ taskId, name, bytes, atUnixMs, isNew }: ArtifactProps): VNod
       <summary>
         {name} <span class="dim">{formatSize(bytes)}</span>
       </summary>
-      <ServerProblem failure={got?.failure} />
+      <CallFailureBanner failure={got?.failure} />
       {got?.value && <Content name={name} base64={got.value.base64} />}
     </details>
   )

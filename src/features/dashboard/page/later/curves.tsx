@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { PageCalls, TaskCurve } from '../../spec.ts'
+import type { DashboardApi, TaskCurve } from '../../spec.ts'
 import { buildDialogLink, usePolledCall } from '../live.ts'
 import { TextWithCode } from '../parts.tsx'
 import { NodeErrorBanner, SLOW_TIMEOUT_MS } from './parts.tsx'
@@ -31,7 +31,7 @@ function lastOf(curve: TaskCurve['curve']): string {
   return curve.nanSince === undefined ? short(curve.last) : `NaN or infinite since ${curve.nanSince}`
 }
 
-export function Curves({
+export function MetricCurvesChart({
   taskIds,
   saysIfEmpty = false,
 }: {
@@ -40,7 +40,7 @@ export function Curves({
 }): VNode | null {
   const [metric, setMetric] = useState<string>()
   const [wantsLog, setLog] = useState(false)
-  const isFinal = (value: PageCalls['curves']['gets']): boolean => value.isFinal
+  const isFinal = (value: DashboardApi['curves']['gets']): boolean => value.isFinal
   const { value, failure } = usePolledCall(
     'curves',
     { taskIds, metric },

@@ -3,9 +3,9 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { Dialog } from '../parts.tsx'
 import type { DashboardContext } from '../scene.ts'
-import { Curves } from './curves.tsx'
+import { MetricCurvesChart } from './curves.tsx'
 import { MachineDetails } from './machine-details.tsx'
-import { Heading } from './parts.tsx'
+import { DialogHeading } from './parts.tsx'
 import { TaskDetails } from './task-details.tsx'
 
 interface DetailsProps {
@@ -17,7 +17,7 @@ interface DetailsProps {
   readonly children: ComponentChildren
 }
 
-export function Details({ opened, scene, isOld, onClose, children }: DetailsProps): VNode {
+export function DetailsDialog({ opened, scene, isOld, onClose, children }: DetailsProps): VNode {
   return (
     <Dialog kind="details" label="Details" onClose={onClose}>
       {children}
@@ -32,11 +32,11 @@ function contentOf(opened: URLSearchParams, scene: DashboardContext): VNode {
   if (compared !== null)
     return (
       <>
-        <Heading title="Compare tasks" />
-        <Curves taskIds={compared.split(',')} saysIfEmpty />
+        <DialogHeading title="Compare tasks" />
+        <MetricCurvesChart taskIds={compared.split(',')} saysIfEmpty />
       </>
     )
   const machine = scene.view.machines.find(({ nodeId }) => nodeId === opened.get('machine'))
-  if (machine === undefined) return <Heading title="The mesh has no such machine" />
+  if (machine === undefined) return <DialogHeading title="The mesh has no such machine" />
   return <MachineDetails key={machine.nodeId} machine={machine} scene={scene} />
 }

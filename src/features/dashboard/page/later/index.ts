@@ -1,4 +1,4 @@
 /** The parts of the page that are loaded on demand: details, and all views but the overview. */
-export { Details } from './details.tsx'
+export { DetailsDialog } from './details.tsx'
 export { Models, Schedules } from './services.tsx'
 export { AllTasks } from './task-list.tsx'

@@ -1,24 +1,24 @@
 /** The details dialog of a machine: its properties, GPU charts for the last hour, and events. */
 
 import type { VNode } from 'preact'
-import { eventSentence, formatReasonSentence } from '../../../../cli/render/index.ts'
+import { describeEventType, formatReasonSentence } from '../../../../cli/render/index.ts'
 import {
   buildUsageMeters,
   describeGpuWork,
   formatMibAsGib,
   type Gpu,
   isMachineOnline,
-  machineNotices,
+  machineStatusLabels,
 } from '../../../overview/render/index.ts'
 import { DrainButton, StopLendingButton } from '../actions.tsx'
-import { Banners } from '../banners.tsx'
+import { ProblemBanners } from '../banners.tsx'
 import { formatCelsius, formatPercent, HourChart } from '../chart.tsx'
 import { usePolledCall } from '../live.ts'
-import { describeMachineLink, Meters } from '../machines.tsx'
+import { describeMachineLink, UsageMeters } from '../machines.tsx'
 import { Tags } from '../parts.tsx'
 import type { DashboardContext, MachineProps } from '../scene.ts'
 import { Tasks } from '../tasks.tsx'
-import { FactList, Heading, History } from './parts.tsx'
+import { DialogHeading, EventTimeline, FactList } from './parts.tsx'
 
 export function MachineDetails({ machine, scene }: MachineProps): VNode {
   const { nodeId, role = 'admin', authority, gpus, others } = machine
@@ -37,24 +37,24 @@ export function MachineDetails({ machine, scene }: MachineProps): VNode {
   }
   const history = events.map(({ atUnixMs, type, reason }) => {
     const why = reason === undefined ? '' : ` (${formatReasonSentence(reason)})`
-    return [atUnixMs, `${nodeId} ${eventSentence(type)}${why}`] as const
+    return [atUnixMs, `${nodeId} ${describeEventType(type)}${why}`] as const
   })
   return (
     <>
-      <Heading title={nodeId}>
+      <DialogHeading title={nodeId}>
         <StopLendingButton machine={machine} scene={scene} />
         <DrainButton machine={machine} scene={scene} />
-      </Heading>
-      <Tags spans={machineNotices(machine)} />
-      <Banners banners={banners.filter(({ node }) => node === nodeId)} />
+      </DialogHeading>
+      <Tags spans={machineStatusLabels(machine)} />
+      <ProblemBanners banners={banners.filter(({ node }) => node === nodeId)} />
       <FactList of={facts} />
-      {isMachineOnline(machine) && <Meters of={buildUsageMeters(machine)} />}
+      {isMachineOnline(machine) && <UsageMeters of={buildUsageMeters(machine)} />}
       {isMachineOnline(machine) && gpus.map((gpu) => <GpuDetails key={gpu.uuid} gpu={gpu} scene={scene} />)}
       <Tasks title="Running here" tasks={tasks.filter(({ node }) => node === nodeId)} scene={scene} />
       {history.length > 0 && (
         <section>
           <h2>History</h2>
-          <History of={history.reverse()} />
+          <EventTimeline of={history.reverse()} />
         </section>
       )}
     </>
@@ -89,7 +89,7 @@ function GpuDetails({ gpu, scene }: { gpu: Gpu; scene: DashboardContext }): VNod
           <HourChart isLarge name="Heat" values={hour.temperatureC} max={100} text={formatCelsius} />
         </div>
       )}
-      <History of={evidence} />
+      <EventTimeline of={evidence} />
     </section>
   )
 }

@@ -3,15 +3,15 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatErrorSentences } from '../../../../cli/render/index.ts'
-import { counted } from '../../../overview/render/index.ts'
+import { formatCountWithNoun } from '../../../overview/render/index.ts'
 import { callNode, type PageCallResult } from '../calls.ts'
 import { usePolledCall } from '../live.ts'
 import type { DashboardContext } from '../scene.ts'
 import {
   base64ToBytes,
+  DebouncedSearchInput,
   NodeErrorBanner,
   ScrollingOutput,
-  Search,
   SLOW_TIMEOUT_MS,
   saveAsDownload,
 } from './parts.tsx'
@@ -29,7 +29,7 @@ export function TaskOutput({ taskId, name, lines, scene }: OutputProps): VNode {
   return (
     <>
       <div class="tools">
-        <Search label="Search the output" onSearch={setText} />
+        <DebouncedSearchInput label="Search the output" onSearch={setText} />
         <button type="button" onClick={() => scene.begin({ label: 'Download', run })}>
           Download
         </button>
@@ -55,7 +55,8 @@ function Matches(asks: { taskId: string; text: string }): VNode {
   return (
     <>
       <p class="dim">
-        {counted(count, 'line')} found{count > lines.length && `; these are the first ${lines.length}`}
+        {formatCountWithNoun(count, 'line')} found
+        {count > lines.length && `; these are the first ${lines.length}`}
       </p>
       {count > 0 && <ScrollingOutput text={lines.join('\n')} follows={false} />}
     </>

@@ -1,7 +1,7 @@
 /** Small components shared by the details dialogs and the other on-demand views. */
 import type { ComponentChildren, VNode } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import { ServerProblem } from '../banners.tsx'
+import { CallFailureBanner } from '../banners.tsx'
 import type { PageCallFailure } from '../calls.ts'
 
 /** The timeout for slow calls. It allows for downloading the largest artifact over a slow mobile link. */
@@ -13,10 +13,16 @@ const TYPING_MS = 300
 
 /** Shows errors returned by the node. Connection failures are skipped, because the page already shows them. */
 export const NodeErrorBanner = ({ failure }: { failure: PageCallFailure | undefined }): VNode => (
-  <ServerProblem failure={failure?.code === undefined ? undefined : failure} />
+  <CallFailureBanner failure={failure?.code === undefined ? undefined : failure} />
 )
 
-export function Search({ label, onSearch }: { label: string; onSearch: (text: string) => void }): VNode {
+export function DebouncedSearchInput({
+  label,
+  onSearch,
+}: {
+  label: string
+  onSearch: (text: string) => void
+}): VNode {
   const timer = useRef(0)
   const onInput = ({ currentTarget: { value } }: { currentTarget: HTMLInputElement }): void => {
     clearTimeout(timer.current)
@@ -53,7 +59,7 @@ const MOMENT: Intl.DateTimeFormatOptions = { dateStyle: 'short', timeStyle: 'med
 let moments: Intl.DateTimeFormat | undefined
 
 /** Renders a list of timestamped events, in the browser's time zone. */
-export function History({ of }: { of: readonly (readonly [atUnixMs: number, text: string])[] }): VNode {
+export function EventTimeline({ of }: { of: readonly (readonly [atUnixMs: number, text: string])[] }): VNode {
   moments ??= new Intl.DateTimeFormat(undefined, MOMENT)
   const { format } = moments
   return (
@@ -68,7 +74,7 @@ export function History({ of }: { of: readonly (readonly [atUnixMs: number, text
 }
 
 /** The title row of a details dialog. @param children its buttons. */
-export function Heading({ title, children }: { title: string; children?: ComponentChildren }): VNode {
+export function DialogHeading({ title, children }: { title: string; children?: ComponentChildren }): VNode {
   return (
     <form method="dialog" class="heading">
       <h2>{title}</h2>

@@ -1,10 +1,14 @@
 /** The views of schedules and of models. */
 
 import type { VNode } from 'preact'
-import { NO_SCHEDULES, type RunSummary, type ScheduleSummary } from '../../../overview/render/index.ts'
+import {
+  NO_SCHEDULES_MESSAGE,
+  type RunSummary,
+  type ScheduleSummary,
+} from '../../../overview/render/index.ts'
 import { buildDialogLink, usePolledCall } from '../live.ts'
 import { Tags, TextWithCode } from '../parts.tsx'
-import { Reasons } from '../tasks.tsx'
+import { ReasonList } from '../tasks.tsx'
 import { NodeErrorBanner } from './parts.tsx'
 
 /** The poll interval of the model list. It is long, because each poll queries every model server. */
@@ -22,7 +26,7 @@ export function Schedules(): VNode {
           ))}
           {value.schedules.length === 0 && (
             <li class="dim">
-              <TextWithCode text={NO_SCHEDULES} />
+              <TextWithCode text={NO_SCHEDULES_MESSAGE} />
             </li>
           )}
         </ul>
@@ -50,7 +54,7 @@ function Schedule({ name, when, next, problem, runs: [last, ...earlier] }: Sched
             ))}
           </details>
         )}
-        {problem !== undefined && <Reasons of={[problem]} />}
+        {problem !== undefined && <ReasonList of={[problem]} />}
       </div>
     </li>
   )

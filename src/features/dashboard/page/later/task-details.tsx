@@ -14,12 +14,12 @@ import { ActionButton, callAndDescribeResult, StopTaskButton } from '../actions.
 import { buildDialogLink, usePolledCall } from '../live.ts'
 import { TextWithCode } from '../parts.tsx'
 import type { DashboardContext } from '../scene.ts'
-import { Reasons } from '../tasks.tsx'
+import { ReasonList } from '../tasks.tsx'
 import { Artifacts } from './artifacts.tsx'
-import { Curves } from './curves.tsx'
+import { MetricCurvesChart } from './curves.tsx'
 import { TaskOutput } from './output.tsx'
-import { FactList, Heading, History, MESH_QUERY_OPTIONS, NodeErrorBanner } from './parts.tsx'
-import { TaskPages } from './task-list.tsx'
+import { DialogHeading, EventTimeline, FactList, MESH_QUERY_OPTIONS, NodeErrorBanner } from './parts.tsx'
+import { PaginatedTaskList } from './task-list.tsx'
 
 const NO_RIGHT =
   'this browser may not read it, or draw curves from it; `populi dashboard --may` gives the right `output`'
@@ -48,21 +48,21 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
   const hasResults = may.artifacts && listed !== undefined && source !== 'history' && source !== 'note'
   return (
     <>
-      <Heading title={task?.name ?? 'Task'}>
+      <DialogHeading title={task?.name ?? 'Task'}>
         {task && <StopTaskButton task={task} scene={scene} />}
         {listed && <RunAgain task={listed} scene={scene} />}
-      </Heading>
+      </DialogHeading>
       {elsewhere === undefined && <NodeErrorBanner failure={failure} />}
       {source === 'worker' && (
         <p class="banner yellow">Its submitter is away. This is what its worker has.</p>
       )}
       <FactList of={facts} />
-      {content === undefined && seen?.state === 'queued' && <Reasons of={waitingReasons(seen, view)} />}
-      {hasResults && <Curves key={listed.state} taskIds={[taskId]} />}
+      {content === undefined && seen?.state === 'queued' && <ReasonList of={waitingReasons(seen, view)} />}
+      {hasResults && <MetricCurvesChart key={listed.state} taskIds={[taskId]} />}
       {hasMembers && (
         <section aria-label="Members">
           <h2>Members</h2>
-          <TaskPages query={{ partOf: taskId }} scene={scene} />
+          <PaginatedTaskList query={{ partOf: taskId }} scene={scene} />
         </section>
       )}
       {hasResults && <Artifacts taskId={taskId} />}
@@ -116,7 +116,7 @@ function ContentSections({
       {changes.length > 0 && (
         <section>
           <h2>What must change</h2>
-          <Reasons of={changes} />
+          <ReasonList of={changes} />
         </section>
       )}
       <section aria-label="Output">
@@ -142,7 +142,7 @@ function ContentSections({
       {history.length > 0 && (
         <section>
           <h2>History</h2>
-          <History of={history} />
+          <EventTimeline of={history} />
         </section>
       )}
     </>

@@ -5,14 +5,14 @@ import { useState } from 'preact/hooks'
 import { ago, stateColour } from '../../../../cli/render/index.ts'
 import type { TaskCursor, TaskState } from '../../../../node/control/index.ts'
 import { formatMissingTasksNotice, type ListedTask } from '../../../overview/render/index.ts'
-import type { PageCalls } from '../../spec.ts'
+import type { DashboardApi } from '../../spec.ts'
 import { StopTaskButton } from '../actions.tsx'
 import { buildDialogLink, usePolledCall } from '../live.ts'
 import { TextWithCode } from '../parts.tsx'
 import type { DashboardContext } from '../scene.ts'
-import { MESH_QUERY_OPTIONS, NodeErrorBanner, Search } from './parts.tsx'
+import { DebouncedSearchInput, MESH_QUERY_OPTIONS, NodeErrorBanner } from './parts.tsx'
 
-type Query = PageCalls['tasks']['asks']
+type Query = DashboardApi['tasks']['asks']
 
 const STATES: Readonly<Record<string, readonly TaskState[] | undefined>> = {
   'All states': undefined,
@@ -35,7 +35,7 @@ export function AllTasks({ scene }: { scene: DashboardContext }): VNode {
   return (
     <section aria-label="All tasks" class="wide stack">
       <div class="tools sticky">
-        <Search
+        <DebouncedSearchInput
           label={scene.may.output ? 'Search by name, command or id' : 'Search by whole name'}
           onSearch={setText}
         />
@@ -59,7 +59,7 @@ export function AllTasks({ scene }: { scene: DashboardContext }): VNode {
           </>
         )}
       </div>
-      <TaskPages
+      <PaginatedTaskList
         key={`${state} ${text}`}
         query={{ text, states: STATES[state] }}
         scene={scene}
@@ -74,7 +74,7 @@ interface ListProps {
   readonly choice?: Choice | undefined
 }
 
-export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNode {
+export function PaginatedTaskList({ query, ...list }: ListProps & { query: Query }): VNode {
   const [cursors, setCursors] = useState<readonly TaskCursor[]>([])
   const { value, failure } = usePolledCall('tasks', { ...query, before: cursors.at(-1) }, MESH_QUERY_OPTIONS)
   if (value === undefined) return <NodeErrorBanner failure={failure} />
@@ -117,7 +117,7 @@ export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNo
 }
 
 interface RowProps extends ListProps {
-  readonly task: PageCalls['tasks']['gets']['tasks'][number]
+  readonly task: DashboardApi['tasks']['gets']['tasks'][number]
   /** Whether the row is nested under its array's row. If so, it omits the command and origin, which the parent row shows. */
   readonly isMember: boolean
 }
@@ -152,7 +152,7 @@ function Row({ task, isMember, ...list }: RowProps): VNode {
         )}
         <StopTaskButton task={task} scene={scene} />
       </div>
-      {isOpen && <TaskPages query={{ partOf: taskId }} {...list} />}
+      {isOpen && <PaginatedTaskList query={{ partOf: taskId }} {...list} />}
     </li>
   )
 }

@@ -15,9 +15,10 @@ import {
 } from 'node:fs'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
+  ancestorFoldersOf,
   type Entry,
   escapeNonUtf8Name,
-  foldersAbove,
+  type FileStamps,
   haveSameStamps,
   isDisposableCacheName,
   isMachineSpecificFolder,
@@ -25,17 +26,16 @@ import {
   isRepositoryName,
   nameOf,
   parentOf,
-  type Stamps,
 } from '../../core/index.ts'
 import { makeWritable, statIfExists, staysInsideFolder } from '../disk.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
-import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
+import { fileEntry, folderEntry, toPortableLinkTarget, walk } from '../walk.ts'
 import type { PartialScanScope } from './copy-record.ts'
 
 /** The state of the folder copy when the command started, against which changes are detected. */
 export interface CopyBaseline {
   /** The files and links that were transferred into the copy. */
-  readonly placed: ReadonlyMap<string, Stamps>
+  readonly placed: ReadonlyMap<string, FileStamps>
   readonly folders?: readonly string[]
   /** The paths of `--keep`. */
   readonly keep?: readonly string[] | undefined
@@ -103,7 +103,7 @@ class Scan {
     this.before = before
     this.folder = folder
     this.placed = placed
-    this.folders = new Set([...folders, ...foldersAbove(placed.keys())])
+    this.folders = new Set([...folders, ...ancestorFoldersOf(placed.keys())])
     this.keep = new Set(keep)
     this.kept = new Set(kept)
     this.beganMs = beganMs
@@ -153,7 +153,7 @@ class Scan {
     if (before === undefined && takes === 'new' && now.ctimeMs < this.beganMs) return
     if (now.isFile()) return void this.entries.push(fileEntry(now, path, Date.now()))
     if (!now.isSymbolicLink()) return
-    const target = portableTarget(path, readlinkSync(location), this.roots)
+    const target = toPortableLinkTarget(path, readlinkSync(location), this.roots)
     if (target === undefined) this.stays.push({ path, because: 'leads_out' })
     else this.entries.push({ kind: 'link', path, target })
   }
@@ -221,7 +221,7 @@ export function countEmptyFolders(entries: readonly Entry[]): number {
  */
 export function collectResults(
   folder: string,
-  placed: ReadonlyMap<string, Stamps>,
+  placed: ReadonlyMap<string, FileStamps>,
   into: string,
   before: Omit<CopyBaseline, 'placed'> = {},
 ): { entries: Entry[]; deleted: string[]; stays: PathLeftOnWorker[] } {
@@ -234,7 +234,8 @@ export function collectResults(
   for (const path of (before.folders ?? []).toSorted().reverse())
     if (!entered.has(path) && !path.split('/').some(isRepositoryName) && !isFolder(path)) gone.add(path)
   // Add folders that still exist to the results. Otherwise the submitter would remove a folder along with its last deleted file.
-  for (const path of foldersAbove(gone)) if (isFolder(path)) mkdirSync(`${into}/${path}`, { recursive: true })
+  for (const path of ancestorFoldersOf(gone))
+    if (isFolder(path)) mkdirSync(`${into}/${path}`, { recursive: true })
   const entries = walk(into)
   for (const { kind, path } of entries) if (kind !== 'folder') gone.delete(path)
   for (const { path } of stays) gone.delete(path)

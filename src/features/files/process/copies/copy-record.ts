@@ -8,25 +8,25 @@ import { join } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { FolderWatch } from '../../../../os/native/index.ts'
 import {
+  ancestorFoldersOf,
   type Entry,
-  foldersAbove,
+  type FileStamps,
   isFile,
   isMachineSpecificFolder,
   isOptional,
   nameOf,
-  type PlacedFile,
   parentOf,
-  type Stamps,
+  type TransferredFileStamps,
 } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists } from '../disk.ts'
-import { PlacedTree } from '../transfer/placed.ts'
+import { TransferredTreeRecord } from '../transfer/placed.ts'
 import type { Workspace } from './workspaces.ts'
 
-type Placed = { readonly entry: Entry; readonly tree: PlacedTree; readonly index: number }
+type Placed = { readonly entry: Entry; readonly tree: TransferredTreeRecord; readonly index: number }
 
-export class CopyRecord {
+export class FolderCopyIndex {
   /** The record of the last full transfer; `undefined` once a delta was added. */
-  whole: PlacedTree | undefined
+  whole: TransferredTreeRecord | undefined
   hash: string | undefined
   private readonly workspace: Workspace
   private placed: Map<string, Placed> | undefined
@@ -38,22 +38,22 @@ export class CopyRecord {
 
   constructor(workspace: Workspace) {
     this.workspace = workspace
-    this.reset(PlacedTree.read(workspace.record))
+    this.reset(TransferredTreeRecord.read(workspace.record))
     for (const line of readNonEmptyText(workspace.stateFile('changes'))?.split('\n') ?? []) {
       // Skip a line that does not parse: a full disk may have truncated it.
       const [bytes, deleted] = tryOrUndefined(() => JSON.parse(line) as [string, string[]]) ?? []
-      const tree = bytes && PlacedTree.decode(new Uint8Array(Buffer.from(bytes, 'base64')))
+      const tree = bytes && TransferredTreeRecord.decode(new Uint8Array(Buffer.from(bytes, 'base64')))
       if (tree && deleted) this.apply(tree, deleted)
     }
   }
 
-  reset(tree: PlacedTree | undefined): void {
+  reset(tree: TransferredTreeRecord | undefined): void {
     this.unwatch()
     Object.assign(this, { whole: tree, hash: tree?.hash, placed: undefined })
     this.lacking.clear()
   }
 
-  add(tree: PlacedTree, deleted: readonly string[]): void {
+  add(tree: TransferredTreeRecord, deleted: readonly string[]): void {
     appendFileSync(
       this.workspace.stateFile('changes'),
       `\n${JSON.stringify([Buffer.from(tree.encode()).toString('base64'), deleted])}`,
@@ -61,12 +61,12 @@ export class CopyRecord {
     this.apply(tree, deleted)
   }
 
-  find(path: string): PlacedFile | undefined {
+  find(path: string): TransferredFileStamps | undefined {
     return this.all.get(path)?.tree.find(path)
   }
 
   /** Returns the folders, and the stamps of the files and links. @param paths limits the result to these paths. */
-  list(paths: Iterable<string> = this.all.keys()): { placed: Map<string, Stamps>; folders: string[] } {
+  list(paths: Iterable<string> = this.all.keys()): { placed: Map<string, FileStamps>; folders: string[] } {
     const found = [...paths].flatMap((path) => this.all.get(path) ?? [])
     const stamps = found.map(({ entry, tree, index }) => [entry.path, tree.localAt(index)] as const)
     const folders = found.flatMap(({ entry }) => (entry.kind === 'folder' ? entry.path : []))
@@ -89,7 +89,7 @@ export class CopyRecord {
     const hasLinks = [...(changed ?? [])].map(at).some((stats) => stats?.isFile() === true && stats.nlink > 1)
     if (changed === undefined || hasLinks || this.doubted.size > LIMITS.watchedPathsMax)
       return void this.unwatch()
-    const paths = [...new Set([...this.doubted, ...more, ...foldersAbove([...this.doubted, ...more])])]
+    const paths = [...new Set([...this.doubted, ...more, ...ancestorFoldersOf([...this.doubted, ...more])])]
     const inside = Map.groupBy(paths, parentOf)
     return {
       paths,
@@ -135,14 +135,14 @@ export class CopyRecord {
     return this.placed
   }
 
-  private apply(tree: PlacedTree, deleted: readonly string[]): void {
+  private apply(tree: TransferredTreeRecord, deleted: readonly string[]): void {
     const { all } = this
     for (const path of deleted) all.delete(path)
     this.index(tree)
     Object.assign(this, { whole: undefined, hash: tree.hash })
   }
 
-  private index(tree: PlacedTree): void {
+  private index(tree: TransferredTreeRecord): void {
     for (const [index, entry] of tree.entries.entries()) {
       this.all.set(entry.path, { entry, tree, index })
       if (isOptional(entry) && tree.localAt(index).ino === 0) this.lacking.add(entry.path)

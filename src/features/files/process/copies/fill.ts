@@ -3,11 +3,12 @@
 import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats } from 'node:fs'
 import { CodedError, formatSize, MiB } from '../../../../base/index.ts'
 import {
+  ancestorFoldersOf,
   compareFolder,
-  describePaths,
   type Entry,
+  type FileStamps,
   type FolderChanges,
-  foldersAbove,
+  formatPathsByCause,
   haveSameStamps,
   isFile,
   isMachineSpecificFolder,
@@ -16,7 +17,6 @@ import {
   nameOf,
   parentOf,
   readManifestColumns,
-  type Stamps,
   type WantedFile,
 } from '../../core/index.ts'
 import {
@@ -27,16 +27,16 @@ import {
   withWorkingDirectory,
   writeViaRename,
 } from '../disk.ts'
-import type { FilledWorkspace, TransferSource } from '../operations.ts'
+import type { SyncedWorkspace, TransferSource } from '../operations.ts'
 import { NOT_IN_SNAPSHOT_WARNING } from '../store/task-folder.ts'
-import type { MtimeOf } from '../transfer/file-placer.ts'
-import type { PlacedTree } from '../transfer/placed.ts'
+import type { MtimeChooser } from '../transfer/file-placer.ts'
+import type { TransferredTreeRecord } from '../transfer/placed.ts'
 import { applyChanges } from '../transfer/pull.ts'
-import { type FilesOperationContext, Transfer } from '../transfer/transfer.ts'
+import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
 import { type OmitPredicate, sizeOf, walk } from '../walk.ts'
-import type { CopyRecord, PartialScanScope } from './copy-record.ts'
-import { hasSpare, keepSpare } from './local-content.ts'
-import { ReturnedResults } from './returned.ts'
+import type { FolderCopyIndex, PartialScanScope } from './copy-record.ts'
+import { hasReusableFile, saveFileForReuse } from './local-content.ts'
+import { RestoredResultsIndex } from './returned.ts'
 import type { Workspace } from './workspaces.ts'
 
 const NAMED_MAX = 3
@@ -63,23 +63,26 @@ export function writeKeptPaths({ stateFile }: Workspace, { keep, kept }: Kept): 
 
 interface Filling {
   readonly workspace: Workspace
-  readonly record: CopyRecord
+  readonly record: FolderCopyIndex
   readonly from: TransferSource
   /** When resuming an attempt: the folder revision from which that attempt started. */
   readonly revision: string | undefined
   /** Whether the command is an array member. If so, the copy is watched for changes, since more members may reuse it. */
   readonly isMember: boolean
   /** Moves needed files from this worker's stored results back into the copy, so that they need not be uploaded. */
-  readonly fetch: (wanted: PlacedTree) => void
+  readonly fetch: (wanted: TransferredTreeRecord) => void
   readonly preload: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
 }
 
-export async function fillCopy(filling: Filling, running: FilesOperationContext): Promise<FilledWorkspace> {
+export async function syncFolderCopy(
+  filling: Filling,
+  running: FilesOperationContext,
+): Promise<SyncedWorkspace> {
   const { workspace, record, revision } = filling
   const { folder, stateFile } = workspace
   const { paths } = record.focus() ?? {}
   const wishes = { revision, changes: paths && record.hash ? { since: record.hash, paths } : undefined }
-  using transfer = await Transfer.open(filling.from, record.whole, running, wishes)
+  using transfer = await IncomingTreeTransfer.open(filling.from, record.whole, running, wishes)
   const { placed, deleted, about: { keep = [], git, newer = [], isPartial = false } = {} } = transfer.told
   const copy = new Copy(workspace, keep)
   // Transferring a few small files is faster than searching for them locally.
@@ -112,13 +115,13 @@ export async function fillCopy(filling: Filling, running: FilesOperationContext)
   const lacks = `the worker lacks ${formatSize(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads`
   const notices = [
     ...copy.notices,
-    ...describePaths({ [NOT_IN_SNAPSHOT_WARNING]: newer, [lacks]: missing.map(({ path }) => path) }),
+    ...formatPathsByCause({ [NOT_IN_SNAPSHOT_WARNING]: newer, [lacks]: missing.map(({ path }) => path) }),
   ]
   return { folder, ...moved, ...(git && { git }), ...(notices.length > 0 && { notices }) }
 }
 
 /** Deletes `__pycache__` next to updated `.py` files. Python checks only size and whole-second mtime, so it can miss a quick branch switch. */
-function removeBytecode(folder: string, { files }: FolderChanges, record: CopyRecord): void {
+function removeBytecode(folder: string, { files }: FolderChanges, record: FolderCopyIndex): void {
   const caches = files.flatMap(({ entry: { path } }) =>
     path.endsWith('.py') ? path.replace(/[^/]*$/, '__pycache__') : [],
   )
@@ -145,10 +148,14 @@ class Copy {
     this.save()
   }
 
-  compare(placed: PlacedTree, old: CopyRecord, focus: PartialScanScope | undefined): FolderChanges {
+  compare(
+    placed: TransferredTreeRecord,
+    old: FolderCopyIndex,
+    focus: PartialScanScope | undefined,
+  ): FolderChanges {
     const { workspace } = this
     const before = old.list(focus?.paths)
-    const returned = new ReturnedResults(this.workspace)
+    const returned = new RestoredResultsIndex(this.workspace)
     const known = (path: string) => returned.find(path) ?? old.find(path)
     const wanted = new Set(placed.entries.map(({ path }) => path))
     const isKept = (path: string): boolean =>
@@ -157,17 +164,17 @@ class Copy {
     const earlier = [...before.folders, ...before.placed.keys(), ...returned.paths()].filter(
       (path) => !isKept(path),
     )
-    const sent = new Set([...wanted, ...earlier, ...foldersAbove(earlier)])
+    const sent = new Set([...wanted, ...earlier, ...ancestorFoldersOf(earlier)])
     const found = walk(workspace.folder, this.omits(sent), undefined, focus?.namesIn)
     const own = this.roots.size === 0 ? found : this.withoutKept(found, wanted, before.placed, returned)
     const changes = compareFolder(placed.entries, own, known)
     const files = changes.files.filter(
-      ({ entry, present }) => !entry.isOptional || present !== undefined || hasSpare(workspace, entry),
+      ({ entry, present }) => !entry.isOptional || present !== undefined || hasReusableFile(workspace, entry),
     )
     // Clear the recorded `stat` values of the changed files: they are left over from an earlier command.
     for (const { index } of changes.files) placed.unset(index)
     const remove = changes.remove.filter(
-      (entry) => !isFile(entry) || !keepSpare(workspace, workspace.folder, entry),
+      (entry) => !isFile(entry) || !saveFileForReuse(workspace, workspace.folder, entry),
     )
     return { ...changes, files, remove }
   }
@@ -196,8 +203,8 @@ class Copy {
   private withoutKept(
     found: readonly Entry[],
     wanted: ReadonlySet<string>,
-    stamps: ReadonlyMap<string, Stamps>,
-    returned: ReturnedResults,
+    stamps: ReadonlyMap<string, FileStamps>,
+    returned: RestoredResultsIndex,
   ): Entry[] {
     const isBelowRoot = (path: string): boolean =>
       path !== '' && (this.roots.has(path) || isBelowRoot(parentOf(path)))
@@ -239,7 +246,7 @@ class Copy {
  * Chooses mtimes so that build tools notice updated files. A file edited while the previous command was still building would look older
  * than the build output, so it gets that command's end time. The order of the mtimes is preserved.
  */
-function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeOf | undefined {
+function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeChooser | undefined {
   const endedMs = statIfExists(stateFile('ended'))?.mtimeMs
   if (endedMs === undefined) return undefined
   const older = files.filter(({ entry, present }) => present !== undefined && entry.mtimeMs <= endedMs)
@@ -258,7 +265,7 @@ function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeOf 
  * Whether a folder is unchanged since the last transfer. A fast path for repeated commands, which builds no entry list.
  * @param kept extra paths to ignore, like machine-specific ones.
  */
-function isAsPlaced(folder: string, placed: PlacedTree, kept: ReadonlySet<string>): boolean {
+function isAsPlaced(folder: string, placed: TransferredTreeRecord, kept: ReadonlySet<string>): boolean {
   const { kinds, texts } = readManifestColumns(placed.manifest)
   let [index, text] = [0, 0]
 

@@ -4,23 +4,23 @@ import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeF
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { chooseDeletions, spaceAvailable } from '../../core/index.ts'
+import { chooseDeletions, freeBytesForTaskFiles } from '../../core/index.ts'
 import {
-  folderNameOf,
-  namesIn,
+  escapeIdAsFolderName,
+  listFolderIfExists,
   readDiskSpace,
   readNonEmptyText,
   removeTree,
   removeTreeAsync,
 } from '../disk.ts'
-import type { CleanUpRequest, CleanUpSummary, KeptList } from '../operations.ts'
+import type { CleanUpRequest, CleanUpSummary, StoredFilesListing } from '../operations.ts'
 
 /** The names of a workspace's state folder and of two files in it. They must match the layout in `Workspaces`. */
 const [STATE_FOLDER, HOLDER, NAME] = ['.populi', 'execution', 'name']
 /** A file in a results folder that holds the expiry time. Without it, the results are kept for the default time. */
 const UNTIL = 'until'
 
-export class KeptFiles {
+export class TaskFileStorage {
   private readonly folder: string
 
   /** @param folder the `files` subfolder of the node's data directory. */
@@ -28,18 +28,18 @@ export class KeptFiles {
     this.folder = folder
   }
 
-  async list(): Promise<KeptList> {
+  async list(): Promise<StoredFilesListing> {
     mkdirSync(this.folder, { recursive: true })
-    const copies: KeptList['copies'] = []
-    for (const id of namesIn(this.at('workspaces'))) {
+    const copies: StoredFilesListing['copies'] = []
+    for (const id of listFolderIfExists(this.at('workspaces'))) {
       const name = readNonEmptyText(this.at('workspaces', id, STATE_FOLDER, NAME))
       const usedUnixMs = changedAt(this.at('workspaces', id, STATE_FOLDER))
       if (name === undefined || usedUnixMs === undefined) continue
       const isTaken = this.holderOf(id) !== undefined
       copies.push({ id, name, usedUnixMs, isTaken, ...(await sizeOnDisk(this.at('workspaces', id))) })
     }
-    const results: KeptList['results'] = []
-    for (const id of namesIn(this.at('held'))) {
+    const results: StoredFilesListing['results'] = []
+    for (const id of listFolderIfExists(this.at('held'))) {
       const sinceUnixMs = changedAt(this.at('held', id, 'manifest'))
       if (sinceUnixMs === undefined) continue
       const untilUnixMs = this.untilOf(id) ?? sinceUnixMs + LIMITS.resultsKeptMs
@@ -47,22 +47,22 @@ export class KeptFiles {
       results.push({ id, execution: decodeURIComponent(id), sinceUnixMs, untilUnixMs, ...size })
     }
     const disk = readDiskSpace(this.folder)
-    return { copies, results, disk, roomBytes: Math.floor(spaceAvailable({ copies, results, disk })) }
+    return { copies, results, disk, roomBytes: Math.floor(freeBytesForTaskFiles({ copies, results, disk })) }
   }
 
   /** Deletes expired files, and evicts copies if space is short. */
   async cleanUp({ workspaces, tasks, copiesMin }: CleanUpRequest): Promise<CleanUpSummary> {
-    for (const id of namesIn(this.at('copies')))
+    for (const id of listFolderIfExists(this.at('copies')))
       if ((changedAt(this.at('copies', id)) ?? 0) < Date.now() - LIMITS.reusedRecordsKeptMs)
         rmSync(this.at('copies', id), { recursive: true })
-    for (const id of namesIn(this.at('workspaces'))) {
+    for (const id of listFolderIfExists(this.at('workspaces'))) {
       const spare = this.at('workspaces', id, STATE_FOLDER, 'spare')
-      for (const file of namesIn(spare).map((name) => join(spare, name)))
+      for (const file of listFolderIfExists(spare).map((name) => join(spare, name)))
         if (copiesMin > 0 || lstatSync(file).ctimeMs < Date.now() - LIMITS.reusedRecordsKeptMs) rmSync(file)
     }
-    const sent = new Set(tasks.map(folderNameOf))
+    const sent = new Set(tasks.map(escapeIdAsFolderName))
     for (const kind of ['sent', 'checkpoints'] as const)
-      for (const id of namesIn(this.at(kind)))
+      for (const id of listFolderIfExists(this.at(kind)))
         if (!sent.has(id) && (changedAt(this.at(kind, id)) ?? 0) < Date.now() - LIMITS.sentFolderUnknownMsMax)
           this.discard(kind, id)
     const kept = await this.list()
@@ -84,7 +84,7 @@ export class KeptFiles {
 
   /** Overrides the expiry time of an execution's results. Used for cancelled tasks, whose results expire sooner. */
   keepUntil(execution: string, unixMs: number): void {
-    writeFileSync(this.at('held', folderNameOf(execution), UNTIL), String(unixMs))
+    writeFileSync(this.at('held', escapeIdAsFolderName(execution), UNTIL), String(unixMs))
   }
 
   private untilOf(id: string): number | undefined {

@@ -33,11 +33,11 @@ const keyOf = ({ path, size }: FileEntry): string => `${size} ${path}`
 const spareOf = ({ stateFile }: Workspace, entry: FileEntry): string =>
   `${stateFile('spare')}/${hashedName(keyOf(entry))}`
 
-export const hasSpare = (workspace: Workspace, entry: FileEntry): boolean =>
+export const hasReusableFile = (workspace: Workspace, entry: FileEntry): boolean =>
   existsSync(spareOf(workspace, entry))
 
 /** Moves a file from `folder` to the workspace's `spare` folder, for reuse by later transfers. @returns false if the move failed. */
-export function keepSpare(workspace: Workspace, folder: string, entry: FileEntry): boolean {
+export function saveFileForReuse(workspace: Workspace, folder: string, entry: FileEntry): boolean {
   const move = (): boolean => {
     mkdirSync(workspace.stateFile('spare'), { recursive: true })
     renameSync(`${folder}/${entry.path}`, spareOf(workspace, entry))
@@ -46,7 +46,7 @@ export function keepSpare(workspace: Workspace, folder: string, entry: FileEntry
   return tryOrUndefined(move) === true
 }
 
-export class LocalContent {
+export class LocalFilePreloader {
   /** The files that each copy is currently receiving. */
   private readonly arriving = new Map<
     string,

@@ -2,16 +2,16 @@ import { appendFileSync, lstatSync, mkdirSync, renameSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { z } from 'zod'
 import { tryOrUndefined } from '../../../../base/index.ts'
-import type { FileEntry, PlacedFile } from '../../core/index.ts'
-import { stampsAt, stampsToNumbers } from '../../core/index.ts'
+import type { FileEntry, TransferredFileStamps } from '../../core/index.ts'
+import { stampsFromNumbers, stampsToNumbers } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists, staysInsideFolder, systemErrorCode } from '../disk.ts'
 import type { Workspace } from './workspaces.ts'
 
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
 
 /** The record of results that were moved back into the folder copy after their download. The next upload skips them by their original `stat` values. */
-export class ReturnedResults {
-  private readonly files = new Map<string, PlacedFile>()
+export class RestoredResultsIndex {
+  private readonly files = new Map<string, TransferredFileStamps>()
 
   constructor({ stateFile }: Workspace) {
     for (const line of readNonEmptyText(stateFile('returned'))?.split('\n') ?? []) {
@@ -19,11 +19,15 @@ export class ReturnedResults {
       const [path, numbers] = tryOrUndefined(() => lineSchema.parse(JSON.parse(line))) ?? []
       if (path === undefined || numbers === undefined) continue
       const all = Float64Array.from(numbers)
-      this.files.set(path, { source: stampsAt(all, 0), local: stampsAt(all, 4), isSettled: true })
+      this.files.set(path, {
+        source: stampsFromNumbers(all, 0),
+        local: stampsFromNumbers(all, 4),
+        isSettled: true,
+      })
     }
   }
 
-  find(path: string): PlacedFile | undefined {
+  find(path: string): TransferredFileStamps | undefined {
     return this.files.get(path)
   }
 
@@ -33,7 +37,7 @@ export class ReturnedResults {
 }
 
 /** Moves results from the `held` folder back into the folder copy, skipping paths that exist there. @returns the moved files. */
-export function returnResults(
+export function restoreResultsToCopy(
   { folder, stateFile }: Workspace,
   held: string,
   files: readonly FileEntry[],

@@ -1,16 +1,22 @@
 /** Post-processes a setup run (`../../node/setup.ts`): cleans up after an interrupted one, and records the files that a finished one created. */
 import { lstatSync, rmSync, writeFileSync } from 'node:fs'
 import { LIMITS } from '../../../../base/index.ts'
-import { type Entry, isFile, isMachineSpecificFolder, SETUP_BEGUN, setupFileOf } from '../../core/index.ts'
-import { namesIn, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
+import {
+  type Entry,
+  isFile,
+  isMachineSpecificFolder,
+  SETUP_RUNNING_MARKER,
+  setupFileOf,
+} from '../../core/index.ts'
+import { listFolderIfExists, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
 import { walk } from '../walk.ts'
 import { type CopyBaseline, findCopyChanges } from './changes.ts'
-import type { CopyRecord } from './copy-record.ts'
+import type { FolderCopyIndex } from './copy-record.ts'
 import type { Workspace } from './workspaces.ts'
 
 /** Deletes every environment or cache that an interrupted setup wrote to, because tools would trust a half-installed package. */
 export function discardInterruptedSetup({ folder }: Workspace, before: CopyBaseline): boolean {
-  if (readNonEmptyText(setupFileOf(folder))?.trim() !== SETUP_BEGUN) return false
+  if (readNonEmptyText(setupFileOf(folder))?.trim() !== SETUP_RUNNING_MARKER) return false
   const { entries, stays } = findCopyChanges(
     folder,
     { ...before, probesMax: Number.POSITIVE_INFINITY },
@@ -22,7 +28,9 @@ export function discardInterruptedSetup({ folder }: Workspace, before: CopyBasel
     const root = `${folder}/${path}`
     // A `--keep` path may also contain the work of earlier commands, so only its new files are deleted.
     const isMixed =
-      because === 'kept' && lstatSync(root).isDirectory() && !isMachineSpecificFolder(namesIn(root))
+      because === 'kept' &&
+      lstatSync(root).isDirectory() &&
+      !isMachineSpecificFolder(listFolderIfExists(root))
     for (const one of isMixed ? walk(root).filter(isNew) : []) removeTree(`${root}/${one.path}`)
     if (!isMixed && because !== 'too_deep') removeTree(root)
   }
@@ -34,7 +42,7 @@ export function discardInterruptedSetup({ folder }: Workspace, before: CopyBasel
 export function recordWhatSetupMade(
   { folder }: Workspace,
   results: readonly Entry[],
-  record: CopyRecord,
+  record: FolderCopyIndex,
   beganMs = 0,
 ): void {
   const file = setupFileOf(folder)

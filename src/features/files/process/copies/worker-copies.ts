@@ -15,12 +15,12 @@ import {
   isAtOrBelow,
   isFile,
   isOfAllAttempts,
-  OWN_FOLDER,
+  POPULI_FOLDER_NAME,
   parentOf,
   setupFileOf,
 } from '../../core/index.ts'
 import {
-  namesIn,
+  listFolderIfExists,
   readNonEmptyText,
   removeTree,
   statIfExists,
@@ -28,27 +28,27 @@ import {
   systemErrorCode,
   toReadError,
 } from '../disk.ts'
-import { type KeptTree, KeptTrees } from '../kept-trees.ts'
+import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
 import type {
   CollectedResults,
-  FilledWorkspace,
-  FillRequest,
+  FilesOpRequest,
   PathLeftOnWorker,
-  Request,
+  SyncedWorkspace,
+  WorkspaceSyncRequest,
 } from '../operations.ts'
 import { buildCheckpointTree } from '../store/checkpoints.ts'
 import { copyTree } from '../transfer/copy.ts'
-import type { PlacedTree } from '../transfer/placed.ts'
+import type { TransferredTreeRecord } from '../transfer/placed.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import type { TreeMetadata } from '../transfer/wire.ts'
 import { sizeOf } from '../walk.ts'
 import { type CopyBaseline, collectResults, countEmptyFolders, findCopyChanges } from './changes.ts'
-import { CopyRecord, type PartialScanScope } from './copy-record.ts'
-import { fillCopy, readKeptPaths, writeKeptPaths } from './fill.ts'
-import type { KeptFiles } from './kept-files.ts'
-import { keepSpare, LocalContent } from './local-content.ts'
-import { returnResults } from './returned.ts'
+import { FolderCopyIndex, type PartialScanScope } from './copy-record.ts'
+import { readKeptPaths, syncFolderCopy, writeKeptPaths } from './fill.ts'
+import type { TaskFileStorage } from './kept-files.ts'
+import { LocalFilePreloader, saveFileForReuse } from './local-content.ts'
+import { restoreResultsToCopy } from './returned.ts'
 import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
 import { type Workspace, Workspaces } from './workspaces.ts'
 
@@ -60,27 +60,27 @@ const LOG = /\.(csv|tsv|log|jsonl)$|\.tfevents\./
 export class WorkerCopies {
   private readonly root: string
   private readonly workspaces: Workspaces
-  private readonly held: KeptTrees
-  private readonly kept: KeptFiles
-  private readonly local = new LocalContent()
+  private readonly held: TreeManifestStore
+  private readonly kept: TaskFileStorage
+  private readonly local = new LocalFilePreloader()
   /** The records of recently used copies, keyed by `Workspace.place`. */
-  private readonly records = new Map<string, CopyRecord>()
+  private readonly records = new Map<string, FolderCopyIndex>()
 
   /** @param folder the `files` subfolder of the node's data directory. */
-  constructor(folder: string, kept: KeptFiles) {
+  constructor(folder: string, kept: TaskFileStorage) {
     this.root = folder
     this.workspaces = new Workspaces(join(folder, 'workspaces'))
-    this.held = new KeptTrees(join(folder, 'held'))
+    this.held = new TreeManifestStore(join(folder, 'held'))
     this.kept = kept
   }
 
-  async fill(request: FillRequest, running: FilesOperationContext): Promise<FilledWorkspace> {
+  async fill(request: WorkspaceSyncRequest, running: FilesOperationContext): Promise<SyncedWorkspace> {
     const { workspace: id, name, execution, from, isMember = false, resumes } = request
     const workspace = this.workspaces.take(id, name, execution)
     try {
       const record = this.recordOf(workspace)
       const left = resumes && this.held.find(resumes.execution)
-      const filled = await fillCopy(
+      const filled = await syncFolderCopy(
         {
           workspace,
           record,
@@ -113,7 +113,7 @@ export class WorkerCopies {
     }
   }
 
-  reenter({ execution }: Request<'reenter'>): Pick<FilledWorkspace, 'folder' | 'git'> | null {
+  reenter({ execution }: FilesOpRequest<'reenter'>): Pick<SyncedWorkspace, 'folder' | 'git'> | null {
     const workspace = this.workspaces.of(execution)
     if (
       workspace === undefined ||
@@ -133,13 +133,13 @@ export class WorkerCopies {
       discardInterruptedSetup(workspace, { ...this.stateOf(workspace).before, beganMs })
   }
 
-  join({ execution, beside }: Request<'join'>): null {
+  join({ execution, beside }: FilesOpRequest<'join'>): null {
     this.workspaces.join(this.workspaceOf(beside).place, execution)
     return null
   }
 
   async restore(
-    { execution, below, from }: Request<'restore'>,
+    { execution, below, from }: FilesOpRequest<'restore'>,
     running: FilesOperationContext,
   ): Promise<null> {
     const workspace = this.workspaceOf(execution)
@@ -147,7 +147,8 @@ export class WorkerCopies {
     if (!staysInsideFolder(workspace.folder, below))
       throw toReadError('it is a link, or lies behind one', below)
     // Clears the download's staging folder, because an earlier command may have left links in it.
-    if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, ''))) removeTree(join(dirname(to), OWN_FOLDER))
+    if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, '')))
+      removeTree(join(dirname(to), POPULI_FOLDER_NAME))
     const { told } = await copyTree({ from, to, makesParents: true }, running)
     const { placed } = this.recordOf(workspace).list()
     for (const path of told.deleted)
@@ -156,7 +157,7 @@ export class WorkerCopies {
     return null
   }
 
-  collect({ execution, keptMs, hasExited = false, saving }: Request<'collect'>): CollectedResults {
+  collect({ execution, keptMs, hasExited = false, saving }: FilesOpRequest<'collect'>): CollectedResults {
     const {
       entries,
       deleted,
@@ -195,8 +196,8 @@ export class WorkerCopies {
     const held = workspace && this.held.find(execution)
     if (workspace !== undefined && held !== undefined) {
       const files = held.entries.filter(isFile)
-      if (this.workspaces.holders(place).length === 0) returnResults(workspace, held.folder, files)
-      else for (const entry of files) if (entry.size >= MiB) keepSpare(workspace, held.folder, entry)
+      if (this.workspaces.holders(place).length === 0) restoreResultsToCopy(workspace, held.folder, files)
+      else for (const entry of files) if (entry.size >= MiB) saveFileForReuse(workspace, held.folder, entry)
     }
     this.held.forget(execution)
   }
@@ -237,7 +238,7 @@ export class WorkerCopies {
   }
 
   /** Resolves a path of an execution to its location in the folder copy or the stored results. @throws CodedError `files.forgotten` */
-  locate({ workspace: id, execution, path }: Request<'locate'>): string {
+  locate({ workspace: id, execution, path }: FilesOpRequest<'locate'>): string {
     const own = this.workspaces.of(execution)
     if (own !== undefined) return join(own.folder, path)
     // Resolve `.` and `..` only in the folder copy: the stored results are just part of the folder, under a different name.
@@ -249,10 +250,10 @@ export class WorkerCopies {
     return location
   }
 
-  private recordOf(workspace: Workspace): CopyRecord {
+  private recordOf(workspace: Workspace): FolderCopyIndex {
     // Discard the cached record if cleanup has deleted the folder copy.
     if (!existsSync(workspace.record)) this.dropRecord(workspace.place)
-    const record = this.records.get(workspace.place) ?? new CopyRecord(workspace)
+    const record = this.records.get(workspace.place) ?? new FolderCopyIndex(workspace)
     this.records.set(workspace.place, record)
     if (this.records.size > LIMITS.cachedFoldersMax)
       this.dropRecord([...this.records.keys()].find((place) => this.workspaces.holders(place).length === 0))
@@ -280,7 +281,11 @@ export class WorkerCopies {
     return workspace
   }
 
-  private hold(execution: string, hasExited: boolean, saving: Request<'collect'>['saving']): KeptTree {
+  private hold(
+    execution: string,
+    hasExited: boolean,
+    saving: FilesOpRequest<'collect'>['saving'],
+  ): StoredFileTree {
     const workspace = this.workspaceOf(execution)
     const folder = join(this.held.folderOf(execution), 'tree')
     // In a shared copy, only the last array member to leave collects the results of all.
@@ -325,8 +330,8 @@ export class WorkerCopies {
   }
 
   /** Moves stored results into the copy if the new upload lists them unchanged. That proves their download, even before it is acknowledged. */
-  private returnWanted(id: string, workspace: Workspace, wanted: PlacedTree): void {
-    for (const name of namesIn(join(this.root, 'held'))) {
+  private returnWanted(id: string, workspace: Workspace, wanted: TransferredTreeRecord): void {
+    for (const name of listFolderIfExists(join(this.root, 'held'))) {
       const place = readNonEmptyText(join(this.root, 'held', name, PLACE))
       const execution = decodeURIComponent(name)
       const held =
@@ -336,7 +341,7 @@ export class WorkerCopies {
         const source = wanted.find(entry.path)?.source
         return source !== undefined && haveSameStamps(source, entry)
       })
-      const moved = new Set<Entry>(returnResults(workspace, held.folder, files))
+      const moved = new Set<Entry>(restoreResultsToCopy(workspace, held.folder, files))
       if (moved.size > 0)
         this.held.keep(execution, { ...held, entries: held.entries.filter((entry) => !moved.has(entry)) })
     }
@@ -344,7 +349,7 @@ export class WorkerCopies {
 }
 
 /** Restores the files of an interrupted attempt, except its checkpoints: the submitter sends the complete ones. */
-async function resume(folder: string, left: KeptTree, checkpoint: string): Promise<void> {
+async function resume(folder: string, left: StoredFileTree, checkpoint: string): Promise<void> {
   const isTaken = (path: string): boolean => !isAtOrBelow(path, checkpoint) || LOG.test(path)
   for (const path of left.deleted)
     if (isTaken(path) && staysInsideFolder(folder, parentOf(path))) removeTree(`${folder}/${path}`)
@@ -358,8 +363,8 @@ async function resume(folder: string, left: KeptTree, checkpoint: string): Promi
 
 /** Finds the paths that a command has written beside its folder, such as `../results`. */
 function writtenBeside({ folder }: Workspace, beganMs = 0): PathLeftOnWorker[] {
-  const own = [basename(folder), OWN_FOLDER, basename(setupFileOf(folder))]
-  return namesIn(dirname(folder))
+  const own = [basename(folder), POPULI_FOLDER_NAME, basename(setupFileOf(folder))]
+  return listFolderIfExists(dirname(folder))
     .filter((name) => !own.includes(name))
     .filter((name) => (statIfExists(join(dirname(folder), name))?.ctimeMs ?? 0) >= beganMs)
     .map((name) => ({ path: `../${name}`, because: 'outside' }))

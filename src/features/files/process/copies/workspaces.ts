@@ -1,8 +1,14 @@
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
-import { OWN_FOLDER as STATE_FOLDER } from '../../core/index.ts'
-import { folderNameOf, namesIn, readNonEmptyText, requireFolderName, writeViaRename } from '../disk.ts'
+import { POPULI_FOLDER_NAME as STATE_FOLDER } from '../../core/index.ts'
+import {
+  escapeIdAsFolderName,
+  listFolderIfExists,
+  readNonEmptyText,
+  requireFolderName,
+  writeViaRename,
+} from '../disk.ts'
 
 export interface Workspace {
   /** The name of this workspace's directory under `workspaces`. */
@@ -49,7 +55,7 @@ export class Workspaces {
 
   constructor(root: string) {
     this.root = root
-    for (const place of namesIn(root))
+    for (const place of listFolderIfExists(root))
       for (const execution of this.readState(place, 'execution')?.split('\n') ?? [])
         this.taken.set(execution, place)
   }
@@ -100,7 +106,7 @@ export class Workspaces {
 
   /** The other workspaces that were uploaded from the same machine, found by the owner prefix in their names. */
   ofSameOwner({ place }: Workspace): Workspace[] {
-    const others = namesIn(this.root).filter(
+    const others = listFolderIfExists(this.root).filter(
       (one) => one !== place && one.startsWith(`${place.split('-')[0]}-`),
     )
     return others.flatMap((one) => this.at(one) ?? [])
@@ -128,7 +134,7 @@ export class Workspaces {
   }
 
   private placesOf(id: string): string[] {
-    const name = folderNameOf(id)
+    const name = escapeIdAsFolderName(id)
     return Array.from({ length: LIMITS.workspaceCopiesMax }, (_, at) =>
       at === 0 ? name : `${name}-${at + 1}`,
     )

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { isSameVersion } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
-import type { Request, Result } from '../operations.ts'
+import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import { type Downloads, openStagingFolder } from '../placing/downloads.ts'
 import type { SentEntry } from '../placing/versions.ts'
 import { sha256 } from '../transfer/blocks.ts'
@@ -13,9 +13,9 @@ import { fileEntry } from '../walk.ts'
 
 export async function downloadGatheredResults(
   downloads: Downloads,
-  request: Request<'bringGathered'>,
+  request: FilesOpRequest<'bringGathered'>,
   running: FilesOperationContext,
-): Promise<Result<'bringGathered'>> {
+): Promise<FilesOpResult<'bringGathered'>> {
   const { folder, from, label, node = '' } = request
   const staging = openStagingFolder(folder, `keeper-${node}`)
   const came = staging.complete ?? staging.finish(await downloadTree(from, staging, label, running))

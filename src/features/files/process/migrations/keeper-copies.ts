@@ -15,35 +15,35 @@ import { dirname, join, relative } from 'node:path'
 import { z } from 'zod'
 import { CodedError, decode, encode, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
+  ancestorFoldersOf,
   conflictName,
   type Entry,
+  type FileStamps,
   type FileVersion,
-  foldersAbove,
   haveSameStamps,
   isAtOrBelow,
   isOptional,
   isSameVersion,
-  KEEPER_LABEL,
+  KEEPER_CONFLICT_LABEL,
   NO_STAMPS,
   nameOf,
-  OWN_FOLDER,
+  POPULI_FOLDER_NAME,
   parentOf,
-  type Stamps,
-  stampsAt,
+  stampsFromNumbers,
   stampsToNumbers,
 } from '../../core/index.ts'
 import { findCopyChanges } from '../copies/changes.ts'
 import {
-  folderNameOf,
-  namesIn,
+  escapeIdAsFolderName,
+  listFolderIfExists,
   removeTreeAsync,
   requireFolderName,
   statIfExists,
   writeViaRename,
 } from '../disk.ts'
-import type { Request } from '../operations.ts'
+import type { FilesOpRequest } from '../operations.ts'
 import type { GitView } from '../scan/git-view.ts'
-import type { PlacedResults } from '../store/placed-results.ts'
+import type { DownloadedResultIndex } from '../store/placed-results.ts'
 import { type CopyMergeHooks, copyTree } from '../transfer/copy.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
@@ -51,13 +51,13 @@ import { type GitState, gitStateSchema, type TreeMetadata } from '../transfer/wi
 
 /** The last synchronised version of a path. `local`: its `stat` values here, absent for a folder. `isResult`: a task made it, not an upload. */
 type Agreed = FileVersion & {
-  readonly local: Stamps | undefined
+  readonly local: FileStamps | undefined
   readonly isResult: boolean
   /** The target, if the entry is a symbolic link. */
   readonly target?: string | undefined
 }
 
-function agreedOn(entry: Entry, local: Stamps | undefined, isResult: boolean): Agreed {
+function agreedOn(entry: Entry, local: FileStamps | undefined, isResult: boolean): Agreed {
   const { size = 0, mtimeMs = 0 } = entry.kind === 'file' ? entry : {}
   const target = entry.kind === 'link' ? entry.target : undefined
   return { size, mtimeMs, target, isResult, local: entry.kind === 'folder' ? undefined : local }
@@ -87,18 +87,18 @@ const baseSchema = z.object({
 
 export class KeeperCopies {
   private readonly root: string
-  private readonly results: PlacedResults
+  private readonly results: DownloadedResultIndex
   /** The result tree last served from each folder copy, with the base to save once the owner confirms the download. */
   private readonly served = new Map<string, { readonly tree: ServedTree; readonly agreed: Base['agreed'] }>()
 
   /** @param folder the `files` subfolder of the node's data directory. */
-  constructor(folder: string, results: PlacedResults) {
+  constructor(folder: string, results: DownloadedResultIndex) {
     this.root = join(folder, 'keeping')
     this.results = results
   }
 
   async update(
-    { copy, name, from, spared, wanted }: Request<'updateKeeperCopy'>,
+    { copy, name, from, spared, wanted }: FilesOpRequest<'updateKeeperCopy'>,
     running: FilesOperationContext,
   ): Promise<{ folder: string }> {
     const folder = join(this.placeOf(copy), 'tree', requireFolderName(name))
@@ -142,7 +142,7 @@ export class KeeperCopies {
   }
 
   /** Marks the served results as downloaded. Ignored if another tree was served since; the owner then downloads them again. */
-  recordDownloaded({ copy, hash }: Request<'recordDownloaded'>): null {
+  recordDownloaded({ copy, hash }: FilesOpRequest<'recordDownloaded'>): null {
     const [served, base] = [this.served.get(copy), this.read(copy)]
     if (base !== undefined && served?.tree.hash === hash) this.write(copy, { ...base, agreed: served.agreed })
     this.served.delete(copy)
@@ -158,7 +158,7 @@ export class KeeperCopies {
     usedUnixMs: number
     hasResults: boolean
   }[] {
-    return namesIn(this.root).map((placeName) => {
+    return listFolderIfExists(this.root).map((placeName) => {
       const id = decodeURIComponent(placeName)
       const place = this.placeOf(id)
       const { name = '' } = this.read(id) ?? {}
@@ -177,7 +177,7 @@ export class KeeperCopies {
     const bin = join(dirname(this.root), 'deleted')
     if (idle.length > 0) mkdirSync(bin, { recursive: true })
     for (const { id, place } of idle)
-      renameSync(place, join(bin, `keeping-${folderNameOf(id)}-${Date.now()}`))
+      renameSync(place, join(bin, `keeping-${escapeIdAsFolderName(id)}-${Date.now()}`))
     await removeTreeAsync(bin)
     return idle.length
   }
@@ -202,7 +202,7 @@ export class KeeperCopies {
   }
 
   private placeOf(copy: string): string {
-    return join(this.root, folderNameOf(copy))
+    return join(this.root, escapeIdAsFolderName(copy))
   }
 
   private read(copy: string): Base | undefined {
@@ -210,12 +210,14 @@ export class KeeperCopies {
       decode(baseSchema, readFileSync(join(this.placeOf(copy), 'base')), 'base of a copy'),
     )
     const agreed = saved?.agreed.map(([path, isResult, [size = 0, mtimeMs = 0, ...local], target]) => {
-      const stamps = local.length < 4 ? undefined : stampsAt(Float64Array.from(local), 0)
+      const stamps = local.length < 4 ? undefined : stampsFromNumbers(Float64Array.from(local), 0)
       return [path, { size, mtimeMs, isResult, local: stamps, target: target || undefined }] as const
     })
     if (saved !== undefined) return { ...saved, agreed: new Map(agreed) }
     // The base file is unreadable, as after a power failure. Use an empty base, so that every file counts as a result.
-    const name = namesIn(join(this.placeOf(copy), 'tree')).find((one) => one !== OWN_FOLDER)
+    const name = listFolderIfExists(join(this.placeOf(copy), 'tree')).find(
+      (one) => one !== POPULI_FOLDER_NAME,
+    )
     return name === undefined ? undefined : { name, agreed: new Map(), uploaded: [] }
   }
 
@@ -262,7 +264,7 @@ class Upload implements CopyMergeHooks {
       this.agreed.delete(path)
     }
     const updates = entries.filter((entry) => !this.isAgreed(entry)).map(({ path }) => path)
-    this.hasUpdate = new Set([...updates, ...foldersAbove(updates)])
+    this.hasUpdate = new Set([...updates, ...ancestorFoldersOf(updates)])
     // Renames a result if it is a file where the user's update has a folder, or vice versa.
     for (const { path, kind } of entries) {
       const here = this.hasUpdate.has(path) ? statIfExists(join(this.folder, path)) : undefined
@@ -299,7 +301,11 @@ class Upload implements CopyMergeHooks {
   private moveAway(path: string): void {
     const location = join(this.folder, path)
     for (let count = 1; ; count++) {
-      const beside = join(this.folder, parentOf(path), conflictName(nameOf(path), KEEPER_LABEL, count))
+      const beside = join(
+        this.folder,
+        parentOf(path),
+        conflictName(nameOf(path), KEEPER_CONFLICT_LABEL, count),
+      )
       if (!statIfExists(beside)) return renameSync(location, beside)
     }
   }

@@ -4,9 +4,9 @@ import { closeSync, existsSync, openSync, readFileSync, readSync, writeFileSync 
 import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, decode, tryOrUndefined } from '../../../../base/index.ts'
-import { decodeManifest, indexByPath, isFile, stampsAt } from '../../core/index.ts'
-import { folderNameOf, removeTree, statIfExists } from '../disk.ts'
-import type { KeptTree } from '../kept-trees.ts'
+import { decodeManifest, indexByPath, isFile, stampsFromNumbers } from '../../core/index.ts'
+import { escapeIdAsFolderName, removeTree, statIfExists } from '../disk.ts'
+import type { StoredFileTree } from '../kept-trees.ts'
 import { type ContentStore, linkOrCopy } from '../store/content-store.ts'
 
 const indexSchema = z.object({
@@ -20,14 +20,14 @@ const indexSchema = z.object({
 export function unpackSnapshot(
   { root, content }: { readonly root: string; readonly content: ContentStore },
   task: string,
-  { origins = new Uint8Array(), ...tree }: KeptTree,
-): KeptTree {
+  { origins = new Uint8Array(), ...tree }: StoredFileTree,
+): StoredFileTree {
   const numbers = new Float64Array(origins.slice().buffer)
   const entries = tree.entries.map((entry, at) => {
-    const origin = stampsAt(numbers, 4 * at)
+    const origin = stampsFromNumbers(numbers, 4 * at)
     return isFile(entry) && origin.ino !== 0 ? { ...entry, ...origin } : entry
   })
-  const folder = join(root, 'snapshots/of', folderNameOf(task))
+  const folder = join(root, 'snapshots/of', escapeIdAsFolderName(task))
   const index = tryOrUndefined(() =>
     decode(indexSchema, readFileSync(join(folder, 'index')), 'index of a snapshot'),
   )
@@ -63,6 +63,6 @@ function readPart(pack: string, offset: number, size: number): Buffer {
 
 /** Deletes all legacy packs once no task needs them. @param tasks the tasks that may still start. */
 export function removeUnusedPacks(root: string, tasks: readonly string[]): void {
-  if (!tasks.some((task) => existsSync(join(root, 'snapshots/of', folderNameOf(task)))))
+  if (!tasks.some((task) => existsSync(join(root, 'snapshots/of', escapeIdAsFolderName(task)))))
     removeTree(join(root, 'snapshots'))
 }

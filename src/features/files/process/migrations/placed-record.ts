@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { z } from 'zod'
 import { bytesSchema, decode } from '../../../../base/index.ts'
-import { NO_STAMPS, type Stamps, stampsAt } from '../../core/index.ts'
+import { type FileStamps, NO_STAMPS, stampsFromNumbers } from '../../core/index.ts'
 
 /** Numbers per entry: four local `stat` values, four from the worker, the task id, and an index into `nodes`. */
 const NUMBERS = 10
@@ -24,9 +24,9 @@ const recordSchema = z.union([
   }),
 ])
 
-export function readPlacedRecord(
+export function readLegacyResultIndex(
   file: string,
-): ReadonlyMap<string, { local: Stamps; origin: Stamps; task: number; node: string }> {
+): ReadonlyMap<string, { local: FileStamps; origin: FileStamps; task: number; node: string }> {
   try {
     const record = decode(recordSchema, readFileSync(file), 'record of results')
     if ('results' in record)
@@ -38,7 +38,7 @@ export function readPlacedRecord(
       record.paths.split('\0').map((path, index) => {
         const at = index * NUMBERS
         const [task = 0, node = 0] = numbers.subarray(at + 8, at + NUMBERS)
-        const [local, origin] = [stampsAt(numbers, at), stampsAt(numbers, at + 4)]
+        const [local, origin] = [stampsFromNumbers(numbers, at), stampsFromNumbers(numbers, at + 4)]
         return [path, { local, origin, task, node: record.nodes[node] ?? '' }]
       }),
     )

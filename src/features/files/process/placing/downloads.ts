@@ -8,50 +8,50 @@ import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   type Entry,
   encodeManifest,
+  type FileStamps,
   haveSameStamps,
   isFile,
   isMachineSpecificName,
   NO_STAMPS,
   nameOf,
-  type Stamps,
-  smallestWithin,
+  pickSmallestWithinBudget,
 } from '../../core/index.ts'
 import { statIfExists, systemErrorCode } from '../disk.ts'
-import type { KeptTree } from '../kept-trees.ts'
-import type { DownloadSummary, Request, Result, ResultDownloadRequest } from '../operations.ts'
+import type { StoredFileTree } from '../kept-trees.ts'
+import type { DownloadSummary, FilesOpRequest, FilesOpResult, ResultDownloadRequest } from '../operations.ts'
 import type { Checkpoints } from '../store/checkpoints.ts'
-import { isStillResult } from '../store/placed-results.ts'
-import { decodeSeenVersions, type ResultFacts } from '../store/result-log.ts'
-import type { Store } from '../store/store.ts'
+import { isUneditedResult } from '../store/placed-results.ts'
+import { decodeSeenVersions, type TaskResultMetadata } from '../store/result-log.ts'
+import type { FolderSnapshotStore } from '../store/store.ts'
 import type { TaskFolders } from '../store/task-folder.ts'
 import { hashedName } from '../transfer/blocks.ts'
-import { downloadTree, stagedEntries } from '../transfer/pull.ts'
-import { Staging } from '../transfer/staging.ts'
+import { downloadTree, withLocalEntryNames } from '../transfer/pull.ts'
+import { DownloadStagingArea } from '../transfer/staging.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { placeDownloadedResults } from './place-home.ts'
-import { type DeliveredEntries, PoolCopies, withoutDelivered } from './pool-copies.ts'
-import { UnseenEdits } from './unseen-edits.ts'
+import { type DeliveredEntries, omitDownloadedChanges, PoolDownloadTracker } from './pool-copies.ts'
+import { ResultBackdater } from './unseen-edits.ts'
 import type { SentEntry } from './versions.ts'
 import { mergeFiles } from './versions.ts'
 
-type Arrived = Pick<KeptTree, 'entries' | 'deleted' | 'about'>
+type Arrived = Pick<StoredFileTree, 'entries' | 'deleted' | 'about'>
 type Target = Pick<ResultDownloadRequest, 'folder' | 'label'>
-type Placing = Target & Pick<ResultFacts, 'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap'>
+type Placing = Target & Pick<TaskResultMetadata, 'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap'>
 
 export class Downloads {
-  private readonly store: Store
+  private readonly store: FolderSnapshotStore
   private readonly folders: TaskFolders
   private readonly checkpoints: Checkpoints
-  private readonly edits: UnseenEdits
-  private readonly poolCopies: PoolCopies
+  private readonly edits: ResultBackdater
+  private readonly poolCopies: PoolDownloadTracker
 
-  constructor(store: Store, folders: TaskFolders, checkpoints: Checkpoints) {
+  constructor(store: FolderSnapshotStore, folders: TaskFolders, checkpoints: Checkpoints) {
     this.store = store
     this.folders = folders
     this.checkpoints = checkpoints
-    this.edits = new UnseenEdits(store)
-    this.poolCopies = new PoolCopies(store.log)
+    this.edits = new ResultBackdater(store)
+    this.poolCopies = new PoolDownloadTracker(store.log)
   }
 
   async bring(request: ResultDownloadRequest, running: FilesOperationContext): Promise<DownloadSummary> {
@@ -84,7 +84,7 @@ export class Downloads {
       // Include the copy's starting tree hash (`basis`) in the key: a shared copy is refilled once all its executions have left.
       const poolCopy = `${request.poolCopy} ${about?.basis}`
       const delivered = this.poolCopies.deliveredBy(poolCopy, folder, since)
-      return { poolCopy, delivered, about, ...withoutDelivered({ entries, deleted }, delivered) }
+      return { poolCopy, delivered, about, ...omitDownloadedChanges({ entries, deleted }, delivered) }
     }
     const staging = openStagingFolder(folder, task)
     const came = newIn(await downloadTree(from, staging, label, running, (told) => newIn(told).entries))
@@ -97,9 +97,9 @@ export class Downloads {
 
   /** Downloads the next result from a keeper. @returns `null` when there is none. */
   async bringPending(
-    request: Request<'bringPending'>,
+    request: FilesOpRequest<'bringPending'>,
     running: FilesOperationContext,
-  ): Promise<Result<'bringPending'>> {
+  ): Promise<FilesOpResult<'bringPending'>> {
     const staging = openStagingFolder(request.folder, `pending-${request.node}`)
     const came = await this.download(request, staging, running)
     const { result } = came.about ?? {}
@@ -109,7 +109,7 @@ export class Downloads {
     return null
   }
 
-  async placeCheckpoints(request: Request<'placeCheckpoints'>): Promise<DownloadSummary> {
+  async placeCheckpoints(request: FilesOpRequest<'placeCheckpoints'>): Promise<DownloadSummary> {
     const { task, folder, below } = request
     const kept = this.checkpoints.completeOf(task)
     const staging = openStagingFolder(folder, `${task}-checkpoints`)
@@ -131,7 +131,7 @@ export class Downloads {
   }
 
   /** Records manually copied files as interim results of a running task. @param entries the tree that was copied. */
-  recordCopied({ task, folder, to }: Request<'recordCopied'>, entries: readonly Entry[]): null {
+  recordCopied({ task, folder, to }: FilesOpRequest<'recordCopied'>, entries: readonly Entry[]): null {
     const root = relative(folder, to)
     const files = entries.filter(({ kind }) => kind === 'file')
     const paths =
@@ -151,7 +151,7 @@ export class Downloads {
 
   private async download(
     { from, label }: Pick<ResultDownloadRequest, 'from' | 'label'>,
-    staging: Staging,
+    staging: DownloadStagingArea,
     running: FilesOperationContext,
   ): Promise<Arrived> {
     try {
@@ -170,7 +170,7 @@ export class Downloads {
     id: string,
     { entries, deleted, about }: Arrived,
     delivered?: DeliveredEntries,
-  ): ResultFacts {
+  ): TaskResultMetadata {
     const { task, partOf = task, node = '', deletes, isInterim = false, isLayer = true } = request
     const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
     // Version 0.2 wrongly reports everything in a folder like `.git` as deleted.
@@ -197,8 +197,8 @@ export class Downloads {
   /** Stores a result, moves it into the user's folder, and logs it. Idempotent, so it can be repeated after a crash. */
   private accept(
     { folder, label }: Target,
-    facts: ResultFacts,
-    staging: Staging,
+    facts: TaskResultMetadata,
+    staging: DownloadStagingArea,
     came: Arrived,
     state: 'placed' | 'relayed',
   ): Promise<DownloadSummary> {
@@ -235,13 +235,16 @@ export class Downloads {
   /** Adds downloaded files to the content store. A file that does not fit is later read from the user's folder, if unchanged. */
   private async storeContent(
     entries: readonly Entry[],
-    { folder }: Staging,
+    { folder }: DownloadStagingArea,
     label: string,
     isKept: boolean,
   ): Promise<void> {
     const { content } = this.store
-    const fitting = smallestWithin(entries.filter(isFile), this.store.reserve(sizeOf(entries).bytes))
-    for (const [at, { path }] of stagedEntries(folder, entries, label).entries()) {
+    const fitting = pickSmallestWithinBudget(
+      entries.filter(isFile),
+      this.store.reserve(sizeOf(entries).bytes),
+    )
+    for (const [at, { path }] of withLocalEntryNames(folder, entries, label).entries()) {
       const [entry, from] = [entries[at], `${folder}/${path}`]
       if (!isFile(entry) || statIfExists(from)?.size !== entry.size) continue
       if (isKept) content.add(entry, (place) => renameSync(from, place))
@@ -249,9 +252,14 @@ export class Downloads {
     }
   }
 
-  place(request: Placing, staging: Staging, came: Arrived, sent: Map<string, SentEntry>): DownloadSummary {
+  place(
+    request: Placing,
+    staging: DownloadStagingArea,
+    came: Arrived,
+    sent: Map<string, SentEntry>,
+  ): DownloadSummary {
     const { task, folder, node, deletes, label, isInterim } = request
-    const entries = stagedEntries(staging.folder, came.entries, label)
+    const entries = withLocalEntryNames(staging.folder, came.entries, label)
     const deleted = came.deleted.filter((path) => sent.has(path))
     const resultAt = (path: string) => this.store.placed.of(folder, [path]).get(path)
     const own = -Number(task)
@@ -262,7 +270,7 @@ export class Downloads {
       const [here, staged, seen] = [join(folder, path), join(staging.folder, path), sent.get(path)]
       const now = tryOrUndefined(() => statIfExists(here))
       if (now?.isFile() !== true) continue
-      const result = [resultAt(path)].find((one) => one && isStillResult(one, now))
+      const result = [resultAt(path)].find((one) => one && isUneditedResult(one, now))
       if (result !== undefined && !came.about?.unseen?.includes(path)) ofOthers.add(path)
       // The local file may be replaced if it is this task's own interim result, or an earlier result that the command saw.
       if (result?.task === own || (result && isFile(seen) && haveSameStamps(result.origin, seen)))
@@ -275,7 +283,7 @@ export class Downloads {
         merged.push(path)
       }
     }
-    const [placed, joint] = [new Map<string, Stamps>(), new Map<string, Stamps>()]
+    const [placed, joint] = [new Map<string, FileStamps>(), new Map<string, FileStamps>()]
     const onPlaced = (entry: Entry): void => {
       const isMerged = isFile(entry) && statIfExists(join(folder, entry.path))?.size !== entry.size
       if (isMerged) joint.set(entry.path, NO_STAMPS)
@@ -321,7 +329,7 @@ function summarize(entries: readonly Entry[]): DownloadSummary {
 }
 
 /** Opens the temporary folder for a download. @throws CodedError `files.folder_gone` if `folder` was deleted, since nobody would look in a recreated one. */
-export function openStagingFolder(folder: string, id: string): Staging {
+export function openStagingFolder(folder: string, id: string): DownloadStagingArea {
   if (statIfExists(folder) === undefined) throw new CodedError('files.folder_gone', { folder })
-  return new Staging(folder, id)
+  return new DownloadStagingArea(folder, id)
 }

@@ -1,13 +1,13 @@
 /** Atomic file system operations for moving files. */
 
 import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
-import { bindRename, type NativeRename } from '../../../../os/native/index.ts'
+import { loadNativeRename, type NativeRename } from '../../../../os/native/index.ts'
 import { statIfExists, systemErrorCode } from '../disk.ts'
 
 /** The error codes with which a file system says that it cannot hard-link a file. */
 const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
 
-export interface Moves {
+export interface AtomicFileMover {
   /** Hard-links `from` to `to` (`linked`), or renames it on a disk without hard links (`moved`). Does nothing if `to` exists (`taken`). */
   name(from: string, to: string): 'taken' | 'linked' | 'moved'
   /** Atomically swaps two paths. Returns false, changing nothing, if one is missing or the file system cannot swap. */
@@ -18,10 +18,10 @@ export interface Moves {
   makeFolder(path: string, mode?: number): void
 }
 
-export class DiskMoves implements Moves {
+export class DiskFileMover implements AtomicFileMover {
   private readonly renameWith: NativeRename
 
-  constructor(renameWith: NativeRename = bindRename()) {
+  constructor(renameWith: NativeRename = loadNativeRename()) {
     this.renameWith = renameWith
   }
 

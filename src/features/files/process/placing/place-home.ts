@@ -3,22 +3,22 @@ import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import {
   type Entry,
-  escapedName,
   indexByPath,
   isConfigOrGitFileName,
   isRepositoryName,
   nameOf,
   parentOf,
+  toPortableFileName,
 } from '../../core/index.ts'
 import { systemErrorCode } from '../disk.ts'
 import type { DownloadSummary } from '../operations.ts'
 import { walk } from '../walk.ts'
 import { DestinationGuard } from './landing.ts'
-import { DiskMoves, type Moves } from './moves.ts'
+import { type AtomicFileMover, DiskFileMover } from './moves.ts'
 import { ResultPlacer } from './result-placer.ts'
 import type { SentEntry } from './versions.ts'
 
-export interface PlaceRequest {
+export interface PlaceResultsRequest {
   readonly folder: string
   /** A folder on the same disk that holds the downloaded files. After an error, the unplaced files remain there. */
   readonly staging: string
@@ -46,16 +46,16 @@ const REFUSED_NAME = ['EINVAL', 'EILSEQ', 'ENAMETOOLONG']
  * @throws CodedError `files.not_placed`. The files that could not be placed stay in `staging`.
  */
 export function placeDownloadedResults(
-  request: PlaceRequest,
-  moves: Moves = new DiskMoves(),
+  request: PlaceResultsRequest,
+  moves: AtomicFileMover = new DiskFileMover(),
 ): DownloadSummary {
   return new Placement(request, moves).run()
 }
 
 class Placement {
   private readonly home: DownloadSummary = { files: 0, bytes: 0, names: [], beside: [], stayed: [] }
-  private readonly request: PlaceRequest
-  private readonly moves: Moves
+  private readonly request: PlaceResultsRequest
+  private readonly moves: AtomicFileMover
   private readonly placer: ResultPlacer
   private readonly landing: DestinationGuard
   /** Maps each result folder to its local path. The two differ if a local file already has the folder's name. */
@@ -64,7 +64,7 @@ class Placement {
   private results: ReadonlyMap<string, Entry> | undefined
   private failure: { readonly path: string; readonly cause: unknown } | undefined
 
-  constructor(request: PlaceRequest, moves: Moves) {
+  constructor(request: PlaceResultsRequest, moves: AtomicFileMover) {
     this.request = request
     this.moves = moves
     this.landing = new DestinationGuard(request)
@@ -154,8 +154,8 @@ class Placement {
       return place(path)
     } catch (thrown) {
       const { dir, base } = posix.parse(path)
-      if (!REFUSED_NAME.includes(systemErrorCode(thrown)) || escapedName(base) === base) throw thrown
-      return place(posix.join(dir, escapedName(base)))
+      if (!REFUSED_NAME.includes(systemErrorCode(thrown)) || toPortableFileName(base) === base) throw thrown
+      return place(posix.join(dir, toPortableFileName(base)))
     }
   }
 

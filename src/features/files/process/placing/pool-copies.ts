@@ -4,14 +4,14 @@
  */
 
 import { LIMITS } from '../../../../base/index.ts'
-import { decodeManifest, type Entry, foldersAbove, indexByPath, isSameEntry } from '../../core/index.ts'
-import type { KeptTree } from '../kept-trees.ts'
+import { ancestorFoldersOf, decodeManifest, type Entry, indexByPath, isSameEntry } from '../../core/index.ts'
+import type { StoredFileTree } from '../kept-trees.ts'
 import type { ResultLog } from '../store/result-log.ts'
 
 /** The entries already downloaded from a folder copy, by path. `undefined` marks a deletion. */
 export type DeliveredEntries = ReadonlyMap<string, Entry | undefined>
 
-export class PoolCopies {
+export class PoolDownloadTracker {
   private readonly log: ResultLog
   private readonly cached = new Map<string, { read: number; delivered: Map<string, Entry | undefined> }>()
 
@@ -36,9 +36,9 @@ export class PoolCopies {
   }
 }
 
-type Changes = Pick<KeptTree, 'entries' | 'deleted'>
+type Changes = Pick<StoredFileTree, 'entries' | 'deleted'>
 
-export function withoutDelivered({ entries, deleted }: Changes, delivered: DeliveredEntries): Changes {
+export function omitDownloadedChanges({ entries, deleted }: Changes, delivered: DeliveredEntries): Changes {
   const offered = indexByPath(entries)
   const gone = [
     ...deleted.filter((path) => !delivered.has(path) || delivered.get(path)?.kind === 'folder'),
@@ -47,6 +47,6 @@ export function withoutDelivered({ entries, deleted }: Changes, delivered: Deliv
     ),
   ]
   const changed = entries.flatMap((one) => (isSameEntry(one, delivered.get(one.path)) ? [] : one.path))
-  const needed = new Set([...changed, ...foldersAbove([...changed, ...gone])])
+  const needed = new Set([...changed, ...ancestorFoldersOf([...changed, ...gone])])
   return { entries: entries.filter(({ path }) => needed.has(path)), deleted: gone }
 }

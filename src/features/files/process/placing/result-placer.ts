@@ -15,11 +15,11 @@ import {
 } from 'node:fs'
 import { posix } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
-import { conflictName, decidePlacing } from '../../core/index.ts'
+import { conflictName, decideHowToSaveResult } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import { chooseFileMode } from '../transfer/file-placer.ts'
 import { isPrivate } from '../walk.ts'
-import type { Moves } from './moves.ts'
+import type { AtomicFileMover } from './moves.ts'
 import { compareFileContents, isUnchangedSinceUpload, isUntouched, type SentEntry } from './versions.ts'
 
 interface Init {
@@ -41,7 +41,7 @@ const PART = 'part'
  */
 export class ResultPlacer {
   private readonly init: Init
-  private readonly moves: Moves
+  private readonly moves: AtomicFileMover
   private readonly roots: readonly string[]
   private readonly device: number
   /** Files that an interrupted run left in the swap folders (shelves): shelf → path hash → inode of the result. */
@@ -49,7 +49,7 @@ export class ResultPlacer {
   /** Caches the last result of `shelfOf`. */
   private newest: { readonly folder: string; readonly shelf: string } | undefined
 
-  constructor(init: Init, moves: Moves) {
+  constructor(init: Init, moves: AtomicFileMover) {
     this.init = init
     this.moves = moves
     this.roots = [init.folder, realpathSync(init.folder)]
@@ -118,7 +118,7 @@ export class ResultPlacer {
     for (let attempts = 0; attempts < LIMITS.placeAttemptsMax; attempts++) {
       const statAtMs = Date.now()
       const here = this.stat(path)
-      const placing = decidePlacing(
+      const placing = decideHowToSaveResult(
         here && {
           isAsSent: () => this.isAsSent(path),
           relation: () => compareFileContents(this.at(path), result),

@@ -7,19 +7,19 @@ import { utimesSync } from 'node:fs'
 import { tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, isFile, isSameVersion } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
-import { isStillResult } from '../store/placed-results.ts'
-import type { Snapshot, Store } from '../store/store.ts'
+import { isUneditedResult } from '../store/placed-results.ts'
+import type { FolderSnapshotStore, Snapshot } from '../store/store.ts'
 
 /** Backdated mtimes are packed into this window before the edit. Results older than the window are not changed. */
 const SQUEEZED_MS = 1000
 /** A scan for edits is cached for 1 ms per this many files, so that short array members do not each trigger one. */
 const FILES_PER_MS = 10
 
-export class UnseenEdits {
-  private readonly store: Store
+export class ResultBackdater {
+  private readonly store: FolderSnapshotStore
   private readonly scans = new WeakMap<Snapshot, { validUntilMs: number; editMs: number }>()
 
-  constructor(store: Store) {
+  constructor(store: FolderSnapshotStore) {
     this.store = store
   }
 
@@ -46,7 +46,7 @@ export class UnseenEdits {
       const now = tryOrUndefined(() => statIfExists(`${folder}/${entry.path}`))
       if (!now || isSameVersion(now, entry) || now.mtimeMs < snapshot.order - SQUEEZED_MS) continue
       const result = this.store.placed.of(folder, [entry.path]).get(entry.path)
-      if (result === undefined || !isStillResult(result, now)) editMs = Math.min(editMs, now.mtimeMs)
+      if (result === undefined || !isUneditedResult(result, now)) editMs = Math.min(editMs, now.mtimeMs)
     }
     this.scans.set(tree, { editMs, validUntilMs: Date.now() + entries.length / FILES_PER_MS })
     return editMs

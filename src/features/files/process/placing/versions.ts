@@ -6,7 +6,7 @@ import type { ContentRelation, Entry } from '../../core/index.ts'
 import { mergeAppended } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import { sha256 } from '../transfer/blocks.ts'
-import { portableTarget } from '../walk.ts'
+import { toPortableLinkTarget } from '../walk.ts'
 
 /** An entry as it was uploaded. `sha256` (hex) is set for small files and for those modified just before the scan. */
 export type SentEntry = Entry & { readonly sha256?: string | undefined }
@@ -20,7 +20,7 @@ export function isUnchangedSinceUpload(
 ): boolean {
   const here = lstatSync(location)
   if (sent?.kind === 'link')
-    return here.isSymbolicLink() && portableTarget(path, readlinkSync(location), roots) === sent.target
+    return here.isSymbolicLink() && toPortableLinkTarget(path, readlinkSync(location), roots) === sent.target
   if (sent?.kind !== 'file' || !here.isFile() || here.size !== sent.size) return false
   const hasSameStamps =
     here.mtimeMs === sent.mtimeMs && here.ino === sent.ino && (isMoved || here.ctimeMs === sent.ctimeMs)

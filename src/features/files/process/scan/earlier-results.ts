@@ -2,14 +2,14 @@
 import type { Stats } from 'node:fs'
 import { LIMITS } from '../../../../base/index.ts'
 import {
+  ancestorFoldersOf,
   type Entry,
   type FileEntry,
-  foldersAbove,
   isInIdRanges,
-  type LeftOutReason,
-  smallestWithin,
+  pickSmallestWithinBudget,
+  type UploadExclusionReason,
 } from '../../core/index.ts'
-import { isStillResult, type PlacedResultsByPath, withOriginStamps } from '../store/placed-results.ts'
+import { isUneditedResult, type PlacedResultsByPath, withWorkerFileStamps } from '../store/placed-results.ts'
 import type { LeftOutPath } from './left-out.ts'
 
 /** An inclusive range of task ids: first and last. */
@@ -38,7 +38,7 @@ export class EarlierResults {
 
   /** Whether an earlier result was written at or inside `path`. */
   mayHave(path: string): boolean {
-    this.above ??= foldersAbove(this.results.keys())
+    this.above ??= ancestorFoldersOf(this.results.keys())
     return this.results.has(path) || this.above.has(path)
   }
 
@@ -47,22 +47,22 @@ export class EarlierResults {
   }
 
   /** Registers an ignored file for upload if it is an unmodified earlier result. @returns whether it is one. */
-  take(path: string, root: string, { by }: LeftOutReason, stats: Stats): boolean {
+  take(path: string, root: string, { by }: UploadExclusionReason, stats: Stats): boolean {
     const result = this.results.get(path)
-    if (result === undefined || !isStillResult(result, stats)) return false
+    if (result === undefined || !isUneditedResult(result, stats)) return false
     if (stats.isFile() && !isInIdRanges(result.task, this.needed))
       this.candidates.push({ size: stats.size, path, root, by, node: result.node })
     return true
   }
 
   settled(entry: FileEntry): FileEntry {
-    return withOriginStamps(entry, this.results.get(entry.path))
+    return withWorkerFileStamps(entry, this.results.get(entry.path))
   }
 
   /** Marks results as optional (not sent to workers that lack them) if they exceed the size budget or match `.populiignore`, and lists those. */
   chooseOptional(all: Entry[]): { entries: Entry[]; optional: LeftOutPath[] } {
     const allowed = this.candidates.filter(({ by }) => by?.endsWith('.populiignore') !== true)
-    const uploaded = smallestWithin(allowed, LIMITS.resultsUploadedBytesMax)
+    const uploaded = pickSmallestWithinBudget(allowed, LIMITS.resultsUploadedBytesMax)
     const others = this.candidates.filter((one) => !uploaded.has(one))
     if (others.length === 0) return { entries: all, optional: [] }
     const paths = new Set(others.map(({ path }) => path))

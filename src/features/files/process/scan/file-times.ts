@@ -11,7 +11,7 @@ const SCRIPT = /(\.((ba|z)?sh|py|ipynb|r|jl|rb|pl|[cm]?js)|justfile)$/i
 const TIME_COMPARISON = /\s(-nt|-ot|-newer|-c %Y)\s|mtime[^\n]{0,80}?[^-=][<>]|\s[<>]=? [^\n]{0,80}?mtime/
 
 /** Whether the folder has a build file, or a script that compares mtimes. @param sinceUnixMs skips older scripts, which were already searched. */
-export function usesFileTimes(folder: string, entries: readonly Entry[], sinceUnixMs = 0): boolean {
+export function usesMtimeBasedBuilds(folder: string, entries: readonly Entry[], sinceUnixMs = 0): boolean {
   const comparesTimes = (entry: Entry): boolean =>
     isFile(entry) &&
     entry.ctimeMs >= sinceUnixMs - LIMITS.folderFreshMs &&

@@ -26,7 +26,7 @@ export function repositoryOf(folder: string): string | undefined {
 }
 
 /** Reads the ignore files of every folder from the repository root down to `folder`, in that order. */
-export function ignoreFilesAbove(
+export function readAncestorIgnoreFiles(
   folder: string,
   globalFile?: string,
 ): { levels: IgnoreFiles[]; names: string[] } {

@@ -14,7 +14,7 @@ interface Group {
 }
 
 /** Collects the paths that a scan excludes, and adds up their sizes where that is cheap. */
-export class LeftOutTally {
+export class ExcludedPathCollector {
   private readonly groups = new Map<string, Group>()
 
   /** Records an excluded path. `told` has the reason, and the pattern under which such paths are grouped in the report. */

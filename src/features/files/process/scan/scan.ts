@@ -2,28 +2,28 @@ import { type Dirent, lstatSync, readdirSync, readlinkSync, realpathSync, statSy
 import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import {
+  ancestorFoldersOf,
   buildUnignoreLine,
   CACHE_TAG,
   type Entry,
-  FolderRules,
-  foldersAbove,
+  FolderUploadRules,
   IgnoreFile,
   isPythonEnvironment,
   isRepositoryName,
-  type LeftOutReason,
   largestFolder,
   MACHINE_SPECIFIC_REASON,
-  NODE_FILES,
+  NODE_IDENTITY_FILES,
   nameOf,
-  OWN_FOLDER,
+  POPULI_FOLDER_NAME,
   parentOf,
+  type UploadExclusionReason,
 } from '../../core/index.ts'
 import { statIfExists, toReadError, withWorkingDirectory } from '../disk.ts'
-import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
+import { fileEntry, folderEntry, toPortableLinkTarget, walk } from '../walk.ts'
 import { EarlierResults } from './earlier-results.ts'
 import type { GitView } from './git-view.ts'
-import { ignoreFilesAbove, ignoreFilesIn } from './ignore-files.ts'
-import { type LeftOutPath, LeftOutTally } from './left-out.ts'
+import { ignoreFilesIn, readAncestorIgnoreFiles } from './ignore-files.ts'
+import { ExcludedPathCollector, type LeftOutPath } from './left-out.ts'
 
 interface ScanOptions {
   /** Extra paths to include, like those of `--with`, but without an error if they are missing. */
@@ -33,8 +33,8 @@ interface ScanOptions {
   readonly results?: EarlierResults | undefined
 }
 
-const KEPT: LeftOutReason = { because: 'machine', by: '--keep' }
-const CACHE: LeftOutReason = { because: 'machine', by: CACHE_TAG }
+const KEPT: UploadExclusionReason = { because: 'machine', by: '--keep' }
+const CACHE: UploadExclusionReason = { because: 'machine', by: CACHE_TAG }
 
 /**
  * Lists the files to upload with a command, and the excluded ones. The calls block, because promises would take several
@@ -52,9 +52,9 @@ export function scanFolder(
     ...also.map((named) => askedLine(folder, named, true)),
     ...alsoIfThere.map((named) => askedLine(folder, named, false)),
   ]
-  const { levels, names } = ignoreFilesAbove(realpathSync(folder), git?.globalIgnoreFile)
+  const { levels, names } = readAncestorIgnoreFiles(realpathSync(folder), git?.globalIgnoreFile)
   try {
-    const rules = FolderRules.of(levels, names, new IgnoreFile('--with', lines.join('\n')))
+    const rules = FolderUploadRules.of(levels, names, new IgnoreFile('--with', lines.join('\n')))
     withWorkingDirectory(folder, () => walk.list('', walk.namesIn(''), rules))
   } catch (cause) {
     if (!(cause instanceof Error && 'path' in cause)) throw cause
@@ -77,13 +77,13 @@ function askedLine(folder: string, named: string, mustExist: boolean): string {
 
 /** The excluded ancestor folder that the scan has entered, only to find included paths inside it. */
 interface Within {
-  readonly reason: LeftOutReason
+  readonly reason: UploadExclusionReason
   readonly root: string
 }
 
 class FolderScan {
   readonly entries: Entry[] = []
-  readonly leftOut = new LeftOutTally()
+  readonly leftOut = new ExcludedPathCollector()
   private readonly folder: string
   private readonly roots: readonly string[]
   private readonly keep: ReadonlySet<string>
@@ -109,7 +109,7 @@ class FolderScan {
   }
 
   /** Scans the entries of one folder. `prefix` is its relative path: empty, or with a trailing slash. */
-  list(prefix: string, names: readonly Dirent[], rules: FolderRules, within?: Within): void {
+  list(prefix: string, names: readonly Dirent[], rules: FolderUploadRules, within?: Within): void {
     const texts = names.some(({ name }) => name.includes('\uFFFD')) ? this.textsIn(prefix) : undefined
     for (const found of names) {
       const path = prefix + found.name
@@ -125,7 +125,7 @@ class FolderScan {
     return names.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  private judge(path: string, found: Dirent, rules: FolderRules, within: Within | undefined): void {
+  private judge(path: string, found: Dirent, rules: FolderUploadRules, within: Within | undefined): void {
     const { name } = found
     const isFolder = found.isDirectory() || (found.isSymbolicLink() && this.isFollowed(path, rules))
     const isKept = this.keep.has(path) && !rules.isSpelledOut(name, false)
@@ -140,7 +140,7 @@ class FolderScan {
     const isTracked = this.isTracked(path, reason)
     const mayBeResult = reason.because === 'ignored' && this.results.mayHave(path)
     const isAsked = reason.because === 'ignored' ? rules.leadsToMore(name) : rules.isSpelledOut(name, true)
-    if (isFolder && name !== OWN_FOLDER && (isTracked || mayBeResult || isAsked))
+    if (isFolder && name !== POPULI_FOLDER_NAME && (isTracked || mayBeResult || isAsked))
       this.enter(path, rules, { reason, root })
     else if (
       !isFolder &&
@@ -157,26 +157,26 @@ class FolderScan {
   }
 
   /** Files that git tracks are uploaded, unless `.populiignore` or `--keep` excludes them. */
-  private isTracked(path: string, reason: LeftOutReason): boolean {
+  private isTracked(path: string, reason: UploadExclusionReason): boolean {
     const listed = this.git?.tracked
     if (listed === undefined || reason === KEPT || reason.by?.endsWith('.populiignore')) return false
     if (this.tracked === undefined) {
       const files = listed()
-      this.tracked = new Set([...files, ...foldersAbove(files)])
+      this.tracked = new Set([...files, ...ancestorFoldersOf(files)])
     }
     return this.tracked.has(path)
   }
 
   /** Whether `--with` names this link to an outside folder, which is then followed. @throws CodedError `files.not_with` if the outside target is no folder. */
-  private isFollowed(path: string, rules: FolderRules): boolean {
+  private isFollowed(path: string, rules: FolderUploadRules): boolean {
     const name = nameOf(path)
     if (!rules.isSpelledOut(name, false) && !rules.isSpelledOut(name, true)) return false
-    if (portableTarget(path, readlinkSync(path), this.roots) !== undefined) return false
+    if (toPortableLinkTarget(path, readlinkSync(path), this.roots) !== undefined) return false
     if (statIfExists(path, statSync)?.isDirectory() === true) return true
     throw notWith(path, 'it is a link that leads out of the folder, and not to a folder')
   }
 
-  private enter(path: string, rules: FolderRules, within: Within | undefined): void {
+  private enter(path: string, rules: FolderUploadRules, within: Within | undefined): void {
     const name = nameOf(path)
     const names = this.namesIn(path)
     const inside = names.map((one) => one.name)
@@ -220,7 +220,7 @@ class FolderScan {
   }
 
   private addLink(path: string): void {
-    const target = portableTarget(path, readlinkSync(path), this.roots)
+    const target = toPortableLinkTarget(path, readlinkSync(path), this.roots)
     if (target === undefined) this.leftOut.add(path, { path: siblingsOf(path), because: 'leads_out' })
     else this.add({ kind: 'link', path, target })
   }
@@ -232,7 +232,7 @@ class FolderScan {
     throw new CodedError('files.too_many', { folder: this.folder, max: LIMITS.folderEntriesMax, largest })
   }
 
-  private leave(path: string, reason: LeftOutReason): void {
+  private leave(path: string, reason: UploadExclusionReason): void {
     this.leftOut.add(path, told(path, reason))
   }
 
@@ -243,14 +243,15 @@ class FolderScan {
   }
 }
 
-const isNodeFolder = (names: readonly string[]): boolean => NODE_FILES.every((name) => names.includes(name))
+const isNodeFolder = (names: readonly string[]): boolean =>
+  NODE_IDENTITY_FILES.every((name) => names.includes(name))
 
 const notWith = (path: string, why: string): CodedError => new CodedError('files.not_with', { path, why })
 
 const siblingsOf = (path: string): string => posix.join(parentOf(path), '*')
 
 /** Builds the pattern under which paths with the same exclusion reason are reported, in a form that `--with` accepts. */
-function told(path: string, { because, by, pattern }: LeftOutReason): Omit<LeftOutPath, 'bytes'> {
+function told(path: string, { because, by, pattern }: UploadExclusionReason): Omit<LeftOutPath, 'bytes'> {
   if (pattern === undefined)
     return { path: because === 'ignored' ? '*.from-*' : nameOf(path), because, ...(by && { by }) }
   const folder = by?.startsWith('../') ? '' : parentOf(by?.replace('.git/info/', '') ?? '')

@@ -12,7 +12,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { filesOpenForWriting, type OpenFiles } from '../../../../os/index.ts'
+import { filesOpenForWriting, type WriteModeByPath } from '../../../../os/index.ts'
 import {
   classifyCheckpointFiles,
   type Entry,
@@ -20,10 +20,10 @@ import {
   isAtOrBelow,
   linkStaysInside,
 } from '../../core/index.ts'
-import { folderNameOf, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
-import type { Request, Result } from '../operations.ts'
+import { escapeIdAsFolderName, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
+import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import { copyTree } from '../transfer/copy.ts'
-import { pathTree } from '../transfer/path-tree.ts'
+import { buildTreeFromPath } from '../transfer/path-tree.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { walk } from '../walk.ts'
@@ -36,7 +36,7 @@ interface Made {
   readonly below: string
   /** The latest time at which the command is known to have been running. File idle times are measured up to it. */
   readonly nowMs: number
-  readonly open: OpenFiles
+  readonly open: WriteModeByPath
 }
 
 /** On the worker: the tree of complete checkpoints, with paths relative to the checkpoint folder. */
@@ -85,7 +85,7 @@ export class Checkpoints {
 
   /** Downloads a task's changed checkpoint files. @returns the path of the newest one, or `null` if none changed. */
   async sync(
-    { task, from }: Request<'syncCheckpoints'>,
+    { task, from }: FilesOpRequest<'syncCheckpoints'>,
     running: FilesOperationContext,
   ): Promise<string | null> {
     const folder = this.folderOf(task)
@@ -117,7 +117,10 @@ export class Checkpoints {
   }
 
   /** Downloads one checkpoint from a version 0.2 worker, which serves each entry of the checkpoint folder separately. */
-  async keep({ task, name, from }: Request<'keepCheckpoint'>, running: FilesOperationContext): Promise<null> {
+  async keep(
+    { task, name, from }: FilesOpRequest<'keepCheckpoint'>,
+    running: FilesOperationContext,
+  ): Promise<null> {
     const [complete, coming, old] = ['complete', 'coming', 'old'].map((state) =>
       join(this.folderOf(task), state),
     )
@@ -131,7 +134,7 @@ export class Checkpoints {
 
   /** The checkpoints to serve to the next attempt. @throws CodedError `files.forgotten` when there are none. */
   tree(task: string): ServedTree {
-    return pathTree(
+    return buildTreeFromPath(
       this.completeOf(task),
       readNonEmptyText(join(this.folderOf(task), 'deleted'))?.split('\0'),
     )
@@ -151,12 +154,12 @@ export class Checkpoints {
   }
 
   private folderOf(task: string): string {
-    return join(this.root, folderNameOf(task))
+    return join(this.root, escapeIdAsFolderName(task))
   }
 }
 
 /** Lists each direct entry of `folder` that is idle and not open for writing. Its `stamp` changes with its content. */
-export function listSettledCheckpoints(folder: string, nowMs: number): Result<'settled'> {
+export function listSettledCheckpoints(folder: string, nowMs: number): FilesOpResult<'settled'> {
   // The program may not have created the folder yet.
   const names = tryOrUndefined(() => readdirSync(folder)) ?? []
   const found = names.slice(0, LIMITS.checkpointsMax).flatMap((name) => {

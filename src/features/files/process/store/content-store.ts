@@ -9,7 +9,7 @@ import { copyFile } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { MiB } from '../../../../base/index.ts'
 import type { FileEntry } from '../../core/index.ts'
-import { namesIn, statIfExists, systemErrorCode } from '../disk.ts'
+import { listFolderIfExists, statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents } from '../placing/versions.ts'
 import { hashedName } from '../transfer/blocks.ts'
 
@@ -91,8 +91,10 @@ export class ContentStore {
   /** Lists all stored files, oldest first. Clears the in-memory index, because the caller may delete some. */
   list(): { place: string; bytes: number; ageMs: number }[] {
     this.similar.clear()
-    const places = namesIn(this.root).flatMap((name) =>
-      name.startsWith('part-') ? name : namesIn(`${this.root}/${name}`).map((one) => `${name}/${one}`),
+    const places = listFolderIfExists(this.root).flatMap((name) =>
+      name.startsWith('part-')
+        ? name
+        : listFolderIfExists(`${this.root}/${name}`).map((one) => `${name}/${one}`),
     )
     const files = places.map((path) => {
       const { size = 0, nlink = 1, ctimeMs = 0 } = statIfExists(`${this.root}/${path}`) ?? {}
@@ -106,7 +108,8 @@ export class ContentStore {
     const known = this.similar.get(folder) ?? new Map<string, string>()
     if (this.similar.has(folder)) return known
     mkdirSync(folder, { recursive: true, mode: 0o700 })
-    for (const name of namesIn(folder)) for (const key of keysOf(name)) known.set(key, `${folder}/${name}`)
+    for (const name of listFolderIfExists(folder))
+      for (const key of keysOf(name)) known.set(key, `${folder}/${name}`)
     this.similar.set(folder, known)
     return known
   }

@@ -11,30 +11,30 @@ import {
   isFile,
   type WantedFile,
 } from '../../core/index.ts'
-import { namesIn, requireFolderName, statIfExists } from '../disk.ts'
-import type { Request } from '../operations.ts'
+import { listFolderIfExists, requireFolderName, statIfExists } from '../disk.ts'
+import type { FilesOpRequest } from '../operations.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
-import { Staging } from '../transfer/staging.ts'
-import { type FilesOperationContext, Transfer } from '../transfer/transfer.ts'
-import { malformed, resultSchema } from '../transfer/wire.ts'
+import { DownloadStagingArea } from '../transfer/staging.ts'
+import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
+import { malformedTransferError, resultSchema } from '../transfer/wire.ts'
 import { fileEntry, sizeOf } from '../walk.ts'
 import { linkOrCopy } from './content-store.ts'
-import type { Store } from './store.ts'
+import type { FolderSnapshotStore } from './store.ts'
 
 /** Fetches a task's snapshot from its owner, reusing stored content of the same paths. @returns the local stand-in for the owner's folder. */
 export async function receiveSnapshot(
-  store: Store,
-  { task, copy, name, from, wanted }: Request<'receiveSnapshot'>,
+  store: FolderSnapshotStore,
+  { task, copy, name, from, wanted }: FilesOpRequest<'receiveSnapshot'>,
   running: FilesOperationContext,
 ): Promise<{ folder: string }> {
   const { content, log } = store
   const folder = join(store.keptFolder(copy), requireFolderName(name))
-  using transfer = await Transfer.open(from, undefined, running)
+  using transfer = await IncomingTreeTransfer.open(from, undefined, running)
   const { placed, about: { submitted, keep, git, newer = [] } = {} } = transfer.told
-  if (submitted === undefined) throw malformed('a snapshot without its place among the others')
+  if (submitted === undefined) throw malformedTransferError('a snapshot without its place among the others')
   using _held = store.hold(placed.entries)
-  const staging = new Staging(folder, 'snapshot')
+  const staging = new DownloadStagingArea(folder, 'snapshot')
   const missing = placed.entries.filter(isFile).filter((entry) => content.find(entry) === undefined)
   const lacking = new Set<Entry>(
     missing.filter((one) => one.isOptional && !wanted.some((root) => isAtOrBelow(one.path, root))),
@@ -69,8 +69,12 @@ export async function receiveSnapshot(
 }
 
 /** Returns the next result that the owner has not downloaded, or an empty tree. @param after the id of the last result that the owner saved. */
-export function nextPendingResultTree(store: Store, copy: string, after: string | undefined): ServedTree {
-  const [name] = namesIn(store.keptFolder(copy))
+export function nextPendingResultTree(
+  store: FolderSnapshotStore,
+  copy: string,
+  after: string | undefined,
+): ServedTree {
+  const [name] = listFolderIfExists(store.keptFolder(copy))
   if (name === undefined) throw new CodedError('files.forgotten', { id: copy })
   const folder = join(store.keptFolder(copy), name)
   store.log.acknowledge(folder, after)

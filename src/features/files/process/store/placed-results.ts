@@ -1,18 +1,18 @@
 import { existsSync, rmSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
-import type { Stamps } from '../../core/index.ts'
+import type { FileStamps } from '../../core/index.ts'
 import { type FileEntry, haveSameStamps, NO_STAMPS } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
-import { readPlacedRecord } from '../migrations/placed-record.ts'
+import { readLegacyResultIndex } from '../migrations/placed-record.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { Database } from './database.ts'
 
 /** A file, link or folder that was downloaded into the user's folder as a command's result. */
 interface PlacedResult {
   /** The file's `stat` values right after it was written locally. All zero for a folder. */
-  readonly local: Stamps
+  readonly local: FileStamps
   /** The `stat` values that the file had on the worker. All zero if unknown. */
-  readonly origin: Stamps
+  readonly origin: FileStamps
   /** The id of the task, negated for a file that was fetched before the task had succeeded. */
   readonly task: number
   readonly node: string
@@ -22,13 +22,13 @@ interface PlacedResult {
 export type PlacedResultsByPath = ReadonlyMap<string, PlacedResult>
 
 /** Sentinel `stat` values for a file that a command deleted. */
-const DELETED: Stamps = { ...NO_STAMPS, ino: -1 }
+const DELETED: FileStamps = { ...NO_STAMPS, ino: -1 }
 
 /**
  * Tracks which files in the user's folders are downloaded results. The next command must get them even if `.gitignore` lists the output
  * folder. Once edited, a result counts as an ordinary user file.
  */
-export class PlacedResults {
+export class DownloadedResultIndex {
   private readonly database: Database
   private readonly older: string
 
@@ -42,7 +42,7 @@ export class PlacedResults {
   of(folder: string, paths?: readonly string[]): PlacedResultsByPath {
     const record = join(this.older, hashedName(folder))
     if (existsSync(record)) {
-      this.write(folder, [...readPlacedRecord(record)], 'IGNORE')
+      this.write(folder, [...readLegacyResultIndex(record)], 'IGNORE')
       rmSync(record)
     }
     const rows = this.database.query<{ path: string; result: string; isNew: number }>(
@@ -55,7 +55,11 @@ export class PlacedResults {
   }
 
   /** Records results. Call it right after writing or deleting them. @param placed maps each path to its `stat` values on the worker. */
-  track(folder: string, placed: ReadonlyMap<string, Stamps>, by: Pick<PlacedResult, 'task' | 'node'>): void {
+  track(
+    folder: string,
+    placed: ReadonlyMap<string, FileStamps>,
+    by: Pick<PlacedResult, 'task' | 'node'>,
+  ): void {
     const results = Array.from(placed, ([path, origin]): [string, PlacedResult] => {
       const now = statIfExists(join(folder, path))
       const local = stampsOf(now?.isDirectory() ? NO_STAMPS : (now ?? DELETED))
@@ -82,7 +86,7 @@ export class PlacedResults {
 }
 
 /** Gives an unmodified result its `stat` values from the worker, which identify it there and in the store. Clears `isFresh`, as any edit would show. */
-export function withOriginStamps(entry: FileEntry, result: PlacedResult | undefined): FileEntry {
+export function withWorkerFileStamps(entry: FileEntry, result: PlacedResult | undefined): FileEntry {
   if (result === undefined || !haveSameStamps(result.local, entry)) return entry
   return {
     ...entry,
@@ -91,10 +95,15 @@ export function withOriginStamps(entry: FileEntry, result: PlacedResult | undefi
   }
 }
 
-const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: Stamps): Stamps => ({ size, mtimeMs, ctimeMs, ino })
+const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: FileStamps): FileStamps => ({
+  size,
+  mtimeMs,
+  ctimeMs,
+  ino,
+})
 
 /** Whether a downloaded result is unedited. Compares mtime but not ctime, so a `chmod` or a new hard link is not an edit. */
-export function isStillResult({ local }: PlacedResult, now: Stats | undefined): boolean {
+export function isUneditedResult({ local }: PlacedResult, now: Stats | undefined): boolean {
   if (now === undefined || now.isDirectory()) return local.ino === (now ? NO_STAMPS : DELETED).ino
   return now.ino === local.ino && now.size === local.size && now.mtimeMs === local.mtimeMs
 }

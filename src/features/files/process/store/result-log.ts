@@ -13,7 +13,7 @@ const bodySchema = resultSchema.extend({
   deleted: z.array(z.string()),
   home: downloadSummarySchema,
 })
-export type ResultFacts = z.infer<typeof resultSchema>
+export type TaskResultMetadata = z.infer<typeof resultSchema>
 export type LoggedResult = z.infer<typeof bodySchema> & { readonly revision: number }
 
 /** `pending`: a keeper holds the result for the folder's owner. `relayed`: the owner has received it from a keeper. */
@@ -93,7 +93,7 @@ export class ResultLog {
 }
 
 /** Decodes the file versions that a result's command started with, keyed by path. */
-export function decodeSeenVersions({ seen, hashes }: ResultFacts): Map<string, SentEntry> {
+export function decodeSeenVersions({ seen, hashes }: TaskResultMetadata): Map<string, SentEntry> {
   const known = new Map(hashes)
   return indexByPath(decodeManifest(seen).map((entry) => ({ ...entry, sha256: known.get(entry.path) })))
 }

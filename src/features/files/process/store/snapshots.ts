@@ -2,30 +2,30 @@ import { existsSync, lstatSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
-  describePaths,
   type Entry,
   encodeManifest,
   type FileEntry,
+  formatPathsByCause,
   haveSameStamps,
   indexByPath,
   isFile,
   isOptional,
   isSameEntry,
   LayeredFolder,
-  smallestWithin,
+  pickSmallestWithinBudget,
 } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
-import type { KeptTree } from '../kept-trees.ts'
-import type { Request, ScanRequest, ScanSummary } from '../operations.ts'
+import type { StoredFileTree } from '../kept-trees.ts'
+import type { FilesOpRequest, ScanRequest, ScanSummary } from '../operations.ts'
 import { compareFileContents, mergeFiles, type SentEntry } from '../placing/versions.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
-import { usesFileTimes } from '../scan/file-times.ts'
+import { usesMtimeBasedBuilds } from '../scan/file-times.ts'
 import { readGitView } from '../scan/git-view.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { sizeOf } from '../walk.ts'
-import { isStillResult, type PlacedResultsByPath } from './placed-results.ts'
-import type { Snapshot, Store } from './store.ts'
+import { isUneditedResult, type PlacedResultsByPath } from './placed-results.ts'
+import type { FolderSnapshotStore, Snapshot } from './store.ts'
 import { buildResultLayer, HIDDEN_EDITS_WARNING, RESULT_COLLISION_WARNING } from './task-folder.ts'
 
 /** Characters that suggest a decomposed (NFD) name: combining marks, including Japanese ones, and Korean jamo. */
@@ -38,9 +38,9 @@ const EDITS_NAMED_MAX = 3
 type GitAnswer = Awaited<ReturnType<typeof readGitView>>
 
 export class Snapshots {
-  private readonly store: Store
+  private readonly store: FolderSnapshotStore
 
-  constructor(store: Store) {
+  constructor(store: FolderSnapshotStore) {
     this.store = store
   }
 
@@ -65,7 +65,7 @@ export class Snapshots {
     })
   }
 
-  async edits({ task, untilUnixMs }: Request<'edits'>): Promise<string[]> {
+  async edits({ task, untilUnixMs }: FilesOpRequest<'edits'>): Promise<string[]> {
     const { store } = this
     const { folder, entries, about, snapshot } = store.renew(task)
     const { view } = await readGitView(folder)
@@ -81,7 +81,7 @@ export class Snapshots {
       const edits = differences(folder, before, scanFolder(folder, [], options).entries)
         .flatMap((path) => {
           const [result, now] = [placed.get(path), statIfExists(`${folder}/${path}`)]
-          return NO_INPUT.test(path) || (result && isStillResult(result, now))
+          return NO_INPUT.test(path) || (result && isUneditedResult(result, now))
             ? []
             : { path, atMs: now?.ctimeMs ?? 0 }
         })
@@ -112,7 +112,7 @@ export class Snapshots {
     const open = (last?.snapshot.open ?? []).filter(([other]) => other !== task && store.has(other))
     const isResult = (path: string, result = placed.get(path)): boolean =>
       result !== undefined &&
-      isStillResult(
+      isUneditedResult(
         result,
         tryOrUndefined(() => statIfExists(`${folder}/${path}`)),
       )
@@ -138,7 +138,7 @@ export class Snapshots {
       pinned: [],
       also: [...also, ...alsoIfThere],
       open: [...open, [task, order]],
-      ...((last?.snapshot.backdated || usesFileTimes(folder, entries, last?.snapshot.order)) && {
+      ...((last?.snapshot.backdated || usesMtimeBasedBuilds(folder, entries, last?.snapshot.order)) && {
         backdated: [...placed].flatMap(([path, { local, origin }]): [string, number][] =>
           local.mtimeMs < origin.mtimeMs - 1 && isResult(path) ? [[path, local.mtimeMs]] : [],
         ),
@@ -180,17 +180,17 @@ export class Snapshots {
       store.content.find(entry) !== undefined
     const files = entries.filter(isFile).filter((entry) => !entry.isOptional)
     const missing = new Set(files.filter((entry) => entry.isFresh || !isStored(entry)))
-    const small = smallestWithin(
+    const small = pickSmallestWithinBudget(
       files.filter(({ size }) => size <= LIMITS.folderSnapshotFileBytesMax),
       LIMITS.folderSnapshotBytesMax,
     )
     const wanted = [
-      ...smallestWithin(
+      ...pickSmallestWithinBudget(
         [...missing].filter((one) => !startsAtOnce || one.isFresh || small.has(one)),
         LIMITS.storedAtOnceBytesMax,
       ),
     ]
-    const copied = smallestWithin(wanted, store.reserve(sizeOf(wanted).bytes))
+    const copied = pickSmallestWithinBudget(wanted, store.reserve(sizeOf(wanted).bytes))
     const live: string[] = []
     let mayClone = true
     for (const [at, entry] of entries.entries()) {
@@ -270,13 +270,13 @@ function differences(folder: string, before: ReadonlyMap<string, Entry>, now: re
 }
 
 function summarize(
-  { entries, about, snapshot }: Pick<KeptTree, 'entries' | 'about' | 'snapshot'>,
+  { entries, about, snapshot }: Pick<StoredFileTree, 'entries' | 'about' | 'snapshot'>,
   { start }: ScanRequest,
   causes: Record<string, readonly string[]> = {},
 ): ScanSummary {
   const live = new Set(snapshot?.live)
   const decomposed = entries.filter(({ path }) => DECOMPOSED.test(path) && path !== path.normalize('NFC'))
-  const warnings = describePaths({
+  const warnings = formatPathsByCause({
     ...causes,
     'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern':
       decomposed.map(({ path }) => path),

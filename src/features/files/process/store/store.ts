@@ -4,7 +4,7 @@
  *   sent/<task>/manifest     a snapshot; `ended` beside it says that no attempt needs its content any more
  *   newest/<hash>/manifest   the last scan of a folder; `stored` beside it says that none of its content was deleted since
  *   content/                 see `ContentStore`
- *   results.db               see `ResultLog` and `PlacedResults`
+ *   results.db               see `ResultLog` and `DownloadedResultIndex`
  *   kept-for/<id>/<name>     at a keeper, an empty folder that stands for one of another machine
  */
 
@@ -15,31 +15,31 @@ import {
   decodeManifest,
   type Entry,
   type FileEntry,
+  freeBytesForDownload,
   haveSameStamps,
   isAtOrBelow,
   isFile,
   isInIdRanges,
-  usableBytes,
 } from '../../core/index.ts'
-import { folderNameOf, namesIn, readDiskSpace, statIfExists } from '../disk.ts'
-import { type KeptTree, KeptTrees } from '../kept-trees.ts'
+import { escapeIdAsFolderName, listFolderIfExists, readDiskSpace, statIfExists } from '../disk.ts'
+import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
 import { unpackSnapshot } from '../migrations/packs.ts'
 import { KeyedSerialQueue } from '../turns.ts'
 import { fileEntry, sizeOf } from '../walk.ts'
 import { ContentStore } from './content-store.ts'
 import { Database } from './database.ts'
-import { PlacedResults, withOriginStamps } from './placed-results.ts'
+import { DownloadedResultIndex, withWorkerFileStamps } from './placed-results.ts'
 import { type LoggedResult, ResultLog } from './result-log.ts'
 
-export type Snapshot = KeptTree & { readonly snapshot: NonNullable<KeptTree['snapshot']> }
+export type Snapshot = StoredFileTree & { readonly snapshot: NonNullable<StoredFileTree['snapshot']> }
 
-export class Store {
+export class FolderSnapshotStore {
   readonly root: string
   readonly content: ContentStore
   readonly log: ResultLog
-  readonly placed: PlacedResults
-  readonly sent: KeptTrees
-  readonly newest: KeptTrees
+  readonly placed: DownloadedResultIndex
+  readonly sent: TreeManifestStore
+  readonly newest: TreeManifestStore
   /** A per-folder queue, so that results are never written to a folder while its snapshot is being taken. */
   readonly turns = new KeyedSerialQueue()
   /** Entries whose content is being stored. No manifest on disk refers to them yet, so this set protects them from eviction. */
@@ -54,13 +54,13 @@ export class Store {
     this.root = root
     this.content = new ContentStore(join(root, 'content'))
     this.log = new ResultLog(database)
-    this.placed = new PlacedResults(database, join(root, 'results'))
-    this.sent = new KeptTrees(join(root, 'sent'))
-    this.newest = new KeptTrees(join(root, 'newest'))
+    this.placed = new DownloadedResultIndex(database, join(root, 'results'))
+    this.sent = new TreeManifestStore(join(root, 'sent'))
+    this.newest = new TreeManifestStore(join(root, 'newest'))
   }
 
   keptFolder(copy: string): string {
-    return join(this.root, 'kept-for', folderNameOf(copy))
+    return join(this.root, 'kept-for', escapeIdAsFolderName(copy))
   }
 
   isKept(folder: string): boolean {
@@ -92,7 +92,7 @@ export class Store {
   current(folder: string, path: string): { local: FileEntry; listed: FileEntry } | undefined {
     const stats = statIfExists(`${folder}/${path}`)
     const local = stats?.isFile() === true ? fileEntry(stats, path, Date.now()) : undefined
-    return local && { local, listed: withOriginStamps(local, this.placed.of(folder, [path]).get(path)) }
+    return local && { local, listed: withWorkerFileStamps(local, this.placed.of(folder, [path]).get(path)) }
   }
 
   /** Finds the content of a file version. @returns its path in the store, else the entry of the user's file if that is unchanged. */
@@ -111,7 +111,7 @@ export class Store {
   reserve(bytes: number): number {
     mkdirSync(this.content.root, { recursive: true, mode: 0o700 })
     const isSmall =
-      bytes <= Math.min(LIMITS.folderSnapshotFileBytesMax, usableBytes(readDiskSpace(this.root)) / 2)
+      bytes <= Math.min(LIMITS.folderSnapshotFileBytesMax, freeBytesForDownload(readDiskSpace(this.root)) / 2)
     if (!isSmall && (this.usedBytes === undefined || bytes > this.spaceLeft())) this.evict(bytes)
     const granted = isSmall ? bytes : Math.max(0, Math.min(bytes, this.spaceLeft()))
     if (this.usedBytes !== undefined) this.usedBytes += granted
@@ -127,7 +127,7 @@ export class Store {
     const excess = bytes - this.spaceLeft()
     if (excess <= 0) return 0
     const needed = this.needed(pending)
-    for (const id of namesIn(join(this.root, 'newest')))
+    for (const id of listFolderIfExists(join(this.root, 'newest')))
       rmSync(join(this.newest.folderOf(id), 'stored'), { force: true })
     let deleted = 0
     for (const file of files) {
@@ -143,7 +143,7 @@ export class Store {
 
   private spaceLeft(): number {
     const [disk, used] = [readDiskSpace(this.root), this.usedBytes ?? 0]
-    return Math.min(disk.totalBytes * LIMITS.storeDiskShare, (usableBytes(disk) + used) / 2) - used
+    return Math.min(disk.totalBytes * LIMITS.storeDiskShare, (freeBytesForDownload(disk) + used) / 2) - used
   }
 
   private needed(pending: readonly LoggedResult[]): Set<string> {
@@ -153,7 +153,7 @@ export class Store {
     }
     for (const entries of this.held) add(entries)
     for (const { manifest } of pending) add(decodeManifest(manifest))
-    for (const task of namesIn(join(this.root, 'sent')).map(decodeURIComponent)) {
+    for (const task of listFolderIfExists(join(this.root, 'sent')).map(decodeURIComponent)) {
       const tree = existsSync(join(this.sent.folderOf(task), 'ended'))
         ? undefined
         : tryOrUndefined(() => this.sent.find(task))

@@ -4,14 +4,14 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS, MiB } from '../../../../base/index.ts'
 import {
+  ancestorFoldersOf,
   buildUnignoreLine,
   decodeManifest,
-  describePaths,
   type Entry,
   encodeManifest,
   type FileEntry,
-  FolderRules,
-  foldersAbove,
+  FolderUploadRules,
+  formatPathsByCause,
   IgnoreFile,
   indexByPath,
   inWalkOrder,
@@ -23,7 +23,7 @@ import {
   isSameEntry,
   LayeredFolder,
   nameOf,
-  OWN_FOLDER,
+  POPULI_FOLDER_NAME,
   parentOf,
 } from '../../core/index.ts'
 import { readNonEmptyText } from '../disk.ts'
@@ -33,8 +33,8 @@ import { ServedTree } from '../transfer/served-tree.ts'
 import type { Hello, TreeMetadata } from '../transfer/wire.ts'
 import { sizeOf } from '../walk.ts'
 import { SYNTHETIC_INODE_BASE } from './content-store.ts'
-import { decodeSeenVersions, type LoggedResult, type ResultFacts } from './result-log.ts'
-import type { Snapshot, Store } from './store.ts'
+import { decodeSeenVersions, type LoggedResult, type TaskResultMetadata } from './result-log.ts'
+import type { FolderSnapshotStore, Snapshot } from './store.ts'
 
 export const RESULT_COLLISION_WARNING =
   'commands that ran at the same time have written the same file, and this one gets only the last version'
@@ -48,18 +48,18 @@ class TaskFolder {
   readonly tree: Snapshot
   /** Set when a transfer could not find a file's snapshot version. The snapshot is then refreshed before its next use. */
   isDoubted = false
-  private readonly store: Store
+  private readonly store: FolderSnapshotStore
   private readonly task: string
   private readonly layers: LayeredFolder
   private readonly hash: string
-  private readonly rules = new Map<string, FolderRules>()
+  private readonly rules = new Map<string, FolderUploadRules>()
   private readonly backdated: ReadonlyMap<string, number>
   private read: number
   private round: string | undefined
   private ignoredBytes = 0
 
   /** @throws CodedError `files.forgotten` */
-  constructor(store: Store, task: string) {
+  constructor(store: FolderSnapshotStore, task: string) {
     this.store = store
     this.task = task
     this.tree = store.snapshotOf(task)
@@ -81,7 +81,7 @@ class TaskFolder {
       const layer = buildResultLayer(store, result, tree)
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
     }
-    return describePaths({
+    return formatPathsByCause({
       [RESULT_COLLISION_WARNING]: [...layers.collisions],
       [HIDDEN_EDITS_WARNING]: [...layers.hiddenEdits],
     })
@@ -133,16 +133,16 @@ class TaskFolder {
     paths: readonly string[],
     about: TreeMetadata | undefined,
     own?: ReadonlyMap<string, Entry | undefined>,
-  ): Pick<ResultFacts, 'seen' | 'hashes'> {
+  ): Pick<TaskResultMetadata, 'seen' | 'hashes'> {
     const revision = about?.basis === undefined ? 0 : this.revisionOf(about.basis)
     const [unseen, known] = [new Set(about?.unseen), new Map(this.tree.hashes)]
     const first = (revision === undefined ? [] : this.layers.entries(revision, paths)).filter(
       (entry) => !isOptional(entry) || (about?.basis !== undefined && !unseen.has(entry.path)),
     )
-    const later = own && [...paths, ...foldersAbove(paths)].flatMap((path) => own.get(path) ?? [])
+    const later = own && [...paths, ...ancestorFoldersOf(paths)].flatMap((path) => own.get(path) ?? [])
     const all = indexByPath([...first, ...(later ?? [])])
     const isInFolders = ({ path }: Entry): boolean =>
-      [...foldersAbove([path])].every((one) => all.get(one)?.kind === 'folder')
+      [...ancestorFoldersOf([path])].every((one) => all.get(one)?.kind === 'folder')
     const entries = later ? inWalkOrder([...all.values()].filter(isInFolders)) : first
     const hashes = entries.filter(isFile).flatMap((entry): [string, string][] => {
       const isWorthIt = entry.size <= LIMITS.mergedTextBytesMax || entry.ino >= SYNTHETIC_INODE_BASE
@@ -201,7 +201,7 @@ class TaskFolder {
     return entry
   }
 
-  private rulesIn(folder: string): FolderRules {
+  private rulesIn(folder: string): FolderUploadRules {
     const known = this.rules.get(folder)
     if (known !== undefined) return known
     const read = (name: string, entry = this.layers.at(join(folder, name), 0)): IgnoreFile[] =>
@@ -213,7 +213,7 @@ class TaskFolder {
     )
     const rules =
       above?.enter(nameOf(folder), files, above.reasonAgainst(nameOf(folder), true)) ??
-      FolderRules.of([files], [], new IgnoreFile('--with', asked.join('\n')))
+      FolderUploadRules.of([files], [], new IgnoreFile('--with', asked.join('\n')))
     this.rules.set(folder, rules)
     return rules
   }
@@ -221,13 +221,13 @@ class TaskFolder {
 
 /** Converts a logged result into a layer for `LayeredFolder`. Merged files get `stat` values derived from their content, to be reproducible. */
 export function buildResultLayer(
-  { content }: Store,
+  { content }: FolderSnapshotStore,
   result: LoggedResult,
   { about }: Snapshot,
 ): Parameters<LayeredFolder['add']>[0] & { seen: Map<string, SentEntry> } {
   const seen = decodeSeenVersions(result)
   const isTaken = (path: string): boolean =>
-    !path.split('/').some((name) => isRepositoryName(name) || name === OWN_FOLDER) &&
+    !path.split('/').some((name) => isRepositoryName(name) || name === POPULI_FOLDER_NAME) &&
     !about?.keep?.some((root) => isAtOrBelow(path, root))
   const entries = indexByPath(decodeManifest(result.manifest).filter(({ path }) => isTaken(path)))
   const hasSeen = (current: Entry): boolean => {
@@ -257,10 +257,10 @@ export function buildResultLayer(
 
 /** Caches recently used task folders, so that only the changes are processed for the next array member. */
 export class TaskFolders {
-  private readonly store: Store
+  private readonly store: FolderSnapshotStore
   private readonly cached = new Map<string, { readonly folder: TaskFolder; readonly evictions: number }>()
 
-  constructor(store: Store) {
+  constructor(store: FolderSnapshotStore) {
     this.store = store
   }
 

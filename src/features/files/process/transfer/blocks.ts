@@ -9,10 +9,10 @@ import { wrapReadErrors } from '../disk.ts'
 const BLOCK_BYTES_MIN = 128 * KiB
 const BLOCK_BYTES_MAX = 16 * MiB
 /** The length of a block checksum (tag), and also of the checksum key. */
-export const TAG_BYTES = 16
+export const BLOCK_CHECKSUM_BYTES = 16
 
 /** Chooses a file's block size, aiming for at most `fileBlocksUsual` blocks. Sender and receiver each compute it from the manifest. */
-export function blockBytes(size: number): number {
+export function chooseBlockSize(size: number): number {
   let bytes = BLOCK_BYTES_MIN
   while (bytes < BLOCK_BYTES_MAX && size / bytes > LIMITS.fileBlocksUsual) bytes *= 2
   return bytes
@@ -37,11 +37,13 @@ function tagOf(block: Uint8Array, key: Uint8Array): Buffer {
   return cipher.getAuthTag()
 }
 
-export type Tagger = (block: Uint8Array) => Buffer
+export type BlockChecksummer = (block: Uint8Array) => Buffer
 
 /** Creates the block checksum function. Protocol 2 also hashes the GMAC tag, from which the sender could recover 16 bytes of the receiver's block. */
-export const createBlockTagger = (key: Uint8Array, version: number): Tagger =>
-  version === 1 ? (block) => tagOf(block, key) : (block) => sha256(tagOf(block, key)).subarray(0, TAG_BYTES)
+export const createBlockChecksummer = (key: Uint8Array, version: number): BlockChecksummer =>
+  version === 1
+    ? (block) => tagOf(block, key)
+    : (block) => sha256(tagOf(block, key)).subarray(0, BLOCK_CHECKSUM_BYTES)
 
 /** Checksumming yields to the event loop after this many bytes, so that incoming content is still received. */
 const STEP_BYTES = 2 * MiB
@@ -49,22 +51,22 @@ const STEP_BYTES = 2 * MiB
 /** The number of blocks of the local file that can be compared with those of the source. */
 export function comparableBlocks({ entry, present }: WantedFile): number {
   if (present === undefined) return 0
-  const block = blockBytes(entry.size)
+  const block = chooseBlockSize(entry.size)
   return present.size === entry.size
     ? Math.ceil(entry.size / block)
     : Math.floor(Math.min(present.size, entry.size) / block)
 }
 
 /** Sends the checksums of the receiver's existing blocks, so that the sender can skip them. No block is overwritten before its checksum is sent. */
-export async function sendTags(
+export async function sendBlockChecksums(
   folder: string,
   files: readonly WantedFile[],
-  tagOf: Tagger,
+  tagOf: BlockChecksummer,
   socket: TLSSocket,
 ): Promise<void> {
   for (const file of files) {
     const { path, size } = file.entry
-    const buffer = Buffer.allocUnsafe(Math.min(blockBytes(size), size))
+    const buffer = Buffer.allocUnsafe(Math.min(chooseBlockSize(size), size))
     const descriptor = wrapReadErrors(path, () => openSync(file.basis ?? `${folder}/${path}`, 'r'))
     try {
       let tags: Buffer[] = []

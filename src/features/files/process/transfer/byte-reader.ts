@@ -1,6 +1,6 @@
 import type { TLSSocket } from 'node:tls'
 import { CodedError, KiB, MiB } from '../../../../base/index.ts'
-import { HEADER_BYTES, type Header, malformed, readHeader } from './wire.ts'
+import { HEADER_BYTES, type Header, malformedTransferError, readHeader } from './wire.ts'
 
 const CAPACITY = 4 * MiB
 /** Spare buffer space for the data that Node.js still decrypts and delivers after the socket is paused. */
@@ -64,7 +64,8 @@ export class ByteReader {
 
   /** Reads a whole message into a buffer of its own. */
   async payload(length: number, max: number): Promise<Buffer> {
-    if (length > max) throw malformed(`a message has ${length} bytes, and at most ${max} are allowed`)
+    if (length > max)
+      throw malformedTransferError(`a message has ${length} bytes, and at most ${max} are allowed`)
     const payload = Buffer.allocUnsafe(length)
     for (let at = 0; at < length; ) {
       await this.wait(1)

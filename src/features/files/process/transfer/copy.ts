@@ -14,10 +14,10 @@ import {
 import { basename, dirname, join } from 'node:path'
 import { CodedError } from '../../../../base/index.ts'
 import {
+  ancestorFoldersOf,
   compareFolder,
   type Entry,
   type FileEntry,
-  foldersAbove,
   isSameVersion,
   isUnchanged,
   type WantedFile,
@@ -27,11 +27,11 @@ import type { CopyRequest, CopySummary } from '../operations.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { hashedName } from './blocks.ts'
 import { chooseFileMode } from './file-placer.ts'
-import { PlacedTree } from './placed.ts'
+import { TransferredTreeRecord } from './placed.ts'
 import { applyChanges } from './pull.ts'
-import { Staging } from './staging.ts'
-import { type FilesOperationContext, type SourceTreeInfo, Transfer } from './transfer.ts'
-import { malformed } from './wire.ts'
+import { DownloadStagingArea } from './staging.ts'
+import { type FilesOperationContext, IncomingTreeTransfer, type SourceTreeInfo } from './transfer.ts'
+import { malformedTransferError } from './wire.ts'
 
 interface CopyOrder extends CopyRequest {
   /** Where to save the list of copied files, which lets the next copy skip unchanged files without reading them. */
@@ -59,11 +59,11 @@ export async function copyTree(
   running: FilesOperationContext,
 ): Promise<{ copied: CopySummary; changed: FileEntry[]; told: SourceTreeInfo }> {
   const { from, to, records, source = '' } = order
-  const old = records === undefined ? undefined : PlacedTree.read(join(records, 'placed'))
-  using transfer = await Transfer.open(from, old, running)
+  const old = records === undefined ? undefined : TransferredTreeRecord.read(join(records, 'placed'))
+  using transfer = await IncomingTreeTransfer.open(from, old, running)
   const { told } = transfer
   if (told.isFile && (told.placed.entries.length !== 1 || told.placed.entries[0]?.kind !== 'file'))
-    throw malformed('a single file is a tree')
+    throw malformedTransferError('a single file is a tree')
   if (order.mustRenew === true && !told.isFile) requireEarlierCopy(order, told.placed.entries)
   if (order.makesParents === true) mkdirSync(dirname(to), { recursive: true })
   order.merge?.begin(told.placed.entries)
@@ -104,19 +104,19 @@ function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonl
 
 class Copy {
   hasWritten = false
-  private readonly transfer: Transfer
+  private readonly transfer: IncomingTreeTransfer
   private readonly to: string
-  private readonly old: PlacedTree | undefined
+  private readonly old: TransferredTreeRecord | undefined
   /** The transfer record, which this class fills with each file's `stat` values at the target. */
-  private readonly placed: PlacedTree
+  private readonly placed: TransferredTreeRecord
   private readonly isNew: boolean
 
   private readonly merge: CopyMergeHooks | undefined
 
   constructor(
-    transfer: Transfer,
+    transfer: IncomingTreeTransfer,
     to: string,
-    old: PlacedTree | undefined,
+    old: TransferredTreeRecord | undefined,
     merge: CopyMergeHooks | undefined,
   ) {
     this.merge = merge
@@ -132,7 +132,10 @@ class Copy {
     const differing = this.differing()
     if (differing.size === 0 && !this.isNew) return { changed: [], bytes: 0 }
     this.hasWritten = true
-    const staging = new Staging(dirname(this.to), `copy-${hashedName(basename(this.to)).slice(0, 16)}`)
+    const staging = new DownloadStagingArea(
+      dirname(this.to),
+      `copy-${hashedName(basename(this.to)).slice(0, 16)}`,
+    )
     const { basisBytes, asBasis } = await this.stage(staging, differing)
     const same = new Set(Array.from(asBasis, ({ entry }) => entry.path))
     const entries = this.placed.entries.filter(({ path }) => differing.has(path))
@@ -182,13 +185,13 @@ class Copy {
   }
 
   private stage(
-    { folder, record }: Staging,
+    { folder, record }: DownloadStagingArea,
     differing: ReadonlyMap<string, Stats | undefined>,
   ): ReturnType<typeof applyChanges> {
-    const begun = PlacedTree.read(record)
-    const placed = PlacedTree.of(this.placed.hash, this.placed.manifest)
+    const begun = TransferredTreeRecord.read(record)
+    const placed = TransferredTreeRecord.of(this.placed.hash, this.placed.manifest)
     const all = compareFolder(placed.entries, walk(folder), (path) => begun?.find(path))
-    const needed = foldersAbove(differing.keys())
+    const needed = ancestorFoldersOf(differing.keys())
     const withBasis = (file: WantedFile): WantedFile => {
       const here = differing.get(file.entry.path)
       if (file.present !== undefined || here?.isFile() !== true || (here.mode & 0o400) === 0) return file
@@ -204,7 +207,7 @@ class Copy {
   }
 
   /** Moves one staged entry into the target. @param isSame the existing file has the same content, so only its mode and time are updated. */
-  private put(entry: Entry, staging: Staging, here: Stats | undefined, isSame: boolean): void {
+  private put(entry: Entry, staging: DownloadStagingArea, here: Stats | undefined, isSame: boolean): void {
     const [staged, location] = [`${staging.folder}/${entry.path}`, this.at(entry)]
     wrapWriteErrors(location, () => {
       this.merge?.beforePut(entry, isSame)

@@ -16,7 +16,7 @@ import { KiB } from '../../../../base/index.ts'
 import type { FileEntry, WantedFile } from '../../core/index.ts'
 import { toWriteError } from '../disk.ts'
 import type { IncomingContent } from './content.ts'
-import { KIND, malformed } from './wire.ts'
+import { malformedTransferError, TRANSFER_MESSAGE } from './wire.ts'
 
 const { COPYFILE_FICLONE, O_CREAT, O_EXCL, O_NOFOLLOW, O_WRONLY } = constants
 /** Files up to this size are written in a single call if they are fully buffered. */
@@ -24,18 +24,18 @@ const SMALL_BYTES = 256 * KiB
 const ZEROS = Buffer.alloc(64 * KiB)
 
 /** Chooses the modification time of a received file. @param hasChanged whether its content differs from the existing local file. */
-export type MtimeOf = (file: WantedFile, hasChanged: boolean) => number
+export type MtimeChooser = (file: WantedFile, hasChanged: boolean) => number
 
 interface FilePlacerInit {
   readonly folder: string
   readonly content: IncomingContent
-  readonly mtimeOf: MtimeOf | undefined
+  readonly mtimeOf: MtimeChooser | undefined
   /** Progress callback. Also counts bytes that needed no transfer, such as unchanged blocks. */
   readonly onBytes: (bytes: number) => void
 }
 
 /** Writes received files into a folder. Skips fsync, because the files of an interrupted transfer are compared again anyway. */
-export class FilePlacer {
+export class ReceivedFileWriter {
   /** The number of bytes that were reused from existing local files (`WantedFile.basis`) instead of being transferred. */
   basisBytes = 0
   private readonly init: FilePlacerInit
@@ -76,15 +76,16 @@ export class FilePlacer {
     const { size } = wanted.entry
     for (let position = 0; position < size; ) {
       const part = await content.next(size - position)
-      if (part.kind === KIND.data) {
+      if (part.kind === TRANSFER_MESSAGE.data) {
         this.hasChanged = true
         this.write(this.open(wanted, keepsOld), part.bytes, position)
         position += part.bytes.length
         continue
       }
-      if (part.kind === KIND.same && !keepsOld) throw malformed('there is no older version of a file')
-      if (part.kind === KIND.same && wanted.basis !== undefined) this.basisBytes += part.length
-      if (part.kind === KIND.zeros && keepsOld) {
+      if (part.kind === TRANSFER_MESSAGE.same && !keepsOld)
+        throw malformedTransferError('there is no older version of a file')
+      if (part.kind === TRANSFER_MESSAGE.same && wanted.basis !== undefined) this.basisBytes += part.length
+      if (part.kind === TRANSFER_MESSAGE.zeros && keepsOld) {
         this.hasChanged = true
         writeZeros(this.open(wanted, true), position, part.length)
       }

@@ -10,7 +10,7 @@ import { ServedTree } from './served-tree.ts'
  * The tree that `populi cp` serves. A symbolic link that points outside it is replaced with a copy of its target, because the link would
  * dangle on the other machine.
  */
-export function pathTree(path: string, deleted: readonly string[] = []): ServedTree {
+export function buildTreeFromPath(path: string, deleted: readonly string[] = []): ServedTree {
   const stats = wrapReadErrors(path, () => statSync(path))
   // Tolerate files that grow during the transfer, so that an active log can be copied.
   const how = { isFollowed: true, tolerates: 'growth' } as const

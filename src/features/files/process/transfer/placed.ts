@@ -4,10 +4,10 @@ import { bytesSchema, decode, encode, tryOrUndefined } from '../../../../base/in
 import {
   decodeManifest,
   type Entry,
+  type FileStamps,
   NO_STAMPS,
-  type PlacedFile,
-  type Stamps,
-  stampsAt,
+  stampsFromNumbers,
+  type TransferredFileStamps,
 } from '../../core/index.ts'
 import { writeViaRename } from '../disk.ts'
 
@@ -23,7 +23,7 @@ const recordSchema = z.strictObject({
 })
 
 /** Records the files that a transfer has written, so that the next one can tell what has changed at either end. */
-export class PlacedTree {
+export class TransferredTreeRecord {
   readonly hash: string
   readonly manifest: Uint8Array
   private readonly local: Float64Array
@@ -39,24 +39,24 @@ export class PlacedTree {
   }
 
   /** Creates the record for a manifest, with no file marked as written yet. */
-  static of(hash: string, manifest: Uint8Array): PlacedTree {
+  static of(hash: string, manifest: Uint8Array): TransferredTreeRecord {
     const entries = decodeManifest(manifest)
     const local = new Float64Array(entries.length * STAMPS)
-    const placed = new PlacedTree(hash, manifest, local, new Uint8Array(entries.length))
+    const placed = new TransferredTreeRecord(hash, manifest, local, new Uint8Array(entries.length))
     placed.decoded = entries
     return placed
   }
 
   /** @returns `undefined` if the record is missing or unreadable. All files are then compared by content. */
-  static read(path: string): PlacedTree | undefined {
-    return tryOrUndefined(() => PlacedTree.decode(readFileSync(path)))
+  static read(path: string): TransferredTreeRecord | undefined {
+    return tryOrUndefined(() => TransferredTreeRecord.decode(readFileSync(path)))
   }
 
-  static decode(bytes: Uint8Array): PlacedTree | undefined {
+  static decode(bytes: Uint8Array): TransferredTreeRecord | undefined {
     const { hash, manifest, local, settled } = decode(recordSchema, bytes, 'record of placed files')
     const stamps = new Float64Array(local.slice().buffer)
     if (stamps.length !== settled.length * STAMPS) return undefined
-    return new PlacedTree(hash, manifest, stamps, settled)
+    return new TransferredTreeRecord(hash, manifest, stamps, settled)
   }
 
   get entries(): readonly Entry[] {
@@ -78,12 +78,12 @@ export class PlacedTree {
     this.set(index, NO_STAMPS, false)
   }
 
-  set(index: number, { size, mtimeMs, ctimeMs, ino }: Stamps, isSettled: boolean): void {
+  set(index: number, { size, mtimeMs, ctimeMs, ino }: FileStamps, isSettled: boolean): void {
     this.local.set([size, mtimeMs, ctimeMs, ino], index * STAMPS)
     this.settled[index] = isSettled ? 1 : 0
   }
 
-  find(path: string): PlacedFile | undefined {
+  find(path: string): TransferredFileStamps | undefined {
     this.indexes ??= new Map(this.entries.map((entry, index) => [entry.path, index]))
     const index = this.indexes.get(path)
     const source = index === undefined ? undefined : this.entries[index]
@@ -92,7 +92,7 @@ export class PlacedTree {
   }
 
   /** Whether the local file is unchanged since it was written, and the source's `stat` values can be trusted to show changes. */
-  isUnchanged(index: number, { size, mtimeMs, ctimeMs, ino }: Stamps): boolean {
+  isUnchanged(index: number, { size, mtimeMs, ctimeMs, ino }: FileStamps): boolean {
     const { local, settled } = this
     const at = index * STAMPS
     return (
@@ -104,7 +104,7 @@ export class PlacedTree {
     )
   }
 
-  localAt(index: number): Stamps {
-    return stampsAt(this.local, index * STAMPS)
+  localAt(index: number): FileStamps {
+    return stampsFromNumbers(this.local, index * STAMPS)
   }
 }

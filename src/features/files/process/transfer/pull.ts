@@ -18,20 +18,20 @@ import {
   findCollision,
   isDisposableCacheName,
   type NameSensitivity,
+  renameCollidingEntries,
   type WantedFile,
-  withDistinctNames,
 } from '../../core/index.ts'
 import { makeWritable, removeTree, systemErrorCode, wrapWriteErrors } from '../disk.ts'
 import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
-import { PlacedTree } from './placed.ts'
-import type { Staging } from './staging.ts'
+import { TransferredTreeRecord } from './placed.ts'
+import type { DownloadStagingArea } from './staging.ts'
 import {
   type FilesOperationContext,
+  IncomingTreeTransfer,
   type ReceiveOptions,
   type ReceiveSummary,
   type SourceTreeInfo,
-  Transfer,
 } from './transfer.ts'
 
 /**
@@ -41,15 +41,15 @@ import {
  */
 export async function downloadTree(
   source: TransferSource,
-  { folder, record }: Staging,
+  { folder, record }: DownloadStagingArea,
   label: string,
   running: FilesOperationContext,
   choose?: (told: SourceTreeInfo) => readonly Entry[],
 ): Promise<SourceTreeInfo> {
-  const old = PlacedTree.read(record)
-  using transfer = await Transfer.open(source, old, running)
+  const old = TransferredTreeRecord.read(record)
+  using transfer = await IncomingTreeTransfer.open(source, old, running)
   const { placed } = transfer.told
-  const entries = stagedEntries(folder, placed.entries, label)
+  const entries = withLocalEntryNames(folder, placed.entries, label)
   const all = compareFolder(entries, walk(folder), (path) => old?.find(path))
   const chosen = choose && new Set(choose(transfer.told))
   const paths =
@@ -65,8 +65,11 @@ export async function downloadTree(
   return transfer.told
 }
 
-export const stagedEntries = (folder: string, entries: readonly Entry[], label: string): readonly Entry[] =>
-  withDistinctNames(entries, namesOf(folder, entries), label)
+export const withLocalEntryNames = (
+  folder: string,
+  entries: readonly Entry[],
+  label: string,
+): readonly Entry[] => renameCollidingEntries(entries, namesOf(folder, entries), label)
 
 interface Target extends ReceiveOptions {
   /** The file to which the `placed` record is saved, even if the transfer fails. */
@@ -80,7 +83,7 @@ interface Target extends ReceiveOptions {
 }
 
 export async function applyChanges(
-  transfer: Transfer,
+  transfer: IncomingTreeTransfer,
   changes: FolderChanges,
   target: Target,
 ): Promise<ReceiveSummary> {

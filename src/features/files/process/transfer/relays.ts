@@ -4,24 +4,27 @@
  */
 import type { ClientRequest } from 'node:http'
 import { KiB } from '../../../../base/index.ts'
-import type { Request, Result } from '../operations.ts'
-import { type FilesOperationContext, Transfer } from './transfer.ts'
+import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
+import { type FilesOperationContext, IncomingTreeTransfer } from './transfer.ts'
 
 const ANSWER_CHARS_MAX = KiB
 
-type Answer = Result<'relay'>
+type Answer = FilesOpResult<'relay'>
 
-export class Relays {
+export class HttpFileRelays {
   private readonly open = new Map<string, Upload>()
 
   /** Resolves with the server's answer, which may come before the whole file is sent. @throws CodedError of the transfer */
-  async relay({ id, from, url, size }: Request<'relay'>, running: FilesOperationContext): Promise<Answer> {
+  async relay(
+    { id, from, url, size }: FilesOpRequest<'relay'>,
+    running: FilesOperationContext,
+  ): Promise<Answer> {
     const upload = this.open.get(id) ?? new Upload(url, size)
     this.open.set(id, upload)
     const signal = AbortSignal.any([running.signal, upload.answered])
     try {
       if (upload.sent < size && !signal.aborted) {
-        using transfer = await Transfer.open(from, undefined, { ...running, signal })
+        using transfer = await IncomingTreeTransfer.open(from, undefined, { ...running, signal })
         await transfer.stream(size, upload.sent, (bytes) => upload.write(bytes))
       }
     } catch (thrown) {

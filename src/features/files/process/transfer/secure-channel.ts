@@ -6,13 +6,13 @@ import type { TransferSource } from '../operations.ts'
 import { ByteReader } from './byte-reader.ts'
 
 /** With a pre-shared key, OpenSSL supports only SHA-256 ciphers. The curve is the one that nodes use, and halves the handshake time. */
-export const TLS = {
+export const TRANSFER_TLS_OPTIONS = {
   minVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256',
   ecdhCurve: 'X25519',
 } as const satisfies TlsOptions
 
-const secureContext = createSecureContext({ ...TLS, ca: [] })
+const secureContext = createSecureContext({ ...TRANSFER_TLS_OPTIONS, ca: [] })
 
 export interface Channel {
   readonly socket: TLSSocket

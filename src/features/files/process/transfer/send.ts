@@ -6,17 +6,22 @@ import type { TLSSocket } from 'node:tls'
 import { pipe } from 'it-pipe'
 import { CodedError, decode, encode, KiB, LIMITS, MiB, toCodedError } from '../../../../base/index.ts'
 import type { FileEntry } from '../../core/index.ts'
-import { blockBytes, createBlockTagger, TAG_BYTES, type Tagger } from './blocks.ts'
+import {
+  BLOCK_CHECKSUM_BYTES,
+  type BlockChecksummer,
+  chooseBlockSize,
+  createBlockChecksummer,
+} from './blocks.ts'
 import { ByteReader } from './byte-reader.ts'
 import type { ServedTree, TreeSource } from './served-tree.ts'
 import {
   encodeTransferMessage,
   HEADER_BYTES,
   helloSchema,
-  KIND,
-  type Kind,
-  malformed,
-  wantedSchema,
+  malformedTransferError,
+  requestedFilesSchema,
+  TRANSFER_MESSAGE,
+  type TransferMessageKind,
   writeHeader,
 } from './wire.ts'
 
@@ -38,11 +43,15 @@ export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<v
   const reader = new ByteReader()
   reader.attach(socket, false)
   try {
-    const greeting = await readMessage(reader, KIND.hello, LIMITS.watchedPathsMax * LIMITS.copyPathCharsMax)
+    const greeting = await readMessage(
+      reader,
+      TRANSFER_MESSAGE.hello,
+      LIMITS.watchedPathsMax * LIMITS.copyPathCharsMax,
+    )
     const hello = decode(helloSchema, greeting, 'greeting of a transfer')
     const tree = source(hello)
     const { hash, deleted, isFile, manifest, about } = tree
-    const key = randomBytes(TAG_BYTES)
+    const key = randomBytes(BLOCK_CHECKSUM_BYTES)
     const told = {
       hash,
       deleted,
@@ -51,35 +60,37 @@ export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<v
       nowMs: Date.now(),
       ...(hello.has === hash && !about.isPartial ? {} : { manifest }),
     }
-    socket.write(encodeTransferMessage(KIND.tree, encode(hello.version === 1 ? told : { ...told, about })))
-    const wanted = readWanted(tree, await readMessage(reader, KIND.wanted, WANTED_BYTES_MAX))
-    await pipe(new Content(tree, wanted, reader, createBlockTagger(key, hello.version)), (packs) =>
+    socket.write(
+      encodeTransferMessage(TRANSFER_MESSAGE.tree, encode(hello.version === 1 ? told : { ...told, about })),
+    )
+    const wanted = readWanted(tree, await readMessage(reader, TRANSFER_MESSAGE.wanted, WANTED_BYTES_MAX))
+    await pipe(new Content(tree, wanted, reader, createBlockChecksummer(key, hello.version)), (packs) =>
       writePacks(packs, socket),
     )
     socket.end()
   } catch (thrown) {
     if (!socket.destroyed)
-      socket.end(encodeTransferMessage(KIND.failed, encode(toCodedError(thrown).toShape())))
+      socket.end(encodeTransferMessage(TRANSFER_MESSAGE.failed, encode(toCodedError(thrown).toShape())))
     throw thrown
   }
 }
 
-async function readMessage(reader: ByteReader, kind: Kind, bytesMax: number): Promise<Buffer> {
+async function readMessage(reader: ByteReader, kind: TransferMessageKind, bytesMax: number): Promise<Buffer> {
   const header = await reader.header()
-  if (header.kind !== kind) throw malformed(`message ${header.kind} came instead of ${kind}`)
+  if (header.kind !== kind) throw malformedTransferError(`message ${header.kind} came instead of ${kind}`)
   return reader.payload(header.length, bytesMax)
 }
 
 function readWanted({ entries }: ServedTree, bytes: Uint8Array): Wanted {
-  const { whole, partly, offset = 0 } = decode(wantedSchema, bytes, 'list of wanted files')
+  const { whole, partly, offset = 0 } = decode(requestedFilesSchema, bytes, 'list of wanted files')
   const file = (index: number): FileEntry => {
     const entry = entries[index]
-    if (entry?.kind !== 'file') throw malformed(`entry ${index} is no file`)
+    if (entry?.kind !== 'file') throw malformedTransferError(`entry ${index} is no file`)
     return entry
   }
   return {
     whole: pairs(whole).flatMap(([first, count]) => {
-      if (first + count > entries.length) throw malformed('files are wanted that do not exist')
+      if (first + count > entries.length) throw malformedTransferError('files are wanted that do not exist')
       return Array.from({ length: count }, (_, at) => file(first + at))
     }),
     partly: pairs(partly).map(([index, blocks]) => [file(index), blocks]),
@@ -112,11 +123,11 @@ class Content implements AsyncIterable<Buffer> {
   private readonly tree: ServedTree
   private readonly wanted: Wanted
   private readonly tags: ByteReader
-  private readonly tagOf: Tagger
+  private readonly tagOf: BlockChecksummer
   private readonly outgoing: Outgoing
   private toldMs = performance.now()
 
-  constructor(tree: ServedTree, wanted: Wanted, tags: ByteReader, tagOf: Tagger) {
+  constructor(tree: ServedTree, wanted: Wanted, tags: ByteReader, tagOf: BlockChecksummer) {
     this.tree = tree
     this.wanted = wanted
     this.tags = tags
@@ -137,7 +148,7 @@ class Content implements AsyncIterable<Buffer> {
     if (this.wanted.partly.length > 0) yield this.take()
     for (const [entry, blocks] of this.wanted.partly) yield* this.compared(entry, blocks)
     if (this.outgoing.freeBytes === 0) yield this.take()
-    this.outgoing.mark(KIND.end, 0)
+    this.outgoing.mark(TRANSFER_MESSAGE.end, 0)
     yield this.take()
   }
 
@@ -165,13 +176,14 @@ class Content implements AsyncIterable<Buffer> {
   /** Sends only the blocks that differ from the receiver's. The receiver concurrently sends the checksums of its first `blocks` blocks. */
   private async *compared(entry: FileEntry, blocks: number): AsyncGenerator<Buffer> {
     using file = this.tree.open(entry)
-    const step = blockBytes(entry.size)
+    const step = chooseBlockSize(entry.size)
     const buffer = Buffer.allocUnsafe(Math.min(step, entry.size))
     for (let position = 0; position < entry.size; position += step) {
       const block = buffer.subarray(0, Math.min(step, entry.size - position))
       file.read(block, position)
       if (this.outgoing.freeBytes < PIECE_BYTES || this.isSilent) yield this.take()
-      if (position / step < blocks && (await this.isThere(block))) this.outgoing.mark(KIND.same, block.length)
+      if (position / step < blocks && (await this.isThere(block)))
+        this.outgoing.mark(TRANSFER_MESSAGE.same, block.length)
       else yield* this.pieces(block)
     }
     file.check()
@@ -179,8 +191,8 @@ class Content implements AsyncIterable<Buffer> {
 
   private async isThere(block: Buffer): Promise<boolean> {
     const own = this.tagOf(block)
-    await this.tags.wait(TAG_BYTES)
-    return own.equals(this.tags.take(TAG_BYTES))
+    await this.tags.wait(BLOCK_CHECKSUM_BYTES)
+    return own.equals(this.tags.take(BLOCK_CHECKSUM_BYTES))
   }
 
   private *pieces(block: Buffer): Generator<Buffer> {
@@ -194,7 +206,8 @@ class Content implements AsyncIterable<Buffer> {
 
   /** Commits a chunk that is already in the output buffer, or replaces it with a `zeros` message if it is all zeros. */
   private add(piece: Buffer): void {
-    if (piece.equals(ZEROS.subarray(0, piece.length))) this.outgoing.mark(KIND.zeros, piece.length)
+    if (piece.equals(ZEROS.subarray(0, piece.length)))
+      this.outgoing.mark(TRANSFER_MESSAGE.zeros, piece.length)
     else this.outgoing.add(piece.length)
   }
 
@@ -257,7 +270,7 @@ class Outgoing {
   }
 
   /** Appends a header-only message. The current buffer must not be full. */
-  mark(kind: Kind, length: number): void {
+  mark(kind: TransferMessageKind, length: number): void {
     this.close()
     writeHeader(this.pack, this.end, kind, length)
     this.end += HEADER_BYTES
@@ -273,7 +286,7 @@ class Outgoing {
 
   private close(): void {
     if (this.open === undefined) return
-    writeHeader(this.pack, this.open, KIND.data, this.end - this.open - HEADER_BYTES)
+    writeHeader(this.pack, this.open, TRANSFER_MESSAGE.data, this.end - this.open - HEADER_BYTES)
     this.open = undefined
   }
 }

@@ -1,27 +1,27 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { OWN_FOLDER } from '../../core/index.ts'
+import { POPULI_FOLDER_NAME } from '../../core/index.ts'
 import { readNonEmptyText, wrapWriteErrors } from '../disk.ts'
-import { type KeptTree, KeptTrees } from '../kept-trees.ts'
+import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
 import type { SourceTreeInfo } from './transfer.ts'
 
 /** Hides the staging folder from git. */
 const IGNORE = '.gitignore'
 
 /** A staging area in the user's folder, where files arrive before they are moved into place. The same id reopens it after an interruption. */
-export class Staging {
+export class DownloadStagingArea {
   /** The folder that downloaded files are written to. */
   readonly folder: string
-  /** The path of the `PlacedTree` record for `folder`. */
+  /** The path of the `TransferredTreeRecord` record for `folder`. */
   readonly record: string
   private readonly root: string
   private readonly id: string
-  private readonly trees: KeptTrees
+  private readonly trees: TreeManifestStore
 
   constructor(parent: string, id: string) {
-    this.root = join(parent, OWN_FOLDER)
+    this.root = join(parent, POPULI_FOLDER_NAME)
     this.id = id
-    this.trees = new KeptTrees(this.root)
+    this.trees = new TreeManifestStore(this.root)
     this.folder = join(this.trees.folderOf(id), 'tree')
     this.record = join(this.trees.folderOf(id), 'placed')
     wrapWriteErrors(parent, () => {
@@ -31,12 +31,12 @@ export class Staging {
   }
 
   /** The downloaded tree, once it is complete. */
-  get complete(): KeptTree | undefined {
+  get complete(): StoredFileTree | undefined {
     return this.trees.find(this.id)
   }
 
   /** Marks the download as complete, so that a retry does not fetch it again. */
-  finish({ placed, deleted, about }: SourceTreeInfo): KeptTree {
+  finish({ placed, deleted, about }: SourceTreeInfo): StoredFileTree {
     return this.trees.keep(this.id, {
       folder: this.folder,
       entries: placed.entries,

@@ -1,22 +1,27 @@
 /** The receiver's end of the connection to a tree that another machine serves. */
 import { lstatSync } from 'node:fs'
 import { CodedError, decode, encode, LIMITS, MiB } from '../../../../base/index.ts'
-import { usableBytes, type WantedFile } from '../../core/index.ts'
+import { freeBytesForDownload, type WantedFile } from '../../core/index.ts'
 import { readDiskSpace } from '../disk.ts'
 import type { Progress, TransferSource } from '../operations.ts'
-import { comparableBlocks, createBlockTagger, sendTags, type Tagger } from './blocks.ts'
+import {
+  type BlockChecksummer,
+  comparableBlocks,
+  createBlockChecksummer,
+  sendBlockChecksums,
+} from './blocks.ts'
 import { IncomingContent, readTransferError } from './content.ts'
-import { FilePlacer, type MtimeOf } from './file-placer.ts'
-import { PlacedTree } from './placed.ts'
+import { type MtimeChooser, ReceivedFileWriter } from './file-placer.ts'
+import { TransferredTreeRecord } from './placed.ts'
 import { type Channel, dialTransferSource } from './secure-channel.ts'
 import {
   encodeTransferMessage,
   type Hello,
-  KIND,
-  malformed,
+  malformedTransferError,
+  TRANSFER_MESSAGE,
+  TRANSFER_PROTOCOL_VERSION,
   type TreeMetadata,
   treeSchema,
-  VERSION,
 } from './wire.ts'
 
 const REPORT_MS = 100
@@ -32,7 +37,7 @@ export interface FilesOperationContext {
 /** The source's description of its tree. */
 export interface SourceTreeInfo {
   /** The manifest and local file state. This is the receiver's previous record if the tree is unchanged, otherwise a new one. */
-  readonly placed: PlacedTree
+  readonly placed: TransferredTreeRecord
   /** The uploaded files that the command deleted. */
   readonly deleted: readonly string[]
   /** The tree is a single file instead of a folder. */
@@ -46,8 +51,8 @@ export interface SourceTreeInfo {
 export interface ReceiveOptions {
   readonly folder: string
   /** The record in which the `stat` values of each written file are stored. */
-  readonly placed: PlacedTree
-  readonly mtimeOf?: MtimeOf | undefined
+  readonly placed: TransferredTreeRecord
+  readonly mtimeOf?: MtimeChooser | undefined
   /** The target is a user's disk, on which a reserve of free space must remain. */
   readonly leavesReserve?: boolean | undefined
 }
@@ -60,10 +65,10 @@ export interface ReceiveSummary {
   readonly asBasis: ReadonlySet<WantedFile>
 }
 
-export class Transfer {
+export class IncomingTreeTransfer {
   readonly told: SourceTreeInfo
   private readonly channel: Channel
-  private readonly tagOf: Tagger
+  private readonly tagOf: BlockChecksummer
   private readonly report: FilesOperationContext['report']
   private readonly progress = { files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 }
   private reportedMs = 0
@@ -71,7 +76,7 @@ export class Transfer {
   private constructor(
     channel: Channel,
     told: SourceTreeInfo,
-    tagOf: Tagger,
+    tagOf: BlockChecksummer,
     report: FilesOperationContext['report'],
   ) {
     this.channel = channel
@@ -83,25 +88,34 @@ export class Transfer {
   /** @param old the record of the last transfer to the same destination. @throws CodedError */
   static async open(
     source: TransferSource,
-    old: PlacedTree | undefined,
+    old: TransferredTreeRecord | undefined,
     { report, signal }: FilesOperationContext,
     wishes: Pick<Hello, 'revision' | 'changes'> = {},
-  ): Promise<Transfer> {
+  ): Promise<IncomingTreeTransfer> {
     const channel = await dialTransferSource(source, signal)
     const { reader, socket } = channel
     try {
-      const version = Math.min(source.version ?? 1, VERSION)
+      const version = Math.min(source.version ?? 1, TRANSFER_PROTOCOL_VERSION)
       socket.write(
-        encodeTransferMessage(KIND.hello, encode({ version, has: old?.hash, ...(version >= 3 && wishes) })),
+        encodeTransferMessage(
+          TRANSFER_MESSAGE.hello,
+          encode({ version, has: old?.hash, ...(version >= 3 && wishes) }),
+        ),
       )
       const { kind, length } = await reader.header()
-      if (kind === KIND.failed) throw await readTransferError(reader, length)
-      if (kind !== KIND.tree) throw malformed(`message ${kind} came instead of a tree`)
+      if (kind === TRANSFER_MESSAGE.failed) throw await readTransferError(reader, length)
+      if (kind !== TRANSFER_MESSAGE.tree)
+        throw malformedTransferError(`message ${kind} came instead of a tree`)
       const payload = await reader.payload(length, LIMITS.folderManifestBytesMax)
       const { hash, manifest, key, ...told } = decode(treeSchema, payload, 'tree')
-      const placed = manifest === undefined ? old : PlacedTree.of(hash, manifest)
-      if (placed?.hash !== hash) throw malformed('a tree without its manifest')
-      return new Transfer(channel, { ...told, placed }, createBlockTagger(key, version), report)
+      const placed = manifest === undefined ? old : TransferredTreeRecord.of(hash, manifest)
+      if (placed?.hash !== hash) throw malformedTransferError('a tree without its manifest')
+      return new IncomingTreeTransfer(
+        channel,
+        { ...told, placed },
+        createBlockChecksummer(key, version),
+        report,
+      )
     } catch (thrown) {
       socket.destroy()
       throw thrown
@@ -132,9 +146,14 @@ export class Transfer {
     this.progress.filesTotal = files.length
     this.progress.bytesTotal = files.reduce((sum, { entry }) => sum + entry.size, 0)
     requireFreeSpace(receiving, whole)
-    socket.write(encodeTransferMessage(KIND.wanted, encodeWanted(whole, partly)))
+    socket.write(encodeTransferMessage(TRANSFER_MESSAGE.wanted, encodeWanted(whole, partly)))
     const content = new IncomingContent(reader)
-    const placer = new FilePlacer({ folder, content, mtimeOf, onBytes: (bytes) => this.count(0, bytes) })
+    const placer = new ReceivedFileWriter({
+      folder,
+      content,
+      mtimeOf,
+      onBytes: (bytes) => this.count(0, bytes),
+    })
     const place = async (list: readonly WantedFile[], keepsOld: boolean): Promise<void> => {
       for (const file of list) {
         const stamps = await placer.place(file, keepsOld)
@@ -144,7 +163,7 @@ export class Transfer {
       }
     }
     const placing = place(whole, false).then(() => place(partly, true))
-    await Promise.all([placing, sendTags(folder, partly, this.tagOf, socket)])
+    await Promise.all([placing, sendBlockChecksums(folder, partly, this.tagOf, socket)])
     await content.end()
     this.report(this.progress)
     return { bytes: content.transferred, basisBytes: placer.basisBytes, asBasis }
@@ -154,17 +173,21 @@ export class Transfer {
   async stream(size: number, offset: number, write: (bytes: Buffer) => Promise<void>): Promise<void> {
     const [entry] = this.told.placed.entries
     if (!this.told.isFile || entry?.kind !== 'file' || entry.size !== size)
-      throw malformed(`the source has no file of ${size} bytes`)
+      throw malformedTransferError(`the source has no file of ${size} bytes`)
     Object.assign(this.progress, { filesTotal: 1, bytes: offset, bytesTotal: size })
     const { reader, socket } = this.channel
     socket.write(
-      encodeTransferMessage(KIND.wanted, encode({ whole: bytesOf([0, 1]), partly: bytesOf([]), offset })),
+      encodeTransferMessage(
+        TRANSFER_MESSAGE.wanted,
+        encode({ whole: bytesOf([0, 1]), partly: bytesOf([]), offset }),
+      ),
     )
     const content = new IncomingContent(reader)
     while (this.progress.bytes < size) {
       const part = await content.next(Math.min(size - this.progress.bytes, STREAM_PART_BYTES))
-      if (part.kind === KIND.same) throw malformed('a reference to an older version that does not exist')
-      const bytes = part.kind === KIND.data ? part.bytes : Buffer.alloc(part.length)
+      if (part.kind === TRANSFER_MESSAGE.same)
+        throw malformedTransferError('a reference to an older version that does not exist')
+      const bytes = part.kind === TRANSFER_MESSAGE.data ? part.bytes : Buffer.alloc(part.length)
       await write(bytes)
       this.count(0, bytes.length)
     }
@@ -194,7 +217,7 @@ function requireFreeSpace(
   const freed = ({ present, basis }: WantedFile): number => (basis === undefined ? (present?.size ?? 0) : 0)
   const needed = files.reduce((sum, file) => sum + file.entry.size - freed(file), 0)
   const disk = readDiskSpace(folder)
-  if (needed <= (leavesReserve ? usableBytes(disk) : disk.freeBytes)) return
+  if (needed <= (leavesReserve ? freeBytesForDownload(disk) : disk.freeBytes)) return
   const details = {
     needed: Math.ceil(needed / MEGABYTE),
     free: Math.floor(disk.freeBytes / MEGABYTE),

@@ -3,12 +3,12 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer as createListener, type Server } from 'node:net'
 import { createServer, type TLSSocket } from 'node:tls'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
-import { isWildcard } from '../../../../base/values/index.ts'
+import { isWildcardAddress } from '../../../../base/values/index.ts'
 import type { ServedTreeAccess } from '../operations.ts'
-import { destroySocketWhenIdle, TLS } from './secure-channel.ts'
+import { destroySocketWhenIdle, TRANSFER_TLS_OPTIONS } from './secure-channel.ts'
 import { sendTree } from './send.ts'
 import type { TreeSource } from './served-tree.ts'
-import { VERSION } from './wire.ts'
+import { TRANSFER_PROTOCOL_VERSION } from './wire.ts'
 
 const ID_BYTES = 16
 const KEY_BYTES = 32
@@ -37,7 +37,7 @@ export class TreeServer {
 
   /** Rebinds the server to the node's listen addresses. Running transfers are not interrupted. */
   listenOn(hosts: readonly string[]): null {
-    const wildcard = hosts.find(isWildcard)
+    const wildcard = hosts.find(isWildcardAddress)
     this.hosts = wildcard === undefined ? [...new Set([LOOPBACK, ...hosts])] : [wildcard]
     this.port = this.port?.then((port) => this.listen(port))
     return null
@@ -53,7 +53,7 @@ export class TreeServer {
     const id = randomBytes(ID_BYTES).toString('base64url')
     this.port ??= this.listen(0)
     const key = randomBytes(KEY_BYTES).toString('base64url')
-    const served = { id, port: await this.port, key, version: VERSION }
+    const served = { id, port: await this.port, key, version: TRANSFER_PROTOCOL_VERSION }
     this.offers.set(id, { tree, served, connections: new Set() })
     return served
   }
@@ -96,7 +96,7 @@ export class TreeServer {
 
   private createTls(): Server {
     const server = createServer({
-      ...TLS,
+      ...TRANSFER_TLS_OPTIONS,
       handshakeTimeout: HANDSHAKE_MS,
       pskCallback: (socket, id) => {
         const offer = this.offers.get(id)

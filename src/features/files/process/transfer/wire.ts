@@ -14,12 +14,12 @@
  */
 import { z } from 'zod'
 import { bytesSchema, CodedError, LIMITS } from '../../../../base/index.ts'
-import { TAG_BYTES } from './blocks.ts'
+import { BLOCK_CHECKSUM_BYTES } from './blocks.ts'
 
 export const HEADER_BYTES = 8
 const LENGTH_BYTES = 6
 
-export const KIND = {
+export const TRANSFER_MESSAGE = {
   hello: 1,
   wanted: 2,
   tree: 3,
@@ -31,14 +31,14 @@ export const KIND = {
   end: 7,
   failed: 8,
 } as const
-export type Kind = (typeof KIND)[keyof typeof KIND]
+export type TransferMessageKind = (typeof TRANSFER_MESSAGE)[keyof typeof TRANSFER_MESSAGE]
 
 export interface Header {
   readonly kind: number
   readonly length: number
 }
 
-export function writeHeader(buffer: Buffer, at: number, kind: Kind, length: number): void {
+export function writeHeader(buffer: Buffer, at: number, kind: TransferMessageKind, length: number): void {
   buffer.writeUInt16LE(kind, at)
   buffer.writeUIntLE(length, at + HEADER_BYTES - LENGTH_BYTES, LENGTH_BYTES)
 }
@@ -48,26 +48,26 @@ export const readHeader = (buffer: Buffer): Header => ({
   length: buffer.readUIntLE(HEADER_BYTES - LENGTH_BYTES, LENGTH_BYTES),
 })
 
-export function encodeTransferMessage(kind: Kind, payload: Uint8Array): Buffer {
+export function encodeTransferMessage(kind: TransferMessageKind, payload: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(HEADER_BYTES + payload.length)
   writeHeader(bytes, 0, kind, payload.length)
   bytes.set(payload, HEADER_BYTES)
   return bytes
 }
 
-export const malformed = (reason: string): CodedError =>
+export const malformedTransferError = (reason: string): CodedError =>
   new CodedError('wire.malformed', { what: 'transfer of files', reason })
 
 const hash = z.string().regex(/^[0-9a-f]{64}$/)
 
 /** The transfer protocol version. Populi 0.2 speaks 1 and rejects unknown fields, so receivers first get the version from the sender's node. */
-export const VERSION = 3
+export const TRANSFER_PROTOCOL_VERSION = 3
 
 const path = z.string().max(LIMITS.copyPathCharsMax)
 const paths = z.array(path).max(LIMITS.folderEntriesMax)
 
 export const helloSchema = z.strictObject({
-  version: z.literal([1, 2, VERSION]),
+  version: z.literal([1, 2, TRANSFER_PROTOCOL_VERSION]),
   has: hash.optional(),
   /** Since protocol 3: requests this earlier revision of a task's folder instead of the latest. */
   revision: hash.optional(),
@@ -161,7 +161,7 @@ export const treeSchema = z.strictObject({
   /** The uploaded files that the command deleted. */
   deleted: z.array(z.string()).max(LIMITS.folderEntriesMax),
   /** The key with which both sides compute block checksums. */
-  key: bytesSchema.refine(({ length }) => length === TAG_BYTES),
+  key: bytesSchema.refine(({ length }) => length === BLOCK_CHECKSUM_BYTES),
   /** The tree is a single file, which the receiver may save under another name. */
   isFile: z.boolean(),
   /** The tree's metadata. Sent since protocol version 2. */
@@ -169,11 +169,11 @@ export const treeSchema = z.strictObject({
 })
 
 /** The receiver's request, as uint32 pairs. `whole`: (first index, count) of files to send in full. `partly`: (index, checksummed blocks) for deltas. */
-export const wantedSchema = z.strictObject({
+export const requestedFilesSchema = z.strictObject({
   whole: bytesSchema,
   partly: bytesSchema,
   /** The number of bytes to skip at the start of each whole file. Only nodes with the feature `model_copies` support it. */
   offset: z.int().min(0).optional(),
 })
 
-export const failedSchema = z.strictObject({ code: z.string(), message: z.string(), hint: z.string() })
+export const transferErrorSchema = z.strictObject({ code: z.string(), message: z.string(), hint: z.string() })

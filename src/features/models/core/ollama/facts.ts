@@ -42,7 +42,7 @@ export function parseModelFacts(entry: unknown, props: unknown): ModelFacts {
 }
 
 /** Empty placeholders for ollama's `details` object. Clients with strict response types reject a model that lacks any of these fields. */
-export const UNKNOWN_DETAILS = {
+export const EMPTY_OLLAMA_DETAILS = {
   parent_model: '',
   format: '',
   family: '',
@@ -55,10 +55,10 @@ export const UNKNOWN_DETAILS = {
  * Builds the `/api/show` response. Tools and vision are advertised unless the server denies them: clients silently drop unadvertised
  * input, whereas a wrong claim at least produces an error.
  */
-export const buildShowAnswer = (name: string, facts: ModelFacts): object => ({
+export const buildOllamaShowResponse = (name: string, facts: ModelFacts): object => ({
   modelfile: '',
   template: '',
-  details: UNKNOWN_DETAILS,
+  details: EMPTY_OLLAMA_DETAILS,
   // The editor extension Continue truncates its prompts to this length.
   parameters: facts.contextTokens === undefined ? '' : `num_ctx ${facts.contextTokens}`,
   model_info: {

@@ -4,7 +4,7 @@ import { CodedError } from '../../../../base/index.ts'
 
 const text = z.string().nullish()
 /** Passes an object through unchanged, so that all its keys are kept in order. */
-export const anyObject = z.custom<Readonly<Record<string, unknown>>>(
+export const passthroughObjectSchema = z.custom<Readonly<Record<string, unknown>>>(
   (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
   'expected object',
 )
@@ -15,7 +15,12 @@ export const messageSchema = z.object({
   thinking: text,
   images: z.array(z.string()).nullish(),
   tool_calls: z
-    .array(z.object({ id: text, function: z.object({ name: z.string(), arguments: anyObject.nullish() }) }))
+    .array(
+      z.object({
+        id: text,
+        function: z.object({ name: z.string(), arguments: passthroughObjectSchema.nullish() }),
+      }),
+    )
     .nullish(),
   tool_name: text,
   tool_call_id: text,

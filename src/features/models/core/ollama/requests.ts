@@ -1,7 +1,7 @@
 /** Translates an ollama API request for an OpenAI-compatible server, or rejects it if it uses unsupported features. */
 import { z } from 'zod'
 import { CodedError } from '../../../../base/index.ts'
-import { anyObject, messageSchema, type OllamaMessage, toOpenAiMessages } from './messages.ts'
+import { messageSchema, type OllamaMessage, passthroughObjectSchema, toOpenAiMessages } from './messages.ts'
 import { buildLoadOrUnloadAnswer, TextAnswerTranslator } from './text-answer.ts'
 import type { AnswerTiming, AnswerTranslator } from './translator.ts'
 import { EmbeddingsTranslator } from './vectors-answer.ts'
@@ -16,7 +16,7 @@ interface Target {
   readonly isLoaded: boolean
 }
 
-export interface Translation {
+export interface TranslatedOllamaRequest {
   /** The request to send to the model server. `undefined` if the proxy can answer by itself. */
   readonly call:
     | {
@@ -51,7 +51,9 @@ const optionsSchema = z.object({
 
 const common = z.object({
   stream: flag,
-  format: z.union([z.enum(['', 'json']), anyObject], 'expected "json" or a JSON schema').nullish(),
+  format: z
+    .union([z.enum(['', 'json']), passthroughObjectSchema], 'expected "json" or a JSON schema')
+    .nullish(),
   think: z
     .union([z.boolean(), z.enum(['low', 'medium', 'high', 'max'])], 'expected a boolean or a level')
     .nullish(),
@@ -63,7 +65,7 @@ const common = z.object({
 type Common = z.output<typeof common>
 
 const toolSchema = z.object({
-  function: z.object({ name: z.string(), description: text, parameters: anyObject.nullish() }),
+  function: z.object({ name: z.string(), description: text, parameters: passthroughObjectSchema.nullish() }),
 })
 const chatSchema = common.extend({
   messages: z.array(messageSchema).nullish(),
@@ -87,7 +89,7 @@ const embedSchema = z.object({
 })
 
 /** @throws CodedError `input.invalid`, `models.needs_ollama` */
-export function translateOllamaRequest(path: string, json: unknown, target: Target): Translation {
+export function translateOllamaRequest(path: string, json: unknown, target: Target): TranslatedOllamaRequest {
   if (path === '/api/chat') return chat(read(chatSchema, json), target, 'message')
   if (path === '/api/generate') return generate(read(generateSchema, json), target)
   const isLegacy = path === '/api/embeddings'
@@ -125,7 +127,7 @@ function chat(
   request: z.output<typeof chatSchema>,
   target: Target,
   field: 'message' | 'response',
-): Translation {
+): TranslatedOllamaRequest {
   const { messages, tools, think, format, logprobs, top_logprobs } = request
   const last = messages?.at(-1)
   if (!messages || last === undefined) return load(target, field)
@@ -172,7 +174,7 @@ function responseFormat(format: object | 'json', { kind }: Target): object {
     : { type: 'json_schema', json_schema: { name: 'answer', schema } }
 }
 
-function generate(request: z.output<typeof generateSchema>, target: Target): Translation {
+function generate(request: z.output<typeof generateSchema>, target: Target): TranslatedOllamaRequest {
   const { prompt, suffix, system, raw, images } = request
   if (!prompt && !suffix) return load(target, 'response')
   refuse(target, {
@@ -205,7 +207,7 @@ function generate(request: z.output<typeof generateSchema>, target: Target): Tra
 }
 
 /** Emulates ollama's request without a prompt, which just loads the model. Other servers have no such route, so generate one token. */
-function load({ model, name, isLoaded }: Target, field: 'message' | 'response'): Translation {
+function load({ model, name, isLoaded }: Target, field: 'message' | 'response'): TranslatedOllamaRequest {
   const body = { model: name, prompt: 'Hi', max_tokens: 1 }
   return {
     call: isLoaded ? undefined : { path: '/v1/completions', body },

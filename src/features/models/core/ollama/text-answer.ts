@@ -2,11 +2,11 @@
 
 import { z } from 'zod'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { anyObject } from './messages.ts'
+import { passthroughObjectSchema } from './messages.ts'
 import {
   type AnswerTiming,
   type AnswerTranslator,
-  BadAnswer,
+  BadModelResponseError,
   msToNanoseconds,
   parseAnswerPart,
 } from './translator.ts'
@@ -106,7 +106,8 @@ export class TextAnswerTranslator implements AnswerTranslator {
 
   end(now: AnswerTiming): string {
     const { finishReason, init } = this
-    if (finishReason === undefined || finishReason === 'abort') throw new BadAnswer('its answer broke off')
+    if (finishReason === undefined || finishReason === 'abort')
+      throw new BadModelResponseError('its answer broke off')
     const isCut = finishReason === 'length' || finishReason === 'limit'
     const calls = this.calls.complete(isCut)
     if (calls.length > 0) this.unsent.tool_calls = calls
@@ -186,15 +187,18 @@ class ToolCalls {
     call.text += piece?.arguments ?? ''
     this.calls.set(at, call)
     this.chars += call.id.length + call.name.length + call.text.length - before
-    if (this.chars > LIMITS.modelTranslatedBytesMax) throw new BadAnswer('its tool calls are too long')
+    if (this.chars > LIMITS.modelTranslatedBytesMax)
+      throw new BadModelResponseError('its tool calls are too long')
   }
 
   complete(isCut: boolean): readonly object[] {
     return [...this.calls.values()].map(({ id, name, text }, index) => {
-      const given = tryOrUndefined(() => anyObject.parse(JSON.parse(text || (isCut ? '' : '{}'))))
+      const given = tryOrUndefined(() =>
+        passthroughObjectSchema.parse(JSON.parse(text || (isCut ? '' : '{}'))),
+      )
       if (given !== undefined && name !== '')
         return { id: id || undefined, function: { index, name, arguments: given } }
-      throw new BadAnswer(
+      throw new BadModelResponseError(
         isCut
           ? 'a tool call was cut off by `num_predict` or by the end of the context'
           : 'a tool call has no name, or its arguments are no JSON object',

@@ -9,7 +9,7 @@ export interface AnswerTiming {
   readonly elapsedMs: number
 }
 
-/** Translates one response incrementally. Each method returns the text to send to the client (possibly empty), or throws `BadAnswer`. */
+/** Translates one response incrementally. Each method returns the text to send to the client (possibly empty), or throws `BadModelResponseError`. */
 export interface AnswerTranslator {
   /** Translates one event of a streamed response, or the whole body of a non-streamed one. */
   part(json: unknown, now: AnswerTiming): string
@@ -19,7 +19,7 @@ export interface AnswerTranslator {
 }
 
 /** A model server's response could not be translated. The message may quote the prompt, so it is never logged. */
-export class BadAnswer extends Error {}
+export class BadModelResponseError extends Error {}
 
 /** Finds the error message in the response formats of llama-server and OpenAI, whisper.cpp, vLLM and FastAPI. */
 export function findServerErrorText(json: unknown): string | undefined {
@@ -29,9 +29,10 @@ export function findServerErrorText(json: unknown): string | undefined {
 }
 
 export function parseAnswerPart<Part>(schema: z.ZodType<Part>, json: unknown): Part {
-  if (Object(json).error) throw new BadAnswer(findServerErrorText(json) ?? 'it has reported an error')
+  if (Object(json).error)
+    throw new BadModelResponseError(findServerErrorText(json) ?? 'it has reported an error')
   const part = schema.safeParse(json).data
-  if (part === undefined) throw new BadAnswer("its answer is not in OpenAI's dialect")
+  if (part === undefined) throw new BadModelResponseError("its answer is not in OpenAI's dialect")
   return part
 }
 

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import {
   type AnswerTiming,
   type AnswerTranslator,
-  BadAnswer,
+  BadModelResponseError,
   msToNanoseconds,
   parseAnswerPart,
 } from './translator.ts'
@@ -40,7 +40,8 @@ export class EmbeddingsTranslator implements AnswerTranslator {
     // Skip objects inside `usage`. They are passed here only because they have the same nesting depth as the vectors.
     if (!('embedding' in Object(json))) return ''
     const { index = this.sent, embedding } = parseAnswerPart(itemSchema, json)
-    if (index !== this.sent || index >= this.init.count) throw new BadAnswer('its vectors are out of order')
+    if (index !== this.sent || index >= this.init.count)
+      throw new BadModelResponseError('its vectors are out of order')
     // llama-server ignores `dimensions`, so the vector is truncated here, as ollama would do.
     const vector = this.init.isLegacy
       ? embedding
@@ -55,7 +56,8 @@ export class EmbeddingsTranslator implements AnswerTranslator {
 
   end({ elapsedMs }: AnswerTiming): string {
     const { count, isLegacy } = this.init
-    if (this.sent !== count) throw new BadAnswer(`it has answered ${count} texts with ${this.sent} vectors`)
+    if (this.sent !== count)
+      throw new BadModelResponseError(`it has answered ${count} texts with ${this.sent} vectors`)
     const opening = count === 0 ? this.opening() : ''
     if (isLegacy) return `${opening}${count === 0 ? '[]' : ''}}\n`
     const metrics = { total_duration: msToNanoseconds(elapsedMs), prompt_eval_count: this.tokens }

@@ -3,7 +3,12 @@
 import { randomUUID } from 'node:crypto'
 import { CodedError, LIMITS, type NodeId, type PeerId, toCodedError } from '../../../../base/index.ts'
 import { findMatchingName } from '../../../../base/values/index.ts'
-import { findOutboundAccessError, KEEP_CONNECTED_MS, noSuchNode, sleep } from '../../../../node/index.ts'
+import {
+  createNoSuchNodeError,
+  findOutboundAccessError,
+  KEEP_CONNECTED_MS,
+  sleep,
+} from '../../../../node/index.ts'
 import { normalizeModelName, unknownModelError } from '../../http/index.ts'
 import type { CopyModelNotice, CopyModelRequest } from '../../spec.ts'
 import { LIST_MODELS } from '../messages.ts'
@@ -11,9 +16,9 @@ import type { CopyContext } from './context.ts'
 import { explainUncopyableModel } from './file-models.ts'
 import {
   END_RECEIVE,
+  type ModelCopyStatus,
   OFFER_MODEL,
   RECEIVE_MODEL,
-  type ReceiveAnswer,
   type ReceiveRequest,
 } from './messages.ts'
 import { Ollama } from './ollama.ts'
@@ -89,7 +94,7 @@ export class CopyCommand {
   private reach(typed: string): PeerId {
     const { names, peerOf } = this.context
     const peer = peerOf(findMatchingName(typed, names()) ?? typed)
-    if (peer === undefined) throw noSuchNode(typed, names())
+    if (peer === undefined) throw createNoSuchNodeError(typed, names())
     const refusal = this.refusal(peer)
     if (refusal !== undefined) throw refusal
     return peer
@@ -164,7 +169,7 @@ export class CopyCommand {
     request: ReceiveRequest,
     report: Report,
     signal: AbortSignal,
-  ): Promise<ReceiveAnswer['copied']> {
+  ): Promise<ModelCopyStatus['copied']> {
     const { rpc, scheduler, nameOf } = this.context
     let heardAt: number | undefined
     let awaited: PeerId | undefined
@@ -200,7 +205,7 @@ export class CopyCommand {
     target: PeerId,
     request: ReceiveRequest,
     heardAt: number | undefined,
-  ): Promise<ReceiveAnswer | undefined> {
+  ): Promise<ModelCopyStatus | undefined> {
     const { rpc, scheduler, transport, files } = this.context
     if (target !== transport.self) transport.want(target, KEEP_CONNECTED_MS)
     try {

@@ -8,23 +8,23 @@ import {
   LIMITS,
   MINUTE_MS,
   type PeerId,
-  peerId,
+  parsePeerId,
   quoteForShell,
   toCodedError,
 } from '../../../../base/index.ts'
 import { ACCESS_CHECK_MS, KEEP_CONNECTED_MS, sleep } from '../../../../node/index.ts'
-import { usableBytes } from '../../../files/core/index.ts'
+import { freeBytesForDownload } from '../../../files/core/index.ts'
 import type { CopyContext } from './context.ts'
 import {
-  HOLD_OFFER,
+  GET_MODEL_DEFINITION,
   type ModelBlob,
-  type ModelRecipe,
-  READ_RECIPE,
-  type ReceiveAnswer,
+  type ModelCopyStatus,
+  type OllamaModelDefinition,
+  RENEW_MODEL_OFFER,
   type ReceiveRequest,
   SERVE_BLOB,
 } from './messages.ts'
-import { findDifferingTraits, formatOllamaError, Ollama, type OllamaResponse } from './ollama.ts'
+import { findDifferingModelParts, formatOllamaError, Ollama, type OllamaResponse } from './ollama.ts'
 import { resolveServerPath } from './ollama-store.ts'
 
 const TIMEOUT_MS = 30_000
@@ -33,13 +33,13 @@ const HOLD_EVERY_MS = 5000
 /** How long to wait for ollama when resuming a copy. After a reboot, it may start later than the node. */
 const OLLAMA_START_MS = 2 * MINUTE_MS
 
-type Copied = NonNullable<ReceiveAnswer['copied']>
+type Copied = NonNullable<ModelCopyStatus['copied']>
 
 export class IncomingModel {
   /** Resolves when the copy has succeeded, failed or been stopped. */
   readonly ended: Promise<void>
   readonly request: ReceiveRequest
-  state: ReceiveAnswer = { blobs: [], isWaiting: false }
+  state: ModelCopyStatus = { blobs: [], isWaiting: false }
   private readonly context: CopyContext
   private readonly source: PeerId
   private readonly ending = new AbortController()
@@ -54,7 +54,7 @@ export class IncomingModel {
   constructor(context: CopyContext, request: ReceiveRequest) {
     this.context = context
     this.request = request
-    this.source = peerId(request.from)
+    this.source = parsePeerId(request.from)
     this.hasBegun = request.hasBegun
     this.progressAt = context.scheduler.now()
     this.ended = context.awakeDuring(this.run())
@@ -86,7 +86,7 @@ export class IncomingModel {
     const { scheduler, transport, rpc } = this.context
     const hold = (isOver: boolean): Promise<unknown> =>
       rpc
-        .request(this.source, HOLD_OFFER, { model: this.request.model, isOver }, TIMEOUT_MS)
+        .request(this.source, RENEW_MODEL_OFFER, { model: this.request.model, isOver }, TIMEOUT_MS)
         .catch(() => undefined)
     const stopHolding = scheduler.every(HOLD_EVERY_MS, () => void hold(false))
     const stopChecks = scheduler.every(ACCESS_CHECK_MS, () => {
@@ -112,7 +112,9 @@ export class IncomingModel {
   private async copy(): Promise<Copied> {
     const { rpc } = this.context
     const { model } = this.request
-    const recipe = await this.retrying(() => rpc.request(this.source, READ_RECIPE, { model }, TIMEOUT_MS))
+    const recipe = await this.retrying(() =>
+      rpc.request(this.source, GET_MODEL_DEFINITION, { model }, TIMEOUT_MS),
+    )
     this.hasBegun = true
     const ollama = await this.findOllama()
     if (ollama === undefined) throw this.noOllama(recipe)
@@ -153,14 +155,14 @@ export class IncomingModel {
   }
 
   /** Whether this ollama already has an identical model. @throws CodedError `models.name_taken` if it differs and may not be replaced. */
-  private async hasSameModel(ollama: Ollama, { traits }: ModelRecipe): Promise<boolean> {
+  private async hasSameModel(ollama: Ollama, { traits }: OllamaModelDefinition): Promise<boolean> {
     const { model, replaces } = this.request
     // With `replaces`, ignore errors, so that a model that ollama can no longer read can still be overwritten.
     const shown = await ollama
       .show(model)
       .catch((thrown: unknown) => (replaces ? undefined : Promise.reject(thrown)))
     if (shown === undefined) return false
-    const parts = findDifferingTraits(traits, shown.traits)
+    const parts = findDifferingModelParts(traits, shown.traits)
     if (parts.length > 0 && !replaces)
       throw new CodedError('models.name_taken', { ...this.names, parts: parts.join(', ') })
     return parts.length === 0
@@ -172,7 +174,10 @@ export class IncomingModel {
     const disk =
       folder && (await statfs(await resolveServerPath(ollama.address, folder)).catch(() => undefined))
     if (!disk) return
-    const free = usableBytes({ totalBytes: disk.blocks * disk.bsize, freeBytes: disk.bavail * disk.bsize })
+    const free = freeBytesForDownload({
+      totalBytes: disk.blocks * disk.bsize,
+      freeBytes: disk.bavail * disk.bsize,
+    })
     if (bytes > free) throw this.noSpace(bytes, `can take only ${formatSize(free)}`)
   }
 
@@ -209,14 +214,18 @@ export class IncomingModel {
   }
 
   /** Creates the model in ollama from the received blobs. @returns the parts in which it differs from the source model. */
-  private async create(ollama: Ollama, recipe: ModelRecipe, bytes: number): Promise<Copied['differs']> {
+  private async create(
+    ollama: Ollama,
+    recipe: OllamaModelDefinition,
+    bytes: number,
+  ): Promise<Copied['differs']> {
     const { model } = this.request
     this.progressAt = undefined
     // Check again, because the name may have been taken during a transfer that can last hours.
     if (await this.hasSameModel(ollama, recipe)) return []
     const create = async (isPlain: boolean): Promise<Copied['differs']> => {
       this.requireAccepted(await ollama.create(model, recipe, isPlain), bytes)
-      return findDifferingTraits(recipe.traits, (await ollama.show(model))?.traits ?? recipe.traits)
+      return findDifferingModelParts(recipe.traits, (await ollama.show(model))?.traits ?? recipe.traits)
     }
     const differs = await create(false)
     return differs.includes('template') || differs.includes('parameters') ? create(true) : differs
@@ -265,7 +274,7 @@ export class IncomingModel {
     return new CodedError('models.no_space', { ...this.names, needed: formatSize(bytes), free })
   }
 
-  private noOllama({ blobs: [weights] }: ModelRecipe): CodedError {
+  private noOllama({ blobs: [weights] }: OllamaModelDefinition): CodedError {
     const { model, node, source } = this.names
     const file = `${model.replace(/^.*\/|:latest$/g, '').replace(':', '-')}.gguf`
     const command = quoteForShell(['populi', 'cp', `${source}:${weights?.path}`, `${node}:${file}`])

@@ -8,9 +8,9 @@ import { MODELS_CALLS } from '../../spec.ts'
 import type { ModelsContext } from '../context.ts'
 import type { CopyContext } from './context.ts'
 import { CopyCommand } from './copy-command.ts'
-import { pullToNode } from './pull-to-node.ts'
-import { ReceivedModels } from './received-models.ts'
-import { SentModels } from './sent-models.ts'
+import { createOllamaPullHandler } from './pull-to-node.ts'
+import { ModelCopyReceiver } from './received-models.ts'
+import { ModelCopySender } from './sent-models.ts'
 
 interface ModelCopies {
   readonly copyModel: CopyCommand['run']
@@ -18,7 +18,7 @@ interface ModelCopies {
   readonly stop: () => void
 }
 
-export function createCopies(
+export function createModelCopyService(
   host: Host,
   shared: ModelsContext,
   own: Pick<CopyContext, 'readConfig' | 'isSharing' | 'onReceived'>,
@@ -35,11 +35,11 @@ export function createCopies(
     names: () => registry.names(),
     peerOf: (name) => registry.peerOf(name),
   }
-  const ends = [new SentModels(context), new ReceivedModels(context)]
+  const ends = [new ModelCopySender(context), new ModelCopyReceiver(context)]
   const command = new CopyCommand(context)
   return {
     copyModel: (...asked) => command.run(...asked),
-    pull: pullToNode(context, control.as('model proxy', MODELS_CALLS).copyModel),
+    pull: createOllamaPullHandler(context, control.as('model proxy', MODELS_CALLS).copyModel),
     stop: () => {
       for (const end of ends) end.stop()
       scheduler.end()

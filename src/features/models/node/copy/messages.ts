@@ -5,15 +5,20 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../../base/index.ts'
-import { jsonBodyCodec, NO_FIELDS, peerErrorSchema, peerRequest } from '../../../../node/peers/index.ts'
+import {
+  EMPTY_OBJECT_SCHEMA,
+  jsonBodyCodec,
+  peerErrorSchema,
+  peerRequest,
+} from '../../../../node/peers/index.ts'
 import { ADMIN, ALL } from '../../../../node/roles/index.ts'
-import { servedSchema } from '../../../files/process/index.ts'
-import { blobProgressSchema, copiedSchema } from '../../spec.ts'
+import { servedTreeAccessSchema } from '../../../files/process/index.ts'
+import { blobProgressSchema, modelCopyResultSchema } from '../../spec.ts'
 
 const id = z.string().min(1).max(LIMITS.idBytesMax)
 const typedName = z.string().max(LIMITS.modelNameCharsMax)
 /** A name that ollama accepts. It needs no shell quoting, and allows no path traversal. */
-export const ollamaName = typedName.regex(/^\w[\w.:-]*(\/\w[\w.:-]*){0,2}$/)
+export const ollamaModelNameSchema = typedName.regex(/^\w[\w.:-]*(\/\w[\w.:-]*){0,2}$/)
 const digest = z.string().regex(/^sha256:[0-9a-f]{64}$/)
 const text = z.string().max(LIMITS.modelTextsBytesMax)
 
@@ -33,7 +38,7 @@ const traitsSchema = z.record(
 )
 export type ModelPartHashes = z.output<typeof traitsSchema>
 
-export const recipeSchema = z.object({
+export const modelDefinitionSchema = z.object({
   /** The model's binary files, starting with the weights. */
   blobs: z
     .array(
@@ -60,34 +65,34 @@ export const recipeSchema = z.object({
   }),
   traits: traitsSchema,
 })
-export type ModelRecipe = z.output<typeof recipeSchema>
-export type ModelBlob = ModelRecipe['blobs'][number]
+export type OllamaModelDefinition = z.output<typeof modelDefinitionSchema>
+export type ModelBlob = OllamaModelDefinition['blobs'][number]
 
 /** Asks the source to let the node `to` download a model. Returns ollama's canonical name for the model. */
 export const OFFER_MODEL = peerRequest('models.offer', {
   roles: ADMIN,
   input: z.object({ model: typedName, to: id }),
-  output: z.object({ model: ollamaName }),
+  output: z.object({ model: ollamaModelNameSchema }),
 })
 
-const offered = z.object({ model: ollamaName })
+const offered = z.object({ model: ollamaModelNameSchema })
 
 /** Fetches an offered model's blob list and settings. This request and the next two are open to all roles, because they need a prior offer. */
-export const READ_RECIPE = peerRequest('models.recipe', {
+export const GET_MODEL_DEFINITION = peerRequest('models.recipe', {
   roles: ALL,
   input: offered,
-  output: jsonBodyCodec(recipeSchema),
+  output: jsonBodyCodec(modelDefinitionSchema),
 })
 export const SERVE_BLOB = peerRequest('models.blob', {
   roles: ALL,
   input: offered.extend({ digest }),
-  output: servedSchema,
+  output: servedTreeAccessSchema,
 })
 /** Extends the target's permission to download the model or, with `isOver`, ends it. */
-export const HOLD_OFFER = peerRequest('models.hold', {
+export const RENEW_MODEL_OFFER = peerRequest('models.hold', {
   roles: ALL,
   input: offered.extend({ isOver: z.boolean() }),
-  output: NO_FIELDS,
+  output: EMPTY_OBJECT_SCHEMA,
 })
 
 const receiveRequest = offered.extend({
@@ -105,12 +110,12 @@ const receiveAnswer = z.object({
   blobs: z.array(blobProgressSchema.extend({ digest })).max(LIMITS.modelBlobsMax),
   /** The copy is paused, because the source is unreachable or has lost its offer. */
   isWaiting: z.boolean(),
-  copied: copiedSchema
+  copied: modelCopyResultSchema
     .extend({ differs: z.array(traitsSchema.keyType).max(traitsSchema.keyType.options.length) })
     .optional(),
   error: peerErrorSchema.optional(),
 })
-export type ReceiveAnswer = z.output<typeof receiveAnswer>
+export type ModelCopyStatus = z.output<typeof receiveAnswer>
 
 /** Starts a copy on the target. Repeating the request polls its progress. */
 export const RECEIVE_MODEL = peerRequest('models.receive', {
@@ -121,5 +126,5 @@ export const RECEIVE_MODEL = peerRequest('models.receive', {
 export const END_RECEIVE = peerRequest('models.end_receive', {
   roles: ADMIN,
   input: z.object({ id }),
-  output: NO_FIELDS,
+  output: EMPTY_OBJECT_SCHEMA,
 })

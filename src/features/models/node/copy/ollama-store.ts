@@ -12,9 +12,14 @@ import {
   tryOrUndefined,
 } from '../../../../base/index.ts'
 import { splitHostPort } from '../../../../base/values/index.ts'
-import { findSocketPid, listeningPorts, pathSeenBy } from '../../../../os/index.ts'
+import { findSocketPid, listLoopbackListeners, resolvePathInProcess } from '../../../../os/index.ts'
 import { normalizeModelName } from '../../http/index.ts'
-import { type ModelBlob, type ModelRecipe, ollamaName, recipeSchema } from './messages.ts'
+import {
+  type ModelBlob,
+  modelDefinitionSchema,
+  type OllamaModelDefinition,
+  ollamaModelNameSchema,
+} from './messages.ts'
 import type { Ollama } from './ollama.ts'
 
 const layerSchema = z.object({
@@ -24,7 +29,7 @@ const layerSchema = z.object({
 })
 type Layer = z.output<typeof layerSchema>
 const manifestSchema = z.object({ config: layerSchema, layers: z.array(layerSchema) })
-const configSchema = recipeSchema.shape.fields.pick({ renderer: true, parser: true, requires: true })
+const configSchema = modelDefinitionSchema.shape.fields.pick({ renderer: true, parser: true, requires: true })
 
 const BLOB_KINDS = ['model', 'projector', 'adapter']
 /** The layers that contain text. `embed` is accepted but not copied, because ollama ignores it. */
@@ -33,10 +38,14 @@ const TEXT_KINDS = ['template', 'prompt', 'system', 'license', 'params', 'messag
 const kindOf = ({ mediaType }: Layer): string => mediaType.replace('application/vnd.ollama.image.', '')
 
 /** @throws CodedError `models.not_copyable`, `models.store_forbidden`, `models.store_unreadable`, `models.damaged` */
-export async function readRecipe(ollama: Ollama, model: string, node: string): Promise<ModelRecipe> {
+export async function readModelDefinition(
+  ollama: Ollama,
+  model: string,
+  node: string,
+): Promise<OllamaModelDefinition> {
   const notCopyable = (why: string): CodedError => new CodedError('models.not_copyable', { model, node, why })
   const shown = await ollama.show(model)
-  if (shown === undefined || !ollamaName.safeParse(model).success)
+  if (shown === undefined || !ollamaModelNameSchema.safeParse(model).success)
     throw notCopyable('ollama lists it, but does not find its files')
   if (shown.path === undefined) throw notCopyable('it has no GGUF file, like models in the cloud or for MLX')
   const store = new Store(await resolveServerPath(ollama.address, dirname(dirname(shown.path))), node)
@@ -65,7 +74,7 @@ export async function readRecipe(ollama: Ollama, model: string, node: string): P
     const blobs = await Promise.all(
       BLOB_KINDS.flatMap((kind) => of(kind)).map((one) => store.blob(one, model)),
     )
-    return recipeSchema.parse(JSON.parse(JSON.stringify({ blobs, fields, traits: shown.traits })))
+    return modelDefinitionSchema.parse(JSON.parse(JSON.stringify({ blobs, fields, traits: shown.traits })))
   } catch (thrown) {
     if (thrown instanceof CodedError) throw thrown
     throw notCopyable(`its manifest has an unknown form, or more than ${LIMITS.modelBlobsMax} files`)
@@ -74,9 +83,9 @@ export async function readRecipe(ollama: Ollama, model: string, node: string): P
 
 /** Converts a path reported by the server at `address` into one that this node can open. The server may run in another folder or a container. */
 export async function resolveServerPath(address: string, path: string): Promise<string> {
-  const pid = await findSocketPid((await listeningPorts())?.get(Number(splitHostPort(address).port)))
+  const pid = await findSocketPid((await listLoopbackListeners())?.get(Number(splitHostPort(address).port)))
   if (pid === undefined) return path
-  const seen = pathSeenBy(pid, path)
+  const seen = resolvePathInProcess(pid, path)
   const [there, here] = await Promise.all([seen, path].map((one) => stat(one).catch(() => undefined)))
   return there === undefined || (there.dev === here?.dev && there.ino === here.ino) ? path : seen
 }

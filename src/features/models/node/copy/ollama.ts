@@ -7,7 +7,7 @@ import { fingerprintOllamaModel, ModelServerClient, normalizeModelName } from '.
 import { POPULI_VIA_HEADER } from '../../http/model-server.ts'
 import type { ModelsConfig } from '../../settings.ts'
 import { DEFAULT_SERVER_ADDRESSES } from '../own-models.ts'
-import type { ModelBlob, ModelPartHashes, ModelRecipe } from './messages.ts'
+import type { ModelBlob, ModelPartHashes, OllamaModelDefinition } from './messages.ts'
 
 const http = process.getBuiltinModule('node:http')
 
@@ -122,7 +122,7 @@ export class Ollama {
    */
   create(
     model: string,
-    { blobs, fields }: Pick<ModelRecipe, 'blobs' | 'fields'>,
+    { blobs, fields }: Pick<OllamaModelDefinition, 'blobs' | 'fields'>,
     isPlain = false,
   ): Promise<OllamaResponse> {
     const named = (isAdapter: boolean): Record<string, string> | undefined => {
@@ -184,7 +184,7 @@ export function formatOllamaError(answer: OllamaResponse): string {
 }
 
 /** The parts in which two models differ. */
-export const findDifferingTraits = (
+export const findDifferingModelParts = (
   one: ModelPartHashes,
   other: ModelPartHashes,
 ): (keyof ModelPartHashes)[] =>

@@ -2,16 +2,16 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
-import { CodedError, isForwarded, isLocalHost } from '../../../../base/index.ts'
+import { CodedError, hasReverseProxyHeaders, isLocalHost } from '../../../../base/index.ts'
 import { isLoopback } from '../../../../base/values/index.ts'
 import type { Client } from '../../../../node/control/index.ts'
-import { noSuchNode } from '../../../../node/index.ts'
+import { createNoSuchNodeError } from '../../../../node/index.ts'
 import { type PullHandler, refusePull } from '../../http/pull.ts'
 import { type CopyModelNotice, MODELS_CALLS } from '../../spec.ts'
 import type { CopyContext } from './context.ts'
 import { splitModelAndNode } from './copy-command.ts'
 
-export function pullToNode(
+export function createOllamaPullHandler(
   context: CopyContext,
   copy: Client<typeof MODELS_CALLS>['copyModel'],
 ): PullHandler {
@@ -19,7 +19,7 @@ export function pullToNode(
     const { question, reply, response, cancel } = pull
     const { model, node } = splitModelAndNode(context, question.model ?? '')
     const mistyped = /@([\w.-]+)$/.exec(model)?.[1]
-    if (node === undefined && mistyped !== undefined) throw noSuchNode(mistyped, context.names())
+    if (node === undefined && mistyped !== undefined) throw createNoSuchNodeError(mistyped, context.names())
     if (node === undefined) return refusePull(pull)
     if (!(await isLocalProgram(context, response.req)))
       throw new CodedError('models.pull_forbidden', { model, node })
@@ -50,7 +50,7 @@ async function isLocalProgram(
   { headers, socket }: IncomingMessage,
 ): Promise<boolean> {
   const isOnLoopback = isLoopback(socket.localAddress ?? '')
-  const isDirect = isOnLoopback && isLocalHost(headers.host ?? '') && !isForwarded(headers)
+  const isDirect = isOnLoopback && isLocalHost(headers.host ?? '') && !hasReverseProxyHeaders(headers)
   return isDirect && headers.origin === undefined && (await mayBeGuest?.(socket)) !== true
 }
 

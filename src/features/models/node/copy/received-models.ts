@@ -3,11 +3,11 @@
  * last command ends, but not when the commands merely stop polling: the link from source to target may still work.
  */
 
-import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
+import { CodedError, LIMITS, type NodeId, type PeerId, parsePeerId } from '../../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
+  findAdminOrderAccessError,
   findInboundAccessError,
-  refusalByAdminOrder,
   type StopTimer,
   sleep,
 } from '../../../../node/index.ts'
@@ -27,7 +27,7 @@ interface Follower {
   askedAt: number
 }
 
-export class ReceivedModels {
+export class ModelCopyReceiver {
   private readonly context: CopyContext
   private readonly followers = new Map<string, Follower>()
   private stopChecks: StopTimer | undefined
@@ -95,7 +95,7 @@ export class ReceivedModels {
       throw new CodedError('models.copy_running', {
         node: self,
         model,
-        source: nameOf(peerId(copy.request.from)),
+        source: nameOf(parsePeerId(copy.request.from)),
       })
     copy.stop(cancelled())
     return undefined
@@ -137,7 +137,7 @@ export class ReceivedModels {
     const user = context.transport.self
     return (
       (peer === user ? undefined : findInboundAccessError(context, 'files', peer, isOpen)) ??
-      refusalByAdminOrder(context, 'files', { user, owner: peerId(from) }, isOpen)
+      findAdminOrderAccessError(context, 'files', { user, owner: parsePeerId(from) }, isOpen)
     )
   }
 }

@@ -1,23 +1,29 @@
 /** The source's side of copies. An admin makes an offer, which lets one node read the files of one model and nothing else. */
 
-import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
+import { CodedError, LIMITS, type NodeId, type PeerId, parsePeerId } from '../../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
+  findAdminOrderAccessError,
   findOutboundAccessError,
   KEEP_CONNECTED_MS,
-  refusalByAdminOrder,
   type StopTimer,
 } from '../../../../node/index.ts'
 import type { ServedTreeAccess } from '../../../files/process/index.ts'
 import { type CopyContext, requireBelowLimit } from './context.ts'
 import { explainUncopyableModel } from './file-models.ts'
-import { HOLD_OFFER, type ModelRecipe, OFFER_MODEL, READ_RECIPE, SERVE_BLOB } from './messages.ts'
+import {
+  GET_MODEL_DEFINITION,
+  OFFER_MODEL,
+  type OllamaModelDefinition,
+  RENEW_MODEL_OFFER,
+  SERVE_BLOB,
+} from './messages.ts'
 import { Ollama } from './ollama.ts'
-import { readRecipe } from './ollama-store.ts'
+import { readModelDefinition } from './ollama-store.ts'
 
 interface Offer {
   by: PeerId
-  recipe: ModelRecipe
+  recipe: OllamaModelDefinition
   expiresAt: number
   readonly to: PeerId
   /** The ids under which the files process serves its blobs. */
@@ -26,17 +32,19 @@ interface Offer {
   readonly letSleep: () => void
 }
 
-export class SentModels {
+export class ModelCopySender {
   private readonly context: CopyContext
   private readonly offers = new Map<string, Offer>()
 
   constructor(context: CopyContext) {
     this.context = context
     const { rpc } = context
-    rpc.handle(OFFER_MODEL, async ({ model, to }, by) => ({ model: await this.offer(model, peerId(to), by) }))
-    rpc.handle(READ_RECIPE, ({ model }, to) => this.renew(to, model).recipe)
+    rpc.handle(OFFER_MODEL, async ({ model, to }, by) => ({
+      model: await this.offer(model, parsePeerId(to), by),
+    }))
+    rpc.handle(GET_MODEL_DEFINITION, ({ model }, to) => this.renew(to, model).recipe)
     rpc.handle(SERVE_BLOB, ({ model, digest }, to) => this.serve(to, model, digest))
-    rpc.handle(HOLD_OFFER, ({ model, isOver }, to) => {
+    rpc.handle(RENEW_MODEL_OFFER, ({ model, isOver }, to) => {
       if (isOver) this.withdraw(keyOf(to, model))
       else this.renew(to, model)
       return {}
@@ -55,7 +63,7 @@ export class SentModels {
     for (const ollama of await Ollama.find(config)) {
       const model = ollama.nameOf(typed)
       if (model === undefined) continue
-      this.keep(keyOf(to, model), { by, to, recipe: await readRecipe(ollama, model, context.self) })
+      this.keep(keyOf(to, model), { by, to, recipe: await readModelDefinition(ollama, model, context.self) })
       return model
     }
     const other = await explainUncopyableModel(config, typed, {
@@ -124,8 +132,8 @@ export class SentModels {
     if (!context.isSharing()) return new CodedError('models.not_shared', { node: context.self })
     if (!context.remote.remoteExecute) return new CodedError('switch.remote_off', { node: context.self })
     return (
-      refusalByAdminOrder(context, 'files', { user: by, owner }, isOpen) ??
-      refusalByAdminOrder(context, 'files', { user: to, owner }, isOpen)
+      findAdminOrderAccessError(context, 'files', { user: by, owner }, isOpen) ??
+      findAdminOrderAccessError(context, 'files', { user: to, owner }, isOpen)
     )
   }
 

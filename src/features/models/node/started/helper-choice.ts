@@ -3,11 +3,11 @@
 import { CodedError, LIMITS, type Reason, type Resources, toCodedError } from '../../../../base/index.ts'
 import type { RunRequest } from '../../../../node/control/index.ts'
 import { type Candidate, isTransientReason } from '../../../../placement/index.ts'
-import { expandHomeInCommand, fillCommandPlaceholders, type HelperProgram } from '../../start-table.ts'
+import { expandHomeInCommand, fillCommandPlaceholders, type GpuHelperConfig } from '../../start-table.ts'
 import type { ModelsContext } from '../context.ts'
-import { HELPER_PORT } from './messages.ts'
+import { GET_FREE_HELPER_PORT } from './messages.ts'
 
-export interface HelperPlace {
+export interface GpuHelperPlacement {
   readonly node: Pick<Candidate, 'peer' | 'nodeId'>
   readonly port: number
   readonly request: RunRequest
@@ -31,13 +31,13 @@ const SERVING_RANK = 1_000_000
 export async function placeHelpers(
   context: ModelsContext,
   model: string,
-  helpers: HelperProgram,
+  helpers: GpuHelperConfig,
   failed: Set<string>,
-): Promise<readonly HelperPlace[]> {
+): Promise<readonly GpuHelperPlacement[]> {
   const { machines, on } = helpers
   const others = context.nodes().filter(({ self, nodeId }) => !self && (on?.includes(nodeId) ?? true))
   const verdicts = await Promise.all(others.map((node) => judge(context, model, helpers, node)))
-  const places: HelperPlace[] = []
+  const places: GpuHelperPlacement[] = []
   const refused = verdicts.filter(({ objection }) => objection !== undefined)
   const hasFailed = ({ node }: Verdict): number => Number(failed.has(node.nodeId))
   const able = verdicts
@@ -51,7 +51,12 @@ export async function placeHelpers(
       return isNew && able.filter((one) => !hasFailed(one)).length >= machines
     }
     try {
-      const { port } = await context.rpc.request(node.peer, HELPER_PORT, {}, LIMITS.modelSilenceMsMax)
+      const { port } = await context.rpc.request(
+        node.peer,
+        GET_FREE_HELPER_PORT,
+        {},
+        LIMITS.modelSilenceMsMax,
+      )
       places.push({ node, port, avoid, request: requestFor(model, helpers, node, port) })
       if (places.length === machines) return places
     } catch (thrown) {
@@ -85,7 +90,7 @@ const textsOf = (verdicts: readonly Verdict[]): readonly string[] =>
 async function judge(
   context: ModelsContext,
   model: string,
-  helpers: HelperProgram,
+  helpers: GpuHelperConfig,
   node: Candidate,
 ): Promise<Verdict> {
   if (node.machine !== undefined && !context.knows(node.peer, 'model_helpers'))
@@ -111,7 +116,7 @@ async function judge(
 /** The unmet requirements that apply to helpers but not to ordinary tasks. */
 function unmetRequirements(
   { versionAt }: ModelsContext,
-  { on }: HelperProgram,
+  { on }: GpuHelperConfig,
   node: Candidate,
 ): readonly string[] {
   const { nodeId, onlyByName, surface } = node
@@ -123,7 +128,12 @@ function unmetRequirements(
   ]
 }
 
-function requestFor(model: string, helpers: HelperProgram, { nodeId }: Candidate, port: number): RunRequest {
+function requestFor(
+  model: string,
+  helpers: GpuHelperConfig,
+  { nodeId }: Candidate,
+  port: number,
+): RunRequest {
   const { command, gpus = 1, gpuKind = 'any', minVramMib } = helpers
   const gpuNeeds: Resources = {
     gpu_kind: gpuKind,

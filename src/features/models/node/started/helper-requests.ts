@@ -1,20 +1,20 @@
 /** Handles the requests of nodes whose model server borrows this machine's GPU through a helper process. */
 
 import { CodedError, taskId } from '../../../../base/index.ts'
-import { refusalByAdminOrder } from '../../../../node/index.ts'
-import { listenScopeOf } from '../../../../os/index.ts'
+import { findAdminOrderAccessError } from '../../../../node/index.ts'
+import { readPortExposure } from '../../../../os/index.ts'
 import type { ModelsContext } from '../context.ts'
-import type { OwnModels } from '../own-models.ts'
-import { HELPER_PORT, POLL_HELPER } from './messages.ts'
+import type { LocalModelServers } from '../own-models.ts'
+import { GET_FREE_HELPER_PORT, POLL_HELPER } from './messages.ts'
 
 interface Host {
-  readonly own: () => Pick<OwnModels, 'helperPort' | 'helperFor'> | undefined
+  readonly own: () => Pick<LocalModelServers, 'helperPort' | 'helperFor'> | undefined
   readonly isSharing: () => boolean
 }
 
 export function serveHelpers(context: ModelsContext, { own, isSharing }: Host): void {
   const { rpc, starts, self: node } = context
-  rpc.handle(HELPER_PORT, async (_, from) => {
+  rpc.handle(GET_FREE_HELPER_PORT, async (_, from) => {
     const guest = starts.guestBeside(from)
     if (guest !== undefined)
       throw new CodedError('models.helper_beside_guest', { guest: context.nameOf(guest), node })
@@ -26,10 +26,15 @@ export function serveHelpers(context: ModelsContext, { own, isSharing }: Host): 
     const helper = own()?.helperFor(from, taskId(id))
     helper?.polled()
     if (starts.guestBeside(from) !== undefined) helper?.close()
-    const order = refusalByAdminOrder(context, 'models', { user: from, owner: context.transport.self }, false)
+    const order = findAdminOrderAccessError(
+      context,
+      'models',
+      { user: from, owner: context.transport.self },
+      false,
+    )
     return {
       mustLeave: !isSharing() || order !== undefined || helper?.mustLeave === true,
-      listens: helper === undefined ? ('not' as const) : await listenScopeOf(port),
+      listens: helper === undefined ? ('not' as const) : await readPortExposure(port),
     }
   })
 }

@@ -4,14 +4,14 @@ import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../../base/
 import { sleep } from '../../../../node/index.ts'
 import { clientPortsOf } from '../../../../os/index.ts'
 import type { ForwardNotice } from '../../../forward/spec.ts'
-import type { HelperPlace } from './helper-choice.ts'
+import type { GpuHelperPlacement } from './helper-choice.ts'
 import { POLL_HELPER } from './messages.ts'
-import { RunTask, type ServerRun } from './run.ts'
+import { ModelServerTask, type ServerRun } from './run.ts'
 
 const POLL_EVERY_MS = 500
 
 export interface Helper {
-  readonly place: HelperPlace
+  readonly place: GpuHelperPlacement
   /** The local port that is forwarded to the helper. */
   readonly localPort: number
 }
@@ -36,7 +36,7 @@ export async function findUnusedHelper(helpers: readonly Helper[]): Promise<Help
  * Starts a helper that stops when the run ends. Its exit is not awaited, because its machine may be gone.
  * @throws CodedError the cause of the end of the run
  */
-export async function startHelper(run: ServerRun, place: HelperPlace): Promise<Helper> {
+export async function startHelper(run: ServerRun, place: GpuHelperPlacement): Promise<Helper> {
   const { node, port, request } = place
   const { rpc, scheduler, starts, self } = run.context
   const about = { model: run.model, node: self, helper: node.nodeId }
@@ -53,7 +53,7 @@ export async function startHelper(run: ServerRun, place: HelperPlace): Promise<H
     else if (answer.mustLeave) run.end(run.refusal(`${node.nodeId} needs its GPU for other work`))
     return answer?.listens === 'on_loopback'
   }
-  const task = new RunTask(run, request, place)
+  const task = new ModelServerTask(run, request, place)
   await task.untilReady(listens, port)
   const watch = async (): Promise<void> => {
     while (!run.helpersSignal.aborted && task.id !== undefined) {

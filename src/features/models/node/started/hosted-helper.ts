@@ -3,7 +3,7 @@
 import { LIMITS, type Resources, type TaskId } from '../../../../base/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'
 import type { ModelsContext } from '../context.ts'
-import { OwnServer } from '../own-server.ts'
+import { LocalModelServer } from '../own-server.ts'
 
 const END_CHECK_MS = 200
 
@@ -14,7 +14,7 @@ interface HostedHelperInit {
   readonly onEnd: () => void
 }
 
-export class HostedHelper extends OwnServer {
+export class LocalGpuHelper extends LocalModelServer {
   readonly kind = 'helper'
   readonly models = []
   readonly canUnload = true

@@ -1,15 +1,15 @@
 /** The requests from a model server's node to the machines that lend it their GPUs through helper processes. */
 
 import { z } from 'zod'
-import { NO_FIELDS, peerRequest } from '../../../../node/peers/index.ts'
+import { EMPTY_OBJECT_SCHEMA, peerRequest } from '../../../../node/peers/index.ts'
 import { SUBMITTING_ROLES } from '../../../../node/roles/index.ts'
 
 const port = z.int().min(1).max(65_535)
 
 /** Asks a machine for a free port for a GPU helper process. Refused while that machine is freeing its GPUs for other work. */
-export const HELPER_PORT = peerRequest('models.helper_port', {
+export const GET_FREE_HELPER_PORT = peerRequest('models.helper_port', {
   roles: SUBMITTING_ROLES,
-  input: NO_FIELDS,
+  input: EMPTY_OBJECT_SCHEMA,
   output: z.object({ port }),
 })
 

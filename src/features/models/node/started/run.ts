@@ -3,9 +3,9 @@
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../../base/index.ts'
 import type { RunEvent, RunRequest } from '../../../../node/control/index.ts'
 import { sleep } from '../../../../node/index.ts'
-import type { Cancel, ModelServerClient } from '../../http/index.ts'
+import type { ModelServerClient, RequestCancellation } from '../../http/index.ts'
 import type { ModelsContext } from '../context.ts'
-import type { HelperPlace } from './helper-choice.ts'
+import type { GpuHelperPlacement } from './helper-choice.ts'
 
 const READY_CHECK_MS = 100
 /** How long a task may stay queued, which is enough to evict an idle model. After this time, the request goes to another server or is retried. */
@@ -20,13 +20,13 @@ export class ServerRun {
   usedAt = 0
   /** Until this time, a busy server is not evicted for memory. It gets as long as it took to start, so at most half the time goes to loading. */
   turnEndsAt = Number.POSITIVE_INFINITY
-  task: RunTask | undefined
+  task: ModelServerTask | undefined
   /** The server accepts no new requests, and stops when the open ones finish. */
   isLeaving = false
   /** Why the run has ended. */
   cause: CodedError | undefined
   /** The open requests, which may still wait for `ready`. */
-  readonly requests = new Set<Cancel>()
+  readonly requests = new Set<RequestCancellation>()
   readonly ready = Promise.withResolvers<ModelServerClient>()
   readonly ended = Promise.withResolvers<void>()
   readonly context: ModelsContext
@@ -87,15 +87,15 @@ export class ServerRun {
 }
 
 /** The task of the server or of a helper. The run ends when any such task ends. */
-export class RunTask {
+export class ModelServerTask {
   id: TaskId | undefined
   /** Resolves when the task and all its processes have ended. Never rejects. */
   readonly done: Promise<void>
   private state: 'placing' | 'queued' | 'running' = 'placing'
   private readonly run: ServerRun
-  private readonly helper: HelperPlace | undefined
+  private readonly helper: GpuHelperPlacement | undefined
 
-  constructor(run: ServerRun, request: RunRequest, helper?: HelperPlace) {
+  constructor(run: ServerRun, request: RunRequest, helper?: GpuHelperPlacement) {
     this.run = run
     this.helper = helper
     this.done = run.context.starts

@@ -8,10 +8,15 @@ import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, MiB, type Resources, type TaskId, toCodedError } from '../../../../base/index.ts'
 import { findNewWorkBlocker } from '../../../../membership/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'
-import { type Cancel, freePort, ModelServerClient, type ServerModel } from '../../http/index.ts'
-import { expandHomeInCommand, fillCommandPlaceholders, type StartedModel } from '../../start-table.ts'
+import {
+  findFreeLoopbackPort,
+  ModelServerClient,
+  type RequestCancellation,
+  type ServerModel,
+} from '../../http/index.ts'
+import { expandHomeInCommand, fillCommandPlaceholders, type OnDemandModelConfig } from '../../start-table.ts'
 import type { ModelsContext } from '../context.ts'
-import { OwnServer } from '../own-server.ts'
+import { LocalModelServer } from '../own-server.ts'
 import {
   findUnusedHelper,
   type Helper,
@@ -22,17 +27,17 @@ import {
 import { placeHelpers } from './helper-choice.ts'
 import type { ServerMemoryQueue } from './memory-turns.ts'
 import { fetchFileIfMissing, findMissingWeightsFile, measureWeightsMib } from './model-files.ts'
-import { RunTask, ServerRun } from './run.ts'
+import { ModelServerTask, ServerRun } from './run.ts'
 
 const ORDERS_CHECK_MS = 1000
 
-export class StartedServer extends OwnServer {
+export class OnDemandModelServer extends LocalModelServer {
   readonly canUnload = true
-  private model: StartedModel
+  private model: OnDemandModelConfig
   private readonly memoryQueue: ServerMemoryQueue
   private run: ServerRun | undefined
   /** Maps each open request to the run that serves it. */
-  private readonly runs = new Map<Cancel, ServerRun>()
+  private readonly runs = new Map<RequestCancellation, ServerRun>()
   private readonly failedHelpers = new Set<string>()
   /** Why the last run has failed, or could not begin. */
   private failure: string | undefined
@@ -41,7 +46,7 @@ export class StartedServer extends OwnServer {
 
   constructor(
     context: ModelsContext,
-    model: StartedModel,
+    model: OnDemandModelConfig,
     memoryQueue: ServerMemoryQueue,
     onChange: () => void,
   ) {
@@ -59,7 +64,7 @@ export class StartedServer extends OwnServer {
   }
 
   /** Applies changed settings. A ready server first finishes its open requests; one that is still starting is restarted. */
-  follow(model: StartedModel): void {
+  follow(model: OnDemandModelConfig): void {
     const before = this.model
     this.model = model
     if (model.idleMs !== before.idleMs) this.watchIdle()
@@ -124,7 +129,7 @@ export class StartedServer extends OwnServer {
     return run.isLeaving ? undefined : run.detail
   }
 
-  override async ask(...request: Parameters<OwnServer['ask']>): Promise<void> {
+  override async ask(...request: Parameters<LocalModelServer['ask']>): Promise<void> {
     const cancel = request[4]
     this.stopIdleTimer?.()
     try {
@@ -177,7 +182,7 @@ export class StartedServer extends OwnServer {
     if (this.model.helpers !== undefined) await this.run?.ended.promise
   }
 
-  protected async reach(cancel: Cancel): Promise<ModelServerClient> {
+  protected async reach(cancel: RequestCancellation): Promise<ModelServerClient> {
     while (this.run?.isLeaving) await cancel.race(this.run.ended.promise)
     if (this.isClosed) throw this.refusal('its server was stopped')
     if (this.run === undefined) {
@@ -207,12 +212,12 @@ export class StartedServer extends OwnServer {
     let client: ModelServerClient | undefined
     try {
       const helpers = await this.prepare(run)
-      const port = await freePort()
+      const port = await findFreeLoopbackPort()
       const server = new ModelServerClient(`127.0.0.1:${port}`)
       client = server
       server.key = this.key
       run.signal.throwIfAborted()
-      run.task = new RunTask(run, {
+      run.task = new ModelServerTask(run, {
         name: `model ${this.id}`.slice(0, LIMITS.taskNameCharsMax),
         argv: fillCommandPlaceholders(this.command, port, joinHelperAddresses(helpers)),
         on: this.context.self,

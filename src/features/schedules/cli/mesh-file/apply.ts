@@ -3,12 +3,12 @@
 import { CodedError, LIMITS, present, quoteForShell } from '../../../../base/index.ts'
 import { formatDuration as duration } from '../../../../base/values/index.ts'
 import { type Cli, checkNodeSupportsRequest, warnAboutUnreplacedPaths } from '../../../../cli/index.ts'
-import { type Colour, type Paint, printable } from '../../../../cli/render/index.ts'
+import { type Colour, printable, type TextColourizer } from '../../../../cli/render/index.ts'
 import type { Client } from '../../../../node/control/index.ts'
 import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
 import { cronWarning } from '../../timetable.ts'
 import { warnOfUndeliveredChange } from '../render.ts'
-import type { WantedSchedule } from './read-mesh-file.ts'
+import type { DeclaredSchedule } from './read-mesh-file.ts'
 
 export interface ApplyOptions {
   readonly yes?: boolean
@@ -25,7 +25,7 @@ interface Applied {
 /** Prints how the mesh's schedules differ from `wanted` and, with `yes`, makes the changes. The caller prints the summary. */
 export async function applySchedules(
   cli: Cli,
-  wanted: readonly WantedSchedule[],
+  wanted: readonly DeclaredSchedule[],
   { yes = false, prune = false }: ApplyOptions,
 ): Promise<Applied> {
   for (const { settings } of wanted) await checkNodeSupportsRequest(cli, settings)
@@ -59,7 +59,7 @@ type Change =
   | {
       readonly action: 'add' | 'change' | 'none'
       readonly name: string
-      readonly wanted: WantedSchedule
+      readonly wanted: DeclaredSchedule
       readonly before: ScheduleView | undefined
       readonly plan: SchedulePlanView
     }
@@ -67,7 +67,7 @@ type Change =
 /** Plans the changes without making them. Removals come first, so that a renamed schedule never runs under both names. */
 async function changesFor(
   client: Client<typeof SCHEDULE_CALLS>,
-  schedules: readonly WantedSchedule[],
+  schedules: readonly DeclaredSchedule[],
   prunes: boolean,
 ): Promise<readonly Change[]> {
   const existing = await client.schedules({ does: 'list' })
@@ -80,7 +80,7 @@ async function changesFor(
   return [...others.map(({ name }): Change => ({ action: prunes ? 'remove' : 'keep', name })), ...inFile]
 }
 
-async function changeFor(client: Client<typeof SCHEDULE_CALLS>, wanted: WantedSchedule): Promise<Change> {
+async function changeFor(client: Client<typeof SCHEDULE_CALLS>, wanted: DeclaredSchedule): Promise<Change> {
   const { name, settings, paused, section } = wanted
   const view = await client.schedules({ does: 'plan', name, settings }).catch((thrown: unknown) => {
     if (!(thrown instanceof CodedError) || thrown.httpStatus >= 500) throw thrown
@@ -200,7 +200,7 @@ const HEADINGS: Readonly<Record<Change['action'], (name: string) => readonly [Co
   keep: (name) => ['dim', `  ${name} is not in the file, and stays unless you add --prune`],
 }
 
-function renderDifference({ action, name, fields }: Difference, paint: Paint): string {
+function renderDifference({ action, name, fields }: Difference, paint: TextColourizer): string {
   const lines = fields.map(({ field, from = '(none)', to = '(none)' }) => {
     const text = action === 'add' ? to : `${from} → ${to}`
     return `    ${paint('dim', field.padEnd(9))} ${printable(text)}\n`

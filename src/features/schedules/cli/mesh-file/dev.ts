@@ -2,7 +2,7 @@
 
 import { lstatSync, mkdirSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { CodedError, describeFileError, hasLimits, toCodedError } from '../../../../base/index.ts'
+import { CodedError, describeFileError, hasResourceLimits, toCodedError } from '../../../../base/index.ts'
 import { type Cli, DEV_PROFILE, devDataDirectory, nodeLogPath } from '../../../../cli/index.ts'
 import { printable } from '../../../../cli/render/index.ts'
 import {
@@ -15,7 +15,7 @@ import { REACTIONS_CALLS } from '../../../reactions/spec.ts'
 import { SECRET_CALLS } from '../../../secrets/spec.ts'
 import { SCHEDULE_CALLS, type ScheduleInput } from '../../spec.ts'
 import { applySchedules } from './apply.ts'
-import type { MeshFile, WantedSchedule } from './read-mesh-file.ts'
+import type { DeclaredSchedule, MeshFile } from './read-mesh-file.ts'
 
 const PRIVATE = 0o700
 const GROUP_AND_OTHER_BITS = 0o077
@@ -29,7 +29,7 @@ export async function startDevMesh(cli: Cli, file: MeshFile): Promise<void> {
   const paths = prepareFolder(cli, file)
   cli.profile = DEV_PROFILE
   await startOrReload(cli, { ...OFFLINE, paths, commandsCwd: file.folder })
-  const schedules: WantedSchedule[] = []
+  const schedules: DeclaredSchedule[] = []
   for (const one of file.schedules) schedules.push(await forThisMachine(cli, one))
   const applied = await applySchedules(cli, schedules, { yes: true, prune: true })
   const trial = schedules.slice(0, 1).map(({ name }) => `  populi --profile dev schedule run -f ${name}\n`)
@@ -91,7 +91,7 @@ async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
 /** Keeps a schedule's secrets only if the dev node has them all. Its secret store is separate, so that a test run cannot use real tokens by mistake. */
 async function secretsHere(
   cli: Cli,
-  { name, settings }: WantedSchedule,
+  { name, settings }: DeclaredSchedule,
 ): Promise<Pick<ScheduleInput, 'on' | 'secrets'>> {
   if (settings.secrets === undefined) return { on: undefined }
   const stored = (await cli.clientOf(SECRET_CALLS).secrets()).map((secret) => secret.name)
@@ -104,11 +104,11 @@ async function secretsHere(
 }
 
 /** Adapts a schedule to run on the dev node alone. `lateMs` is 0, so that a manually resumed schedule does not catch up after a restart. */
-async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedSchedule> {
+async function forThisMachine(cli: Cli, wanted: DeclaredSchedule): Promise<DeclaredSchedule> {
   const { name } = wanted
   const asked = wanted.settings.demand?.resources ?? {}
   const { labels: _labels, max_memory_mib: _memory, max_cores: _cores, ...resources } = asked
-  if (hasLimits(asked))
+  if (hasResourceLimits(asked))
     await cli.say(`populi: only a service can enforce limits, so ${name} runs here without them\n`)
   const settings = {
     ...wanted.settings,

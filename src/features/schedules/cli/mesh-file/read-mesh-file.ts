@@ -4,20 +4,20 @@ import { dirname } from 'node:path'
 import { Command } from 'commander'
 import { type CodedError, LIMITS } from '../../../../base/index.ts'
 import {
+  onOffKind,
   pathNameKind,
   pathVariableName,
   Refused,
-  switchKind,
   textKind,
 } from '../../../../base/values/index.ts'
-import { absolutePath, type Cli, startsInNamedPath } from '../../../../cli/index.ts'
-import { SCHEDULE_NAME, type ScheduleInput } from '../../spec.ts'
-import { CRON, ZONE } from '../../timetable.ts'
-import { firstAbsolutePath } from '../absolute-paths.ts'
+import { absolutePath, type Cli, isCwdInNamedPath } from '../../../../cli/index.ts'
+import { SCHEDULE_NAME_KIND, type ScheduleInput } from '../../spec.ts'
+import { CRON_PATTERN_KIND, TIME_ZONE_KIND } from '../../timetable.ts'
+import { findScheduleAbsolutePath } from '../absolute-paths.ts'
 import { addScheduleOptions, buildScheduleFromOptions, type ScheduleOptions } from '../schedule-options.ts'
 import { MeshFileSection } from './section.ts'
 
-export interface WantedSchedule {
+export interface DeclaredSchedule {
   readonly name: string
   readonly settings: ScheduleInput
   /** If `undefined`, a manually paused schedule stays paused. */
@@ -27,7 +27,7 @@ export interface WantedSchedule {
 
 export interface MeshFile {
   readonly folder: string
-  readonly schedules: readonly WantedSchedule[]
+  readonly schedules: readonly DeclaredSchedule[]
   /** The error to throw if `--prune` is given. Set if the file has no `schedules` table, for example because a failed script left it empty. */
   readonly pruneRefusal: CodedError | undefined
   /** The `[dev.paths]` table: each name with its path as written, not yet resolved. */
@@ -45,13 +45,13 @@ export function readMeshFile(cli: Pick<Cli, 'io' | 'taskOptions'>, file = 'mesh.
       '[paths] belongs in the populi.toml of each machine; `populi dev` uses [dev.paths]',
       'paths',
     )
-  const zone = top.allow(['zone', 'schedules', 'dev']).optional('zone', ZONE)
+  const zone = top.allow(['zone', 'schedules', 'dev']).optional('zone', TIME_ZONE_KIND)
   const all = top.inner('schedules', HEADER)
   const seen = new Set<string>()
-  const schedules = Object.keys(all.table).map((key): WantedSchedule => {
-    const name = SCHEDULE_NAME.read(key)
+  const schedules = Object.keys(all.table).map((key): DeclaredSchedule => {
+    const name = SCHEDULE_NAME_KIND.read(key)
     if (name instanceof Refused)
-      throw all.flaw(`invalid name "${key}": expected ${SCHEDULE_NAME.accepts}`, key)
+      throw all.flaw(`invalid name "${key}": expected ${SCHEDULE_NAME_KIND.accepts}`, key)
     if (seen.has(name.toLowerCase())) throw all.flaw(`there is another schedule named ${name}`, key)
     if (seen.add(name.toLowerCase()).size > LIMITS.schedulesMax)
       throw all.flaw(`a mesh can have at most ${LIMITS.schedulesMax} schedules`, key)
@@ -59,7 +59,7 @@ export function readMeshFile(cli: Pick<Cli, 'io' | 'taskOptions'>, file = 'mesh.
     return {
       name,
       settings: settingsIn(cli, section, zone),
-      paused: section.optional('paused', switchKind),
+      paused: section.optional('paused', onOffKind),
       section,
     }
   })
@@ -79,8 +79,8 @@ function settingsIn(
 ): ScheduleInput {
   const flags = addScheduleOptions(cli, new Command()).options
   const { table, values } = section.allow(['command', ...flags.map((flag) => flag.name()), 'paused'])
-  const cron = section.required('cron', CRON)
-  const zone = section.optional('zone', ZONE) ?? zoneOfFile
+  const cron = section.required('cron', CRON_PATTERN_KIND)
+  const zone = section.optional('zone', TIME_ZONE_KIND) ?? zoneOfFile
   if (zone === undefined)
     throw section.flaw(
       'zone is missing: expected a line such as zone = "Europe/Berlin", here or at the top of the file',
@@ -93,14 +93,14 @@ function settingsIn(
   })
   const options: ScheduleOptions = { ...Object.fromEntries(given), cron, zone }
   const { cwd, path = [] } = options
-  if (cwd !== undefined && !cwd.startsWith('/') && !startsInNamedPath(options))
+  if (cwd !== undefined && !cwd.startsWith('/') && !isCwdInNamedPath(options))
     throw section.flaw(
       `invalid cwd "${cwd}": expected @NAME or @NAME/folder, beside a line path = "NAME"`,
       'cwd',
     )
   const settings = buildScheduleFromOptions(cli, options, commandIn(section, path))
   // Absolute paths are refused even with `on`, because `populi dev` ignores `on`.
-  const found = options.absolutePaths === true ? undefined : firstAbsolutePath(settings)
+  const found = options.absolutePaths === true ? undefined : findScheduleAbsolutePath(settings)
   if (found === undefined) return settings
   throw section.flaw(
     `${found.what} is an absolute path, which other machines may not have: write @NAME and path = "NAME", or allow it with absolute-paths = true`,

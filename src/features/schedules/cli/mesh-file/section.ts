@@ -3,7 +3,7 @@
 import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import { findClosestWord, parseValueOrThrow, type ValueKind } from '../../../../base/values/index.ts'
 import { TomlOptionParser } from '../../../../cli/index.ts'
-import { lineOfKey, parseToml, readTextFile } from '../../../../node/text-files/index.ts'
+import { findTomlKeyLine, parseToml, readTextFile } from '../../../../node/text-files/index.ts'
 
 type Table = Readonly<Record<string, unknown>>
 
@@ -35,7 +35,7 @@ export class MeshFileSection {
 
   /** The file and line of a key, such as `/home/ada/fleet/mesh.toml:12`. */
   where(...keys: readonly string[]): string {
-    return `${this.file.path}:${lineOfKey(this.file.text, [...this.keys, ...keys]) ?? 1}`
+    return `${this.file.path}:${findTomlKeyLine(this.file.text, [...this.keys, ...keys]) ?? 1}`
   }
 
   flaw(flaw: string, ...keys: readonly string[]): CodedError {

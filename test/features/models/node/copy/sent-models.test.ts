@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LIMITS } from '../../../../../src/base/index.ts'
 import type { CopyContext } from '../../../../../src/features/models/node/copy/context.ts'
-import { recipeSchema } from '../../../../../src/features/models/node/copy/messages.ts'
+import { modelDefinitionSchema } from '../../../../../src/features/models/node/copy/messages.ts'
 import { Ollama } from '../../../../../src/features/models/node/copy/ollama.ts'
-import { SentModels } from '../../../../../src/features/models/node/copy/sent-models.ts'
+import { ModelCopySender } from '../../../../../src/features/models/node/copy/sent-models.ts'
 import { VirtualTime } from '../../../../node/support/virtual-time.ts'
 
 const WEIGHTS = `sha256:${'a'.repeat(64)}`
@@ -29,7 +29,9 @@ async function playOllama(): Promise<void> {
     join(store, 'manifests/host/me/a/latest'),
     JSON.stringify({ config: layer(CONFIG), layers: [layer(WEIGHTS)] }),
   )
-  const traits = Object.fromEntries(recipeSchema.shape.traits.keyType.options.map((part) => [part, 'h']))
+  const traits = Object.fromEntries(
+    modelDefinitionSchema.shape.traits.keyType.options.map((part) => [part, 'h']),
+  )
   const show = async (): Promise<object> => ({ path: blob(WEIGHTS), traits })
   const ollama = Object.assign(new Ollama('127.0.0.1:0'), { names: [A, B], show })
   const find = vi.spyOn(Ollama, 'find').mockResolvedValue([ollama])
@@ -61,7 +63,7 @@ it('an offer lets one node read one model, and keeps the source awake until the 
       isAwake = false
     },
   }
-  new SentModels(context as unknown as CopyContext)
+  new ModelCopySender(context as unknown as CopyContext)
   const read = async (from: unknown, model: string, digest: string): Promise<unknown> =>
     Promise.resolve()
       .then(() => handlers.get('models.blob')?.({ model, digest }, from))
