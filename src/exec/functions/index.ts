@@ -4,8 +4,8 @@
  * in the node's own process, which the guardian kills if a call outlives its lease. Decision:
  * `docs/decisions/0014-functions.md`.
  *
- *   FunctionRegistry ─┬─ HostPool ── HostProcess (ModuleCall) ── guardian ── host-main ── handler
- *                     └─ InlineCall ── handler        (NodeGuard ── guardian)
+ *   FunctionRegistry ─┬─ FunctionHostPool ── FunctionHostProcess (HostedFunctionCall) ── guardian ── host-main ── handler
+ *                     └─ InProcessFunctionCall ── handler        (NodeKillDeadline ── guardian)
  */
 export type { FunctionContext, FunctionHandler, FunctionSpec } from './handler.ts'
 export { isFunctionHost } from './host-process.ts'

@@ -14,8 +14,8 @@ const CONTENTS: HubContents = {
 }
 
 beforeEach(() => {
-  const readHub = vi.spyOn(hubFiles, 'readHub').mockResolvedValue(CONTENTS)
-  return () => readHub.mockRestore()
+  const readLegacyHubFiles = vi.spyOn(hubFiles, 'readLegacyHubFiles').mockResolvedValue(CONTENTS)
+  return () => readLegacyHubFiles.mockRestore()
 })
 
 test('import-hub: says what would be taken, and takes nothing', async () => {
