@@ -3,16 +3,17 @@
  * sockets and `GuardianClient`.
  */
 import { assert, type ExecutionId, present } from '../../src/base/index.ts'
-import type {
-  Execution,
-  ExecutionEnd,
-  ExecutionSpec,
-  OutputReader,
-  RestartSurvivalOptions,
-  SurvivingCommandControl,
+import {
+  computeOutputCredit,
+  type Execution,
+  type ExecutionEnd,
+  type ExecutionSpec,
+  type GuardianEvent,
+  type OutputReader,
+  type RestartSurvivalOptions,
+  SurvivingCommand,
+  type SurvivingCommandControl,
 } from '../../src/exec/index.ts'
-import { computeOutputCredit, type GuardianEvent } from '../../src/exec/protocol.ts'
-import { SurvivingCommand } from '../../src/exec/surviving-command.ts'
 import type { Executor, StopTimer } from '../../src/node/index.ts'
 import type { Incarnation } from './incarnation.ts'
 import { POLL_MS } from './virtual-guardian.ts'

@@ -43,7 +43,7 @@ export type { LeftoverExecution } from './leftovers.ts'
 export { LoginShellPathCache } from './login-path.ts'
 export { executionOfProcess } from './markers.ts'
 export type { ProcessOwner } from './process-owner.ts'
-export type { OutputProgress, OutputSpan } from './protocol.ts'
+export { computeOutputCredit, type GuardianEvent, type OutputProgress, type OutputSpan } from './protocol.ts'
 export type { PseudoTerminalOptions, WindowSize } from './pseudo-terminal.ts'
 export { isServiceRestarting } from './service-unit.ts'
 export {
@@ -53,3 +53,4 @@ export {
   type SurvivingCommandControl,
   type SurvivingCommandState,
 } from './survival.ts'
+export { SurvivingCommand } from './surviving-command.ts'
