@@ -229,7 +229,7 @@ class Planner {
   private whyDemoted(member: Member): string {
     if (!member.isAdmitted) return 'does not belong to the authority any more'
     if (policyOf(member) === 'never') return 'may not vote according to its settings'
-    if (this.yieldsToDesktops(member) && member.isConnected) return 'has a battery, so it may sleep'
+    if (this.yieldsToDesktops(member) && member.isConnected) return 'may sleep'
     if (member.isConnected)
       return member.isFar ? 'is farther away than others' : 'is replaced by a better voter'
     return `has been unreachable for ${Math.round((this.now - member.connectionSince) / 1000)} s`

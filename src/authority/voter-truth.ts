@@ -35,10 +35,10 @@ function laptopAdvice(voter: MemberFacts, eligible: readonly MemberFacts[]): str
   if (desktop === undefined || eligible.some(isOutdated) || countVotersPreferringDesktops(eligible) > 1)
     return undefined
   if (isLaptop(voter))
-    return `it has a battery, so the vote moves to ${desktop.name} as soon as that machine is connected and up to date`
+    return `it may sleep, so the vote moves to ${desktop.name} as soon as that machine is connected and up to date`
   const laptops = eligible.filter(isLaptop)
   if (laptops.length < 2) return undefined
-  return `${namesOf(laptops)} have batteries and do not vote, because the mesh would stop while they sleep: for three voters, add a machine without a battery or a witness`
+  return `${namesOf(laptops)} do not vote, because the mesh would stop while they sleep: for three voters, add a machine that stays awake or a witness`
 }
 
 /** Advises updating the outdated machines, if they may be the reason why laptops still vote. Otherwise empty. */

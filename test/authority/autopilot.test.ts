@@ -349,10 +349,10 @@ describe('laptops', () => {
 
   it('the owner is told why one machine votes alone, and where the vote will move', () => {
     expect(truth(view('b', 'ac', household, 'b'))).toBe(
-      'b is the only voter: while it is away, no node can get a lease; a, c have batteries and do not vote, because the mesh would stop while they sleep: for three voters, add a machine without a battery or a witness',
+      'b is the only voter: while it is away, no node can get a lease; a, c do not vote, because the mesh would stop while they sleep: for three voters, add a machine that stays awake or a witness',
     )
     expect(truth(view('a', 'b', [laptop('a'), away('b', 5)]))).toBe(
-      'a is the only voter: while it is away, no node can get a lease; it has a battery, so the vote moves to b as soon as that machine is connected and up to date',
+      'a is the only voter: while it is away, no node can get a lease; it may sleep, so the vote moves to b as soon as that machine is connected and up to date',
     )
   })
 })

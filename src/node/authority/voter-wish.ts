@@ -38,6 +38,7 @@ export function classifyVoterCandidate(
   if (record === undefined) return 'other'
   if (!supportsProtocolFeature(record, 'laptop_votes')) return 'outdated'
   if (record.witness) return 'other'
-  if (record.laptop) return record.voter_policy_set || record.voter_policy === 'always' ? 'other' : 'laptop'
+  const sleeps = record.laptop || Array.isArray(record.wake_cards)
+  if (sleeps) return record.voter_policy_set || record.voter_policy === 'always' ? 'other' : 'laptop'
   return record.provider || isTemporary || findNewWorkBlocker(adminState) !== undefined ? 'other' : 'desktop'
 }

@@ -11,6 +11,8 @@ test.for<[string, Partial<NodeRecord>, string]>([
   ['a machine with a battery', { laptop: true, voter_policy: 'auto' }, 'laptop'],
   ['a laptop that is set to `auto`', { laptop: true, voter_policy: 'auto', voter_policy_set: true }, 'other'],
   ['a laptop with the fleet role `production`', { laptop: true, voter_policy: 'always' }, 'other'],
+  ['a wakeable machine', { wake_cards: [] }, 'laptop'],
+  ['a wakeable machine that is set to `auto`', { wake_cards: [], voter_policy_set: true }, 'other'],
   ['a rented machine', { provider: 'runpod' }, 'other'],
   ['a witness', { witness: true }, 'other'],
   ['a laptop of an older version', { laptop: true, features: ['models'] }, 'outdated'],
