@@ -93,8 +93,8 @@ export function planScope({ manager, name: service, properties }: ServiceUnit): 
 }
 
 /**
- * A stop and a restart both arrive as SIGTERM, and only the queued job tells them apart. Without an answer this assumes a restart,
- * because the guardian notices a stopped service by itself.
+ * Asks systemd whether the service is being restarted or stopped, since it sends SIGTERM for both.
+ * Returns true if systemd does not answer. That is safe: the guardian ends its commands when it sees the service stopped.
  */
 export function isServiceRestarting({ manager, name }: ServiceUnit, host = THIS_MACHINE): Promise<boolean> {
   return host.systemctl([manager, 'list-jobs', '--no-legend', '--full', '--', name]).then(

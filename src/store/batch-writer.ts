@@ -1,10 +1,9 @@
 /**
  * All writes to the database go through this file. Changes that wait while a batch is being written go into the next
- * batch together (group commit), in the order of their arrival. Each batch is synced and carries the ledger as it is
- * after the batch.
+ * batch together (group commit), in the order of their arrival. Each batch also updates the ledger.
  *
- * The ledger describes all sections at once, so all of them need one common order, and the stores do not write on their
- * own. Every batch is synced: LevelDB starts a new log file without syncing the old one, so in a power cut an unsynced
+ * One ledger covers all stores, so they share this writer.
+ * Every batch is synced: LevelDB starts a new log file without syncing the old one, so in a power cut an unsynced
  * batch could vanish *under* later ones that were synced. A change that need not be durable at once (`defer`) waits in
  * memory and joins the next batch at no extra cost.
  *

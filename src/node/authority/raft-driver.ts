@@ -41,7 +41,7 @@ interface RaftDriverInit {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly tickMs: number
-  /** The present factor for `RaftCore.setSlowness`. */
+  /** The factor by which Raft timeouts are stretched while machines are overloaded. */
   readonly slowness: () => number
   /** Returns a promise while the disk rollback check with `peer` is pending (`introductions.ts`); check again after it resolves. `undefined`: Raft may proceed. */
   readonly untilMet: (peer: PeerId) => Promise<void> | undefined

@@ -34,7 +34,7 @@ export class SecretMask {
     this.patterns = patterns
   }
 
-  /** Whether the held-back bytes match at most half of any secret. Such a match is probably chance, such as a prompt's last character. */
+  /** Whether the buffered output is at most half of a secret, and so is probably ordinary text that only begins like one. */
   get holdsLittle(): boolean {
     const { tail, held, patterns } = this
     return held.length > 0 && patterns.every(({ bytes }) => beginningAtEnd(tail, bytes) * 2 <= bytes.length)

@@ -93,11 +93,11 @@ function Mesh({ state, failure, heardAt }: MeshProps): VNode {
       </footer>
       {DIALOGS.some((kind) => opened.has(kind)) ? (
         <LazyViewLoader>
-          {({ Details }) => (
-            <Details opened={opened} scene={scene} isOld={isOld} onClose={close}>
+          {({ DetailsDialog }) => (
+            <DetailsDialog opened={opened} scene={scene} isOld={isOld} onClose={close}>
               <CallFailureBanner failure={failure} />
               {notice}
-            </Details>
+            </DetailsDialog>
           )}
         </LazyViewLoader>
       ) : (

@@ -36,7 +36,7 @@ import {
   sendTranslatedRequest,
 } from './translated-calls.ts'
 
-/** How often a waiting request checks for a usable server. A check causes network traffic only if an offer has changed. */
+/** How often a waiting request checks for a usable server. The check reads cached data, so it is cheap. */
 const RETRY_MS = 100
 
 /** Only the start of a response is searched for its id, because servers put the id before the text. */

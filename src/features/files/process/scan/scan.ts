@@ -167,7 +167,10 @@ class FolderScan {
     return this.tracked.has(path)
   }
 
-  /** Whether `--with` names this link to an outside folder, which is then followed. @throws CodedError `files.not_with` if the outside target is no folder. */
+  /**
+   * Whether to follow a symbolic link. Only a link that leaves the project and is named in `--with` is followed.
+   * @throws CodedError `files.not_with` if such a link does not point to a folder.
+   */
   private isFollowed(path: string, rules: FolderUploadRules): boolean {
     const name = nameOf(path)
     if (!rules.isSpelledOut(name, false) && !rules.isSpelledOut(name, true)) return false
