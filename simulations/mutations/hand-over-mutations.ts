@@ -49,9 +49,9 @@ export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: LAPTOP,
-        find: 'await rpc.request(peer, KEEPER_TAKE, this.withSecrets(entry.offer), TIMEOUT_MS)',
+        find: 'await rpc.request(peer, OFFER_TASK_TO_KEEPER, this.withSecrets(entry.offer), TIMEOUT_MS)',
         replace:
-          "await rpc.request(peer, KEEPER_TAKE, this.withSecrets(entry.offer), TIMEOUT_MS).catch((error) => ({ verdict: 'refused', error: error.toShape() }))",
+          "await rpc.request(peer, OFFER_TASK_TO_KEEPER, this.withSecrets(entry.offer), TIMEOUT_MS).catch((error) => ({ verdict: 'refused', error: error.toShape() }))",
       },
     ],
     scenarios,

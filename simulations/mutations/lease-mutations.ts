@@ -78,8 +78,8 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
       },
       {
         file: 'src/authority/lease-commands.ts',
-        find: 'if (command.term !== context.term) return accepted()',
-        replace: 'if (command.term > context.term) return accepted()',
+        find: 'if (command.term !== context.term) return acceptedAnswer()',
+        replace: 'if (command.term > context.term) return acceptedAnswer()',
       },
       {
         file: 'src/authority/lease-commands.ts',
@@ -107,8 +107,8 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/authority/lease-commands.ts',
-        find: '  if (current !== undefined) {\n    return refused(',
-        replace: '  if (current !== undefined && current.holder === holder) {\n    return refused(',
+        find: '  if (current !== undefined) {\n    return refusedAnswer(',
+        replace: '  if (current !== undefined && current.holder === holder) {\n    return refusedAnswer(',
       },
     ],
     scenarios: ['authority'],

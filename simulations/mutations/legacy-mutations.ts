@@ -44,8 +44,8 @@ export const LEGACY_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/authority/mail-commands.ts',
-        find: 'if (known !== undefined) return accepted(known)',
-        replace: 'if (known === 0) return accepted(known)',
+        find: 'if (known !== undefined) return acceptedAnswer(known)',
+        replace: 'if (known === 0) return acceptedAnswer(known)',
       },
     ],
     scenarios: ['legacy'],

@@ -103,8 +103,8 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/newest-attempt.ts',
-          find: '    // The start of this incarnation is later than any answer of the previous one.\n    this.beginSpan()',
-          replace: '    this.spanEndsAt = bootMs(0)',
+          find: 'before the restart was earlier.\n    this.beginSpan()',
+          replace: '\n    this.spanEndsAt = bootMs(0)',
         },
       ],
       scenarios: ['tasks'],

@@ -88,7 +88,7 @@ export class ClockFaultDetector {
   }
 }
 
-/** Decides by majority if the local clock is faulty. Of two machines, the slower is blamed: its leases last too long, and it may have slept. */
+/** Decides by majority if the local clock is faulty. With only two machines, the slower is blamed: its leases last too long, and it may have slept. */
 function faultOf(verdicts: readonly (Verdict | undefined)[]): ClockFault | undefined {
   const having = (fault: ClockFault): readonly (Verdict | undefined)[] =>
     verdicts.filter((verdict) => verdict?.fault === fault)

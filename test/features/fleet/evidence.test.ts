@@ -40,7 +40,14 @@ test.each([
   ['gets no lease', { state: 'leasing' }, 1, false],
   ['is lost', { state: 'failed', reason: 'worker_lost', error: 'secret' }, 1, true],
 ])('a kept task that %s', (_, fields, troubles, isSettled) => {
-  const task = { taskId: '1', createdUnixMs: 5, starts: 1, history: [], ...fields } as unknown as TaskRecord
+  const task = {
+    taskId: '1',
+    createdUnixMs: 5,
+    starts: 1,
+    history: [],
+    demand: {},
+    ...fields,
+  } as unknown as TaskRecord
   const work = summarizeTasksAfterAbsence([task], 0, 10)
   expect([work.troubles.length, work.isSettled]).toEqual([troubles, isSettled])
   expect(work.troubles.join()).not.toContain('secret')

@@ -88,7 +88,8 @@ test('no value of a variable is an argument, named paths are read-only, and an o
 
 test('after a guest has started, a caller in the pid namespace of the node passes, and one that is gone does not', async () => {
   const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1')
-  const callers = new GuestCallerDetector(new SystemScheduler(), () => true)
+  let isGuestRunning = false
+  const callers = new GuestCallerDetector(new SystemScheduler(), () => isGuestRunning)
   onTestFinished(() => {
     callers.stop()
     server.close()
@@ -107,6 +108,6 @@ test('after a guest has started, a caller in the pid namespace of the node passe
     return verdict
   }
   expect(await call(false)).toBe(false)
-  callers.guestStarts()
+  isGuestRunning = true
   expect([await call(true), await call(false)]).toEqual([false, true])
 })

@@ -52,8 +52,8 @@ export {
   isPythonEnvironment,
   isRepositoryName,
   NODE_IDENTITY_FILES,
-  POPULI_FOLDER_NAME,
   SETUP_RUNNING_MARKER,
+  STATE_FOLDER_NAME,
   setupFileOf,
 } from './machine.ts'
 export { decodeManifest, encodeManifest, readManifestColumns } from './manifest.ts'

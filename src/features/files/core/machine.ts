@@ -4,7 +4,7 @@
  */
 
 /** Populi's own folder, which holds files in transit. */
-export const POPULI_FOLDER_NAME = '.populi'
+export const STATE_FOLDER_NAME = '.populi'
 
 /** The path of the file that records a folder copy's last setup: `setup` next to the copy, or `setup~` if the copy has that name. */
 export const setupFileOf = (copy: string): string =>
@@ -23,7 +23,7 @@ const DISPOSABLE: ReadonlySet<string> = new Set([
   '.pytest_cache',
   '.ruff_cache',
   '.DS_Store',
-  POPULI_FOLDER_NAME,
+  STATE_FOLDER_NAME,
 ])
 
 const MACHINE_NAMES: ReadonlySet<string> = new Set([

@@ -6,7 +6,7 @@
 
 import { toByteString } from './glob.ts'
 import type { IgnoreFile } from './ignore-file.ts'
-import { isMachineSpecificName, POPULI_FOLDER_NAME } from './machine.ts'
+import { isMachineSpecificName, STATE_FOLDER_NAME } from './machine.ts'
 import { isConflictName } from './names.ts'
 
 /** Why a file or folder is excluded from the upload. */
@@ -86,7 +86,7 @@ export class FolderUploadRules {
         ? SECOND_VERSION
         : undefined
     if (special !== undefined)
-      return name !== POPULI_FOLDER_NAME && this.isSpelledOut(name, false) ? undefined : special
+      return name !== STATE_FOLDER_NAME && this.isSpelledOut(name, false) ? undefined : special
     const { git, populi, asked, isAsked, inherited } = this.place
     const bytes = toByteString(name)
     const path = this.place.path + bytes

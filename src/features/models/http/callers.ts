@@ -6,7 +6,7 @@ import { hash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import { CodedError, hasReverseProxyHeaders, isLocalHost } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
-import { POPULI_VIA_HEADER } from './model-server.ts'
+import { PROXY_VIA_HEADER } from './model-server.ts'
 
 export interface ProxyAccessRules {
   /** The allowed CORS origins. `*` matches any host or port. */
@@ -25,7 +25,7 @@ export function authorizeProxyRequest(
   isOnLoopback: boolean,
 ): void {
   const { origin, host = '', via, authorization, 'sec-fetch-site': site = 'none' } = headers
-  if (via === POPULI_VIA_HEADER) throw new CodedError('models.loop')
+  if (via === PROXY_VIA_HEADER) throw new CodedError('models.loop')
   if (origin === undefined ? site !== 'none' : !origins.some((one) => isOrigin(one, origin.toLowerCase())))
     throw new CodedError('models.website', { origin: formatValueForError(origin ?? 'another site') })
   // Loopback alone does not prove a local caller: reverse proxies and userspace Tailscale also deliver remote requests there.

@@ -21,7 +21,7 @@ import { buildFormContentType } from './form.ts'
 const http = process.getBuiltinModule('node:http')
 
 /** The `Via` header of a node's requests. A model proxy rejects it, so that a proxy on ollama's port is not mistaken for ollama. */
-export const POPULI_VIA_HEADER = '1.1 populi'
+export const PROXY_VIA_HEADER = '1.1 populi'
 /** The idle timeout of a connection. It is below the five seconds after which servers close idle connections. */
 const UNUSED_MS = 4000
 const CHECK_EVERY_MS = 2000
@@ -159,7 +159,7 @@ export class ModelServerClient {
         request?.destroy()
       })
       if (this.isClosed) throw this.failure('the node has stopped using it')
-      const headers = ['host', this.address, 'via', POPULI_VIA_HEADER]
+      const headers = ['host', this.address, 'via', PROXY_VIA_HEADER]
       if (this.key !== undefined) headers.push('authorization', `Bearer ${this.key}`)
       // No keep-alive for GETs: another node on this machine would mistake the idle connection for a running request (`found-server.ts`).
       if (body === undefined) headers.push('connection', 'close')

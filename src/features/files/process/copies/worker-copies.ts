@@ -15,8 +15,8 @@ import {
   isAtOrBelow,
   isFile,
   isOfAllAttempts,
-  POPULI_FOLDER_NAME,
   parentOf,
+  STATE_FOLDER_NAME,
   setupFileOf,
 } from '../../core/index.ts'
 import {
@@ -148,7 +148,7 @@ export class WorkerCopies {
       throw toReadError('it is a link, or lies behind one', below)
     // Clears the download's staging folder, because an earlier command may have left links in it.
     if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, '')))
-      removeTree(join(dirname(to), POPULI_FOLDER_NAME))
+      removeTree(join(dirname(to), STATE_FOLDER_NAME))
     const { told } = await copyTree({ from, to, makesParents: true }, running)
     const { placed } = this.recordOf(workspace).list()
     for (const path of told.deleted)
@@ -363,7 +363,7 @@ async function resume(folder: string, left: StoredFileTree, checkpoint: string):
 
 /** Finds the paths that a command has written beside its folder, such as `../results`. */
 function writtenBeside({ folder }: Workspace, beganMs = 0): PathLeftOnWorker[] {
-  const own = [basename(folder), POPULI_FOLDER_NAME, basename(setupFileOf(folder))]
+  const own = [basename(folder), STATE_FOLDER_NAME, basename(setupFileOf(folder))]
   return listFolderIfExists(dirname(folder))
     .filter((name) => !own.includes(name))
     .filter((name) => (statIfExists(join(dirname(folder), name))?.ctimeMs ?? 0) >= beganMs)

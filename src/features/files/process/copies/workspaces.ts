@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
-import { POPULI_FOLDER_NAME as STATE_FOLDER } from '../../core/index.ts'
+import { STATE_FOLDER_NAME as STATE_FOLDER } from '../../core/index.ts'
 import {
   escapeIdAsFolderName,
   listFolderIfExists,

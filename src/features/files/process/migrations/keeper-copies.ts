@@ -27,8 +27,8 @@ import {
   KEEPER_CONFLICT_LABEL,
   NO_STAMPS,
   nameOf,
-  POPULI_FOLDER_NAME,
   parentOf,
+  STATE_FOLDER_NAME,
   stampsFromNumbers,
   stampsToNumbers,
 } from '../../core/index.ts'
@@ -215,9 +215,7 @@ export class KeeperCopies {
     })
     if (saved !== undefined) return { ...saved, agreed: new Map(agreed) }
     // The base file is unreadable, as after a power failure. Use an empty base, so that every file counts as a result.
-    const name = listFolderIfExists(join(this.placeOf(copy), 'tree')).find(
-      (one) => one !== POPULI_FOLDER_NAME,
-    )
+    const name = listFolderIfExists(join(this.placeOf(copy), 'tree')).find((one) => one !== STATE_FOLDER_NAME)
     return name === undefined ? undefined : { name, agreed: new Map(), uploaded: [] }
   }
 

@@ -12,7 +12,7 @@ import {
   linkStaysInside,
   NODE_IDENTITY_FILES,
   nameOf,
-  POPULI_FOLDER_NAME,
+  STATE_FOLDER_NAME,
 } from '../../core/index.ts'
 import { statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents, type SentEntry } from './versions.ts'
@@ -37,7 +37,7 @@ export class DestinationGuard {
   /** Whether a result may be written to `path`. @param path the destination, relative to the user's folder. */
   accepts(entry: Entry, path: string): boolean {
     const name = nameOf(path)
-    if (isRepositoryName(name) || name.toLowerCase() === POPULI_FOLDER_NAME) return false
+    if (isRepositoryName(name) || name.toLowerCase() === STATE_FOLDER_NAME) return false
     if (entry.kind === 'folder')
       return this.at(path)?.isDirectory() !== true || !isNodeFolder(`${this.root}/${path}`)
     // A result link under one of the user's symlinked folders must stay inside that folder, or `..` could escape.
@@ -59,7 +59,7 @@ export class DestinationGuard {
     const real = folderBehind(`${this.root}/${path}`)
     if (real === undefined) return false
     for (let at = real; !isAtOrBelow(this.root, at) && at !== '/'; at = dirname(at))
-      if (isRepositoryName(nameOf(at)) || nameOf(at) === POPULI_FOLDER_NAME || isNodeFolder(at)) return false
+      if (isRepositoryName(nameOf(at)) || nameOf(at) === STATE_FOLDER_NAME || isNodeFolder(at)) return false
     this.followed.push(path)
     return true
   }

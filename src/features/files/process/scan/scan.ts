@@ -14,8 +14,8 @@ import {
   MACHINE_SPECIFIC_REASON,
   NODE_IDENTITY_FILES,
   nameOf,
-  POPULI_FOLDER_NAME,
   parentOf,
+  STATE_FOLDER_NAME,
   type UploadExclusionReason,
 } from '../../core/index.ts'
 import { statIfExists, toReadError, withWorkingDirectory } from '../disk.ts'
@@ -140,7 +140,7 @@ class FolderScan {
     const isTracked = this.isTracked(path, reason)
     const mayBeResult = reason.because === 'ignored' && this.results.mayHave(path)
     const isAsked = reason.because === 'ignored' ? rules.leadsToMore(name) : rules.isSpelledOut(name, true)
-    if (isFolder && name !== POPULI_FOLDER_NAME && (isTracked || mayBeResult || isAsked))
+    if (isFolder && name !== STATE_FOLDER_NAME && (isTracked || mayBeResult || isAsked))
       this.enter(path, rules, { reason, root })
     else if (
       !isFolder &&

@@ -23,8 +23,8 @@ import {
   isSameEntry,
   LayeredFolder,
   nameOf,
-  POPULI_FOLDER_NAME,
   parentOf,
+  STATE_FOLDER_NAME,
 } from '../../core/index.ts'
 import { readNonEmptyText } from '../disk.ts'
 import { compareFileContents, mergeFiles, type SentEntry, sha256Of } from '../placing/versions.ts'
@@ -227,7 +227,7 @@ export function buildResultLayer(
 ): Parameters<LayeredFolder['add']>[0] & { seen: Map<string, SentEntry> } {
   const seen = decodeSeenVersions(result)
   const isTaken = (path: string): boolean =>
-    !path.split('/').some((name) => isRepositoryName(name) || name === POPULI_FOLDER_NAME) &&
+    !path.split('/').some((name) => isRepositoryName(name) || name === STATE_FOLDER_NAME) &&
     !about?.keep?.some((root) => isAtOrBelow(path, root))
   const entries = indexByPath(decodeManifest(result.manifest).filter(({ path }) => isTaken(path)))
   const hasSeen = (current: Entry): boolean => {

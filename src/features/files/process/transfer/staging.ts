@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { POPULI_FOLDER_NAME } from '../../core/index.ts'
+import { STATE_FOLDER_NAME } from '../../core/index.ts'
 import { readNonEmptyText, wrapWriteErrors } from '../disk.ts'
 import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
 import type { SourceTreeInfo } from './transfer.ts'
@@ -19,7 +19,7 @@ export class DownloadStagingArea {
   private readonly trees: TreeManifestStore
 
   constructor(parent: string, id: string) {
-    this.root = join(parent, POPULI_FOLDER_NAME)
+    this.root = join(parent, STATE_FOLDER_NAME)
     this.id = id
     this.trees = new TreeManifestStore(this.root)
     this.folder = join(this.trees.folderOf(id), 'tree')

@@ -4,7 +4,7 @@ import { hash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { fingerprintOllamaModel, ModelServerClient, normalizeModelName } from '../../http/index.ts'
-import { POPULI_VIA_HEADER } from '../../http/model-server.ts'
+import { PROXY_VIA_HEADER } from '../../http/model-server.ts'
 import type { ModelsConfig } from '../../settings.ts'
 import { DEFAULT_SERVER_ADDRESSES } from '../own-models.ts'
 import type { ModelBlob, ModelPartHashes, OllamaModelDefinition } from './messages.ts'
@@ -155,7 +155,7 @@ export class Ollama {
   ): Promise<OllamaResponse> {
     return new Promise((resolve) => {
       const failed = ({ code }: NodeJS.ErrnoException): void => resolve({ status: 0, text: String(code) })
-      const options = { method, agent: false, headers: { via: POPULI_VIA_HEADER }, signal: this.signal }
+      const options = { method, agent: false, headers: { via: PROXY_VIA_HEADER }, signal: this.signal }
       const request = http.request(`http://${this.address}${path}`, options, (response) => {
         let text = ''
         response.setEncoding('utf8').on('data', (more: string) => {
