@@ -280,7 +280,14 @@ export class WorkerFiles implements TaskFiles {
       const copy = await client.fill(request, report, signal)
       releaseFiles(this.init, record.submitter, tree)
       if (checkpoint !== undefined) await this.restore(record, checkpoint, report, signal)
-      return { ...copy, notices: [...warnings, ...(copy.notices ?? [])] }
+      const recent = resumes
+        ? await client.call('restoreRecent', {
+            execution: results,
+            below: resumes.checkpoint,
+            previous: resumes.execution,
+          })
+        : []
+      return { ...copy, notices: [...warnings, ...(copy.notices ?? []), ...recent] }
     })
     this.runIn(record, filled)
     return filled.notices ?? []

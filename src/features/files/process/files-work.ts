@@ -78,6 +78,7 @@ export class FilesOperationRunner {
     collect: (request) => this.copies.collect(request),
     locate: (request) => this.copies.locate(request),
     bringHome: (request, running) => this.downloads.bring(request, running),
+    restoreRecent: (request) => this.copies.restoreRecent(request),
     placeCheckpoints: (request) => this.downloads.placeCheckpoints(request),
     copy: (request, running) => this.copy(request, running),
     recordCopied: (request) =>

@@ -260,6 +260,11 @@ export const FILES_PROCESS_OPERATIONS = {
     request: z.strictObject({ execution: z.string(), below: z.string(), from: sourceSchema }),
     result: z.null(),
   },
+  /** Completes `restore` with what the attempt `previous` wrote last on this machine. @returns warnings for the user. */
+  restoreRecent: {
+    request: z.strictObject({ execution: z.string(), below: z.string(), previous: z.string() }),
+    result: z.array(z.string()),
+  },
   collect: {
     /** `hasExited`: the command exited by itself instead of being killed, so its files are complete. */
     request: z.strictObject({

@@ -3,8 +3,7 @@
  * can change them until their submitter has them. Then they are moved back, for the next command.
  */
 
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { cp } from 'node:fs/promises'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { CodedError, LIMITS, MiB, tryOrUndefined } from '../../../../base/index.ts'
 import { filesOpenForWriting } from '../../../../os/index.ts'
@@ -15,7 +14,6 @@ import {
   isAtOrBelow,
   isFile,
   isOfAllAttempts,
-  parentOf,
   STATE_FOLDER_NAME,
   setupFileOf,
 } from '../../core/index.ts'
@@ -48,14 +46,13 @@ import { FolderCopyIndex, type PartialScanScope } from './copy-record.ts'
 import { readKeptPaths, syncFolderCopy, writeKeptPaths } from './fill.ts'
 import type { TaskFileStorage } from './kept-files.ts'
 import { LocalFilePreloader, saveFileForReuse } from './local-content.ts'
+import { LOG_FILE_PATTERN, restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
 import { restoreResultsToCopy } from './returned.ts'
 import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
 import { type Workspace, Workspaces } from './workspaces.ts'
 
 /** The name of the file, stored with an execution's results, that says which workspace they came from. */
 const PLACE = 'place'
-/** Log files in a checkpoint folder, which are useful even if they were still being written. */
-const LOG = /\.(csv|tsv|log|jsonl)$|\.tfevents\./
 
 export class WorkerCopies {
   private readonly root: string
@@ -98,7 +95,7 @@ export class WorkerCopies {
         isOfAllAttempts(execution) ? JSON.stringify({ git: filled.git }) : '',
       )
       const isResumed = resumes && left && left.about?.basis === record.hash
-      if (isResumed) await resume(workspace.folder, left, resumes.checkpoint)
+      if (isResumed) await restoreOtherFiles(workspace.folder, left, resumes.checkpoint)
       rmSync(workspace.stateFile('filling'))
       const lost =
         'the files of the attempt before could not be put back, so this one has only its checkpoints'
@@ -155,6 +152,11 @@ export class WorkerCopies {
       if (placed.has(`${below}/${path}`) && staysInsideFolder(to, dirname(path)))
         rmSync(`${to}/${path}`, { force: true })
     return null
+  }
+
+  async restoreRecent({ execution, below, previous }: FilesOpRequest<'restoreRecent'>): Promise<string[]> {
+    const left = this.held.find(previous)
+    return left ? await restoreRecentCheckpoints(this.workspaceOf(execution).folder, left, below) : []
   }
 
   collect({ execution, keptMs, hasExited = false, saving }: FilesOpRequest<'collect'>): CollectedResults {
@@ -309,7 +311,7 @@ export class WorkerCopies {
         .filter(isFile)
         .some(
           ({ path, mtimeMs }) =>
-            mtimeMs > saving.termUnixMs && isAtOrBelow(path, saving.below) && !LOG.test(path),
+            mtimeMs > saving.termUnixMs && isAtOrBelow(path, saving.below) && !LOG_FILE_PATTERN.test(path),
         )
     // The cutoff for judging checkpoints complete. A killed command may have been writing, so use the mtime of `alive`, which survives a power failure.
     const completeUntilMs =
@@ -345,19 +347,6 @@ export class WorkerCopies {
       if (moved.size > 0)
         this.held.keep(execution, { ...held, entries: held.entries.filter((entry) => !moved.has(entry)) })
     }
-  }
-}
-
-/** Restores the files of an interrupted attempt, except its checkpoints: the submitter sends the complete ones. */
-async function resume(folder: string, left: StoredFileTree, checkpoint: string): Promise<void> {
-  const isTaken = (path: string): boolean => !isAtOrBelow(path, checkpoint) || LOG.test(path)
-  for (const path of left.deleted)
-    if (isTaken(path) && staysInsideFolder(folder, parentOf(path))) removeTree(`${folder}/${path}`)
-  for (const entry of filterEntries(left.entries, ({ path }) => isTaken(path))) {
-    const to = `${folder}/${entry.path}`
-    if (entry.kind !== 'folder' || statIfExists(to)?.isDirectory() === false) removeTree(to)
-    if (entry.kind === 'folder') mkdirSync(to, { recursive: true })
-    else await cp(`${left.folder}/${entry.path}`, to, { preserveTimestamps: true, verbatimSymlinks: true })
   }
 }
 
