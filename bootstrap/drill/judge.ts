@@ -24,7 +24,7 @@ export interface Verdict {
 }
 
 export function judge(facts: CellFacts): Verdict {
-  const broken = [...promisesBroken(facts), ...exitCodeWrong(facts)]
+  const broken = [...promisesBroken(facts, facts.step.isDetached), ...exitCodeWrong(facts)]
   const violations = broken.length > 0 ? broken : unexpected(facts)
   return {
     step: facts.step.name,
@@ -72,6 +72,7 @@ const ROUTINE: ReadonlySet<string> = new Set(['populi_remote_lease_hold', 'reque
 /** What must be true of every task, whatever it does. */
 export function promisesBroken(
   facts: Omit<CellFacts, 'step' | 'taskId' | 'cli' | 'tookMs'>,
+  isDetached: boolean,
 ): readonly string[] {
   const { task, executions, output, leftovers, leasesLeft, nodesEnded, fault } = facts
   const found: string[] = overlaps(executions).map((text) => `executions overlap: ${text}`)
@@ -87,8 +88,9 @@ export function promisesBroken(
     task?.state === 'completed' && !executions.some(({ isOver }) => isOver),
     'completed, but no execution reached its end',
   )
-  // On a full disk, the output of tasks is deleted first (ADR 0031).
-  const mayBeCut = fault.name === 'disk full at the submitter'
+  // On a full disk, the output of tasks is deleted first (ADR 0031). A worker stores only that of detached tasks.
+  const mayBeCut =
+    fault.name === 'disk full at the submitter' || (isDetached && fault.name === 'disk full at the worker')
   say(
     task?.state === 'completed' && !isWhole(output) && !mayBeCut,
     'completed, but output of its last execution is missing',

@@ -206,7 +206,7 @@ export class OfferedTask {
       quiet,
       outputBytes,
       ...(files && { files }),
-      error: 'the worker was restarted, and its guardian ended the command',
+      error: 'the worker was restarted; the command has ended, and its exit code and last output are unknown',
     })
   }
 

@@ -75,7 +75,7 @@ export async function playFilesCell(
     }
     const own = facts.executions.filter(({ isOver }) => isOver).map(({ token, pid }) => `${token}.${pid}`)
     const violations = [
-      ...promisesBroken(facts),
+      ...promisesBroken(facts, true),
       ...(isHome ? [] : ['`populi wait` did not return 0', ...user.complaints.slice(-2)]),
       ...project.problems(own),
       ...(await notFetched(roles, user, project, facts.executions)),

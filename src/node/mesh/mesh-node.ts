@@ -541,7 +541,7 @@ export class MeshNode {
       rankCommand: (...all) => this.hooks.one('rankCommand')?.(...all),
       rollCall: this.rollCall,
       isRemoteOff: () => !config.remote.remoteExecute,
-      takesInput: (peer) => this.features.knows(peer, 'command_input'),
+      takesInput: (peer) => !this.features.lacks(peer, 'command_input'),
     })
   }
 

@@ -201,6 +201,8 @@ export class Submission {
 
   /** The output of the task, or of one of its earlier attempts. @throws CodedError `task.no_such_attempt` */
   async log(attempt: number | undefined): Promise<ReadableLog> {
+    // A task reads as ended before its last output is stored, and a reader who has seen the end expects all of it.
+    if (this.isEnded) await this.ended
     const main = await this.output.open()
     if (attempt === undefined) return main
     const earlier = this.task.record.earlier?.find(({ number }) => number === attempt)

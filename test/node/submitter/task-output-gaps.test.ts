@@ -5,6 +5,7 @@ import { Random } from '../../../src/base/index.ts'
 import type { LogEvent } from '../../../src/node/control/views/task-view.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { readTaskLog } from '../../../src/node/submitter/task-log-reader.ts'
+import { sleep } from '../../../src/node/transport/ports.ts'
 import { TaskScene } from '../support/task-scene.ts'
 
 const PIECES = 100
@@ -63,3 +64,19 @@ it.each([1, 2, 3, 4, 5, 6])(
     expect(output + missing).toBe(outcome?.outputBytes)
   },
 )
+
+it('2 nodes: the log of a task that has just ended is whole', async () => {
+  scene = await TaskScene.start()
+  const submission = await scene.running(['lines', '5', '100'], { attached: false })
+  const slow = await submission.output.open()
+  const append = slow.append.bind(slow)
+  slow.append = (...piece) => sleep(scene.mesh.time, 1000).then(() => append(...piece))
+  const handle = submission.handle.bind(submission)
+  let end: Promise<number> | undefined
+  submission.handle = (event) => {
+    handle(event)
+    if (submission.isEnded) end ??= submission.log(undefined).then((log) => log.end)
+  }
+  const { outcome } = await scene.finish(submission)
+  expect(await end).toBe(outcome?.outputBytes)
+})
