@@ -42,6 +42,7 @@ export const PROTOCOL_FEATURES = {
   gpu_kinds: 'The node knows that a task or schedule can ask for GPUs of another kind than NVIDIA.',
   model_helpers: 'The node lends a GPU to a model server of another machine, and says when it needs it back.',
   secrets: 'The node keeps the secret variables of a task in memory only, and masks them in its output.',
+  secret_updates: 'As a keeper, the node takes new values for the secrets of its tasks.',
   snapshots:
     'As a keeper, the node stores the snapshot of each task, and passes on the results of each one by one.',
   shared_folders: 'The node lets the members of an array use one copy of their folder.',

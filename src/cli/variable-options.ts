@@ -93,7 +93,7 @@ export async function collectRetrySecrets(
   const { secrets = {} } = (await cli.client.tasks()).find((one) => one.taskId === taskId) ?? {}
   const open = Object.entries(secrets).filter(([name]) => !values.has(name))
   for (const [source, named] of Map.groupBy(open, ([, from]) => from)) {
-    const inFile = isAbsolute(source) ? await readEnvFile(source) : undefined
+    const inFile = isAbsolute(source) ? await readEnvFile(cli.io, source) : undefined
     for (const [name] of named) {
       const value = source === 'shell' ? fromShell(cli.io, name) : inFile?.get(name)
       if (value !== undefined) values.set(name, value)
@@ -127,7 +127,7 @@ async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap
     for (const path of envFile.map((file) => absolutePath(io, file))) {
       // Do not record a pipe as the secret's source: a retry cannot read it again, and would hang on `/dev/stdin`.
       const source = /^\/(dev\/(stdin$|fd\/)|proc\/)/.test(path) ? '' : path
-      const values = await readEnvFile(path)
+      const values = await readEnvFile(io, path)
       // Warn about an empty env file: it is what a failed password manager command leaves behind.
       if (values.size === 0) await io.stderr.write(`populi: warning: ${printable(path)} has no variables\n`)
       for (const [name, value] of values) all.set(name, { value, source })
@@ -150,11 +150,17 @@ function fromShell({ env }: CliIo, name: string): string {
     : new CodedError('secret.not_in_shell', { name })
 }
 
-async function readEnvFile(path: string): Promise<ReadonlyMap<string, string>> {
+async function readEnvFile(io: CliIo, path: string): Promise<ReadonlyMap<string, string>> {
   // Loaded lazily, because most commands have no env file.
   const { readTextFile } = await import('../node/text-files/index.ts')
   try {
-    return parseEnvFile(path, readTextFile(path, LIMITS.envFileBytesMax))
+    const warnings = new Set<string>()
+    const values = parseEnvFile(path, readTextFile(path, LIMITS.envFileBytesMax), {
+      shell: io.env,
+      warn: (text) => warnings.add(text),
+    })
+    for (const text of warnings) await io.stderr.write(`populi: warning: ${printable(text)}\n`)
+    return values
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
     throw new CodedError('secret.env_file_unreadable', { path, reason: describeFileError(cause) }, { cause })

@@ -75,6 +75,7 @@ export function buildCancelledOfferRecord(
 function payloadOf({
   payload,
   secrets,
+  placeholders,
 }: TaskOfferEnvelope): Pick<OfferRecord, 'work' | 'resources' | 'priority' | 'shared' | 'isDetachedAtHome'> {
   let value: unknown
   try {
@@ -87,7 +88,7 @@ function payloadOf({
   if (parsed.success && work.success) {
     const { resources, priority, shared, detached } = parsed.data
     return {
-      work: withSecretValues(work.data, secrets),
+      work: withSecretValues(work.data, secrets, placeholders),
       resources,
       ...(priority !== undefined && { priority }),
       ...(shared && { shared }),

@@ -61,6 +61,7 @@ export {
   redactSecretSources,
   type SecretValues,
   secretsToMask,
+  withSecretValues,
 } from './secrets.ts'
 export {
   findSessionPredecessors,
@@ -127,6 +128,7 @@ export {
   hasTerminal,
   isGroupRankWork,
   isInteractiveOrNested,
+  type PlaceholderTerms,
   readGroupRankInfo,
   timeoutMsOf,
   type UploadedFolder,

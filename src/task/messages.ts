@@ -4,6 +4,7 @@
  * the idempotency key of the task and the lease that it runs under (`attempt-name.ts`), so that messages of an earlier
  * attempt are recognized.
  */
+
 import { z } from 'zod'
 import {
   bytesSchema,
@@ -15,6 +16,7 @@ import {
   validateDecoded,
 } from '../base/index.ts'
 import { leaseStartSchema } from './lease-start.ts'
+import { placeholderTermsSchema } from './work.ts'
 
 const count = z.number().int().nonnegative()
 const positive = z.number().int().positive()
@@ -63,6 +65,8 @@ const envelope = z.object({
   deadline_in_ms: count.optional(),
   /** The values of the secrets that the command uses, by name. Not in the legacy contract. */
   secrets: z.record(z.string(), z.string()).optional(),
+  /** Additive: a worker of version 0.3 ignores it, masks with asterisks, and says so on standard error. */
+  placeholders: placeholderTermsSchema.optional(),
 })
 
 const ack = z.object({

@@ -4,7 +4,7 @@
  */
 import { CodedError } from '../base/index.ts'
 import type { TaskOfferEnvelope } from './messages.ts'
-import { commandOf, type Work } from './work.ts'
+import { commandOf, type PlaceholderTerms, type Work } from './work.ts'
 
 export type SecretValues = Readonly<Record<string, string>>
 
@@ -29,20 +29,31 @@ export function withoutSecretSources(work: Work): Work {
 }
 
 /** @throws CodedError `wire.malformed` when a value is missing, because the command must not start without it. */
-export function withSecretValues(work: Work, values: TaskOfferEnvelope['secrets'] = {}): Work {
+export function withSecretValues(
+  work: Work,
+  values: TaskOfferEnvelope['secrets'] = {},
+  placeholders?: PlaceholderTerms,
+): Work {
   if (!('command' in work) || !hasSecrets(work)) return work
   const entries = secretNamesOf(work).map((name) => {
     if (Object.hasOwn(values, name)) return [name, values[name]]
     throw new CodedError('wire.malformed', { what: 'envelope', reason: 'the value of a secret is missing' })
   })
-  return { command: { ...work.command, env: { ...Object.fromEntries(entries), ...work.command.env } } }
+  return {
+    command: {
+      ...work.command,
+      env: { ...Object.fromEntries(entries), ...work.command.env },
+      ...(placeholders && { placeholders }),
+    },
+  }
 }
 
 export function withoutSecretValues(work: Work): Work {
   if (!('command' in work) || !hasSecrets(work)) return work
   const names = new Set(secretNamesOf(work))
   const plain = Object.entries(work.command.env).filter(([name]) => !names.has(name))
-  return { command: { ...work.command, env: Object.fromEntries(plain) } }
+  const { placeholders: _, ...command } = work.command
+  return { command: { ...command, env: Object.fromEntries(plain) } }
 }
 
 /** The names and values of the secrets in work returned by `withSecretValues`. */
@@ -53,18 +64,27 @@ export function listSecretValues(work: Work | undefined): readonly (readonly [st
 
 const SECRET_NAME =
   /KEY|TOKEN|SECRET|PASS|PW|PHRASE|CRED|AUTH|PRIVATE|SEED|MNEMONIC|SALT|COOKIE|SESSION|HOOK|DSN|PIN/i
-/** Matches values that are unlikely to be credentials, such as `production`, `resnet50`, `Llama` and `8000`. */
-const ORDINARY_WORD = /^([A-Z]?[a-z]{0,14}|[A-Z]{1,10})\d{0,5}[A-Za-z]?$/
+/** Words that contain a part of `SECRET_NAME` by chance. They are listed, because names such as `PGPASSWORD` have no word boundaries. */
+const HARMLESS_WORD =
+  /TOKENI[SZ]|(MAX|MIN|NUM|NEW|TOTAL)_TOKENS|AUTHOR(?!I[SZ])|PING|KEYWORD|KEYBOARD|KEYPOINT|PASSAGE/gi
+const namesCredential = (text: string): boolean => SECRET_NAME.test(text.replace(HARMLESS_WORD, '_'))
 
-/**
- * Lists the secrets to mask in output. Skips env file entries whose name and value do not look like a credential, such as
- * `ENV=production`, because masking them would corrupt piped data.
- */
+/** Matches words that are unlikely to be credentials, such as `production`, `resnet50`, `MiniLM` and `8000`. */
+const ORDINARY_WORD = /^(\p{Lu}?\p{Ll}{0,14}|[A-Z]{1,10}|([A-Z][a-z]{3,10}){1,3}[A-Z]{0,3})\d{0,5}[A-Za-z]?$/u
+/** Ten digits hold a date or a 32-bit random seed. */
+const ORDINARY_NUMBER = /^[-+]?\d{0,10}(\.\d+)?(e[-+]?\d{1,3})?$/i
+
+function isOrdinarySetting(name: string, value: string): boolean {
+  if (ORDINARY_NUMBER.test(value)) return !namesCredential(name.replace(/SEED/gi, '_'))
+  // JSON and connection strings have names of their own, as in `{"password": "garden"}`.
+  if (namesCredential(name) || (/["'={]/.test(value) && namesCredential(value))) return false
+  return value.split(/[\s/:.,_=~"'{}[\]-]+/).every((word) => ORDINARY_WORD.test(word))
+}
+
+/** Lists the secrets to mask in output. Skips the ordinary settings of an env file, such as `ENV=production`, to keep logs readable. */
 export function secretsToMask(work: Work | undefined): readonly (readonly [string, string])[] {
   const { secrets = {} } = (work && commandOf(work)) ?? {}
-  const isSetting = ([name, value]: readonly [string, string]): boolean =>
-    isFile(secrets[name]) &&
-    !SECRET_NAME.test(name) &&
-    value.split(/[\s/:.,_-]+/).every((word) => ORDINARY_WORD.test(word))
-  return listSecretValues(work).filter((secret) => !isSetting(secret))
+  return listSecretValues(work).filter(
+    ([name, value]) => !(isFile(secrets[name]) && isOrdinarySetting(name, value)),
+  )
 }

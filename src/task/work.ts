@@ -51,6 +51,13 @@ const membershipSchema = z.object({
 })
 export type GroupRankInfo = z.output<typeof membershipSchema>
 
+/** Asks the worker to mask these secrets reversibly in standard output, with placeholders derived from `key` (ADR 0104). */
+export const placeholderTermsSchema = z.object({
+  key: z.string().max(LIMITS.idBytesMax),
+  names: z.array(z.string()),
+})
+export type PlaceholderTerms = z.output<typeof placeholderTermsSchema>
+
 const commandSchema = z.object({
   argv: z.tuple([z.string().min(1)], z.string()),
   cwd: z.string().min(1).optional(),
@@ -62,6 +69,8 @@ const commandSchema = z.object({
    * `store`, the path of an env file, or empty if it cannot be read again. Never sent to older workers.
    */
   secrets: z.record(z.string(), z.string()).optional(),
+  /** Only in the worker's memory, like the values of secrets. */
+  placeholders: placeholderTermsSchema.optional(),
   /** Wall time after which the command is ended. */
   timeout_ms: z.number().int().positive().optional(),
   /** The command starts only when all ranks of its group have agreed. Never sent to older workers. */

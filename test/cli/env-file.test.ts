@@ -1,7 +1,10 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: the syntax of env files.
 import { expect, test } from 'vitest'
 import { parseEnvFile } from '../../src/cli/env-file.ts'
 
-const read = (text: string) => Object.fromEntries(parseEnvFile('.env', text))
+const shell = { S: 'shell', KEY: 'other', EMPTY: '' }
+const read = (text: string, warnings: string[] = []) =>
+  Object.fromEntries(parseEnvFile('.env', text, { shell, warn: (one) => warnings.push(one) }))
 
 test.each([
   ['A=b=c==', 'b=c=='],
@@ -28,10 +31,39 @@ test.each([
   ['A="hunter2\nB="x"', 'has a quote that is not closed'],
   ["A='hunter'2", 'text after the closing quote'],
   ['A=“hunter2”', 'quotes other than'],
+  ['A=${U-hunter2}', 'not all programs'],
+  ['A=${U:-${S}}', 'not all programs'],
+  ['A=$${S}', 'not all programs'],
+  ['A=${EMPTY:-hunter2}', 'an empty variable'],
+  ['A=${KEY}', 'another in this shell'],
   ['A=$hunter2', 'single quotes'],
   ['A="$(hunter2)"', 'single quotes'],
 ])('%j is refused with the number of its line, and without its text', (line, flaw) => {
   const attempt = () => read(`# keys\r\nKEY='one\r\ntwo'\r\n\r\n${line}\r\n`)
   expect(attempt).toThrow(new RegExp(`^line 5 of .env .*${flaw}`))
   expect(attempt).not.toThrow(/hunter/)
+})
+
+// A value without a warning is what both python-dotenv 1.2.5 and Compose 5.5.1 gave.
+test.each([
+  ['${B}/x', '/data/x', 0],
+  ['"${S}/x"', 'shell/x', 0],
+  ['${B:-d}', '/data', 0],
+  ['${U:-a}-${U:-b}', 'a-b', 0],
+  ['${U:-}', '', 0],
+  ['"${Q}"', '$B\\n', 0],
+  ['\\${B}', '\\/data', 0],
+  ['"\\\\${B}"', '\\/data', 0],
+  ['${U}', '', 1],
+  ["'${B}'", '${B}', 1],
+  ['"\\${B}"', '${B}', 1],
+  ['a$$', 'a$$', 1],
+])('A=%s gives %j and %d warnings', (text, value, count) => {
+  const warnings: string[] = []
+  expect(read(`B=/data\nQ='$B\\n'\nexport A=${text}\nC=1`, warnings)['A']).toBe(value)
+  expect(warnings).toHaveLength(count)
+})
+
+test('a value that doubles on each line is refused', () => {
+  expect(() => read(`A=x\n${'A=${A}${A}\n'.repeat(40)}`)).toThrow('expands to more than')
 })

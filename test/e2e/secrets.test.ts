@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { decryptBackup } from '../../src/features/backup/file/seal.ts'
 import { Collector } from '../features/otel/collector.ts'
@@ -104,7 +104,9 @@ const filesOfTasks = async ({ dataDir }: DemoNode): Promise<string[]> =>
 
 /** Searches data directories, logs, exported traces, and the list of processes. */
 async function placesWith(texts: readonly string[], ofProcesses = ['cmdline', 'environ']): Promise<string[]> {
-  const files = (await readdir(mesh.folder, { recursive: true, withFileTypes: true }))
+  // The listing fails if a node deletes a folder meanwhile.
+  const list = () => readdir(mesh.folder, { recursive: true, withFileTypes: true })
+  const files = (await vi.waitFor(list, { timeout: 30_000 }))
     .filter((entry) => entry.isFile() && !entry.parentPath.includes('compile-cache'))
     .map(({ parentPath, name }) => join(parentPath, name))
   const processes = (await readdir('/proc'))
@@ -135,8 +137,8 @@ it('3 real nodes: values from the shell, a file in the uploaded folder and the s
     ...['--', 'sh', '-c', script],
   )
   expect(code, err).toBe(0)
-  const stars = '*'.repeat(fromShell.length)
-  expect(out).toBe(`${values.map((value) => `${hashOf(value)}  -\n`).join('')}${stars} ${stars}\n`)
+  expect(out).toBe(`${values.map((value) => `${hashOf(value)}  -\n`).join('')}${fromShell} ${fromFile}\n`)
+  expect(err).not.toContain(stored)
   expect(err).toContain('asterisks in place of the value of A, B, C')
   const { taskId, traceparent } = await viewOf(desk, 'last')
   const traceId = traceparent.split('-')[1]
@@ -294,3 +296,101 @@ it('3 real nodes: a schedule stores only the name, and its machine has the value
   await desk.cli(['schedule', 'run', 'sync'])
   await expect.poll(() => desk.cli(['schedule', 'show', 'sync'])).toMatch(/failed.*has no secret D/)
 })
+
+it.each([
+  [['--on', 'attic'], 1],
+  [['--on', 'desk'], 1],
+  [['--on', 'attic', '--array', '1-2'], 2],
+])(
+  '3 real nodes: `run` with %j writes the values of an env file to a pipe unchanged',
+  async (options, times) => {
+    const value = newValue()
+    const data = `${Array.from({ length: 9000 }, (_, at) => randomBytes(at % 7).toString('hex')).join(value)}**`
+    await writeFile(join(project, '.env'), `TOKEN=${value}\n`)
+    await writeFile(join(project, 'data'), data)
+    const { out } = await typed(
+      desk,
+      'run',
+      ...options,
+      '--env-file',
+      '.env',
+      '--',
+      'cat',
+      join(project, 'data'),
+    )
+    expect(hashOf(out)).toBe(hashOf(data.repeat(times)))
+  },
+)
+
+it(
+  '3 real nodes: a pipe gets a value whose halves `run --files` prints before and after a crash of the worker',
+  NIGHTLY,
+  async () => {
+    const value = newValue()
+    const script =
+      'printf "$A %.9s" "$A"; touch "$0/said"; until [ -e "$0/go" ]; do sleep 0.1; done; echo "$A" | cut -c10-'
+    const running = typed(
+      inShell(desk, { A: value }),
+      'run',
+      '--on',
+      'attic',
+      '--files',
+      '--env',
+      'A',
+      '--',
+      'sh',
+      '-c',
+      script,
+      project,
+    )
+    await expect.poll(() => readdir(project)).toContain('said')
+    await attic.crash()
+    await writeFile(join(project, 'go'), '')
+    await attic.up()
+    expect(await running).toMatchObject({ code: 0, out: `${value} ${value}\n` })
+  },
+)
+
+/** Replaces one stored secret and removes another, while a task with each waits at the keeper. */
+async function changeKeptSecrets(isKeeperAway: boolean): Promise<void> {
+  const { id: before, open } = await gate(laptop, 'attic', '--keeper', 'desk')
+  const submitWith = async (name: string): Promise<string> => {
+    await laptop.cli(['secret', 'set', name], newValue())
+    return submit(
+      laptop,
+      '--on',
+      'attic',
+      '--after',
+      before,
+      '--secret',
+      name,
+      '--',
+      'sh',
+      '-c',
+      printHash(name),
+    )
+  }
+  const [replaced, removed, value] = [await submitWith('NEW'), await submitWith('OLD'), newValue()]
+  await expect.poll(() => filesOfTasks(desk)).toHaveLength(2)
+  if (isKeeperAway) await desk.end('SIGKILL')
+  await laptop.cli(['secret', 'set', 'NEW'], value)
+  const { err } = await typed(laptop, 'secret', 'remove', 'OLD')
+  if (isKeeperAway) {
+    expect(err).toContain('desk still have the old value of the secret OLD')
+    await laptop.end('SIGKILL')
+    await Promise.all([laptop.up(), desk.up()])
+  }
+  await expect.poll(() => laptop.cli(['status', '--json'])).not.toContain('the old value')
+  await open()
+  expect(await outputAtEnd(desk, replaced)).toContain(hashOf(value))
+  await untilTask(desk, removed, { state: 'failed', starts: 0 })
+}
+
+it('3 real nodes: `secret set` and `secret remove` reach the tasks that wait at a keeper', () =>
+  changeKeptSecrets(false))
+
+it(
+  '3 real nodes: a keeper that is away gets changed secrets later, also after a crash of the laptop',
+  NIGHTLY,
+  () => changeKeptSecrets(true),
+)

@@ -8,6 +8,12 @@ function isMasked(name: string, value: string, source: string) {
 }
 
 test.each([
+  ['LR', '0.000001'],
+  ['TOKENIZER', 'bert-base-uncased'],
+  ['SEED', '20240101'],
+  ['AUTHOR', 'Jürgen Meier'],
+  ['LABEL_MAPPING', '{"cat": 0, "dog": 1}'],
+  ['ENCODER', 'all-MiniLM-L6-v2'],
   ['ENV', 'production'],
   ['MODEL', 'meta-llama/Llama-3.1-8B'],
   ['API', 'http://localhost:8000/v1'],
@@ -22,6 +28,10 @@ test.each([
 
 test.each([
   ['DB_PASSWORD', 'production'],
+  ['PGPASSWORD', '12345678'],
+  ['SEED', 'tiger maple canoe violin'],
+  ['AUTHORIZATION', 'Basic garden'],
+  ['DB', 'host=nas password=garden'],
   ['HF', 'hf_xYzAbCdEfGh12ijKL'],
   ['DATABASE_URL', 'postgres://me:garden@nas/db'],
   ['ID', '14cc248819a34a0d8271de8caae623c9'],

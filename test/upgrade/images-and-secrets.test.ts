@@ -1,6 +1,7 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
+import { untilConnected } from '../e2e/support/conditions.ts'
 import { typedIn } from '../e2e/support/mesh.ts'
 import { BareAgent } from '../features/mcp/clients.ts'
 import type { Machine } from './support/machine.ts'
@@ -37,7 +38,7 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
       expect(await errorOf(desk, 'run --on attic --fallback none --secret A -- true')).toContain(
         'older version',
       )
-      expect(await desk.cli(['run', '--secret', 'A', '--', 'printenv', 'A'])).toBe('*************\n')
+      expect(await desk.cli(['run', '--secret', 'A', '--', 'printenv', 'A'])).toBe('hf_0123456789\n')
       expect(await errorOf(desk, 'schedule add s --cron @daily --on desk --secret A -- true')).toContain(
         'attic',
       )
@@ -73,3 +74,29 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
     STEP_MS,
   )
 })
+
+it.each(RELEASES.filter(({ version }) => version.startsWith('0.3.')))(
+  '2 real nodes: with version $version a pipe stays masked and a keeper has the old secret, and the user is told',
+  async (release) => {
+    const released = await ReleasedMachines.of(release)
+    onTestFinished(() => released.end())
+    const [attic, desk] = [released.add('attic'), released.add('desk', TODAY)]
+    await formMesh(attic, [desk], () => undefined)
+    await untilConnected([attic, desk])
+    const typed = (node: Machine, line: string) => typedIn(released.folder, node, line.split(' '))
+    for (const [from, on] of [
+      [desk, 'attic'],
+      [attic, 'desk'],
+    ] as const) {
+      await from.cli(['secret', 'set', 'A'], 'hf_0123456789')
+      expect(await typed(from, `run --on ${on} --secret A -- printenv A`)).toMatchObject({
+        out: '*************\n',
+        err: expect.stringContaining('asterisks in place of the value of A\n'),
+      })
+    }
+    await typed(desk, 'submit --keeper attic --on attic --secret A -- sleep 600')
+    expect((await typed(desk, 'secret remove A')).err).toContain('attic has an older version')
+    await typed(desk, 'cancel last')
+  },
+  STEP_MS,
+)

@@ -26,6 +26,18 @@ export const SECRET_ERRORS = {
     2,
     'export it, and repeat the task with `populi retry --env {name} ID`',
   ),
+  'secret.update_pending': entry(
+    'tasks at the keeper {node} still have the old value of the secret {name}',
+    503,
+    5,
+    'keep this machine on until it reaches {node}, and `populi status` no longer says this',
+  ),
+  'secret.keeper_outdated': entry(
+    '{node} has an older version of populi, so the tasks that it keeps still have the old value of the secret {name}',
+    409,
+    4,
+    'repeat those that wait with `populi cancel ID` and `populi retry ID`',
+  ),
   'secret.value_in_argument': entry(
     'the value of a secret cannot be an argument, because other accounts see those in the list of processes',
     400,
@@ -48,7 +60,7 @@ export const SECRET_ERRORS = {
     'line {line} of {path} {flaw}',
     400,
     2,
-    "correct the line; NAME='VALUE' keeps a value exactly as it is, and # begins a comment",
+    "correct the line; nothing is expanded in NAME='VALUE', and # begins a comment",
   ),
   'secret.legacy_worker': entry(
     '{node} is a legacy client, whose tasks are stored on all admin machines with their variables',

@@ -13,8 +13,10 @@ export const SECRETS_LIMITS = {
   /** The shortest value that is masked in output. Env files also have values such as `1` and `true`, and masking these would make output unreadable. */
   maskedSecretCharsMin: 8,
   /**
-   * How long output is held back when its end could be the start of a secret. Then it is released so that prompts and echoes appear,
+   * How long output on a terminal is held back when its end could be the start of a secret. Then it is released so that prompts and echoes appear,
    * unless it matches more than half of the secret.
    */
   maskHoldMsMax: 100,
+  /** Without a terminal, a command with standard input gets this much of a possible secret released after a pause, so that requests and replies in a pipe do not stall. More waits for the next output. Placeholders depend on it, so it cannot change. */
+  maskReleasedBytesMax: 3,
 } as const

@@ -80,7 +80,12 @@ export class RunSession {
   /** @returns the exit code. @throws CodedError when the task has no result. */
   async run(asked: RunRequest): Promise<number> {
     this.request = asked
-    const request = this.options.input === undefined ? asked : { ...asked, input: true }
+    const isPiped = !this.cli.io.stdout.isTerminal && !this.cli.json
+    const request = {
+      ...asked,
+      ...(this.options.input && { input: true }),
+      ...(asked.secrets && isPiped && { unmaskedStdout: true }),
+    }
     const release = this.cli.io.onInterrupt((signal) => this.interrupt(signal))
     const left = new Promise<'left'>((settle) => {
       this.leave.signal.addEventListener('abort', () => settle('left'), { once: true })

@@ -72,6 +72,7 @@ import { buildTaskDetailView, buildTaskView } from '../submitter/task-views.ts'
 import { buildTaskWork } from '../submitter/task-work.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
+import { SecretRestorer } from '../worker/secret-placeholders.ts'
 import { errorToBanner, listProblemBanners } from './banners.ts'
 import {
   buildLeaseViews,
@@ -108,6 +109,17 @@ class TaskReaders {
     const isLeft = this.leftOpen.delete(taskId) || isRestart
     if (!record.attached && isLeft) submission.leave()
     else submission.abandon()
+  }
+}
+
+function restoreStdout(restorer: SecretRestorer, reader: EventCallback<RunEvent>): EventCallback<RunEvent> {
+  const pass = async (chunk: Uint8Array): Promise<void> => {
+    if (chunk.length > 0) await reader({ type: 'output', stream: 'stdout', chunk })
+  }
+  return async (event) => {
+    if (event.type === 'output' && event.stream === 'stdout') return await pass(restorer.take(event.chunk))
+    if (event.type === 'result') await pass(restorer.end())
+    await reader(event)
   }
 }
 
@@ -458,16 +470,20 @@ export class CoreControlHandlers implements CoreHandlers {
     return buildMeshGpuViews(node.membership.members(), gpus.facts)
   }
 
-  async run(request: RunRequest, report: EventCallback<RunEvent>, signal: AbortSignal): Promise<void> {
-    if (request.array !== undefined) return await this.runArray(request, report, signal)
+  async run(request: RunRequest, reader: EventCallback<RunEvent>, signal: AbortSignal): Promise<void> {
+    const isSpooled = (request.folder ?? request.array ?? request.machines) !== undefined
+    const restorer = request.unmaskedStdout ? new SecretRestorer(isSpooled) : undefined
+    const report = restorer ? restoreStdout(restorer, reader) : reader
+    if (request.array !== undefined) return await this.runArray(request, report, signal, restorer)
     const submission = await this.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
       // A task with uploaded files is detached, so that it survives when the submitting laptop sleeps.
       const attached = request.terminal === undefined && sent === undefined
       const { submitter } = this.init.node
-      return submitter.submit({ ...accepted, attached }, (event) =>
+      const created = submitter.submit({ ...accepted, attached }, (event) =>
         report(event.type === 'result' && submitter.isStopping ? { ...event, isNodeStopping: true } : event),
       )
+      return Object.assign(created, { restorer })
     })
     const stopWatching = this.readers.watchReader(submission, signal)
     await submission.done
@@ -479,13 +495,15 @@ export class CoreControlHandlers implements CoreHandlers {
     request: RunRequest,
     report: EventCallback<RunEvent>,
     signal: AbortSignal,
+    restorer: SecretRestorer | undefined,
   ): Promise<void> {
     const { submitter } = this.init.node
     const submission = await this.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
-      return submitter.submit({ ...accepted, attached: false, input: false }, async (event) => {
+      const created = submitter.submit({ ...accepted, attached: false, input: false }, async (event) => {
         if (event.type === 'state') await report(event)
       })
+      return Object.assign(created, { restorer })
     })
     const pass = (event: LogEvent): Promise<void> =>
       report(

@@ -63,6 +63,8 @@ export interface Hooks {
   readonly answerForTask?: (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
   /** Tasks that were submitted here and handed over to another machine. */
   readonly handedTasks?: () => readonly TaskView[]
+  /** Called when `populi secret` has set or removed a value. The command waits for it. */
+  readonly onSecretChanged?: (name: string) => Promise<void>
   /** Called just before these finished tasks are removed from the journal. */
   readonly onTasksForgotten?: (records: readonly TaskRecord[]) => void
 

@@ -15,7 +15,7 @@ import {
   type TaskId,
   toCodedError,
 } from '../../base/index.ts'
-import type { ImagePullProgress, SecretValues } from '../../task/index.ts'
+import type { ImagePullProgress, PlaceholderTerms, SecretValues } from '../../task/index.ts'
 import {
   type Attempt,
   addMemberDownload,
@@ -35,9 +35,11 @@ import {
   type SubmittedTask,
   type SubmitterEffect,
   type SubmitterEvent,
+  secretsToMask,
   type TaskHistoryEntry,
   type TaskMessage,
   type TaskRecord,
+  withSecretValues,
 } from '../../task/index.ts'
 import type { FileTransferProgress, WindowSize } from '../control/views/task-view.ts'
 import type { StopTimer } from '../transport/ports.ts'
@@ -157,6 +159,8 @@ export class Submission {
 
   /** The last record written to the journal since the node started. */
   onDisk: TaskRecord | undefined
+  /** Set if the reader gets standard output unchanged. Array members and ranks use their parent's. */
+  restorer: { register(secrets: ReturnType<typeof secretsToMask>): PlaceholderTerms } | undefined
   /** The progress of the file upload or download. */
   moved: FileTransferProgress | undefined
   /** The latest progress of the image pull. Cleared when the task's state changes. */
@@ -277,6 +281,7 @@ export class Submission {
   /** Detaches the client that reads the output. The task keeps running without waiting for that client. */
   leave(): void {
     this.reader.leave()
+    this.restorer = undefined
     if (hasTerminal(this.task.record.work)) this.endUnseen()
   }
 
@@ -448,7 +453,11 @@ export class Submission {
   private withSecrets(message: TaskMessage): TaskMessage {
     if (message.type !== 'remote_task_envelope') return message
     const secrets = this.secretValues()
-    return secrets === undefined || secrets instanceof CodedError ? message : { ...message, secrets }
+    if (secrets === undefined || secrets instanceof CodedError) return message
+    const { partOf, work } = this.task.record
+    const owner = partOf === undefined ? this : this.context.find(partOf)
+    const placeholders = owner?.restorer?.register(secretsToMask(withSecretValues(work, secrets)))
+    return { ...message, secrets, ...(placeholders && { placeholders }) }
   }
 
   private send(to: PeerId, message: TaskMessage): void {
@@ -532,6 +541,7 @@ export class Submission {
       this.context.resultDownloads().ended(record)
     }
     if (hasSecrets(record.work)) this.context.secrets().release(record.taskId)
+    this.restorer = undefined
     this.context.ended(this)
     // Wait for pending log writes, which may include a gap for missing output at the end.
     void Promise.resolve(this.output.kept).then(() => this.settle())

@@ -17,6 +17,8 @@ export interface TaskSecretStore {
    * @returns whether there were any. @throws as `valuesOf`, and CodedError `store.write_failed`
    */
   keep(taskId: TaskId, request: RunRequest): Promise<boolean>
+  /** Changes values that are stored for an unfinished task; `null` removes one. @throws CodedError `store.write_failed` */
+  update(taskId: TaskId, changes: Readonly<Record<string, string | null>>): Promise<void>
   /** Destroys the values stored for the task. */
   release(taskId: TaskId): void
 }
@@ -34,6 +36,7 @@ export const NO_SECRETS: TaskSecretStore = {
     refuseAny(request)
     return false
   },
+  update: async () => undefined,
   release: () => undefined,
 }
 

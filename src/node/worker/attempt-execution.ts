@@ -65,7 +65,7 @@ interface AttemptExecutionInit {
   readonly context: WorkerContext
   readonly logger: Logger
   readonly output: Pick<RestartSafeOutput, 'totalBytes' | 'take' | 'notify'> & {
-    readonly longestSecretBytes?: number
+    readonly replayOverlapBytes?: number
   }
   readonly isDetached: boolean
   /** `undefined` if the node's grace period applies. */
@@ -367,7 +367,7 @@ export class AttemptExecution {
     return {
       state,
       endAt: Number.isFinite(endAt) ? bootMs(endAt) : undefined,
-      overlapBytes: output.longestSecretBytes ?? 0,
+      overlapBytes: output.replayOverlapBytes ?? 0,
     }
   }
 

@@ -1,12 +1,15 @@
 /** The output of an attempt with secrets. Their values are masked before the output reaches a disk or another machine. */
 
 import { LIMITS } from '../../base/index.ts'
-import type { Outcome, OutputPiece } from '../../task/index.ts'
+import type { Command, Outcome, OutputPiece } from '../../task/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { RestartSafeOutput } from './replayed-output.ts'
 import { maskSecretsInText, SecretMask, type SecretPattern } from './secret-mask.ts'
+import { createPlaceholderMask, type StreamReplacer } from './secret-placeholders.ts'
 
 type Stream = OutputPiece['stream']
+
+type MaskedCommand = Pick<Command, 'terminal' | 'input' | 'placeholders'>
 
 const STREAMS = ['stdout', 'stderr'] as const
 const LINE_FEED = 0x0a
@@ -15,7 +18,8 @@ export class MaskedOutput {
   private readonly output: RestartSafeOutput
   private readonly patterns: readonly SecretPattern[]
   private readonly scheduler: Pick<Scheduler, 'after'>
-  private readonly masks: Readonly<Record<Stream, SecretMask>>
+  private readonly masks: Readonly<Record<Stream, SecretMask | StreamReplacer>>
+  private readonly command: MaskedCommand
   private readonly timers = new Map<Stream, StopTimer>()
   /** Serialises writes, so that bytes released by the timer stay in order. */
   private last: Promise<void> = Promise.resolve()
@@ -25,19 +29,24 @@ export class MaskedOutput {
     output: RestartSafeOutput,
     patterns: readonly SecretPattern[],
     scheduler: Pick<Scheduler, 'after'>,
+    command: MaskedCommand = {},
   ) {
     this.output = output
     this.patterns = patterns
     this.scheduler = scheduler
-    this.masks = { stdout: new SecretMask(patterns), stderr: new SecretMask(patterns) }
+    this.command = command
+    const { placeholders } = command
+    const stdout = placeholders ? createPlaceholderMask(patterns, placeholders) : new SecretMask(patterns)
+    this.masks = { stdout, stderr: new SecretMask(patterns) }
   }
 
   get totalBytes(): number {
     return this.output.totalBytes
   }
 
-  get longestSecretBytes(): number {
-    return Math.max(...this.patterns.map(({ bytes }) => bytes.length))
+  /** A replay must include the secret that a restart has split, and any secret that overlaps it. */
+  get replayOverlapBytes(): number {
+    return 2 * Math.max(...this.patterns.map(({ bytes }) => bytes.length))
   }
 
   notify(line: Uint8Array): Promise<void> {
@@ -52,21 +61,22 @@ export class MaskedOutput {
     await this.pass(stream, passed)
     // Start the timer that flushes held bytes only after the write: a command blocked by a slow reader is not idle.
     this.timers.get(stream)?.()
-    if (!mask.holdsLittle) return
+    if (!this.mayRelease(mask)) return
     const release = (): void => void this.pass(stream, mask.release()).catch(() => undefined)
     this.timers.set(stream, this.scheduler.after(LIMITS.maskHoldMsMax, release))
   }
 
   /**
-   * Flushes held bytes and appends a notice naming the masked secrets, because masking may have altered piped data.
+   * Flushes held bytes and appends a notice naming the masked secrets, so that a reader of the log knows that it differs from the output.
    * @returns the outcome with the final output size and with secrets masked in its texts.
    */
   async end(outcome: Outcome, lineEnd: string): Promise<Outcome> {
     for (const stop of this.timers.values()) stop()
-    const names = [...this.output.masked].sort()
     try {
-      for (const stream of STREAMS) await this.pass(stream, this.masks[stream].release())
-      const notice = `${this.isLineOpen ? lineEnd : ''}populi: the output has asterisks in place of the value of ${names.join(', ')}${lineEnd}`
+      for (const stream of STREAMS) await this.pass(stream, this.masks[stream].end())
+      const names = [...new Set([...this.output.masked, ...this.masks.stdout.found])].sort()
+      const except = this.command.placeholders ? ', except in the pipe or file that got standard output' : ''
+      const notice = `${this.isLineOpen ? lineEnd : ''}populi: the output has asterisks in place of the value of ${names.join(', ')}${except}${lineEnd}`
       if (names.length > 0) await this.pass('stderr', Buffer.from(notice))
     } catch {
       // Ignore the error: the result must be reported even if the output log cannot be opened.
@@ -80,6 +90,14 @@ export class MaskedOutput {
       ...(unproven && { unproven: masked(unproven) }),
       ...(left && { left: left.map(({ pid, command }) => ({ pid, command: masked(command) })) }),
     }
+  }
+
+  /** Only a command that may be waiting for an answer needs the possible start of a secret released after a pause. */
+  private mayRelease(mask: SecretMask | StreamReplacer): boolean {
+    if (this.command.terminal !== undefined && mask instanceof SecretMask) return mask.holdsLittle
+    return (
+      this.command.input === true && mask.tail.length > 0 && mask.tail.length <= LIMITS.maskReleasedBytesMax
+    )
   }
 
   private pass(stream: Stream, chunk: Uint8Array): Promise<void> {

@@ -26,7 +26,7 @@ export class SecretMask {
   readonly found = new Set<string>()
   private readonly patterns: readonly SecretPattern[]
   /** The longest suffix of the stream that is a prefix of a secret. */
-  private tail: Buffer = NOTHING
+  tail: Buffer = NOTHING
   /** The part of `tail` that has not been emitted yet. It may already contain asterisks for another secret. */
   private held: Buffer = NOTHING
 
@@ -37,7 +37,9 @@ export class SecretMask {
   /** Whether the buffered output is at most half of a secret, and so is probably ordinary text that only begins like one. */
   get holdsLittle(): boolean {
     const { tail, held, patterns } = this
-    return held.length > 0 && patterns.every(({ bytes }) => beginningAtEnd(tail, bytes) * 2 <= bytes.length)
+    return (
+      held.length > 0 && patterns.every(({ bytes }) => measurePrefixAtEnd(tail, bytes) * 2 <= bytes.length)
+    )
   }
 
   /** Masks a chunk, holding back trailing bytes that could be the start of a secret. @returns the bytes that are safe to emit. */
@@ -53,7 +55,7 @@ export class SecretMask {
         end = at + bytes.length
         this.found.add(name)
       }
-      open = Math.max(open, beginningAtEnd(raw, bytes))
+      open = Math.max(open, measurePrefixAtEnd(raw, bytes))
     }
     const end = Math.max(passed, raw.length - open)
     this.tail = raw.subarray(raw.length - open)
@@ -67,10 +69,14 @@ export class SecretMask {
     this.held = NOTHING
     return held
   }
+
+  end(): Uint8Array {
+    return this.release()
+  }
 }
 
 /** The length of the longest suffix of `bytes` that is a proper prefix of `value`. */
-function beginningAtEnd(bytes: Buffer, value: Buffer): number {
+export function measurePrefixAtEnd(bytes: Buffer, value: Buffer): number {
   const first = value.subarray(0, 1)
   const from = Math.max(0, bytes.length - value.length + 1)
   for (let at = bytes.indexOf(first, from); at >= 0; at = bytes.indexOf(first, at + 1))

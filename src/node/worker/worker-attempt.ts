@@ -496,8 +496,13 @@ export class WorkerAttempt {
     const inside = work && commandOf(work)?.inside
     const around = inside === undefined ? undefined : this.context.taskAround(inside, submitter)
     if (!hasSecrets(work) && !hasSecrets(around?.work)) return undefined
-    const patterns = buildSecretPatterns([...secretsToMask(work), ...secretsToMask(around?.work)])
-    return patterns.length === 0 ? undefined : new MaskedOutput(output, patterns, this.context.scheduler)
+    const inherited = buildSecretPatterns(secretsToMask(around?.work))
+    const patterns = [...buildSecretPatterns(secretsToMask(work)), ...inherited]
+    // The submitter lacks the secrets of the surrounding task, so it could not restore them.
+    const command = { ...(work && commandOf(work)), ...(inherited.length > 0 && { placeholders: undefined }) }
+    return patterns.length === 0
+      ? undefined
+      : new MaskedOutput(output, patterns, this.context.scheduler, command)
   }
 
   private createSpool(isOnDisk: boolean): OutputSpool {

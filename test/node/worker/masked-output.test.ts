@@ -5,14 +5,18 @@ import { MaskedOutput } from '../../../src/node/worker/masked-output.ts'
 import { InMemoryAttemptOutput } from '../../../src/node/worker/output-window.ts'
 import { RestartSafeOutput } from '../../../src/node/worker/replayed-output.ts'
 import { buildSecretPatterns, SecretMask } from '../../../src/node/worker/secret-mask.ts'
-import type { Outcome } from '../../../src/task/index.ts'
+import { createPlaceholderMask, SecretRestorer } from '../../../src/node/worker/secret-placeholders.ts'
+import type { Command, Outcome } from '../../../src/task/index.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
 const TOKEN = 'hf_0123456789abcdef'
 const STARS = '*'.repeat(TOKEN.length)
 const EXITED: Outcome = { cause: 'exited', exitCode: 0, quiet: true, outputBytes: 0 }
 
-function masking(secrets: Record<string, string> = { HF_TOKEN: TOKEN }) {
+function masking(
+  secrets: Record<string, string> = { HF_TOKEN: TOKEN },
+  command: Partial<Command> = { terminal: { columns: 80, rows: 24, streams: ['stdout'] } },
+) {
   const time = new VirtualTime()
   const seen = { stdout: '', stderr: '' }
   const window = new InMemoryAttemptOutput(({ stream, chunk }) => {
@@ -22,6 +26,7 @@ function masking(secrets: Record<string, string> = { HF_TOKEN: TOKEN }) {
     new RestartSafeOutput(window, () => undefined),
     buildSecretPatterns(Object.entries(secrets)),
     time,
+    command,
   )
   const print = (text: string, stream: keyof typeof seen = 'stdout') => output.take(stream, Buffer.from(text))
   return { time, seen, output, print }
@@ -55,7 +60,7 @@ test('a prompt appears at once, and one that ends like the beginning of a value 
   expect(seen.stdout).toBe('Continue? h')
 })
 
-test('a command that prints a value slowly shows at most half of it', async () => {
+test('a command that prints a value slowly on a terminal shows at most half of it', async () => {
   const { time, seen, print } = masking()
   for (const letter of TOKEN) {
     await print(letter)
@@ -93,4 +98,88 @@ test('the arguments of processes that were left are masked, also when they were 
   const left = [`curl -H ${TOKEN} x`, `curl ${TOKEN.slice(0, 12)}`].map((command) => ({ pid: 1, command }))
   const outcome = await masking().output.end({ ...EXITED, left }, '\n')
   expect(outcome.left?.map(({ command }) => command)).toEqual([`curl -H ${STARS} x`, 'curl ************'])
+})
+
+test.each([
+  [{}, 0],
+  [{ input: true }, 3],
+] as const)(
+  'without a terminal, the command %j shows %d bytes of a slowly printed value',
+  async (command, shown) => {
+    const { time, seen, print } = masking(undefined, command)
+    for (const letter of TOKEN) {
+      await print(letter)
+      await time.run(10 * LIMITS.maskHoldMsMax)
+    }
+    expect(seen.stdout).toBe(TOKEN.slice(0, shown) + STARS.slice(shown))
+  },
+)
+
+test('random bytes with values in them pass a pipe unchanged, with any pauses and cuts, and the log has no value', async () => {
+  const values = [TOKEN, 'postgres', 'postgres://me:garden@nas', 'first-line\nsecond-line', '**grün**!']
+  const secrets = values.map((value, at) => [`S${at}`, value] as const)
+  const part = fc.oneof(
+    fc.uint8Array(),
+    fc.constantFrom(...values, '***', 'po', 'hf_01').map((text) => Buffer.from(text)),
+  )
+  const size = fc.integer({ min: 1, max: 30 })
+  const cut = (bytes: Buffer, by: number) =>
+    Array.from({ length: Math.ceil(bytes.length / by) }, (_, at) => bytes.subarray(at * by, (at + 1) * by))
+  await fc.assert(
+    fc.asyncProperty(
+      fc.array(part),
+      size,
+      fc.option(size, { freq: 2 }),
+      fc.boolean(),
+      async (parts, written, frame, pauses) => {
+        const [data, time, restorer] = [
+          Buffer.concat(parts),
+          new VirtualTime(),
+          new SecretRestorer(frame !== null),
+        ]
+        const sent: Uint8Array[] = []
+        const window = new InMemoryAttemptOutput(
+          ({ stream, chunk }) => stream === 'stdout' && sent.push(chunk),
+          time,
+        )
+        const output = new MaskedOutput(
+          new RestartSafeOutput(window, () => undefined),
+          buildSecretPatterns(secrets),
+          time,
+          { input: true, placeholders: restorer.register(secrets) },
+        )
+        for (const chunk of cut(data, written)) {
+          await output.take('stdout', chunk)
+          if (pauses) await time.run(LIMITS.maskHoldMsMax)
+        }
+        await output.end(EXITED, '\n')
+        const log = Buffer.concat(sent)
+        const restored = (frame === null ? sent : cut(log, frame)).map((chunk) => restorer.take(chunk))
+        expect(Buffer.concat([...restored, restorer.end()])).toEqual(data)
+        expect(values.filter((value) => log.includes(value))).toEqual([])
+      },
+    ),
+    { numRuns: 500 },
+  )
+})
+
+test('a replay from any byte continues the same placeholders, even where values overlap', () => {
+  const secrets = [
+    ['A', 'abababab'],
+    ['B', 'babababaa'],
+  ] as const
+  const patterns = buildSecretPatterns(secrets)
+  const { replayOverlapBytes } = masking(Object.fromEntries(secrets)).output
+  const text = fc.string({ unit: fc.constantFrom('abab', 'abababab', 'a'), maxLength: 30, size: 'max' })
+  fc.assert(
+    fc.property(text, fc.nat(80), (data, stored) => {
+      const restorer = new SecretRestorer(true)
+      const maskFrom = (at: number) =>
+        createPlaceholderMask(patterns, restorer.register(secrets)).take(Buffer.from(data.slice(at)), true)
+      const from = Math.max(0, stored - replayOverlapBytes)
+      const log = Buffer.concat([maskFrom(0).subarray(0, stored), maskFrom(from).subarray(stored - from)])
+      expect(Buffer.concat([restorer.take(log), restorer.end()]).toString()).toBe(data)
+    }),
+    { numRuns: 500 },
+  )
 })

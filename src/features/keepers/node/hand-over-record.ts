@@ -31,6 +31,8 @@ export const handOverSchema = z.object({
   isGivenUp: optional(z.boolean()),
   /** The user cancelled the task while the keeper was unreachable. */
   isCancelPending: optional(z.boolean()),
+  /** The stored secrets of the task that were set or removed since the keeper got their values. */
+  changedSecrets: optional(z.array(text)),
   /** The offer was never sent because no keeper was reachable, so another machine can still take the task. */
   isUnsent: optional(z.boolean()),
   /** The offer to send to the keeper. Removed once the keeper has answered. */

@@ -3,6 +3,7 @@
  * the keeper has a verdict, and this machine starts the task itself only after a refusal.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import {
   type Clock,
   CodedError,
@@ -40,6 +41,7 @@ import {
   type KeeperAnswer,
   OFFER_TASK_TO_KEEPER,
   type TaskReport,
+  UPDATE_KEEPER_SECRETS,
 } from './messages.ts'
 import { PerTaskStore } from './saved.ts'
 
@@ -48,6 +50,8 @@ const POLL_MS = 2000
 const IDLE_POLL_MS = 10_000
 const ANSWER_POLL_MS = 100
 const TIMEOUT_MS = 10_000
+/** How long `populi secret` waits for keepers. After that, the update continues in the background. */
+const SECRET_UPDATE_MS = 3000
 
 interface HandOversInit {
   readonly rpc: Rpc
@@ -69,7 +73,8 @@ interface HandOversInit {
   /** Called when the keeper has answered. After that, the snapshot is needed only if the task stays on this machine. */
   readonly onAnswered?: (entry: HandOverRecord, refusal: CodedError | undefined) => void
   /** Holds the values of secrets until the keeper has answered. A record has only their names. */
-  readonly secrets?: Pick<TaskSecretStore, 'valuesOf' | 'release'>
+  readonly secrets?: Pick<TaskSecretStore, 'has' | 'valuesOf' | 'release'>
+  readonly takesSecretUpdates?: (keeper: PeerId) => boolean
   /** Downloads a task's new results. If it skips the download, the next sync calls it again. */
   readonly download?: (entry: HandOverRecord) => Promise<void>
   /** Called after each sync with a keeper, with the records of its tasks. */
@@ -184,6 +189,42 @@ export class KeeperHandOverSender {
     return round.last
   }
 
+  /** Records on disk which tasks have an outdated copy of a stored secret, and updates the keepers that are reachable. */
+  async onSecretChanged(name: string): Promise<void> {
+    const users = this.all().filter(
+      ({ request, task, isUnsent }) =>
+        request?.secrets?.[name] === 'store' && task.endedUnixMs === undefined && !isUnsent,
+    )
+    for (const { taskId } of users)
+      await this.change(taskId, (now) => ({
+        ...now,
+        changedSecrets: [...new Set(now.changedSecrets).add(name)],
+      }))
+    await Promise.race([
+      Promise.all(users.map(({ keeper }) => this.sync(keeper.peer))),
+      sleep(this.init.scheduler, SECRET_UPDATE_MS),
+    ])
+  }
+
+  private async sendChangedSecrets(entry: HandOverRecord): Promise<void> {
+    const { rpc, secrets, takesSecretUpdates } = this.init
+    const { taskId, keeper, state } = entry
+    if (state !== 'kept' || !takesSecretUpdates?.(keeper.peer)) return
+    const read = ({ changedSecrets = [] }: HandOverRecord): Record<string, string | null> =>
+      Object.assign(
+        {},
+        ...changedSecrets.map((name) =>
+          secrets?.has(name) ? secrets.valuesOf({ secrets: { [name]: 'store' } }) : { [name]: null },
+        ),
+      )
+    const values = read(entry)
+    await rpc.request(keeper.peer, UPDATE_KEEPER_SECRETS, { taskId, values }, TIMEOUT_MS)
+    // A secret that changed again during the request is sent in the next round.
+    await this.change(taskId, (now) =>
+      isDeepStrictEqual(read(now), values) ? { ...now, changedSecrets: undefined } : now,
+    )
+  }
+
   private pollSoon(): void {
     if (!this.isRunning || this.all().length === 0) return
     this.stopPoll ??= this.init.scheduler.every(POLL_MS, () => {
@@ -226,6 +267,7 @@ export class KeeperHandOverSender {
     }
     try {
       await this.offerAll(keeper, entries().filter(isAwaitingKeeperReply))
+      for (const entry of entries()) if (entry.changedSecrets) await this.sendChangedSecrets(entry)
     } finally {
       await this.refresh(keeper, entries())
     }

@@ -41,7 +41,11 @@ export function create(host: Host): FeatureParts {
     },
     handOver: async (request) => parts?.newTasks.submit(request),
     handedTasks: () => parts?.handOvers.all().flatMap((entry) => parts?.handOvers.viewOf(entry) ?? []) ?? [],
-    warnings: () => pendingWarnings(parts?.handOvers.all() ?? []),
+    warnings: () => {
+      const entries = parts?.handOvers.all() ?? []
+      return [...pendingWarnings(entries), ...outdatedSecretWarnings(host, entries)]
+    },
+    onSecretChanged: async (name) => parts?.handOvers.onSecretChanged(name),
     answerForTask: (...asked) => parts?.handedTasks.answer(...asked),
   }
 }
@@ -57,6 +61,21 @@ function pendingWarnings(entries: readonly HandOverRecord[]): readonly string[] 
   )
 }
 
+function outdatedSecretWarnings({ node }: Host, entries: readonly HandOverRecord[]): readonly string[] {
+  const warnings = entries
+    .filter(({ task }) => task.endedUnixMs === undefined)
+    .flatMap(({ keeper, changedSecrets = [] }) =>
+      changedSecrets.map((name) => {
+        const code = node.features.lacks(keeper.peer, 'secret_updates')
+          ? 'secret.keeper_outdated'
+          : 'secret.update_pending'
+        const { message, hint } = new CodedError(code, { name, node: keeper.name })
+        return `${message}; ${hint}`
+      }),
+    )
+  return [...new Set(warnings)]
+}
+
 function connect(host: Host) {
   const { node, core, identity, events, audit } = host
   const anywhere = present(host.use(anywhereFeature), 'the feature anywhere')
@@ -64,6 +83,7 @@ function connect(host: Host) {
   const shared = {
     ...host,
     rpc: node.rpc,
+    secrets: host.hooks.one('secrets') ?? NO_SECRETS,
     meta: host.stores.meta,
     logger: host.logger.child({ room: 'keepers' }),
   }
@@ -91,7 +111,7 @@ function connect(host: Host) {
     reconsider: (entry) => newTasks.reconsider(entry),
     isGone: (peer) => node.orders.isOut(peer),
     own: (id) => node.submitter.get(id),
-    secrets: host.hooks.one('secrets') ?? NO_SECRETS,
+    takesSecretUpdates: (peer) => node.features.knows(peer, 'secret_updates'),
     submit: (request) => core.submitHere(request),
     onAnswered: ({ taskId, folder }, refusal) => {
       if (newTasks.refusals.has(taskId)) newTasks.refusals.set(taskId, refusal)

@@ -22,6 +22,7 @@ import {
   type Scheduler,
   type Submitter,
   sleep,
+  type TaskSecretStore,
 } from '../../../node/index.ts'
 import { peerErrorSchema } from '../../../node/peers/index.ts'
 import type { ListableMetaStore } from '../../../store/index.ts'
@@ -41,6 +42,7 @@ import {
   type KeeperAnswer,
   OFFER_TASK_TO_KEEPER,
   type TaskReport,
+  UPDATE_KEEPER_SECRETS,
 } from './messages.ts'
 import { PerTaskStore } from './saved.ts'
 
@@ -62,6 +64,7 @@ interface KeeperInit {
   readonly submit: (request: RunRequest) => Promise<unknown>
   /** Why this machine currently accepts no tasks from the given peer. */
   readonly blocker: (from: PeerId) => string | undefined
+  readonly secrets?: Pick<TaskSecretStore, 'update'>
   readonly remembered?: (id: TaskId) => TaskView | undefined
   readonly files?: Pick<KeeperFiles, 'receive' | 'isSnapshot'> | undefined
 }
@@ -125,6 +128,11 @@ export class Keeper {
         return { reports, listedUntilUnixMs: newer.at(-1)?.createdUnixMs }
       },
     )
+    rpc.handle(UPDATE_KEEPER_SECRETS, async ({ taskId, values }, from) => {
+      const record = submitter.get(taskId)?.task.record
+      if (record !== undefined && this.isOf(from, record)) await this.init.secrets?.update(taskId, values)
+      return {}
+    })
     rpc.handle(GET_KEEPER_RETRY_REQUEST, ({ taskId, onlyFailed }, from) => {
       const record = submitter.get(taskId)?.task.record
       if (record === undefined || !this.isOf(from, record))

@@ -7,6 +7,8 @@ import {
   list,
   optional,
   runRequestSchema,
+  secretNameSchema,
+  secretValueSchema,
   taskIdField,
   taskSchema,
   text,
@@ -76,4 +78,13 @@ export const GET_KEEPER_RETRY_REQUEST = peerRequest('keeper.repeat', {
   roles: ADMIN,
   input: z.object({ taskId, onlyFailed: z.boolean() }),
   output: jsonBodyCodec(runRequestSchema),
+})
+
+/** Replaces secrets of one of the caller's tasks; `null` removes one. Requires the feature `secret_updates`. */
+export const UPDATE_KEEPER_SECRETS = peerRequest('keeper.secrets', {
+  roles: ADMIN,
+  input: jsonBodyCodec(
+    z.object({ taskId, values: z.record(secretNameSchema, secretValueSchema.nullable()) }),
+  ),
+  output: z.object({}),
 })

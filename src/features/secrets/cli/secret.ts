@@ -32,6 +32,7 @@ export function addSecret(cli: Cli, program: Command): void {
       const node = await client()
       const view = await node.setSecret({ name, value: await readValue(cli, name) })
       await cli.answer(view, () => `${name} is stored; \`--secret ${name}\` gives it to a command.\n`)
+      await warnAboutOldCopies(cli, name)
     },
   })
     .argument('<name>', 'name of the variable')
@@ -53,8 +54,16 @@ export function addSecret(cli: Cli, program: Command): void {
       const name = parseSecretName('name of a secret', typed)
       await (await client()).removeSecret({ name })
       await cli.answer({ name, removed: true }, () => `${name} was removed.\n`)
+      await warnAboutOldCopies(cli, name)
     },
   }).argument('<name>', 'name of the secret')
+}
+
+/** Repeats the node's warnings about keepers that did not get the change. */
+async function warnAboutOldCopies(cli: Cli, name: string): Promise<void> {
+  const { warnings = [] } = await cli.client.status()
+  for (const warning of warnings)
+    if (warning.includes(`the secret ${name};`)) await cli.say(`populi: warning: ${warning}\n`)
 }
 
 function renderSecrets(cli: Cli, secrets: readonly StoredSecretView[]): string {

@@ -15,11 +15,15 @@ export async function create(host: Host): Promise<FeatureParts<typeof SECRET_CAL
   })
   await vault.load()
   host.onStop(() => files.settled())
+  const announce = async <Result>(name: string, result: Result): Promise<Result> => {
+    await Promise.all(hooks.all('onSecretChanged').map((changed) => changed(name)))
+    return result
+  }
   return {
     handlers: {
       secrets: () => vault.list(),
-      setSecret: ({ name, value }) => vault.set(name, value),
-      removeSecret: ({ name }) => vault.remove(name),
+      setSecret: async ({ name, value }) => announce(name, await vault.set(name, value)),
+      removeSecret: async ({ name }) => announce(name, await vault.remove(name)),
     },
     secrets: vault,
     // Destroy leftover task secrets in `start`: only then have all features started, so the tasks handed to other machines are known.

@@ -123,6 +123,19 @@ export class Vault implements TaskSecretStore {
     return true
   }
 
+  async update(taskId: TaskId, changes: Readonly<Record<string, string | null>>): Promise<void> {
+    const before = this.ofTasks.get(taskId)
+    if (before === undefined) return
+    const values = Object.fromEntries(
+      Object.entries({ ...before, ...changes }).flatMap(([name, value]) =>
+        value === null ? [] : [[name, value]],
+      ),
+    )
+    // Memory changes first, so that a task that ends during the write leaves nothing behind.
+    this.ofTasks.set(taskId, values)
+    await this.init.files.write(OF_TASK + taskId, Buffer.from(toJson(values)))
+  }
+
   release(taskId: TaskId): void {
     if (this.ofTasks.has(taskId)) this.destroy(taskId)
   }

@@ -361,6 +361,8 @@ export const runRequestSchema = z.object({
   secrets: optional(z.record(secretNameSchema, withoutNul).readonly()),
   /** The values of the secrets that are not in this node's store. They are never written to a record. */
   secretValues,
+  /** Only for `run`: the caller gets standard output unchanged. Secrets are still masked in the log. */
+  unmaskedStdout: optional(z.boolean()),
   /** The only node on which the task may run. If absent, any other eligible node is preferred, and this node is the fallback. */
   on: absent(text),
   /** The command runs on this many machines at once. `on` then names them, separated by commas. */
