@@ -2,12 +2,13 @@
  * One node of a drill: a real `populi up`, started with `hold.ts`, which lets the drill stop a task at a certain step.
  */
 
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ControlClient, controlClient } from '../testbeds/control-client.ts'
 import { DemoNode } from '../testbeds/demo-node.ts'
 import { Holds } from './holds.ts'
 import type { Machine } from './isolation.ts'
+import { becomes } from './waiting.ts'
 
 const HOLD = new URL('./hold.ts', import.meta.url).href
 /** Fixed ports, so that a restarted node is found at the same address. */
@@ -15,6 +16,8 @@ const PORTS = { peer: 9846, facade: 9847 }
 
 /** Time limit for an answer. A node that exceeds it is stopped or affected by a fault, and is asked again. */
 const SILENCE_MS_MAX = 2000
+
+const EXITS_WITHIN_MS = 2000
 
 export class DrillNode {
   readonly name: string
@@ -83,8 +86,11 @@ export class DrillNode {
     this.isStopped = false
   }
 
-  killGuardian(): void {
-    for (const pid of childrenOf(this.node.pid)) process.kill(pid, 'SIGKILL')
+  /** Resolves when the node has seen the end. On a busy machine, a killed process takes longer to exit than an offer to arrive. */
+  async killGuardian(): Promise<void> {
+    const killed = childrenOf(this.node.pid)
+    for (const pid of killed) process.kill(pid, 'SIGKILL')
+    await becomes(() => killed.every((pid) => !existsSync(`/proc/${pid}`)), EXITS_WITHIN_MS)
   }
 
   /** @returns whether there was a files process. */

@@ -96,7 +96,7 @@ export const FAULTS: readonly Fault[] = [
   ),
   fault('kill -9 of the worker', (scene) => crash(scene.worker, scene)),
   fault("kill -9 of the worker's guardian", async ({ worker, release }) => {
-    worker.killGuardian()
+    await worker.killGuardian()
     release()
   }),
   fault('kill -9 of the leader', (scene) => crash(scene.third, scene)),
@@ -136,7 +136,7 @@ export const ENGINE_FAULTS: readonly Fault[] = [
   fault('kill -9 of the worker and its guardian', async (scene) => {
     // Neither may notice the death of the other.
     scene.worker.stop()
-    scene.worker.killGuardian()
+    void scene.worker.killGuardian()
     await crash(scene.worker, scene)
     scene.wasUnguarded?.()
     await sleep(RESTART_MS)
