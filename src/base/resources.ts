@@ -59,6 +59,13 @@ export type Resources = Readonly<z.output<typeof declaredResourcesSchema>>
 export const restartsAlways = (resources: Resources | undefined): boolean =>
   resources?.extra?.['restart'] === 'always'
 
+/** Whether a task runs with the entry point, user and stop signal of its image. */
+export const usesImageDefaults = (resources: Resources | undefined): boolean =>
+  resources?.extra?.['image_defaults'] === true
+
+/** Stands for the program of a task that has an image but no command, because records and task lists need one. */
+export const imageCommandPlaceholder = (image: string): string => `image:${image}`
+
 /** Parses a task's resources. `gpus` defaults to 1 if any other GPU option is set. */
 export const resourcesSchema = declaredResourcesSchema.transform((needed): Resources => {
   const { gpus, gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed

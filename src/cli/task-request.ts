@@ -1,7 +1,7 @@
 /** Builds CLI flags from the table of task options, and a run request from their values. */
 
-import { type Command, Option } from 'commander'
-import { CodedError, LIMITS, needsNvidia, unixMs } from '../base/index.ts'
+import { type Command, CommanderError, Option } from 'commander'
+import { CodedError, imageCommandPlaceholder, LIMITS, needsNvidia, unixMs } from '../base/index.ts'
 import { parsePathReference } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import {
@@ -28,6 +28,9 @@ export interface TaskFlags extends ArrayOptions, FolderOptions, EnvAndSecretOpti
   readonly on?: string | undefined
   readonly machines?: number
   readonly image?: string
+  readonly imageDefaults?: boolean
+  readonly pull?: boolean
+  readonly mount?: readonly string[]
   readonly path?: readonly string[]
   /** The raw text of `--deadline`. It is parsed later, because its meaning depends on the current time. */
   readonly deadline?: string
@@ -64,16 +67,17 @@ export function addTaskFlags(
 /** The arguments and flags that `run` and `submit` have in common. */
 export const addTaskArguments = (cli: Cli, command: Command, entry: TaskEntryPoint): Command =>
   addTaskFlags(cli, command, entry)
-    .argument('<command...>', 'program and its arguments; put -- before them')
+    .argument('[command...]', 'program and its arguments; put -- before them; optional with --image')
     .option('--no-project', 'ignore the `populi.project.toml` of this folder or of one above it')
     .passThroughOptions()
 
 /** Builds a run request from the flags. Callers add secrets, arrays and dependencies, which need I/O. @throws CodedError `input.invalid` */
 export function buildRunRequest(
   { io, taskOptions }: Pick<Cli, 'io' | 'taskOptions'>,
-  options: TaskFlags,
-  argv: readonly string[],
+  flags: TaskFlags,
+  words: readonly string[],
 ): RunRequest {
+  const { options, argv } = applyImageOptions(flags, words)
   if (argv[0] === '')
     throw new CodedError('input.invalid', {
       field: 'command',
@@ -113,8 +117,32 @@ export function buildRunRequest(
   return request
 }
 
-export const isCwdInNamedPath = ({ cwd = '', path = [] }: TaskFlags): boolean =>
-  cwd.startsWith('@') && path.includes(parsePathReference(cwd) ?? '')
+/** Adds the options that a missing command or a mount implies. @throws if they lack an image. */
+function applyImageOptions(
+  flags: TaskFlags,
+  argv: readonly string[],
+): { options: TaskFlags; argv: readonly string[] } {
+  const { image, imageDefaults, pull, path = [], mount = [] } = flags
+  const mounts = [...new Set([...path.filter((one) => one.includes(':')), ...mount])]
+  if (image === undefined) {
+    if (argv.length === 0)
+      throw new CommanderError(1, 'commander.missingArgument', "missing required argument 'command'")
+    const option = imageDefaults ? '--image-defaults' : pull ? '--pull' : mounts[0]
+    if (option !== undefined) throw new CodedError('container.needs_image', { option })
+    return { options: flags, argv }
+  }
+  const options = mounts.length === 0 ? flags : { ...flags, mount: mounts, path: listPathNames(flags) }
+  return argv.length > 0
+    ? { options, argv }
+    : { options: { ...options, imageDefaults: true }, argv: [imageCommandPlaceholder(image)] }
+}
+
+const listPathNames = ({ path = [], mount = [] }: TaskFlags): readonly string[] => [
+  ...new Set([...path, ...mount].map((one) => one.replace(/:.*/, ''))),
+]
+
+export const isCwdInNamedPath = ({ cwd = '', ...flags }: TaskFlags): boolean =>
+  cwd.startsWith('@') && listPathNames(flags).includes(parsePathReference(cwd) ?? '')
 
 /** The trace context of the caller. The node ignores a malformed one (W3C Trace Context §3.2). */
 function traceparentOf({ env }: CliIo): string | undefined {

@@ -1,5 +1,6 @@
 import { type BootMs, bootMs, type ExecutionId, type SerializedError } from '../base/index.ts'
 import type { ProcessIdentity } from '../os/index.ts'
+import type { ContainerEngine } from './containers/engine.ts'
 import type { PseudoTerminalOptions, WindowSize } from './pseudo-terminal.ts'
 import type { RestartSurvivalOptions } from './survival.ts'
 
@@ -32,7 +33,9 @@ export interface ExecutionSpec {
   readonly folders?: readonly TaskMountPath[] | undefined
   readonly container?: ContainerSpec | undefined
   /** Set if the command is the docker or podman client for container `name`. It starts the container if `isOwn`, and otherwise execs into it. */
-  readonly client?: { readonly name: string; readonly isOwn: boolean } | undefined
+  readonly client?:
+    | { readonly name: string; readonly isOwn: boolean; readonly stopSignal?: number }
+    | undefined
   /** Puts `docker` and `podman` wrappers on the command's `PATH`, to track the containers it starts (`containers/wrappers.ts`). */
   readonly hasWrappers?: boolean | undefined
   /** The command gets only `env` and the marker variables, and inherits nothing from the node or the machine. */
@@ -48,6 +51,8 @@ export interface TaskMountPath {
   readonly path: string
   /** True for one of the owner's `[paths]`; false if the node created the path for the task. */
   readonly isNamedPath: boolean
+  /** Further places at which a container sees the path. */
+  readonly mounts?: readonly { readonly target: string; readonly isReadOnly: boolean }[]
 }
 
 export interface DeviceFile {
@@ -56,10 +61,30 @@ export interface DeviceFile {
   readonly group: number
 }
 
+export interface ImageRequest {
+  readonly image: string
+  readonly alwaysPulls: boolean
+  readonly hasNvidiaGpus: boolean
+}
+
+/** An image in the store of an engine, with the settings from its Dockerfile. */
+export interface ResolvedImage {
+  readonly id: string
+  readonly engine: ContainerEngine
+  readonly entrypoint: readonly string[]
+  readonly command: readonly string[]
+  /** The value of `USER`. Empty for root. */
+  readonly user: string
+  readonly home: string | undefined
+  readonly stopSignal: number | undefined
+}
+
 export interface ContainerSpec {
   readonly image: string
-  /** The id of the exact image to run, because the tag in `image` may have moved since it was resolved. */
-  readonly imageId?: string | undefined
+  /** The exact image to run, because the tag in `image` may have moved since it was resolved. Absent for an existing container. */
+  readonly resolved?: ResolvedImage | undefined
+  /** Applies the user and stop signal of the image. Its entry point is already part of the command. */
+  readonly usesImageDefaults?: boolean | undefined
   /** Runs the command in the existing container of the given execution. */
   readonly inside?: ExecutionId | undefined
   /** Containers with the same key share the volumes that their image declares. Without it, the volumes are removed with the container. */

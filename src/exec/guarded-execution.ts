@@ -273,8 +273,9 @@ export class GuardedExecution {
     const inner = this.containers.groupsIn(found)
     const outer = hasTerminal ? new Set(found.map(({ group }) => group)) : [this.leader.pid]
     const groups = inner.length > 0 ? inner : outer
+    const stopSignal = inner.length > 0 ? this.containers.stopSignal : undefined
     for (const group of groups) {
-      sendSignal(-group, hasTerminal ? 'SIGHUP' : 'SIGTERM')
+      sendSignal(-group, hasTerminal ? 'SIGHUP' : (stopSignal ?? 'SIGTERM'))
       // Also send SIGCONT, because a stopped process cannot handle the signal until it resumes.
       sendSignal(-group, 'SIGCONT')
     }

@@ -22,9 +22,11 @@ export {
   type ExecutionDeadline,
   type ExecutionEnd,
   type ExecutionSpec,
+  type ImageRequest,
   type InputSource,
   NO_DEADLINE,
   type OutputReader,
+  type ResolvedImage,
   type UnkillableProcess,
 } from './execution.ts'
 export {

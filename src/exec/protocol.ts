@@ -70,7 +70,9 @@ const runSchema = executionMessage('run', {
   input: z.literal(true).optional(),
   terminal: windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])) }).optional(),
   nice: z.int().optional(),
-  client: z.strictObject({ name: z.string().regex(/^[\w-]+$/), isOwn: z.boolean() }).optional(),
+  client: z
+    .strictObject({ name: z.string().regex(/^[\w-]+$/), isOwn: z.boolean(), stopSignal: z.int().optional() })
+    .optional(),
   hasWrappers: z.literal(true).optional(),
   /** Set if the command may outlive the node (see `RestartSurvivalOptions`). */
   survival: z

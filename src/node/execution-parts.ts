@@ -63,6 +63,7 @@ export function createExecutionParts(init: OpenNodeResources, delegation: Cgroup
     nice: config.commandsNice,
   })
   const containers = new ContainerRunner({
+    node: init.identity.nodeId,
     guardian,
     setting: config.runsNoCommands ? 'off' : config.containerEngine,
     env: defaults.env,

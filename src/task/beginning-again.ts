@@ -28,10 +28,19 @@ const CONTAINER_PROBLEMS: ReadonlySet<string | undefined> = new Set([
   'container.no_cdi_name',
   'container.no_gpu_driver',
   'container.no_limits',
+  'container.cdi_too_new',
+  'container.docker_confined',
+  'container.no_path',
 ] satisfies ErrorCode[])
 
 export const isContainerProblem = (outcome: Outcome | undefined): outcome is Outcome =>
   outcome?.cause === 'spawn-failed' && CONTAINER_PROBLEMS.has(outcome.errorCode)
+
+/** Whether the container would fail again on the same machine, until somebody changes something there. */
+export const isLastingContainerProblem = (outcome: Outcome | undefined): boolean =>
+  isContainerProblem(outcome) &&
+  outcome.errorCode !== 'container.pull_failed' &&
+  outcome.errorCode !== 'container.engine_failed'
 
 export function mayStartNewAttempt(record: TaskRecord): boolean {
   const { work, attempts, declined = 0, stops, retries, inputRead = 0 } = record

@@ -1,4 +1,5 @@
 /** Real nodes of an ordinary account, with rootless podman, Docker's daemon and a registry. */
+
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
@@ -20,6 +21,7 @@ import { AmdTree, deviceOf } from '../gpu/amd-tree.ts'
 import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { processesOf } from './support/conditions.ts'
+import { buildShapedImage, IMAGE_SHAPES } from './support/image-shapes.ts'
 import { taskShape, typedIn } from './support/mesh.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
 
@@ -174,6 +176,25 @@ describe('3 real nodes, and two workers with engines', NIGHTLY, () => {
     await expect.poll(volumes, { interval: 1000 }).toBe('')
   })
 
+  it('a CDI file that is too new fails once on each worker, and an older one beside it works, also under WSL', async () => {
+    const write = (folder: string, cdiVersion: string, more: object) => {
+      const devices = [{ name: 'all', containerEdits: { env: ['GIVEN=all'], ...more } }]
+      const file = JSON.stringify({ cdiVersion, kind: 'nvidia.com/gpu', devices })
+      return theLab().asRoot(['sh', '-c', 'mkdir -p $0 /run/WSL; echo "$1" > $0/nvidia.yaml', folder, file])
+    }
+    const task = ['--image', IMAGE, '--gpus=1', '--', 'sh', '-c', 'echo $GIVEN $CUDA_VISIBLE_DEVICES']
+    try {
+      await write('/run/cdi', '0.7.0', { additionalGids: [44] })
+      const { err } = await populi(['run', ...task])
+      expect(err.match(/could not start on \w+/g)?.length, err).toBeLessThanOrEqual(2)
+      expect(err).toContain('no-additional-gids')
+      await write('/etc/cdi', '0.5.0', {})
+      expect((await populi(['run', '--on=podman', ...task])).out).toMatch(/^all \d\n$/)
+    } finally {
+      await theLab().asRoot(['rm', '-rf', '/run/WSL', '/run/cdi/nvidia.yaml', '/etc/cdi/nvidia.yaml'])
+    }
+  })
+
   it('`--retries` repeats a pull that has failed', async () => {
     const id = (
       await populi(['submit', '--on', 'docker', '--retries', '1', '--image=127.0.0.1:5001/x', '--', 'true'])
@@ -258,7 +279,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
 
   it('runs the setup of a project in the container, once for each image', NIGHTLY, async () => {
     const folder = await project({
-      'populi.project.toml': `image = "${IMAGE}"\nsetup = "test ! -e /usr"\n`,
+      'populi.project.toml': `image = "${IMAGE}"\nsetup = "test ! -e /usr && touch made"\n`,
     })
     const sets = async (...args: string[]) => {
       const { err, code } = await populi(['run', '--on', engine, ...args, '--', 'true'], folder)
@@ -268,6 +289,79 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     await ask('import', '--change', 'ENV PATH=/bin:/other', join(theLab().folder, 'image.tar'), 'other')
     expect([await sets(), await sets(), await sets('--image', 'other')]).toEqual([true, false, true])
   })
+
+  it('repeats a setup that installs outside the folder', async () => {
+    const folder = await project({ 'populi.project.toml': 'setup = "echo pinned > /tmp/package"\n' })
+    for (const _ of [1, 2]) expect((await run(['--', 'cat', '/tmp/package'], folder)).out).toBe('pinned\n')
+  })
+
+  it.each(Object.entries(IMAGE_SHAPES))(
+    'an image like %s prints the same as with the engine, and its result belongs to the account',
+    NIGHTLY,
+    async (name, shape) => {
+      await buildShapedImage(theLab(), engine, name, shape)
+      const args = 'args' in shape ? shape.args : []
+      const result = `--env=RESULT=${name}`
+      const expected = await ask(
+        'run',
+        '--rm',
+        '--network=host',
+        '--tmpfs=/out:mode=777',
+        result,
+        name,
+        ...args,
+      )
+      const command = args.length > 0 ? ['--image-defaults', '--', ...args] : []
+      const { out, err, code } = await run(['--image', name, '--path=shared:/out', result, ...command])
+      expect({ out, code }, err).toEqual({ out: expected, code: 0 })
+      expect(statSync(join(work, 'shared', name)).uid).toBe(LAB_UID)
+      await rm(join(work, 'shared', name))
+    },
+  )
+
+  it(
+    'the defaults of an image apply to setup, `exec` and cancel, and a failure without them names the option',
+    NIGHTLY,
+    async () => {
+      await buildShapedImage(theLab(), engine, 'server', {
+        files: `script serve 'trap "echo saved; exit" USR1; cat ~/state; sleep 600 & wait'; user app 1000`,
+        settings: ['USER app', 'CMD ["/serve"]', 'STOPSIGNAL SIGUSR1'],
+      })
+      expect((await run(['--image=server', '--', 'false'])).err).toContain('--image-defaults')
+      const folder = await project({
+        'populi.project.toml': 'image = "server"\nsetup = "echo ready > ~/state"\n',
+      })
+      const id = (
+        await populi(['submit', '--on', engine, '--grace=1m', '--env=LINES=a\nb'], folder)
+      ).out.trim()
+      await expect.poll(async () => (await populi(['logs', id])).out).toMatch(/^ready/m)
+      expect((await populi(['exec', id, '--', 'sh', '-c', 'cat ~/state'])).out).toBe('ready\n')
+      await populi(['cancel', id])
+      expect((await populi(['logs', id])).out).toContain('saved')
+    },
+  )
+
+  it(
+    '`--pull` follows a tag that has moved, and the pipe in the hint brings a local image',
+    NIGHTLY,
+    async () => {
+      const other = engine === 'podman' ? 'docker' : 'podman'
+      const image = `${REGISTRY}/moved-${engine}`
+      await ask('tag', IMAGE, image)
+      await buildShapedImage(theLab(), other, image, { files: ':', settings: ['CMD ["echo","new"]'] })
+      await theLab().asAccount([other, 'push', image])
+      expect((await run(['--image', image])).err).toContain('neither an entry point')
+      expect((await run(['--image', image, '--pull'])).out).toBe('new\n')
+      const local = `${REGISTRY}/built-${other}`
+      const [, load = ''] = /save \S+ \| populi (.*?)`/.exec((await run(['--image', local])).err) ?? []
+      await theLab().asAccount([other, 'tag', image, local])
+      await theLab().asAccount([other, 'save', '-o', join(work, `${other}.tar`), local])
+      const child = node('desk').start(load.split(' '))
+      child.stdin.end(readFileSync(join(work, `${other}.tar`)))
+      await Promise.all([text(child.stdout), text(child.stderr)])
+      expect((await run(['--image', local])).out).toBe('new\n')
+    },
+  )
 
   it('pulls a missing image, and says so', async () => {
     const image = `${REGISTRY}/pulled-by-${engine}:1`
@@ -328,7 +422,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     await theLab().asRoot(['sh', '-c', 'echo "$0" > /run/cdi/nvidia.json', file])
     const { out, err } = await run(['--gpus', '1', '--', 'sh', '-c', 'echo /dev/gpu-* $CUDA_VISIBLE_DEVICES'])
     await theLab().asRoot(['rm', '/run/cdi/nvidia.json'])
-    expect(out, err).toMatch(/^\/dev\/gpu-(GPU-\S+) \1\n$/)
+    expect(out, err).toMatch(/^\/dev\/gpu-GPU-\S+ 0\n$/)
   })
 
   it('shows only the files of its AMD GPU, which ROCm then counts as the first', async () => {

@@ -34,6 +34,9 @@ const TASKS: Record<string, Record<string, Sample>> = {
   hardware: {
     on: ON,
     image: ['busybox', 'busybox'],
+    'image-defaults': [true, true],
+    pull: [true, true],
+    mount: ['data:/data:ro', ['data:/data:ro']],
     gpus: ['1', 1],
     'gpu-kind': ['any', 'any'],
     'min-vram': ['1GiB', 1024],

@@ -24,7 +24,7 @@ export const CONTAINER_ERRORS = {
     'the image {image} does not exist, or needs a login: {said}',
     404,
     126,
-    'check its name and tag; for a private image, type `{engine} login {registry}` on the worker',
+    'check its name and tag; for a private image, type `{engine} login {registry}` on the worker; to send one that you have built, type `{engine} save {image} | populi run --no-project --on {node} -- {engine} load`',
   ),
   'container.pull_failed': entry(
     '{engine} could not fetch {image}: {said}',
@@ -37,6 +37,42 @@ export const CONTAINER_ERRORS = {
     503,
     126,
     "install NVIDIA's container toolkit on the worker, and type `sudo nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml` there",
+  ),
+  'container.cdi_too_new': entry(
+    'podman before 5.1 cannot read {path}, which describes the GPUs',
+    503,
+    126,
+    'type `sudo nvidia-ctk cdi generate --feature-flag no-additional-gids-for-device-nodes --output=/etc/cdi/nvidia.yaml` on the worker, and again after each update of the driver',
+  ),
+  'container.docker_confined': entry(
+    "the node's data folder is hidden from Docker, as happens when Docker is installed as a snap",
+    503,
+    126,
+    'type `sudo apt install podman` on the worker, or replace the snap with the package docker.io',
+  ),
+  'container.needs_image': entry(
+    '{option} applies only to a container',
+    400,
+    2,
+    'name an image with `--image`',
+  ),
+  'container.no_command': entry(
+    'the image {image} has neither an entry point nor a default command',
+    400,
+    127,
+    'put a command after `--`',
+  ),
+  'container.no_path': entry(
+    'the named path {path} does not exist on the worker',
+    404,
+    126,
+    'create or mount it there, or correct `[paths]` in its populi.toml',
+  ),
+  'container.no_user': entry(
+    'the image {image} names the user {user}, but does not define it',
+    400,
+    126,
+    'give a command, and leave out `--image-defaults`',
   ),
   'container.no_gpu_driver': entry(
     "the worker lacks NVIDIA's container toolkit, without which Docker cannot give GPUs to a container",
@@ -72,7 +108,7 @@ export const CONTAINER_ERRORS = {
     'the container of {image} has no program {program}, or lacks the interpreter in its first line',
     400,
     127,
-    'name a program of the image, or upload yours with `--files`',
+    "name a program of the image, upload yours with `--files`, or pass the command to the image's entry point with `--image-defaults`",
   ),
   'container.no_shell': entry(
     'the image {image} has no /bin/sh, which `setup`, secrets and variables of several lines need',

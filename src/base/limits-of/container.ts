@@ -20,4 +20,6 @@ export const CONTAINER_LIMITS = {
   engineOutputBytesMax: 1_048_576,
   /** A line in the env file for a container engine, which reads at most 64 KiB. A longer variable goes through a pipe. */
   envFileLineBytesMax: 60_000,
+  /** Entries of a named path that are checked for links which a container cannot follow, top level first. The rest is not checked, so that a large data set does not delay the start. */
+  mountLinkScanEntriesMax: 2000,
 } as const

@@ -10,6 +10,7 @@ export { decimalKind, integerKind } from './number.ts'
 export {
   expandNamedPath,
   PATH_VARIABLE_PREFIX,
+  parsePathMount,
   parsePathReference,
   pathNameKind,
   pathNamesKind,

@@ -1,4 +1,5 @@
 /** Parses the name of a named path, such as `@photos`. Each machine maps the name to its own local path (docs/guides/mesh-file.md). */
+import { CodedError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { listKind } from './list.ts'
 import { Refused, wordKind } from './value.ts'
@@ -32,4 +33,14 @@ export function expandNamedPath(word: string, paths: ReadonlyMap<string, string>
   return word.replace(REFERENCE, (whole, option: string | undefined, name: string) =>
     paths.has(name) ? `${option ?? ''}${paths.get(name)}` : whole,
   )
+}
+
+/** Parses `NAME:TARGET[:ro]`. @throws CodedError `input.invalid` */
+export function parsePathMount(text: string): { name: string; target: string; isReadOnly: boolean } {
+  const [, name, target, mode] = /^@?([\w-]+):((?:\/[^/:\p{Cc}]+)+)\/?(?::(ro|rw))?$/u.exec(text) ?? []
+  if (name !== undefined && target !== undefined && !/\/\.\.?(\/|$)|^\/\.populi(\/|$)/.test(target))
+    return { name, target, isReadOnly: mode === 'ro' }
+  const accepts =
+    'a name from [paths] and an absolute path in the container, such as data:/data or data:/data:ro'
+  throw new CodedError('input.invalid', { field: '--path', got: text, accepts })
 }

@@ -1,6 +1,8 @@
 /** The command lines that create a container and run commands in it (ADR 0085). */
+
 import { LIMITS } from '../../base/index.ts'
-import type { ContainerSpec, ExecutionSpec } from '../execution.ts'
+import { findNvidiaDeviceNodes, isWsl } from '../../os/index.ts'
+import type { ContainerSpec, ExecutionSpec, TaskMountPath } from '../execution.ts'
 import type { EngineName } from './engine.ts'
 import { GATE_MOUNT_PATH, NODE_CONTAINER_LABEL } from './places.ts'
 
@@ -29,6 +31,8 @@ interface CreatePlan extends ContainerPlan {
   readonly gate: string
   /** The account of the node, as the container sees it. */
   readonly user: string
+  readonly userOptions?: readonly string[]
+  readonly adaptedImageId?: string | undefined
   readonly sharedMemoryMib: number
 }
 
@@ -43,10 +47,10 @@ export function buildCreateArguments(plan: CreatePlan): readonly string[] {
     ...(engine === 'podman' && isShellOnTerminal(spec) ? [] : ['--init']),
     ...['--log-driver=none', '--no-healthcheck', '--network=host'],
     // Run as the node's account, so that the node can signal every process and owns the result files.
-    ...[`--user=${plan.user}`, '--userns=host', '--security-opt=label=disable'],
+    ...[`--user=${plan.user}`, ...(plan.userOptions ?? ['--userns=host']), '--security-opt=label=disable'],
     `--shm-size=${plan.sharedMemoryMib}m`,
     mount(plan.gate, GATE_MOUNT_PATH, true),
-    ...(spec.folders ?? []).map(({ path, isNamedPath }) => mount(path, path, isConfined && isNamedPath)),
+    ...(spec.folders ?? []).flatMap((folder) => folderArguments(folder, isConfined)),
     ...(plan.volumes ?? []).map(
       (one) => `--mount=type=volume,source=${one.name},${csv(`target=${one.path}`)}`,
     ),
@@ -62,7 +66,7 @@ export function buildCreateArguments(plan: CreatePlan): readonly string[] {
     ...processArguments(plan),
     // For podman, encode the entry point as a JSON list, or it would misread a program name that looks like JSON.
     `--entrypoint=${engine === 'podman' ? JSON.stringify([program]) : program}`,
-    container.imageId ?? container.image,
+    plan.adaptedImageId ?? container.resolved?.id ?? container.image,
     ...rest,
   ]
 }
@@ -157,6 +161,17 @@ const readsInput = ({ input, terminal }: ExecutionSpec): boolean => (input ?? te
 const noDetachKeys = (engine: EngineName): string =>
   `--detach-keys=${engine === 'podman' ? '' : 'ctrl-^,ctrl-@,ctrl-^,ctrl-@'}`
 
+/** A path is also mounted at its own place, to which `@NAME` and absolute links refer. `:ro` applies there too. */
+function folderArguments(
+  { path, isNamedPath, mounts = [] }: TaskMountPath,
+  isConfined: boolean,
+): readonly string[] {
+  const own = { target: path, isReadOnly: mounts.some(({ isReadOnly }) => isReadOnly) }
+  return [own, ...mounts.filter(({ target }) => target !== path)].map(({ target, isReadOnly }) =>
+    mount(path, target, isReadOnly || (isConfined && isNamedPath)),
+  )
+}
+
 /** Builds a bind mount option. The paths are CSV-quoted, which both engines parse, so they may contain commas and colons. */
 function mount(source: string, target: string, isReadOnly: boolean): string {
   const fields = [csv(`source=${source}`), csv(`target=${target}`), ...(isReadOnly ? ['readonly'] : [])]
@@ -166,8 +181,16 @@ function mount(source: string, target: string, isReadOnly: boolean): string {
 const csv = (field: string): string => `"${field.replaceAll('"', '""')}"`
 
 function gpuArguments(engine: EngineName, gpus: readonly string[]): readonly string[] {
+  if (gpus.length === 0) return []
+  // WSL has one device for all GPUs, so only `CUDA_VISIBLE_DEVICES` selects among them.
+  if (isWsl()) return [engine === 'podman' ? '--device=nvidia.com/gpu=all' : '--gpus=all']
   if (engine === 'podman') return gpus.map((uuid) => `--device=nvidia.com/gpu=${uuid}`)
-  return gpus.length === 0 ? [] : [`--gpus=${csv(`device=${gpus.join()}`)}`]
+  // `systemctl daemon-reload` revokes devices that only NVIDIA's hook has allowed (nvidia-container-toolkit, issue 48).
+  const { paths, isExact } = findNvidiaDeviceNodes(gpus)
+  return [
+    `--gpus=${csv(`device=${gpus.join()}`)}`,
+    ...(isExact ? paths : []).map((path) => `--device=${path}`),
+  ]
 }
 
 /** Passes device files to the container, with the supplementary groups needed to open them. Engines drop those groups by default. */

@@ -31,6 +31,7 @@ import {
   parseContainerStartError,
   parseInitExecError,
 } from './engine-output.ts'
+import { type ContainerAccount, mapAccountToImageUser } from './image-user.ts'
 import { buildContainerName, containerGatePath, containerStateFolder } from './places.ts'
 import type { ContainerCleanup } from './removal.ts'
 import { writeToNamedPipe } from './variable-pipe.ts'
@@ -47,9 +48,7 @@ export interface ContainerContext {
   readonly directory: string
   readonly owner: string
   /** Returns the node's account as seen in a container, and the variables that must be set for it there. @throws CodedError */
-  readonly account: (
-    signal: AbortSignal,
-  ) => Promise<{ readonly user: string; readonly env: Readonly<Record<string, string>> }>
+  readonly account: (signal: AbortSignal) => Promise<ContainerAccount>
 }
 
 interface RunningClient {
@@ -69,6 +68,7 @@ export class ContainerExecution implements Execution {
   private deadline: ExecutionDeadline
   private client: Execution | undefined
   private head = ''
+  private failureHint: string | undefined
 
   constructor(
     context: ContainerContext,
@@ -88,7 +88,7 @@ export class ContainerExecution implements Execution {
     this.started.catch(() => undefined)
     this.ended = running
       .then(
-        async ({ client, plan }) => this.after(await client.ended, plan),
+        async ({ client, plan }) => this.after(await client.ended, plan, reader),
         (thrown: unknown) => this.notStarted(thrown),
       )
       .finally(() => this.over.abort())
@@ -117,13 +117,21 @@ export class ContainerExecution implements Execution {
   private async start(reader: OutputReader): Promise<RunningClient> {
     const { engine, directory, owner, run } = this.context
     const { spec, container, name, executionId } = this
-    const { user, env } = await this.context.account(this.over.signal)
+    const usual = await this.context.account(this.over.signal)
+    const gate = containerGatePath(directory, name)
+    const isOwn = container.inside === undefined
+    if (isOwn) {
+      mkdirSync(gate, { recursive: true, mode: 0o700 })
+      this.context.removal.track(name, engine, spec.folders ?? [])
+    }
+    const { env, ...account } = await this.chooseAccount(usual)
+    this.failureHint = describeUnusedDefaults(container, account.user)
+    const stopSignal = container.usesImageDefaults ? container.resolved?.stopSignal : undefined
     // Stop tar from restoring file owners, as it does when run as root. A guest's container is not allowed to change owners.
     const forGuest = container.isConfined === true && { TAR_OPTIONS: '--no-same-owner' }
     const all = { PYTHONUNBUFFERED: '1', ...forGuest, ...env, ...spec.defaultEnv, ...spec.env }
     const { plain, piped } = splitEnvForFileAndPipe(all, container.secretNames)
     const own = buildContainerName(owner, executionId)
-    const gate = containerGatePath(directory, name)
     const envFile = join(containerStateFolder(directory, name), `${own}.env`)
     const pipe = piped === '' ? undefined : own
     const plan = {
@@ -135,15 +143,16 @@ export class ContainerExecution implements Execution {
       envFile,
       pipe,
     }
-    const isOwn = container.inside === undefined
-    if (isOwn) {
-      mkdirSync(gate, { recursive: true, mode: 0o700 })
-      this.context.removal.track(name, engine, spec.folders ?? [])
-    }
     writeFileSync(envFile, plain, { mode: 0o600 })
     if (pipe !== undefined) await this.makePipe(join(gate, pipe), piped)
     if (isOwn)
-      await this.create({ ...plan, owner, gate, user, sharedMemoryMib: Math.ceil(totalmem() / MiB / 2) })
+      await this.create({
+        ...plan,
+        owner,
+        gate,
+        ...account,
+        sharedMemoryMib: Math.ceil(totalmem() / MiB / 2),
+      })
     this.over.signal.throwIfAborted()
     const { input, terminal } = spec
     const argv = [engine.path, ...(isOwn ? buildStartArguments(plan) : buildExecArguments(plan))] as const
@@ -157,7 +166,7 @@ export class ContainerExecution implements Execution {
         deadline: this.deadline,
         input,
         terminal,
-        client: { name, isOwn },
+        client: { name, isOwn, ...(stopSignal !== undefined && { stopSignal }) },
         survival: spec.survival,
         graceMs: spec.graceMs,
       },
@@ -169,6 +178,20 @@ export class ContainerExecution implements Execution {
     )
     this.client = client
     return { client, plan }
+  }
+
+  private async chooseAccount(usual: ContainerAccount): Promise<ContainerAccount> {
+    const { image, resolved, usesImageDefaults, isConfined } = this.container
+    // Adapting an image runs its programs as root, which a guest must not cause.
+    if (!usesImageDefaults || isConfined) return usual
+    // A command in an existing container inherits its user and home.
+    if (resolved === undefined) return { ...usual, env: {} }
+    return mapAccountToImageUser(
+      { ...this.context, name: this.name, signal: this.over.signal },
+      image,
+      resolved,
+      usual,
+    )
   }
 
   private async makePipe(path: string, text: string): Promise<void> {
@@ -207,10 +230,18 @@ export class ContainerExecution implements Execution {
   private async after(
     { usage: _usage, left: _left, ...end }: ExecutionEnd,
     plan: RunningClient['plan'],
+    reader: OutputReader,
   ): Promise<ExecutionEnd> {
     const { removal, engine } = this.context
     if (this.container.inside !== undefined) return end
     const failure = end.cause === 'exited' && end.exitCode !== 0 ? await this.failure(plan) : {}
+    const hasFailed =
+      end.cause === 'exited' &&
+      end.exitCode !== 0 &&
+      (end.exitCode ?? 128) < 128 &&
+      failure.cause === undefined
+    if (hasFailed && this.failureHint !== undefined && this.spec.terminal === undefined)
+      await reader('stderr', Buffer.from(`populi: ${this.failureHint}\n`)).catch(() => undefined)
     if (end.quiet) await removal.repairOwners(this.name)
     const removed = removal.remove(this.name, engine)
     // If the guardian never saw the container (as in Docker Desktop's VM), only its removal by the engine proves that it has stopped.
@@ -239,4 +270,20 @@ export class ContainerExecution implements Execution {
     if (!stdout.trim().endsWith(' true')) return {}
     return { shortage: this.spec.limits?.memoryMib === undefined ? 'machine' : 'limit' }
   }
+}
+
+/** Says how the container differs from that of a plain `docker run`, which may be why its command has failed. */
+function describeUnusedDefaults(
+  { resolved, usesImageDefaults, isConfined }: ContainerSpec,
+  user: string,
+): string | undefined {
+  if (resolved === undefined) return undefined
+  if (!usesImageDefaults)
+    return resolved.user === '' && resolved.entrypoint.length === 0
+      ? undefined
+      : 'the image has its own entry point or user, which the command gets only with `--image-defaults`'
+  if (user === (resolved.user || '0:0')) return undefined
+  return isConfined
+    ? "a guest's command does not run as the user of the image"
+    : `the command ran as ${user}; if it needs the exact user of the image, use a worker with rootless podman`
 }

@@ -10,7 +10,8 @@ import {
   createEngineCliRunner,
   type EngineCliRunner,
   type EngineName,
-  findContainerEngine,
+  findContainerEngines,
+  findProgramOnPath,
 } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
 import { ContainerImagePuller } from './images.ts'
@@ -25,6 +26,7 @@ const SEARCH_EVERY_MS = 2000
 const STOP_WAIT_MS = 3000
 
 interface ContainersInit {
+  readonly node: string
   readonly guardian: GuardianClient
   readonly setting: EngineName | 'auto' | 'off'
   /** `CommandDefaults.env`, so that the engine sees the same environment whether the node or the guardian calls it. */
@@ -40,7 +42,7 @@ export class ContainerRunner {
   private readonly call: EngineCliRunner
   private readonly running = new Map<ExecutionId, Execution>()
   private found:
-    | { readonly at: number; readonly engine: ContainerEngine | undefined; readonly hasWrappers: boolean }
+    | { readonly at: number; readonly engines: readonly ContainerEngine[]; readonly hasWrappers: boolean }
     | undefined
   private parts: { readonly removal: ContainerCleanup; readonly started: TaskStartedContainers } | undefined
   private retry: NodeJS.Timeout | undefined
@@ -55,11 +57,22 @@ export class ContainerRunner {
     this.env = { ...Object.fromEntries(inherited), ...init.env }
     this.call = createEngineCliRunner(this.env, this.stopped.signal)
     const run: ContainerContext['run'] = (spec, reader) => init.guardian.run(spec, reader)
-    this.images = new ContainerImagePuller({ engine: () => this.engine, call: this.call, run })
+    this.images = new ContainerImagePuller({
+      node: init.node,
+      engine: () => this.engine,
+      gpuDocker: () => this.gpuDocker,
+      call: this.call,
+      run,
+    })
   }
 
   get engine(): ContainerEngine | undefined {
-    return this.search().engine
+    return this.search().engines[0]
+  }
+
+  private get gpuDocker(): ContainerEngine | undefined {
+    const hasHook = findProgramOnPath(this.env, 'nvidia-container-runtime-hook') !== undefined
+    return this.search().engines.find(({ name }) => hasHook && name === 'docker')
   }
 
   /**
@@ -108,7 +121,7 @@ export class ContainerRunner {
   /** @throws CodedError `container.no_engine`, and see `GuardianClient.run`. */
   run(spec: ExecutionSpec, reader: OutputReader): Execution {
     const { guardian } = this.init
-    const { engine: installed, hasWrappers } = this.search()
+    const { engines, hasWrappers } = this.search()
     const { removal } = present(this.parts, 'the start of the containers')
     if (spec.container === undefined)
       return hasWrappers && spec.isIsolated !== true
@@ -118,7 +131,7 @@ export class ContainerRunner {
     const engine =
       (spec.isResumed || spec.container.inside
         ? removal.engineOf(buildContainerName(guardian.owner, spec.container.inside ?? spec.executionId))
-        : undefined) ?? installed
+        : spec.container.resolved?.engine) ?? engines[0]
     if (engine === undefined && spec.isResumed === true) return guardian.run(spec, reader)
     if (engine === undefined) throw new CodedError('container.no_engine')
     const context: ContainerContext = {
@@ -136,7 +149,8 @@ export class ContainerRunner {
   async removeVolumes(key: string): Promise<void> {
     const { engine, call } = this
     if (engine === undefined) throw new CodedError('container.no_engine')
-    await removeNamedVolumes({ engine, call, owner: this.init.guardian.owner }, key)
+    for (const used of new Set([engine, this.gpuDocker ?? engine]))
+      await removeNamedVolumes({ engine: used, call, owner: this.init.guardian.owner }, key)
   }
 
   private runWrapped(spec: ExecutionSpec, reader: OutputReader): Execution {
@@ -171,7 +185,7 @@ export class ContainerRunner {
     if (this.found === undefined || at - this.found.at > SEARCH_EVERY_MS)
       this.found = {
         at,
-        engine: findContainerEngine(this.init.setting, this.env),
+        engines: findContainerEngines(this.init.setting, this.env),
         hasWrappers: this.writeWrappers(),
       }
     return this.found

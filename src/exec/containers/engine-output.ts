@@ -1,6 +1,10 @@
 /** Reads what podman and Docker print: the progress of a pull, and the causes of failures. */
+
+import { constants } from 'node:os'
 import { stripVTControlCharacters } from 'node:util'
+import { z } from 'zod'
 import { CodedError, formatSize, LIMITS } from '../../base/index.ts'
+import type { ResolvedImage } from '../execution.ts'
 import { qualifyImageName } from './arguments.ts'
 import type { EngineName } from './engine.ts'
 
@@ -75,16 +79,26 @@ export function extractEngineError(stderr: string): string {
 export const isUnknownImage = (stderr: string): boolean =>
   /image not known|no such image|failed to find image/i.test(stderr)
 
-export function parsePullError({ engine, image }: About, line: string): CodedError {
+export function parsePullError(
+  { engine, image, node = 'NODE' }: About & { readonly node?: string },
+  line: string,
+): CodedError {
   const said = extractEngineError(line)
   const full = qualifyImageName(image)
   // Treat "access denied" like "not found": Docker Hub gives the same response for a private image and a missing one.
   if (
+    image.startsWith('localhost/') ||
     /manifest unknown|name unknown|access.* denied|unauthorized|repository does not exist|: not found/i.test(
       said,
     )
   )
-    return new CodedError('container.no_image', { engine, image, said, registry: full.split('/')[0] ?? '' })
+    return new CodedError('container.no_image', {
+      engine,
+      image,
+      node,
+      said,
+      registry: full.split('/')[0] ?? '',
+    })
   return new CodedError('container.pull_failed', { engine, image: full, said })
 }
 
@@ -93,6 +107,8 @@ export function parseContainerStartError({ engine, image }: About, stderr: strin
   if (gpu !== undefined) return new CodedError('container.no_cdi_name', { gpu })
   const [, path] = /workdir "(.*)" does not exist/.exec(stderr) ?? []
   if (path !== undefined) return new CodedError('container.no_folder', { image, path })
+  if (engine === 'docker' && /open .*\.env: (permission denied|no such file)/.test(stderr))
+    return new CodedError('container.docker_confined')
   if (/could not select device driver|failed to discover GPU vendor/.test(stderr))
     return new CodedError('container.no_gpu_driver')
   return new CodedError('container.not_started', {
@@ -122,4 +138,32 @@ export function parseInitExecError(image: string, program: string, stderr: strin
     image,
     program,
   })
+}
+
+const words = z.array(z.string()).nullish()
+const configSchema = z
+  .object({
+    Entrypoint: words,
+    Cmd: words,
+    Env: words,
+    User: z.string().nullish(),
+    StopSignal: z.string().nullish(),
+  })
+  .nullable()
+
+export const IMAGE_INSPECT_FORMAT = '--format={{.Id}} {{json .Config}}'
+
+export function parseImageInspection(stdout: string): Omit<ResolvedImage, 'engine'> {
+  const at = stdout.indexOf(' ')
+  const config = configSchema.parse(JSON.parse(stdout.slice(at)))
+  const signal = (config?.StopSignal ?? '').toUpperCase().replace(/^SIG/, '')
+  return {
+    id: stdout.slice(0, at).replace(/^sha256:/, ''),
+    // `ENTRYPOINT [""]` clears the entry point of the base image.
+    entrypoint: config?.Entrypoint?.[0] ? config.Entrypoint : [],
+    command: config?.Cmd ?? [],
+    user: (config?.User ?? '').replace(/^(root|0)(:.*)?$/, ''),
+    home: config?.Env?.findLast((one) => one.startsWith('HOME='))?.slice('HOME='.length),
+    stopSignal: /^\d\d?$/.test(signal) ? Number(signal) : constants.signals[`SIG${signal}` as NodeJS.Signals],
+  }
 }

@@ -26,17 +26,16 @@ export type EngineCliRunner = (
   signal?: AbortSignal,
 ) => Promise<Answer>
 
-/** Finds podman or Docker on `PATH`. It contacts no daemon, so it is fast and does not trigger socket activation. */
-export function findContainerEngine(
+/** Finds podman and Docker on `PATH`, the preferred one first. It contacts no daemon, so it is fast and does not trigger socket activation. */
+export function findContainerEngines(
   setting: EngineName | 'auto' | 'off',
   env: NodeJS.ProcessEnv,
-): ContainerEngine | undefined {
-  for (const name of ENGINE_NAMES) {
+): readonly ContainerEngine[] {
+  return ENGINE_NAMES.flatMap((name) => {
     const isWanted = setting === name || (setting === 'auto' && (name === 'podman' || mayReachDocker(env)))
     const path = isWanted ? findProgramOnPath(env, name) : undefined
-    if (path !== undefined) return { name, path }
-  }
-  return undefined
+    return path === undefined ? [] : { name, path }
+  })
 }
 
 export function findProgramOnPath(env: NodeJS.ProcessEnv, name: string): string | undefined {

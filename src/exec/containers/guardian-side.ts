@@ -1,4 +1,5 @@
 /** Container support in the guardian: finds the processes of containers, and calls engines. */
+import { constants } from 'node:os'
 import { text } from 'node:stream/consumers'
 import { type ProcessInfo, readPidInContainer, readProcessStatus, sendSignal } from '../../os/index.ts'
 import type { CommandStarter } from '../command-starter.ts'
@@ -25,6 +26,11 @@ export class CommandContainers {
 
   get exist(): boolean {
     return this.command.client !== undefined || this.hasStartedAny
+  }
+
+  get stopSignal(): NodeJS.Signals | undefined {
+    const names = Object.keys(constants.signals) as NodeJS.Signals[]
+    return names.find((name) => constants.signals[name] === this.command.client?.stopSignal)
   }
 
   get mounts(): readonly string[] {

@@ -1,10 +1,28 @@
 /** Finds images, and pulls those that are missing. Tasks that need the same image share one pull. */
+
 import { randomUUID } from 'node:crypto'
 import { CodedError, type ExecutionId, LIMITS } from '../../base/index.ts'
-import { type Execution, type ExecutionSpec, NO_DEADLINE, type OutputReader } from '../execution.ts'
+import { isWsl } from '../../os/index.ts'
+import {
+  type Execution,
+  type ExecutionSpec,
+  type ImageRequest,
+  NO_DEADLINE,
+  type OutputReader,
+  type ResolvedImage,
+} from '../execution.ts'
 import { qualifyImageName } from './arguments.ts'
 import type { ContainerEngine, EngineCliRunner } from './engine.ts'
-import { extractEngineError, isUnknownImage, PullProgress, parsePullError } from './engine-output.ts'
+import {
+  extractEngineError,
+  IMAGE_INSPECT_FORMAT,
+  isUnknownImage,
+  PullProgress,
+  parseImageInspection,
+  parsePullError,
+} from './engine-output.ts'
+import { chooseGpuEngine } from './gpu-engine.ts'
+import { checkNamedPaths } from './named-paths.ts'
 
 const REPORT_MS = 500
 /** The terminal of a pull must be wide enough for the engine's progress bar and byte counts. */
@@ -13,7 +31,11 @@ const TERMINAL = { columns: 200, rows: 200, streams: ['stdout', 'stderr'] } as c
 type Report = (pull: { image: string; engine: string; line: string }) => void
 
 interface ImagesInit {
+  /** The name of this node, for the commands in hints. */
+  readonly node: string
   readonly engine: () => ContainerEngine | undefined
+  /** Docker, if the node may use it and it has NVIDIA's hook. */
+  readonly gpuDocker: () => ContainerEngine | undefined
   readonly call: EngineCliRunner
   /** Runs a pull under the guardian, so that the pull cannot outlive the node. */
   readonly run: (spec: ExecutionSpec, reader: OutputReader) => Execution
@@ -29,6 +51,8 @@ export class ContainerImagePuller {
   /** The engine's current failure, if any. The engine is rechecked until it recovers. */
   problem: CodedError | undefined
   onProblem: (() => void) | undefined
+  readonly checkPaths = checkNamedPaths
+  readonly showsAllGpus = isWsl
   private recheck: NodeJS.Timeout | undefined
   private readonly init: ImagesInit
   private readonly pulls = new Map<string, SharedPull>()
@@ -37,28 +61,44 @@ export class ContainerImagePuller {
     this.init = init
   }
 
-  /** Pulls the image if it is missing. @param report gets progress lines, starting with an empty one. @returns the image id. @throws CodedError */
-  async fetch(image: string, report: Report, signal: AbortSignal): Promise<string> {
-    const engine = this.init.engine()
-    if (engine === undefined) throw new CodedError('container.no_engine')
-    const known = await this.idOf(engine, image, signal)
-    if (known !== undefined) return known
+  /** Pulls the image if it is missing. @param report gets progress lines, starting with an empty one. @throws CodedError */
+  async fetch(request: ImageRequest, report: Report, signal: AbortSignal): Promise<ResolvedImage> {
+    const { image, alwaysPulls, hasNvidiaGpus } = request
+    const usual = this.init.engine()
+    if (usual === undefined) throw new CodedError('container.no_engine')
+    const engine =
+      hasNvidiaGpus && usual.name === 'podman'
+        ? await chooseGpuEngine(usual, this.init.gpuDocker(), this.init.call)
+        : usual
+    const known = await this.findLocal(engine, image, signal)
+    if (known !== undefined && !alwaysPulls) return known
     await this.pull(engine, image, (line) => report({ image, engine: engine.name, line }), signal)
-    const id = await this.idOf(engine, qualifyImageName(image), signal)
-    if (id === undefined)
+    const pulled = await this.inspect(engine, qualifyImageName(image), signal)
+    if (pulled === undefined)
       throw parsePullError({ engine: engine.name, image }, 'it was removed right after its pull')
-    return id
+    return pulled
   }
 
-  private async idOf(
+  /** An image that podman has built as `app` arrives in Docker as `localhost/app`. */
+  private async findLocal(
+    engine: ContainerEngine,
+    image: string,
+    signal: AbortSignal,
+  ): Promise<ResolvedImage | undefined> {
+    const found = await this.inspect(engine, image, signal)
+    if (found !== undefined || engine.name === 'podman' || qualifyImageName(image) === image) return found
+    return this.inspect(engine, `localhost/${image}`, signal)
+  }
+
+  private async inspect(
     { name, path }: ContainerEngine,
     image: string,
     signal: AbortSignal,
-  ): Promise<string | undefined> {
-    const argv = [path, 'image', 'inspect', '--format={{.Id}}', image] as const
+  ): Promise<ResolvedImage | undefined> {
+    const argv = [path, 'image', 'inspect', IMAGE_INSPECT_FORMAT, image] as const
     const { isOk, stdout, stderr } = await this.init.call(argv, LIMITS.enginePrepareMsMax, signal)
     signal.throwIfAborted()
-    if (isOk) return stdout.trim().replace(/^sha256:/, '')
+    if (isOk) return { ...parseImageInspection(stdout), engine: { name, path } }
     if (isUnknownImage(stderr)) return undefined
     if (/reference format|must be lowercase/.test(stderr))
       throw parsePullError({ engine: name, image }, stderr)
@@ -96,7 +136,9 @@ export class ContainerImagePuller {
     listener: (line: string) => void,
     signal: AbortSignal,
   ): Promise<void> {
-    const pull = this.pulls.get(image) ?? this.begin(engine, image)
+    const key = `${engine.name} ${image}`
+    const pull = this.pulls.get(key) ?? this.begin(engine, image)
+    this.pulls.set(key, pull)
     const left = Promise.withResolvers<void>()
     const leave = (): void => left.reject(signal.reason)
     signal.addEventListener('abort', leave)
@@ -107,7 +149,7 @@ export class ContainerImagePuller {
     } finally {
       signal.removeEventListener('abort', leave)
       pull.listeners.delete(listener)
-      if (pull.listeners.size === 0) this.pulls.delete(image)
+      if (pull.listeners.size === 0) this.pulls.delete(key)
       if (pull.listeners.size === 0 && signal.aborted) pull.execution.end('no task needs the image')
     }
   }
@@ -144,10 +186,8 @@ export class ContainerImagePuller {
       const said = isStalled
         ? `it made no progress for ${LIMITS.pullSilenceMsMax / 60_000} minutes`
         : progress.lastLine
-      throw parsePullError({ engine: name, image }, error?.message ?? said)
+      throw parsePullError({ engine: name, image, node: this.init.node }, error?.message ?? said)
     })
-    const pull = { execution, done, listeners }
-    this.pulls.set(image, pull)
-    return pull
+    return { execution, done, listeners }
   }
 }

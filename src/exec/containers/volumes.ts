@@ -7,7 +7,7 @@ import type { ContainerEngine, EngineCliRunner } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
 import { buildContainerName, GATE_MOUNT_PATH } from './places.ts'
 
-interface VolumeContext {
+export interface EngineContext {
   readonly engine: ContainerEngine
   readonly call: EngineCliRunner
   readonly owner: string
@@ -15,15 +15,25 @@ interface VolumeContext {
 
 /** @throws CodedError `container.engine_failed` */
 export async function planNamedVolumes(
-  context: VolumeContext,
+  context: EngineContext,
   { container, spec }: ContainerPlan,
   signal: AbortSignal,
 ): Promise<readonly NamedVolume[]> {
-  const { volumeKey, image, imageId = image } = container
+  const { volumeKey, image, resolved } = container
   if (volumeKey === undefined) return []
-  const config = await ask(context, ['image', 'inspect', '--format={{json .Config}}', imageId], signal)
+  const config = await askEngine(
+    context,
+    ['image', 'inspect', '--format={{json .Config}}', resolved?.id ?? image],
+    signal,
+  )
   const declared = new Set(Object.keys(JSON.parse(config)?.Volumes ?? {}).map((path) => resolve('/', path)))
-  const mounted = [GATE_MOUNT_PATH, ...(spec.folders ?? []).map(({ path }) => resolve(path))]
+  const mounted = [
+    GATE_MOUNT_PATH,
+    ...(spec.folders ?? []).flatMap(({ path, mounts = [] }) => [
+      resolve(path),
+      ...mounts.map(({ target }) => target),
+    ]),
+  ]
   const prefix = buildContainerName(context.owner, volumeKey)
   return [...declared]
     .filter((path) => !mounted.includes(path))
@@ -34,15 +44,16 @@ export async function planNamedVolumes(
 }
 
 /** @throws CodedError `container.engine_failed`, also while a container still uses a volume. */
-export async function removeNamedVolumes(context: VolumeContext, volumeKey: string): Promise<void> {
+export async function removeNamedVolumes(context: EngineContext, volumeKey: string): Promise<void> {
   const prefix = buildContainerName(context.owner, volumeKey)
-  const listed = await ask(context, ['volume', 'ls', '--quiet', `--filter=name=${prefix}`])
+  const listed = await askEngine(context, ['volume', 'ls', '--quiet', `--filter=name=${prefix}`])
   const names = listed.split('\n').filter((name) => name.startsWith(prefix))
-  if (names.length > 0) await ask(context, ['volume', 'rm', ...names])
+  if (names.length > 0) await askEngine(context, ['volume', 'rm', ...names])
 }
 
-async function ask(
-  { engine, call }: VolumeContext,
+/** @returns the standard output. @throws CodedError `container.engine_failed` */
+export async function askEngine(
+  { engine, call }: EngineContext,
   words: readonly string[],
   signal?: AbortSignal,
 ): Promise<string> {

@@ -46,6 +46,7 @@ import {
   describeTaskHold,
   findSessionPredecessors,
   hasEndlessAttempts,
+  isLastingContainerProblem,
   isPastPlacement,
   isTaskOnHold,
   runsInSessionOrder,
@@ -169,10 +170,13 @@ export class PlacementQueue {
     const isInLine = record.schedule !== undefined && findNearestBusyNode(choice) !== undefined
     const isHeldBack = hold !== undefined && hold.reason !== 'array_at_work'
     const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
+    const hasFailedEverywhere =
+      isLastingContainerProblem(record.attempt?.outcome) &&
+      !mayRunOn(task, candidates, policy, (peer) => !exclude.includes(peer))
     // A machine that has just booted may still lack its GPU driver or container engine, which must not end `--restart always`.
     if (
       choice.surface === 'none' &&
-      (choice.nearest === undefined || !mayWait) &&
+      (choice.nearest === undefined || !mayWait || hasFailedEverywhere) &&
       !hasEndlessAttempts(record)
     ) {
       const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)

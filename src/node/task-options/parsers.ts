@@ -7,6 +7,7 @@ import {
   integerKind,
   integerRangesKind,
   labelsKind,
+  parsePathMount,
   parseValueOrThrow,
   pathNamesKind,
   Refused,
@@ -54,10 +55,19 @@ export function parseLabels(text: string, before: readonly string[] = []): reado
 }
 
 export function parsePathNames(text: string, before: readonly string[] = []): readonly string[] {
-  const names = parseValueOrThrow(pathNamesKind, '--path', text)
-  return parseValueOrThrow(pathNamesKind, '--path', [
-    ...new Set([...before, ...(names.length === 0 ? [''] : names)]),
-  ])
+  const added = text.includes(':') ? parsePathMounts(text) : parseValueOrThrow(pathNamesKind, '--path', text)
+  const all = [...new Set([...before, ...(added.length === 0 ? [''] : added)])]
+  parseValueOrThrow(
+    pathNamesKind,
+    '--path',
+    all.map((one) => one.replace(/:.*/, '')),
+  )
+  return all
+}
+
+export function parsePathMounts(text: string, before: readonly string[] = []): readonly string[] {
+  const { name, target, isReadOnly } = parsePathMount(text)
+  return [...before, `${name}:${target}${isReadOnly ? ':ro' : ''}`]
 }
 
 /** @throws CodedError `input.invalid`, which does not echo the text, because the text could be a secret value. */

@@ -8,6 +8,7 @@ import type {
   ExecutionEnd,
   ExecutionSpec,
   OutputReader,
+  ResolvedImage,
   RestartSurvivalOptions,
   SurvivingCommandState,
 } from '../../exec/index.ts'
@@ -32,6 +33,7 @@ import type { AttemptInput } from './attempt-input.ts'
 import type { AttemptLeases } from './attempt-leases.ts'
 import type { AttemptStopMonitor } from './attempt-watch.ts'
 import {
+  applyImageEntrypoint,
   buildAttemptOutcome,
   buildCommandSpec,
   buildContainerSpec,
@@ -39,6 +41,7 @@ import {
   executionIdOf,
   formatEnvOverrideNotices,
   formatOutcomeError,
+  listPathMounts,
 } from './execution-spec.ts'
 import type { WorkerGroupRank } from './group-seat.ts'
 import type { RestartSafeOutput } from './replayed-output.ts'
@@ -88,7 +91,7 @@ export class AttemptExecution {
   private execution: Execution | undefined
   /** Set while the image is being pulled or the login shell's `PATH` is being read. */
   private fetching: AbortController | undefined
-  private imageId: string | undefined
+  private image: ResolvedImage | undefined
   private readonly prepared: ReturnType<PrestartHook>[] = []
   private seat: WorkerGroupRank | undefined
   private started: Promise<void> = Promise.resolve()
@@ -139,17 +142,13 @@ export class AttemptExecution {
   private fetchImage(record: OfferRecord): void {
     const image = record.resources?.image
     if (image === undefined) return this.refreshPath(record)
-    const { context, onPull } = this.init
     const fetching = new AbortController()
     this.fetching = fetching
-    const fetched =
-      context.images?.fetch(image, onPull, fetching.signal) ??
-      Promise.reject(new CodedError('container.no_engine'))
-    fetched.then(
-      (id) => {
+    this.prepareContainer(record, image, fetching.signal).then(
+      (resolved) => {
         if (fetching.signal.aborted) return
         this.fetching = undefined
-        this.imageId = id
+        this.image = resolved
         this.launchInTurn(record)
       },
       (thrown: unknown) => {
@@ -158,6 +157,22 @@ export class AttemptExecution {
         this.failedToStart(toCodedError(thrown))
       },
     )
+  }
+
+  private async prepareContainer(
+    record: OfferRecord,
+    image: string,
+    signal: AbortSignal,
+  ): Promise<ResolvedImage> {
+    const { images, config, devices, isGuest } = this.init.context
+    if (images === undefined) throw new CodedError('container.no_engine')
+    const { paths = [], extra } = record.resources ?? {}
+    // The result of the check could name private files, which a guest must not learn.
+    if (!isGuest?.(record.submitter))
+      this.notices = await images.checkPaths(paths.flatMap((name) => config.paths[name] ?? []))
+    const hasNvidiaGpus = Boolean(devices.environmentOf(executionIdOf(record))['CUDA_VISIBLE_DEVICES'])
+    const request = { image, alwaysPulls: extra?.['pull'] === true, hasNvidiaGpus }
+    return images.fetch(request, this.init.onPull, signal)
   }
 
   /**
@@ -337,7 +352,7 @@ export class AttemptExecution {
     const asked = present(commandOf(work), 'a command')
     const spec = this.specOf(record, around, asked)
     const meant = expandNamedPaths(asked, (around ?? record).resources?.paths, context.config.paths)
-    this.notices = formatEnvOverrideNotices(meant.env, spec.env)
+    this.notices += formatEnvOverrideNotices(meant.env, spec.env)
     const survival = this.survivalTerms(record, timeoutMsOf(work))
     return context.executor.run(
       {
@@ -378,11 +393,12 @@ export class AttemptExecution {
 
   private specOf(record: OfferRecord, around: OfferRecord | undefined, asked: Command): ExecutionSpec {
     const { context, leases, input } = this.init
-    const { imageId } = this
+    const { image } = this
     const owner = around ?? record
     // The image id is passed so that the folder's setup runs again when the image changes.
-    const env = imageId === undefined ? asked.env : { ...asked.env, POPULI_IMAGE_ID: imageId }
-    const inFolder = context.files().inFolder(record, around, { ...asked, env })
+    const env = image === undefined ? asked.env : { ...asked.env, POPULI_IMAGE_ID: image.id }
+    const argv = image === undefined ? asked.argv : applyImageEntrypoint(asked.argv, record.resources, image)
+    const inFolder = context.files().inFolder(record, around, { ...asked, argv, env })
     const command = expandNamedPaths(
       within(around, { ...inFolder, env: { ...this.seat?.variables, ...inFolder.env } }),
       owner.resources?.paths,
@@ -392,31 +408,39 @@ export class AttemptExecution {
     const devices = this.devicesOf(owner, command.env)
     const given = Object.assign({}, ...this.prepared.map((one) => one.env), devices)
     const own = [...context.files().foldersOf(owner), ...this.prepared.flatMap(({ folders = [] }) => folders)]
-    const named = (owner.resources?.paths ?? []).map((name) =>
-      present(context.config.paths[name], 'a named path'),
-    )
+    const named = (owner.resources?.paths ?? []).map((name) => ({
+      path: present(context.config.paths[name], 'a named path'),
+      isNamedPath: true,
+      mounts: listPathMounts(owner, name),
+    }))
     return {
       ...buildCommandSpec(record, command, leases?.deadline, given, input),
-      folders: [
-        ...own.map((path) => ({ path, isNamedPath: false })),
-        ...named.map((path) => ({ path, isNamedPath: true })),
-      ],
+      folders: [...own.map((path) => ({ path, isNamedPath: false })), ...named],
       container: buildContainerSpec(
         record,
         around,
-        imageId,
-        devices,
+        image,
+        context.devices.environmentOf(executionIdOf(owner)),
         context.devices.deviceFilesOf?.(executionIdOf(owner)),
       ),
     }
   }
 
-  /** Returns the environment variables that select the task's GPUs. In a container, which renumbers GPUs, NVIDIA GPUs are selected by UUID. */
+  /** Returns the environment variables that select the task's GPUs. A container gets indices, because older vLLM and DeepSpeed fail on UUIDs. */
   private devicesOf(record: OfferRecord, env: Command['env']): Readonly<Record<string, string>> {
-    const { devices, config } = this.init.context
-    return record.resources?.image === undefined
-      ? devices.environmentOf(executionIdOf(record), { ...config.commandsEnv, ...env })
-      : renumberRocmDevices(devices.environmentOf(executionIdOf(record)))
+    const { devices, config, images } = this.init.context
+    const execution = executionIdOf(record)
+    if (record.resources?.image === undefined)
+      return devices.environmentOf(execution, { ...config.commandsEnv, ...env })
+    const given = renumberRocmDevices(devices.environmentOf(execution))
+    const uuids = given['CUDA_VISIBLE_DEVICES']
+    if (!uuids?.startsWith('GPU-')) return given
+    return images?.showsAllGpus()
+      ? {
+          ...devices.environmentOf(execution, { CUDA_DEVICE_ORDER: 'PCI_BUS_ID' }),
+          NVIDIA_VISIBLE_DEVICES: 'all',
+        }
+      : { ...given, CUDA_VISIBLE_DEVICES: [...uuids.split(',').keys()].join() }
   }
 
   /** Returns the running task that this command is to run inside, if any. @throws CodedError `task.ended` */

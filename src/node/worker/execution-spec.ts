@@ -5,12 +5,15 @@ import {
   type ExecutionId,
   formatMemory,
   hasResourceLimits,
+  imageCommandPlaceholder,
   LIMITS,
   type Resources,
   restartsAlways,
   type SerializedError,
+  usesImageDefaults,
 } from '../../base/index.ts'
-import type { DeviceFile } from '../../exec/index.ts'
+import { parsePathMount } from '../../base/values/index.ts'
+import type { DeviceFile, ResolvedImage } from '../../exec/index.ts'
 import {
   type ExecutionDeadline,
   type ExecutionEnd,
@@ -86,7 +89,7 @@ export const volumeKeyOf = ({
 export function buildContainerSpec(
   record: OfferRecord,
   around: OfferRecord | undefined,
-  imageId: string | undefined,
+  resolved: ResolvedImage | undefined,
   devices: Readonly<Record<string, string>>,
   deviceFiles?: readonly DeviceFile[],
 ): ExecutionSpec['container'] {
@@ -94,7 +97,8 @@ export function buildContainerSpec(
   if (image === undefined) return undefined
   return {
     image,
-    imageId,
+    resolved,
+    usesImageDefaults: usesImageDefaults((around ?? record).resources),
     inside: around && executionIdOf(around),
     ...(restartsAlways(record.resources) && { volumeKey: volumeKeyOf(record) }),
     gpus: devices['CUDA_VISIBLE_DEVICES']?.split(',').filter(Boolean),
@@ -102,6 +106,30 @@ export function buildContainerSpec(
     secretNames: [...listSecretValues(record.work), ...listSecretValues(around?.work)].map(([name]) => name),
   }
 }
+
+/** With `--image-defaults`, joins entry point and arguments as an engine would, so that a setup can precede them. @throws CodedError */
+export function applyImageEntrypoint(
+  argv: Command['argv'],
+  resources: Resources | undefined,
+  resolved: ResolvedImage,
+): Command['argv'] {
+  const image = resources?.image
+  if (image === undefined || !usesImageDefaults(resources)) return argv
+  const given = argv[0] === imageCommandPlaceholder(image) ? argv.slice(1) : argv
+  const [program, ...rest] = [...resolved.entrypoint, ...(given.length > 0 ? given : resolved.command)]
+  if (!program) throw new CodedError('container.no_command', { image })
+  return [program, ...rest]
+}
+
+/** The values of `--mount` for one named path. @throws CodedError `input.invalid` */
+export const listPathMounts = (
+  { resources }: OfferRecord,
+  name: string,
+): readonly ReturnType<typeof parsePathMount>[] =>
+  [resources?.extra?.['mounts'] ?? []]
+    .flat()
+    .map((text) => parsePathMount(String(text)))
+    .filter((mount) => mount.name === name)
 
 /** Formats one notice per `--env` variable that the node has overridden. Omits the values, which may be secret. */
 export function formatEnvOverrideNotices(

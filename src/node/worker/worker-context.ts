@@ -14,8 +14,10 @@ import type {
   Execution,
   ExecutionSpec,
   FunctionSpec,
+  ImageRequest,
   LoginShellPathCache,
   OutputReader,
+  ResolvedImage,
   SurvivingCommandControl,
 } from '../../exec/index.ts'
 import type { AdminState } from '../../membership/index.ts'
@@ -43,8 +45,16 @@ export interface Executor {
 
 /** The images of this machine's container engine. */
 export interface ContainerImages {
-  /** Pulls the image if it is missing. @returns its id. @throws CodedError `container.*` */
-  fetch(image: string, report: (pull: ImagePullProgress) => void, signal: AbortSignal): Promise<string>
+  /** Pulls the image if it is missing. @throws CodedError `container.*` */
+  fetch(
+    request: ImageRequest,
+    report: (pull: ImagePullProgress) => void,
+    signal: AbortSignal,
+  ): Promise<ResolvedImage>
+  /** @returns warning lines about the named paths to mount. @throws CodedError `container.no_path` */
+  checkPaths(paths: readonly string[]): Promise<string>
+  /** Whether a container with one NVIDIA GPU also sees the others, as under WSL. */
+  showsAllGpus(): boolean
 }
 
 export interface ContainerVolumes {

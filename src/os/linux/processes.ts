@@ -188,10 +188,7 @@ export function parseProcStat(stat: string): ProcessInfo {
  * @param target a pid, or minus the pid of a group's leader.
  * @returns false when no such process exists, or this user may not signal it.
  */
-export function sendSignal(
-  target: number,
-  signal: 'SIGHUP' | 'SIGINT' | 'SIGTERM' | 'SIGCONT' | 'SIGKILL',
-): boolean {
+export function sendSignal(target: number, signal: NodeJS.Signals): boolean {
   try {
     return process.kill(target, signal)
   } catch {

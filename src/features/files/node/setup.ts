@@ -16,23 +16,29 @@ import {
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { tryOrUndefined } from '../../../base/index.ts'
+import { CONTAINER_CHANGES_SCRIPT } from '../../../os/index.ts'
 import type { Command, UploadedFolder } from '../../../task/index.ts'
 import { SETUP_RUNNING_MARKER, setupFileOf } from '../core/index.ts'
 
 /** Runs the setup, then execs the command. The setup gets no stdin and prints to stderr, leaving stdin and stdout to the command. */
-const SCRIPT = `
+const SCRIPT = `${CONTAINER_CHANGES_SCRIPT}
 printf 'populi: setup: %s\\n' "$POPULI_SETUP" >&2
 echo ${SETUP_RUNNING_MARKER} > "$POPULI_SETUP_FILE"
+[ -z "$POPULI_SETUP_REPEAT" ] || mark_start 2>/dev/null
 (cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP") </dev/null >&2 || {
   code=$?
   [ $code -ge 128 ] || : > "$POPULI_SETUP_FILE"
   echo "populi: the setup failed with exit code $code, so the command was not started" >&2
   exit $code
 }
+if [ -n "$POPULI_SETUP_REPEAT" ] && list_changes "$POPULI_SETUP_FOLDER" 2>/dev/null | read -r _; then
+  echo 'populi: the setup will run before every command, because a container keeps nothing outside the folder' >&2
+  POPULI_SETUP_STATE=$POPULI_SETUP_REPEAT
+fi
 { echo "$POPULI_SETUP_STATE"; ls -A "$POPULI_SETUP_FOLDER"; } > "$POPULI_SETUP_FILE"
 # File times have steps of up to 10 ms, and tell the files of the setup from those of the command.
 sleep 0.02 2>/dev/null
-unset POPULI_SETUP POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
+unset POPULI_SETUP POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
 exec "$@"
 `
 
@@ -43,9 +49,11 @@ export function wrapWithSetup(
   { run, when }: NonNullable<UploadedFolder['setup']>,
 ): Command {
   const file = setupFileOf(folder)
+  const imageId = command.env['POPULI_IMAGE_ID']
+  // The prefix invalidates the records of version 0.3, which did not check for changes to the container.
   const hash = createHash('sha256')
     .update(run)
-    .update(command.env['POPULI_IMAGE_ID'] ?? '')
+    .update(imageId === undefined ? '' : `image ${imageId}`)
   for (const path of when) hash.update(`\0${path}\0`).update(contentIn(folder, path))
   const state = hash.digest('hex')
   // Check that the setup's files still exist: between commands, the copy keeps only machine-specific and uploaded files.
@@ -53,11 +61,14 @@ export function wrapWithSetup(
   const isWhole = last === state && made.every((name) => statOf(join(folder, name)) !== undefined)
   if (isWhole && !isReplaced(folder, made, when)) return command
   if (last !== '') writeFileSync(ensureSetupFile(folder), '')
+  // A setup that has changed its container records this state instead, and therefore never counts as done.
+  const repeatState = createHash('sha256').update(state).digest('hex')
   const env = {
     ...command.env,
     POPULI_SETUP: run,
     POPULI_SETUP_FOLDER: folder,
-    POPULI_SETUP_STATE: state,
+    POPULI_SETUP_STATE: last === repeatState ? repeatState : state,
+    ...(imageId !== undefined && last !== repeatState && { POPULI_SETUP_REPEAT: repeatState }),
     POPULI_SETUP_FILE: file,
   }
   return { ...command, argv: ['/bin/sh', '-c', SCRIPT, 'sh', ...command.argv], env }

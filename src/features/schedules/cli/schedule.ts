@@ -87,7 +87,7 @@ function addAdd(cli: Cli, group: Command): void {
     },
   })
     .argument('<name>', 'name of the schedule')
-    .argument('<command...>', 'program and its arguments; put -- before them')
+    .argument('[command...]', 'program and its arguments; put -- before them; optional with --image')
     .option('--replace', 'replace the schedule of this name; its last versions are kept')
   addScheduleOptions(cli, command)
 }

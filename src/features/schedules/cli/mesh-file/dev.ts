@@ -123,8 +123,8 @@ async function forThisMachine(cli: Cli, wanted: DeclaredSchedule): Promise<Decla
   ).catch(() => true)
   if (fits) return { ...wanted, settings, paused: true }
   await cli.say(`populi: this machine cannot meet the demands of ${name}, so it runs here without them\n`)
-  const { paths, image } = resources
-  const demand = { resources: { ...(paths && { paths }), ...(image && { image }) } }
+  const { paths, image, extra } = resources
+  const demand = { resources: { ...(paths && { paths }), ...(image && { image, ...(extra && { extra }) }) } }
   return { ...wanted, settings: { ...settings, demand }, paused: true }
 }
 
