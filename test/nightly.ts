@@ -21,7 +21,7 @@ export const NIGHTLY_FILES = [
   'test/features/{keepers/crash-points,schedules/crontab}.test.ts',
   'test/store/two-bytes.test.ts',
   // Further combinations of features, faults and outside programs.
-  'test/e2e/{desktops,guest-containers,restart-always,terminal-failures,wsl}.test.ts',
+  'test/e2e/{desktops,guest-containers,guest-reach,restart-always,terminal-failures,wsl}.test.ts',
   'test/e2e/{model-copy,model-servers,started-models,trained-models}.test.ts',
   'test/page/{anywhere,appearance}.test.ts',
   'test/e2e/legacy/{bridge,three-nodes}.test.ts',

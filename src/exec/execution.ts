@@ -96,6 +96,8 @@ export interface ContainerSpec {
   readonly secretNames?: readonly string[] | undefined
   /** For guest tasks: drops almost all capabilities and mounts named paths read-only. */
   readonly isConfined?: boolean | undefined
+  /** For guest tasks: the container has a network namespace of its own, and so cannot reach the machine's loopback. */
+  readonly hasOwnNetwork?: boolean | undefined
 }
 
 export interface CommandUsage {

@@ -66,9 +66,15 @@ export type { AdminOrderSigner } from './members/order-judge.ts'
 export { OrdersDriver } from './members/orders-driver.ts'
 export { LIST_ROSTER_REQUEST } from './members/roster-exchange.ts'
 export { saveRoster } from './members/roster-store.ts'
-export { loadTrustedSubmitters, saveTrustedSubmitters } from './members/trust-store.ts'
+export {
+  type GuestShare,
+  loadGuestShares,
+  loadTrustedSubmitters,
+  saveGuestShares,
+  saveTrustedSubmitters,
+} from './members/trust-store.ts'
 export { ExpulsionCommands } from './mesh/expelling.ts'
-export { type GuestSandboxPolicy, HookSet } from './mesh/hooks.ts'
+export { type GuestSandboxPolicy, HookSet, type TaskLoopback } from './mesh/hooks.ts'
 export type { MeshNodeInit } from './mesh/mesh-node.ts'
 export { MeshNode } from './mesh/mesh-node.ts'
 export { applyMeshSwitch } from './networking.ts'

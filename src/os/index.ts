@@ -3,7 +3,12 @@
 export { availableMemoryBytes, readCpuQuotaTimes, usableCores, usableMemoryBytes } from './capacity.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
-export { processHasMount, readPidInContainer } from './linux/namespaced.ts'
+export {
+  isFolderMountedInProcess,
+  isInOtherNamespace,
+  processHasMount,
+  readPidInContainer,
+} from './linux/namespaced.ts'
 export {
   type InterfaceKind,
   kindOfInterface,

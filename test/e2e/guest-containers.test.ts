@@ -54,6 +54,7 @@ it.for(ENGINES)(
     await laptop.cli(['join', '-', '--node-id', 'laptop'], invite)
     await laptop.up()
     const { facadeUrls } = await desk.json(z.looseObject({ facadeUrls: z.array(z.string()) }), ['status'])
+    await desk.cli(['guests', 'share', 'laptop', '--path', 'shared', '--host-network'])
     const tries = [
       'echo runs $HF_TOKEN',
       "grep -q 'CapEff:.0*[0a]$' /proc/self/status && echo powerless",

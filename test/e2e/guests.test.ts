@@ -143,6 +143,8 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     const line =
       'cd $POPULI_PATH_ALL; head -c6 scenario; ls -A $0 | grep -v desk; ls $0/desk | grep key; touch x'
     const args = [...ON_DESK, '--path', 'all', '--', 'sh', '-c', line, owner.name]
+    expect((await typedIn(project, laptop, args)).err).toContain('`populi guests share laptop --path all`')
+    await desk.cli(['guests', 'share', 'laptop', '--path', 'all'])
     expect(await typedIn(project, laptop, args)).toMatchObject({
       out: 'driver',
       err: expect.stringContaining('Read-only'),
@@ -196,6 +198,7 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     owner.sh(`printf '[models]\\nlisten = ["127.0.0.1:0"]\\n' >> desk/populi.toml`)
     const proxy = /http:\/\/127[\d.:]+/.exec(await desk.cli(['models', 'on']))?.[0]
     const urls = [`${facade}/v1/populi/nodes`, `${facade}/metrics`, `${proxy}/v1/models`]
+    await desk.cli(['guests', 'share', 'laptop', '--host-network'])
     const asks = urls.map(statusOf).join('; ')
     const task = await started('READY; sleep 600')
     expect(owner.sh(asks)).toBe('200 200 200 ')

@@ -44,3 +44,38 @@ it.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))(
   },
   STEP_MS,
 )
+
+it.each(RELEASES.filter(({ version }) => version.startsWith('0.3.')))(
+  '1 real node: a guest from $version keeps its reach until the owner chooses, and a later guest gets none',
+  async (release) => {
+    const released = await ReleasedMachines.of(release)
+    onTestFinished(() => released.end())
+    const desk = released.add('desk')
+    const admit = async (name: string): Promise<void> => {
+      const invited = z.looseObject({ invite: z.string() })
+      const { invite } = await vi.waitFor(
+        () => desk.json(invited, ['invite', '--role', 'submitter']),
+        PATIENT,
+      )
+      await released.add(name).cli(['join', '-', '--node-id', name], invite)
+    }
+    await desk.cli(['init', '--node-id', 'desk'])
+    await desk.up()
+    await admit('early')
+    await desk.end('SIGTERM')
+    desk.install(TODAY)
+    await desk.up()
+    await admit('late')
+    expect(await desk.json(z.looseObject({}), ['guests'])).toMatchObject({
+      submitters: [
+        { nodeId: 'early', reaches: { privateFiles: true, hostNetwork: true } },
+        { nodeId: 'late', reaches: { privateFiles: false } },
+      ],
+    })
+    const doctor = async () => (await typedIn(released.folder, desk, ['doctor'])).out
+    expect(await doctor()).toContain('`populi guests share early`')
+    await desk.cli(['guests', 'share', 'early'])
+    expect(await doctor()).not.toContain('populi guests share')
+  },
+  STEP_MS,
+)

@@ -65,6 +65,8 @@ export function labBlocker(): string | undefined {
 export class EngineLab {
   /** Everybody may enter it. */
   readonly folder: string
+  /** Set it before Docker starts, for containers with a network of their own. */
+  hasDockerBridge = false
   private enter: readonly string[] = []
   private holder: ChildProcess | undefined
   private readonly servers: ChildProcess[] = []
@@ -220,7 +222,7 @@ export class EngineLab {
       ...[
         '--data-root',
         join(this.folder, 'docker'),
-        '--bridge=none',
+        this.hasDockerBridge ? '--bip=10.78.0.1/24' : '--bridge=none',
         '--iptables=false',
         '--ip-forward=false',
       ],
@@ -229,7 +231,8 @@ export class EngineLab {
     await this.untilWorks('Docker', ['docker', 'version'])
   }
 
-  private serve(argv: readonly string[]): ChildProcess {
+  /** Starts a program as root, which ends with the lab. */
+  serve(argv: readonly string[]): ChildProcess {
     const [program = '', ...rest] = [...this.enter, ...argv]
     const server = spawn(program, rest, { env: { PATH }, cwd: this.folder, stdio: 'ignore' })
     this.servers.push(server)

@@ -7,7 +7,7 @@ export DEBIAN_FRONTEND=noninteractive
 
 [ ! -x "$tools/usr/bin/docker-init" ] || exit 0
 apt-get -qq update
-apt-get -qq install -y --no-install-recommends podman runc conmon uidmap catatonit busybox-static tini bubblewrap >/dev/null
+apt-get -qq install -y --no-install-recommends podman runc conmon uidmap catatonit busybox-static tini bubblewrap slirp4netns python3-pip >/dev/null
 
 # These are only unpacked, because their packages would start services on the machine.
 mkdir -p "$tools"

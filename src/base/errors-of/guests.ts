@@ -32,6 +32,12 @@ export const GUEST_ERRORS = {
     1,
     'the owner of that machine can name a folder in `[paths]` that contains no home folder and no data directory',
   ),
+  'guest.not_shared': entry(
+    'the owner of the machine has not shared {what} with this guest; there, `populi guests share {share}` does that',
+    403,
+    1,
+    '`populi guests` on that machine lists what each guest can reach',
+  ),
   'guest.needs_token': entry(
     "a guest's task runs on this machine, so callers in a sandbox, a container or an SSH tunnel need a token",
     403,

@@ -8,6 +8,8 @@ import { GATE_MOUNT_PATH, NODE_CONTAINER_LABEL } from './places.ts'
 
 type Variables = Readonly<Record<string, string>>
 
+const OWN_NETWORK = { podman: 'slirp4netns:allow_host_loopback=false', docker: 'bridge' } as const
+
 export interface ContainerPlan {
   readonly engine: EngineName
   readonly spec: ExecutionSpec
@@ -45,7 +47,11 @@ export function buildCreateArguments(plan: CreatePlan): readonly string[] {
     ...['create', `--name=${name}`, `--label=${NODE_CONTAINER_LABEL}=${plan.owner}`, '--pull=never'],
     // With `--init`, killing PID 1 ends all processes in the container. The engine's logging is off, because the node stores the output.
     ...(engine === 'podman' && isShellOnTerminal(spec) ? [] : ['--init']),
-    ...['--log-driver=none', '--no-healthcheck', '--network=host'],
+    ...[
+      '--log-driver=none',
+      '--no-healthcheck',
+      `--network=${container.hasOwnNetwork ? OWN_NETWORK[engine] : 'host'}`,
+    ],
     // Run as the node's account, so that the node can signal every process and owns the result files.
     ...[`--user=${plan.user}`, ...(plan.userOptions ?? ['--userns=host']), '--security-opt=label=disable'],
     `--shm-size=${plan.sharedMemoryMib}m`,

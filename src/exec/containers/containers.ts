@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { CodedError, type ExecutionId, LIMITS, type Logger, present } from '../../base/index.ts'
+import { isFolderMountedInProcess } from '../../os/index.ts'
 import type { Execution, ExecutionSpec, OutputReader } from '../execution.ts'
 import type { GuardianClient } from '../guardian-client.ts'
 import type { LeftoverExecution } from '../leftovers.ts'
@@ -15,7 +16,7 @@ import {
 } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
 import { ContainerImagePuller } from './images.ts'
-import { buildContainerName } from './places.ts'
+import { buildContainerName, containerGatePath, GATE_MOUNT_PATH } from './places.ts'
 import { ContainerCleanup } from './removal.ts'
 import { removeNamedVolumes } from './volumes.ts'
 import { TaskStartedContainers, writeEngineWrapperScripts } from './wrappers.ts'
@@ -151,6 +152,15 @@ export class ContainerRunner {
     if (engine === undefined) throw new CodedError('container.no_engine')
     for (const used of new Set([engine, this.gpuDocker ?? engine]))
       await removeNamedVolumes({ engine: used, call, owner: this.init.guardian.owner }, key)
+  }
+
+  isProcessInContainerOf(execution: ExecutionId, pid: number): boolean {
+    const { directory, owner } = this.init.guardian
+    return isFolderMountedInProcess(
+      pid,
+      containerGatePath(directory, buildContainerName(owner, execution)),
+      GATE_MOUNT_PATH,
+    )
   }
 
   private runWrapped(spec: ExecutionSpec, reader: OutputReader): Execution {

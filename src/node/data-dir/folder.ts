@@ -33,7 +33,7 @@ import {
   verifyCredentialSignature,
 } from '../identity/index.ts'
 import { saveRoster } from '../members/roster-store.ts'
-import { saveTrustedSubmitters } from '../members/trust-store.ts'
+import { saveGuestShares, saveTrustedSubmitters } from '../members/trust-store.ts'
 import { checkDataDirAccess } from './folder-access.ts'
 
 export type MadeFolder = OwnMembership
@@ -193,6 +193,7 @@ async function withFreshStores(
     )
     await markOwnAccountOnly(stores.meta)
     await saveTrustedSubmitters(stores.meta, [])
+    await saveGuestShares(stores.meta, [])
     await work(stores)
   } finally {
     await stores.close()

@@ -1,4 +1,4 @@
-/** The submitters whose tasks run here without a sandbox. Stored by peer id, because a joining machine chooses its own name. */
+/** The submitters whose tasks run here without a sandbox, and what the owner shares with the others. Stored by peer id, because a joining machine chooses its own name. */
 
 import { z } from 'zod'
 import { encode, type Logger, type PeerId, parsePeerId } from '../../base/index.ts'
@@ -14,3 +14,21 @@ export const loadTrustedSubmitters = (meta: MetaStore, logger: Logger): readonly
 
 export const saveTrustedSubmitters = (meta: MetaStore, peers: readonly PeerId[]): Promise<void> =>
   meta.put(KEY, encode([...peers]))
+
+const SHARES_KEY = 'guest-shares'
+
+const guestShareSchema = z.object({
+  peer: peerSchema,
+  /** Names from `[paths]`. Only a guest from before version 0.4 has `all`. */
+  paths: z.union([z.literal('all'), z.array(z.string()).readonly()]),
+  privateFiles: z.boolean(),
+  hostNetwork: z.boolean(),
+})
+export type GuestShare = z.infer<typeof guestShareSchema>
+
+/** Returns `undefined` if the data directory predates `populi guests share`. */
+export const loadGuestShares = (meta: MetaStore, logger: Logger): readonly GuestShare[] | undefined =>
+  meta.get(SHARES_KEY) && loadSavedItems(meta, SHARES_KEY, guestShareSchema, 'share of a guest', logger)
+
+export const saveGuestShares = (meta: MetaStore, shares: readonly GuestShare[]): Promise<void> =>
+  meta.put(SHARES_KEY, encode([...shares]))

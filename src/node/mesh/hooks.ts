@@ -100,6 +100,14 @@ export interface GuestSandboxPolicy {
   list(): readonly PeerId[]
   /** Whether a connection on loopback may come from the task of a guest. Never rejects. */
   mayBeGuest(socket: Socket): Promise<boolean>
+  /** Finds where a forward of `user` leads. `undefined` means the machine's own loopback. @throws CodedError `guest.not_shared` */
+  findLoopback(user: PeerId, port: number, taskId?: string): Promise<TaskLoopback | undefined>
+}
+
+/** A loopback port in the network namespace of a guest's task. */
+export interface TaskLoopback {
+  readonly listens: boolean
+  connect(): Promise<Socket | undefined>
 }
 
 /** Scans the folder of a new task. */

@@ -56,8 +56,12 @@ export function refuseStream(stream: Duplex, answer: number): void {
 }
 
 /** Sends the status byte and splices the stream to a loopback port. */
-export async function spliceToLoopbackPort(stream: Duplex, port: number | undefined): Promise<void> {
-  const socket = port === undefined ? undefined : await connectToLoopback(port)
+export async function spliceToLoopbackPort(
+  stream: Duplex,
+  port: number | undefined,
+  connect = connectToLoopback,
+): Promise<void> {
+  const socket = port === undefined ? undefined : await connect(port)
   if (socket === undefined) return refuseStream(stream, STREAM_STATUS.nothingListens)
   stream.write(Buffer.of(STREAM_STATUS.connected))
   spliceConnections(stream, socket)

@@ -26,9 +26,11 @@ const IPV6_LOOPBACK = `${'0'.repeat(24)}01000000`
 const LOOPBACK = new Set(['00000000', '0100007F', '0'.repeat(32), IPV6_LOOPBACK])
 
 /** `undefined` if `/proc` has no readable socket table. */
-async function tcpSockets(): Promise<readonly TcpSocket[] | undefined> {
+async function tcpSockets(pid?: number): Promise<readonly TcpSocket[] | undefined> {
   const [first, second = ''] = await Promise.all(
-    ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'utf8').catch(() => undefined)),
+    ['tcp', 'tcp6'].map((name) =>
+      readFile(`/proc/${pid ?? 'self'}/net/${name}`, 'utf8').catch(() => undefined),
+    ),
   )
   // A kernel without IPv6 has no `tcp6` file.
   return first === undefined ? undefined : [first, second].flatMap(rowsOf)
@@ -49,9 +51,9 @@ function rowsOf(table: string): readonly TcpSocket[] {
     })
 }
 
-/** The inodes of the sockets that listen on loopback, by port; `undefined` if the socket table is unavailable. */
-export async function listLoopbackListeners(): Promise<ReadonlyMap<number, string> | undefined> {
-  const listening = (await tcpSockets())?.filter(
+/** The inodes of the sockets that listen on loopback, by port; `undefined` if the socket table is unavailable. @param pid selects the network namespace. */
+export async function listLoopbackListeners(pid?: number): Promise<ReadonlyMap<number, string> | undefined> {
+  const listening = (await tcpSockets(pid))?.filter(
     ({ state, local }) => state === LISTENS && LOOPBACK.has(local.address),
   )
   return listening && new Map(listening.map(({ local, inode }) => [local.port, inode]))

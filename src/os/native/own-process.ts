@@ -8,6 +8,7 @@ import { SystemCallError } from './c-library.ts'
 /** As in prctl.h, fcntl.h and landlock.h. The system calls of Landlock have the same numbers on all processors. */
 const PR_SET_NO_NEW_PRIVS = 38
 const [F_SETFD, FD_CLOEXEC] = [2, 1]
+const O_CLOEXEC = 0o2_000_000
 const SIG_IGN = 1
 const [LANDLOCK_CREATE_RULESET, LANDLOCK_RESTRICT_SELF] = [444, 446]
 const LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET = 1n
@@ -39,12 +40,19 @@ export class CurrentProcessSyscalls {
     return file
   }
 
-  /** Marks every open file except the standard streams as close-on-exec. */
-  passOnlyStandardStreams(): void {
+  /** Creates a blocking pipe that is closed on `exec`. */
+  pipe(): readonly [read: number, write: number] {
+    const ends = Buffer.alloc(8)
+    checked(this.library.func('pipe2', 'int', ['void *', 'int'])(ends, O_CLOEXEC))
+    return [ends.readInt32LE(0), ends.readInt32LE(4)]
+  }
+
+  /** Marks every open file except the standard streams and `kept` as close-on-exec. */
+  passOnlyStandardStreams(kept?: number): void {
     const fcntl = this.library.func('fcntl', 'int', ['int', 'int', 'int'])
     // Set the flag on every descriptor explicitly: Node.js marks the standard streams close-on-exec, while LevelDB leaves its files unmarked.
     for (const file of readdirSync('/proc/self/fd').map(Number))
-      fcntl(file, F_SETFD, file > 2 ? FD_CLOEXEC : 0)
+      fcntl(file, F_SETFD, file > 2 && file !== kept ? FD_CLOEXEC : 0)
   }
 
   /** Makes this process ignore the signal, also after `exec`. */

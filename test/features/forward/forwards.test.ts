@@ -7,6 +7,7 @@ import { buffer, text } from 'node:stream/consumers'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { LIMITS, MiB } from '../../../src/base/index.ts'
 import { FileTunnels } from '../../../src/features/files/node/file-tunnels.ts'
+import { connectToLoopback } from '../../../src/node/peers/connect-ends.ts'
 import { Scene } from './scene.ts'
 
 let scene: Scene
@@ -281,4 +282,13 @@ it("2 machines: the task of a guest cannot use the owner's forward", async () =>
   await expect(ask(forward.port, 'guest')).rejects.toThrow()
   scene.areCallersGuests = false
   expect(await ask(forward.port, 'owner')).toBe('owner')
+})
+
+it("2 machines: a guest's forward leads to the loopback of its task, and never to the owner's", async () => {
+  const ofTask = await scene.program((socket) => socket.resume().end('task'))
+  const forward = scene.open({ port: await scene.program(echo) })
+  scene.findLoopback = async () => ({ listens: true, connect: () => connectToLoopback(ofTask) })
+  expect(await ask(forward.port, 'owner')).toBe('task')
+  scene.findLoopback = async () => ({ listens: false, connect: async () => undefined })
+  await expect(ask(forward.port, 'owner')).rejects.toThrow()
 })

@@ -21,6 +21,7 @@ import { peerIdOfSeed } from '../../../src/net/identity.ts'
 import { MeshNetwork } from '../../../src/net/index.ts'
 import { PROTOCOLS } from '../../../src/net/protocols.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
+import type { GuestSandboxPolicy } from '../../../src/node/index.ts'
 import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { StreamRouter, spliceToLoopbackPort } from '../../../src/node/peers/stream-router.ts'
 import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/rights.ts'
@@ -61,6 +62,7 @@ export class Scene {
   readonly tasks = new Map<string, { record: Pick<TaskRecord, 'state' | 'attempt'> }>()
   readonly tooOld = new Set<PeerId>()
   areCallersGuests = false
+  findLoopback: GuestSandboxPolicy['findLoopback'] = async () => undefined
   private readonly servers: Server[] = []
   private readonly sockets = new Set<Socket>()
   private readonly opened: Opened[] = []
@@ -200,6 +202,7 @@ export class Scene {
       },
       isTooOld: (peer) => this.tooOld.has(peer),
       mayBeGuest: async () => this.areCallersGuests,
+      findLoopback: (...target) => this.findLoopback(...target),
       isAdmin: (peer) => !this.submitters.has(peer),
       hasTaskHere: (peer) => this.submitters.get(peer) === true,
       nodePorts: () => network.addresses().map((address) => Number(/\/tcp\/(\d+)/.exec(address)?.[1])),

@@ -1,11 +1,15 @@
 /** The parts that read this machine. None of these tests needs bubblewrap. */
+
 import { once } from 'node:events'
 import { chmodSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { GuestCallerDetector } from '../../../src/features/guests/node/callers.ts'
-import { findPathWithSecrets, findPrivatePaths } from '../../../src/features/guests/node/machine-view.ts'
+import { completeSandboxMounts, prepareNvidiaDevices } from '../../../src/features/guests/node/launch-plan.ts'
+import { findPathWithSecrets } from '../../../src/features/guests/node/machine-view.ts'
+import { buildGuestResolvConf } from '../../../src/features/guests/node/network.ts'
+import { findPrivatePaths, mayContainPrivatePaths } from '../../../src/features/guests/node/private-paths.ts'
 import { Sandbox } from '../../../src/features/guests/node/sandbox.ts'
 import { SystemScheduler } from '../../../src/node/index.ts'
 import { findDesktopSocket, findNvidiaDeviceNodes } from '../../../src/os/index.ts'
@@ -75,7 +79,10 @@ test('a node that runs as root takes no guests', async () => {
 
 test('a bubblewrap that the machine refuses is an obstacle', async () => {
   const sandbox = sandboxWith('echo "bwrap: setting up uid map: Permission denied" >&2; exit 1')
-  expect(await sandbox.trial()).toMatchObject({ reason: 'sandbox_refused' })
+  expect(await sandbox.trial()).toMatchObject({
+    reason: 'sandbox_refused',
+    hint: expect.stringContaining('sudo apparmor_parser'),
+  })
 })
 
 test('no value of a variable is an argument, named paths are read-only, and an old bubblewrap gets no new option', () => {
@@ -83,13 +90,17 @@ test('no value of a variable is an argument, named paths are read-only, and an o
   const command = { ...COMMAND, folders: [{ path: data, isNamedPath: true }] }
   const line = (help: string) => sandboxWith(`echo ${help}`).around(command, undefined, []).argv.join(' ')
   expect(line('--unshare-user')).not.toMatch(/hf_secret|--disable-userns/)
-  expect(line('--disable-userns')).toMatch(new RegExp(`--disable-userns .*--ro-bind \\S+ ${data} `))
+  expect(line('--disable-userns')).toMatch(new RegExp(`"readOnly":[^\\]]*"${data}".* --disable-userns `))
 })
 
 test('after a guest has started, a caller in the pid namespace of the node passes, and one that is gone does not', async () => {
   const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1')
   let isGuestRunning = false
-  const callers = new GuestCallerDetector(new SystemScheduler(), () => isGuestRunning)
+  const callers = new GuestCallerDetector(
+    new SystemScheduler(),
+    () => isGuestRunning,
+    () => false,
+  )
   onTestFinished(() => {
     callers.stop()
     server.close()
@@ -110,4 +121,39 @@ test('after a guest has started, a caller in the pid namespace of the node passe
   expect(await call(false)).toBe(false)
   isGuestRunning = true
   expect([await call(true), await call(false)]).toEqual([false, true])
+})
+
+test('a token in a named path is covered with a notice, unless the owner shares private files', () => {
+  const cache = temporaryFolder()
+  write(cache, { token: '', 'hub/weights': '' })
+  for (const [path, mode] of Object.entries({ token: 0o600, hub: 0o755, 'hub/weights': 0o644 }))
+    chmodSync(join(cache, path), mode)
+  const warn = vi.fn()
+  const mounts = { readOnly: [], hidden: [], writable: [], devices: [], procfs: '/proc' }
+  const covered = (searched?: string[]) =>
+    completeSandboxMounts({ bwrap: '', gpus: [], mounts, searched }, warn).hidden.filter(({ real }) =>
+      real.startsWith(cache),
+    )
+  expect([covered([cache]), covered()]).toEqual([[{ real: join(cache, 'token'), isFolder: false }], []])
+  expect(warn).toHaveBeenCalledOnce()
+  expect([cache, join(cache, 'hub')].map(mayContainPrivatePaths)).toEqual([true, false])
+})
+
+test('the first GPU task after a boot gets /dev/nvidia-uvm, or a warning with the command', () => {
+  const root = temporaryFolder()
+  write(root, { 'dev/nvidiactl': '', 'nvidia-modprobe': `#!/bin/sh\n: > ${root}/dev/nvidia-uvm` })
+  vi.stubEnv('PATH', root)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const warn = vi.fn()
+  prepareNvidiaDevices(['GPU-a'], warn, root)
+  chmodSync(join(root, 'nvidia-modprobe'), 0o755)
+  expect(prepareNvidiaDevices(['GPU-a'], warn, root)).toContain(join(root, 'dev/nvidia-uvm'))
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('sudo nvidia-modprobe')]])
+})
+
+test('a network of its own needs slirp4netns, and replaces only the name servers', () => {
+  expect(sandboxWith('').findNetworkPrograms()).toMatchObject({ cause: 'slirp4netns is not installed' })
+  expect(buildGuestResolvConf('nameserver 127.0.0.53\nsearch lan\n')).toBe(
+    'nameserver 10.0.2.3\nsearch lan\n',
+  )
 })

@@ -111,7 +111,13 @@ export class FakeControl implements NodeControl {
   copyModel: NodeControl['copyModel'] = () => Promise.reject(new CodedError('models.off'))
   wake: NodeControl['wake'] = ({ node }) => Promise.reject(new CodedError('wake.not_allowed', { node }))
   wakeSettings: NodeControl['wakeSettings'] = () => ({ wakeable: false, sleepWhenIdleMs: 0, cards: [] })
-  guests: NodeControl['guests'] = () => ({ lends: false, obstacle: undefined, submitters: [] })
+  guests: NodeControl['guests'] = () => ({
+    lends: false,
+    obstacle: undefined,
+    noOwnNetwork: undefined,
+    submitters: [],
+  })
+  shareWithGuest: NodeControl['shareWithGuest'] = () => ({})
   allow: NodeControl['allow'] = async ({ on }) => ({ on: [on], addresses: [], isChanged: true, isKept: true })
   gpus: NodeControl['gpus'] = async () => GPUS
   reactions: NodeControl['reactions'] = async () => NO_REACTIONS

@@ -138,6 +138,7 @@ it('a guest avoids a worker without a sandbox unless it is trusted there, and th
       refusal: () => 'sandbox_missing',
       confine: (_, spec) => spec,
       list: () => [],
+      findLoopback: async () => undefined,
       mayBeGuest: async () => false,
     },
   })

@@ -18,6 +18,7 @@ export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
     ...buildPeerContext(host),
     isAdmin: (peer) => registry.isAdmin(peer),
     hasTaskHere: (peer) => node.worker.runningFor(peer).length > 0,
+    findLoopback: async (...target) => hooks.one('guests')?.findLoopback(...target),
     peerOf: (name) => registry.peerOf(name),
     noSuchNode: (name) => createNoSuchNodeError(name, registry.names()),
     findTask: (id) => node.submitter.get(id) ?? followElsewhere(host, id),

@@ -17,7 +17,15 @@ const id = z.string().length(STREAM_HEADER_CHARS)
 
 export const OPEN_FORWARD = peerRequest('forward.open', {
   roles: SUBMITTING_ROLES,
-  input: z.object({ id, port: z.number().int().min(1).max(65_535) }),
+  // `taskId` selects the loopback of a guest's task. Older nodes have only one loopback, and ignore it.
+  input: z.object({
+    id,
+    port: z.number().int().min(1).max(65_535),
+    taskId: z
+      .string()
+      .regex(/^\d{1,20}$/)
+      .optional(),
+  }),
   // `listens`: whether a program is listening on the port. Absent if the operating system does not report that.
   output: z.object({ listens: z.boolean().optional() }),
 })

@@ -145,7 +145,12 @@ export class OutgoingPortForward {
     if (refusal !== undefined) throw refusal
     if (!transport.canReach(peer)) throw new CodedError('net.peer_unreachable', { peer: nameOf(peer) })
     if (isTooOld(peer)) throw new CodedError('forward.too_old', { node: nameOf(peer) })
-    const { listens } = await rpc.request(peer, OPEN_FORWARD, { id: this.id, port: request.port }, TIMEOUT_MS)
+    const { listens } = await rpc.request(
+      peer,
+      OPEN_FORWARD,
+      { id: this.id, port: request.port, taskId: this.init.target().taskId },
+      TIMEOUT_MS,
+    )
     this.knownTo = peer
     return listens === false ? 'nothing_listens' : undefined
   }

@@ -5,6 +5,7 @@ import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/inde
 import {
   ACCESS_CHECK_MS,
   findInboundAccessError,
+  type GuestSandboxPolicy,
   KEEP_CONNECTED_MS,
   type PeerAccessContext,
   type StopTimer,
@@ -27,12 +28,14 @@ export interface IncomingPortForwardsInit extends PeerAccessContext {
   /** An admin may use this machine's ports at any time; other machines only while one of their tasks runs here. */
   readonly isAdmin: (peer: PeerId) => boolean
   readonly hasTaskHere: (peer: PeerId) => boolean
+  readonly findLoopback: GuestSandboxPolicy['findLoopback']
 }
 
 interface Served {
   readonly peer: PeerId
   readonly id: string
   readonly port: number
+  readonly taskId: string | undefined
   readonly connections: Set<Duplex>
   readonly stopChecks: StopTimer
 }
@@ -44,7 +47,7 @@ export class IncomingPortForwards {
   constructor(init: IncomingPortForwardsInit) {
     this.init = init
     const { rpc, streams, transport } = init
-    rpc.handle(OPEN_FORWARD, ({ id, port }, from) => this.onOpen(from, id, port))
+    rpc.handle(OPEN_FORWARD, ({ id, port, taskId }, from) => this.onOpen(from, id, port, taskId))
     rpc.handle(CLOSE_FORWARD, ({ id }, from) => {
       const forward = this.open.get(keyOf(from, id))
       if (forward !== undefined) this.close(forward)
@@ -61,7 +64,12 @@ export class IncomingPortForwards {
     for (const forward of [...this.open.values()]) this.close(forward)
   }
 
-  private async onOpen(from: PeerId, id: string, port: number): Promise<{ listens?: boolean }> {
+  private async onOpen(
+    from: PeerId,
+    id: string,
+    port: number,
+    taskId: string | undefined,
+  ): Promise<{ listens?: boolean }> {
     const refusal = this.refusalOf(from, false) ?? this.refusalOfPort(port)
     if (refusal !== undefined) throw refusal
     const key = keyOf(from, id)
@@ -74,10 +82,15 @@ export class IncomingPortForwards {
       })
     if (!this.open.has(key)) {
       const stopChecks = this.init.scheduler.every(ACCESS_CHECK_MS, () => this.check(key))
-      this.open.set(key, { peer: from, id, port, connections: new Set(), stopChecks })
+      this.open.set(key, { peer: from, id, port, taskId, connections: new Set(), stopChecks })
       this.record('link:forward_served', from, port)
     }
-    const listens = (await listLoopbackListeners())?.has(port)
+    const ofTask = await this.init.findLoopback(from, port, taskId).catch((refused: unknown) => {
+      const forward = this.open.get(key)
+      if (forward !== undefined) this.close(forward)
+      throw refused
+    })
+    const listens = ofTask?.listens ?? (await listLoopbackListeners())?.has(port)
     return listens === undefined ? {} : { listens }
   }
 
@@ -125,7 +138,11 @@ export class IncomingPortForwards {
     // Registers the stream before connecting to the program, so that a reset during the connect ends both.
     connections.add(stream)
     stream.once('close', () => connections.delete(stream))
-    await spliceToLoopbackPort(stream, port)
+    await this.init.findLoopback(from, port, forward.taskId).then(
+      (ofTask) => spliceToLoopbackPort(stream, port, ofTask?.connect),
+      // The peer then reopens the forward, and gets the error.
+      () => refuseStream(stream, STREAM_STATUS.unknown),
+    )
   }
 
   private record(

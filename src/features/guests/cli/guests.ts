@@ -6,40 +6,96 @@ import { capitalizeFirst, printable } from '../../../cli/render/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
 import { GUESTS_CALLS, type GuestsView } from '../spec.ts'
 
+interface ShareOptions {
+  readonly path?: readonly string[]
+  readonly privateFiles?: boolean
+  readonly hostNetwork?: boolean
+}
+
 export function addGuests(cli: Cli, program: Command): void {
   addCommand(cli, program, 'guests', {
     group: 'machines',
     summary: 'show or choose which submitters run in a sandbox here',
     description:
-      'A machine with the role submitter is a guest: its tasks run in a sandbox of bubblewrap. Without arguments, the command tries the sandbox and lists the submitters. After `trust`, tasks of that submitter can do everything that the account of this node can do, which includes acting as this machine. `confine` ends that for new tasks. The choice counts on this machine only.',
-    examples: ['populi guests', 'populi guests trust ci', 'populi guests confine ci'],
-    run: async (_, [word, node]) => {
+      'A machine with the role submitter is a guest: its tasks run in a sandbox of bubblewrap. Without arguments, the command tries the sandbox and lists what each submitter can reach. `share` gives new tasks of a guest what its options name, and takes away the rest. After `trust`, tasks of that submitter can do everything that the account of this node can do, which includes acting as this machine. `confine` ends that for new tasks. The choice counts on this machine only.',
+    examples: [
+      'populi guests',
+      'populi guests share friend --path models',
+      'populi guests trust ci',
+      'populi guests confine ci',
+    ],
+    run: async (options, [word, node]) => {
       refuseOnMacos('guests')
-      const action = word && parseValueOrThrow(choiceKind(['trust', 'confine']), 'action', word)
+      const action = word && parseValueOrThrow(choiceKind(['share', 'trust', 'confine']), 'action', word)
       if (action && node === undefined)
         throw new CodedError('input.invalid', {
           field: 'node',
           got: '',
           accepts: `the name of a submitter, as in \`populi guests ${action} ci\``,
         })
-      const change = node === undefined ? undefined : { node, isTrusted: action === 'trust' }
+      const { path: paths = [], privateFiles = false, hostNetwork = false } = options as ShareOptions
+      if (action === 'share' && node !== undefined)
+        await cli.clientOf(GUESTS_CALLS).shareWithGuest({ node, paths, privateFiles, hostNetwork })
+      else if (paths.length > 0 || privateFiles || hostNetwork)
+        throw new CodedError('input.invalid', {
+          field: 'action',
+          got: word ?? '',
+          accepts: '`share` with these options, as in `populi guests share friend --path models`',
+        })
+      const change =
+        node === undefined || action === 'share' ? undefined : { node, isTrusted: action === 'trust' }
       await cli.answer(await cli.clientOf(GUESTS_CALLS).guests({ change }), textOf)
     },
   })
-    .argument('[trust|confine]', 'what to do with the submitter')
+    .argument('[share|trust|confine]', 'what to do with the submitter')
     .argument('[node]', 'name of the submitter')
+    .option(
+      '--path <name>',
+      'share this entry of `[paths]`, read-only; can be repeated',
+      (name: string, earlier: readonly string[] = []) => [...earlier, name],
+    )
+    .option('--private-files', 'also share the files in those paths that other accounts cannot read')
+    .option('--host-network', "share this machine's network, including the servers on its loopback")
 }
 
-function textOf({ lends, obstacle: blocker, submitters }: GuestsView): string {
-  const guest = blocker === undefined ? 'its tasks run in a sandbox' : 'its tasks are refused'
+function describeGuest(
+  { nodeId, obstacle, reaches }: GuestsView['submitters'][number],
+  general: GuestsView['obstacle'],
+): string {
+  // A node of version 0.3 reports only the general obstacle.
+  const blocker = reaches === undefined ? general : obstacle
+  const why = blocker && general === undefined ? `, because ${printable(blocker.cause)}; ${blocker.hint}` : ''
+  const head = `${nodeId} is a guest: its tasks ${blocker ? `are refused${why}` : 'run in a sandbox'}.`
+  if (reaches === undefined) return head
+  const { paths, privateFiles, hostNetwork } = reaches
+  return [
+    head,
+    `  network: the internet and your local network, ${hostNetwork ? 'and also' : 'but not'} the servers on this machine's loopback`,
+    '  files: its own, and the system folders read-only',
+    ...paths.map(
+      ({ name, path }) =>
+        `  path ${name}: ${printable(path)}, read-only, ${privateFiles ? 'including' : 'without'} private files`,
+    ),
+    ...(paths.length === 0
+      ? [`  paths: none; \`populi guests share ${nodeId} --path NAME\` shares one`]
+      : []),
+  ].join('\n')
+}
+
+function textOf({ lends, obstacle: blocker, noOwnNetwork, submitters }: GuestsView): string {
   const lines = [
     blocker === undefined
       ? 'The sandbox for guests works on this machine.'
       : `This machine takes no guests, because ${printable(blocker.cause)}.\n${capitalizeFirst(blocker.hint)}.`,
-    ...submitters.map(({ nodeId, isTrusted }) =>
-      isTrusted
-        ? `${nodeId} is trusted: its tasks can read the key of this node and act as this machine. \`populi guests confine ${nodeId}\` ends that.`
-        : `${nodeId} is a guest: ${guest}.`,
+    ...(noOwnNetwork === undefined
+      ? []
+      : [
+          `Guests can reach the servers on this machine's loopback, because ${noOwnNetwork.cause}.\n${capitalizeFirst(noOwnNetwork.hint)}.`,
+        ]),
+    ...submitters.map((one) =>
+      one.isTrusted
+        ? `${one.nodeId} is trusted: its tasks can read the key of this node and act as this machine. \`populi guests confine ${one.nodeId}\` ends that.`
+        : describeGuest(one, blocker),
     ),
     ...(submitters.length === 0
       ? ['The mesh has no submitter. `populi invite --role submitter` invites one.']

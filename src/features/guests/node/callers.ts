@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
-import { findClientSocket, isSocketInOwnPidNamespace } from '../../../os/index.ts'
+import { findClientSocket, findSocketPid, isSocketInOwnPidNamespace } from '../../../os/index.ts'
 
 /** Namespace checks continue at least this long after the last guest task, whose processes may still be running. */
 const AFTER_MS = 10_000
@@ -13,18 +13,24 @@ const AFTER_MS = 10_000
 export class GuestCallerDetector {
   private readonly scheduler: Scheduler
   private readonly isGuestRunning: () => boolean
+  private readonly isInTrustedContainer: (pid: number) => boolean
   private stopWatching: StopTimer | undefined
   private wasIdle = false
   private hasGuestRun = false
   /** Whether each connection may be a guest's. Cached, so that the answer still holds after the guest's task has ended. */
   private readonly verdicts = new WeakMap<Socket, Promise<boolean>>()
 
-  constructor(scheduler: Scheduler, isGuestRunning: () => boolean) {
+  constructor(
+    scheduler: Scheduler,
+    isGuestRunning: () => boolean,
+    isInTrustedContainer: (pid: number) => boolean,
+  ) {
+    this.isInTrustedContainer = isInTrustedContainer
     this.scheduler = scheduler
     this.isGuestRunning = isGuestRunning
   }
 
-  /** Call this before the command of a guest starts. */
+  /** Call this before the command of a guest starts in the machine's network. */
   guestStarts(): void {
     this.hasGuestRun = true
     this.wasIdle = false
@@ -59,8 +65,9 @@ export class GuestCallerDetector {
     const client = (await findClientSocket(socket)) ?? (await findClientSocket(socket))
     // A missing client may be a guest that has exited: the kernel still delivers the data that it wrote.
     if (client === undefined) return true
-    return (
-      isWatching && client.uid === process.geteuid?.() && !(await isSocketInOwnPidNamespace(client.inode))
-    )
+    if (!isWatching || client.uid !== process.geteuid?.()) return false
+    if (await isSocketInOwnPidNamespace(client.inode)) return false
+    const pid = await findSocketPid(client.inode)
+    return pid === undefined || !this.isInTrustedContainer(pid)
   }
 }

@@ -15,6 +15,7 @@ import {
 } from '../../../node/index.ts'
 import type { GUESTS_CALLS } from '../spec.ts'
 import { GuestSandboxManager, guestHomesPath } from './guests.ts'
+import { listSharedPaths, loadOrMigrateShares } from './shares.ts'
 
 /** The interval between sandbox tests, and so the longest delay before guests are accepted once bubblewrap is installed. */
 const TRIAL_EVERY_MS = 30_000
@@ -23,21 +24,50 @@ const runsTasksOfOthers = ({ remote, runsNoCommands }: Host['config']): boolean 
   remote.lends && !runsNoCommands
 
 export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CALLS>> {
-  const guests = new GuestSandboxManager(host, await trustedAtStart(host))
+  const trusted = await trustedAtStart(host)
+  const shares = await loadOrMigrateShares(
+    host,
+    listSubmitters(host.registry).filter((peer) => !trusted.includes(peer)),
+  )
+  const guests = new GuestSandboxManager(host, trusted, shares)
   return {
     handlers: {
+      shareWithGuest: async ({ node, ...share }) => {
+        await guests.setShare(node, share)
+        return {}
+      },
       guests: async ({ change }) => {
         if (change !== undefined) await guests.setTrusted(change.node, change.isTrusted)
         await guests.trySandbox()
         host.node.membership.refreshRecord()
-        const submitters = guests.submitters().map(({ nodeId, isTrusted }) => ({ nodeId, isTrusted }))
-        return { lends: host.config.remote.lends, obstacle: guests.blocker, submitters }
+        const { networkBlocker } = guests
+        const submitters = guests.submitters().map(({ peer, nodeId, isTrusted }) => {
+          const share = guests.shareOf(peer)
+          const reaches = {
+            paths: listSharedPaths(share, host.config.paths),
+            privateFiles: share.privateFiles,
+            hostNetwork: share.hostNetwork || networkBlocker !== undefined,
+          }
+          return {
+            nodeId,
+            isTrusted,
+            reaches: isTrusted ? undefined : reaches,
+            obstacle: guests.blockerOf(peer),
+          }
+        })
+        return {
+          lends: host.config.remote.lends,
+          obstacle: guests.blockerOf(),
+          noOwnNetwork: networkBlocker,
+          submitters,
+        }
       },
     },
     guests: {
       refusal: (submitter) => guests.refusal(submitter),
       confine: (record, spec) => guests.confine(record, spec),
       list: () => guests.submitters().flatMap(({ peer, isTrusted }) => (isTrusted ? [] : peer)),
+      findLoopback: (user, port, taskId) => guests.findLoopback(user, port, taskId),
       mayBeGuest: (socket) => guests.callers.mayBeGuest(socket),
     },
     start: () => start(host, guests),
@@ -46,11 +76,14 @@ export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CAL
   }
 }
 
+const listSubmitters = (registry: Host['registry']): readonly PeerId[] =>
+  registry.list().flatMap(({ peer }) => (registry.roleOf(peer) === 'submitter' ? peer : []))
+
 /** When a data directory of an older version is upgraded, its existing submitters stay trusted. */
 async function trustedAtStart({ stores, registry, logger }: Host): Promise<readonly PeerId[]> {
   const saved = loadTrustedSubmitters(stores.meta, logger)
   if (saved !== undefined) return saved
-  const known = registry.list().flatMap(({ peer }) => (registry.roleOf(peer) === 'submitter' ? peer : []))
+  const known = listSubmitters(registry)
   await saveTrustedSubmitters(stores.meta, known)
   return known
 }
@@ -61,7 +94,7 @@ function start(host: Host, guests: GuestSandboxManager): void {
   let wasTried = false
   let isStopped = false
   const tryIfNeeded = (): void => {
-    if (isStopped || (wasTried && guests.blocker === undefined)) return
+    if (isStopped || (wasTried && guests.submitters().every(({ peer }) => !guests.blockerOf(peer)))) return
     if (!runsTasksOfOthers(config) || guests.submitters().every(({ isTrusted }) => isTrusted)) return
     wasTried = true
     void guests.trySandbox().then(() => isStopped || node.membership.refreshRecord())
@@ -90,24 +123,30 @@ async function deleteFormerHomes({ dataDir, registry, logger }: Host): Promise<v
 }
 
 function recordFields(guests: GuestSandboxManager): Partial<NodeRecord> {
-  const { blocker } = guests
-  if (blocker === undefined) return {}
   const submitters = guests.submitters()
-  if (submitters.length === 0) return {}
-  const trusted = submitters.flatMap(({ peer, isTrusted }) => (isTrusted ? abbreviatePeerId(peer) : []))
+  const blocker = guests.blockerOf() ?? submitters.flatMap(({ peer }) => guests.blockerOf(peer) ?? [])[0]
+  if (blocker === undefined || submitters.length === 0) return {}
+  // Placement reads this field as the submitters that are exempt from the refusal.
+  const trusted = submitters.flatMap(({ peer }) => (guests.blockerOf(peer) ? [] : abbreviatePeerId(peer)))
   return { no_guests: { reason: blocker.reason, trusted } }
 }
 
 function ownCautions({ config, node }: Host, guests: GuestSandboxManager): readonly string[] {
   if (!runsTasksOfOthers(config)) return []
-  const { blocker } = guests
+  const { networkBlocker } = guests
   const rights = node.rights.role === 'admin' ? 'an admin' : 'this machine'
-  return guests.submitters().flatMap(({ nodeId, isTrusted }) => {
+  return guests.submitters().flatMap(({ peer, nodeId, isTrusted }) => {
     if (isTrusted)
       return `the submitter ${nodeId} is trusted here, so its tasks can read the key of this node and act as ${rights}; \`populi guests confine ${nodeId}\` ends that`
-    return blocker === undefined
+    const { paths, hostNetwork } = guests.shareOf(peer)
+    if (paths === 'all')
+      return `the guest ${nodeId} joined under an older version, so it still reaches the servers on this machine's loopback and all of [paths], including private files; \`populi guests share ${nodeId}\` ends that`
+    const blocker = guests.blockerOf(peer)
+    if (blocker !== undefined)
+      return `this machine refuses the tasks of the guest ${nodeId}, because ${blocker.cause}; ${blocker.hint}`
+    return hostNetwork || networkBlocker === undefined
       ? []
-      : `this machine refuses the tasks of the guest ${nodeId}, because ${blocker.cause}; ${blocker.hint}`
+      : `the guest ${nodeId} reaches the servers on this machine's loopback, because ${networkBlocker.cause}; ${networkBlocker.hint}`
   })
 }
 

@@ -1,11 +1,11 @@
 /** The host folders that are visible to a guest, and the secrets in them that are hidden. */
 
-import { accessSync, constants, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { join } from 'node:path'
 import { controlSocketPath } from '../../../node/control/index.ts'
 import { KERNEL_FOLDERS } from '../../../os/index.ts'
 import { isAtOrBelow, type MaskedPath, type SandboxBindMount, type SandboxMounts } from '../core/mounts.ts'
+import { findPrivatePaths, readIfAccessible } from './private-paths.ts'
 
 /** The system folders mounted read-only in every sandbox: programs, libraries and their settings. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/opt', '/etc', KERNEL_FOLDERS.sysfs]
@@ -42,37 +42,12 @@ export function findPathWithSecrets(dataDir: string, named: readonly string[]): 
 
 /** Resolves symbolic links, and omits paths that do not exist or that this account cannot access. */
 export const resolveBindMounts = (paths: readonly string[]): readonly SandboxBindMount[] =>
-  paths.flatMap((path) => orNothing(() => [{ path, real: realpathSync(path) }]))
+  paths.flatMap((path) => readIfAccessible(() => [{ path, real: realpathSync(path) }]))
 
 function homes(): readonly string[] {
-  const accounts = orNothing(() => readFileSync('/etc/passwd', 'utf8').split('\n'))
+  const accounts = readIfAccessible(() => readFileSync('/etc/passwd', 'utf8').split('\n'))
   const listed = accounts
     .map((line) => line.split(':'))
     .flatMap(([, , id, , , home = '']) => (Number(id) >= FIRST_USER_ID && home.startsWith('/') ? home : []))
-  return [...orNothing(() => [homedir()]), ...listed]
-}
-
-/** The paths that this account can read but others cannot, such as a file with the node's tokens. */
-export function findPrivatePaths(folder: string): readonly string[] {
-  return orNothing(() => readdirSync(folder, { withFileTypes: true })).flatMap((entry) =>
-    orNothing(() => {
-      if (entry.isSymbolicLink()) return []
-      const path = join(folder, entry.name)
-      if ((lstatSync(path).mode & constants.S_IROTH) !== 0)
-        return entry.isDirectory() ? findPrivatePaths(path) : []
-      accessSync(path, entry.isDirectory() ? constants.X_OK : constants.R_OK)
-      return [path]
-    }),
-  )
-}
-
-/** Returns `[]` if a path is missing or unreadable: the guest shares the node's account, so it needs no masking. Other errors throw, to fail safe. */
-function orNothing<Item>(read: () => readonly Item[]): readonly Item[] {
-  try {
-    return read()
-  } catch (thrown) {
-    const { code = '' } = thrown as NodeJS.ErrnoException
-    if (['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP', 'ERR_SYSTEM_ERROR'].includes(code)) return []
-    throw thrown
-  }
+  return [...readIfAccessible(() => [homedir()]), ...listed]
 }

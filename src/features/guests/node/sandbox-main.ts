@@ -1,15 +1,19 @@
 /**
  * Does the setup that bubblewrap cannot do itself, and then execs bubblewrap.
  *
- * Usage: node sandbox-main.ts BWRAP ARGUMENT..., with the guest's variables encoded by `wrapVariables`.
+ * Usage: node sandbox-main.ts PLAN ARGUMENT..., with a `SandboxLaunchPlan` as JSON, and the guest's variables encoded by `wrapVariables`.
  */
 
-import { writeSync } from 'node:fs'
+import { readFileSync, realpathSync, writeSync } from 'node:fs'
 import { constants } from 'node:os'
 import { findDesktopSocket } from '../../../os/index.ts'
 import { CurrentProcessSyscalls } from '../../../os/native/index.ts'
+import { mountOptions } from '../core/mounts.ts'
 import { buildKeyringSeccompFilter } from '../core/system-calls.ts'
 import { unwrapVariables } from '../core/variables.ts'
+import { completeSandboxMounts, type SandboxLaunchPlan } from './launch-plan.ts'
+import { buildGuestResolvConf, buildNsenterOptions, createGuestNetwork } from './network.ts'
+import { readIfAccessible } from './private-paths.ts'
 
 /** The exit code that shells use for a program that cannot be executed. */
 const EXIT_NOT_STARTED = 126
@@ -19,21 +23,47 @@ function refuse(cause: string): void {
   process.exitCode = EXIT_NOT_STARTED
 }
 
-function becomeBubblewrap([bwrap = '', ...rest]: readonly string[]): void {
+function becomeBubblewrap([json = '', ...rest]: readonly string[]): void {
+  const plan: SandboxLaunchPlan = JSON.parse(json)
+  const { bwrap, network } = plan
+  // This comes before Landlock, under which setuid programs gain no rights.
+  const mounts = completeSandboxMounts(plan, (line) => writeSync(2, `populi: ${line}\n`))
   const own = new CurrentProcessSyscalls()
-  const exposed = own.scopeAbstractSockets() ? undefined : findDesktopSocket()
+  // Each network namespace has its own abstract sockets.
+  const exposed = network !== undefined || own.scopeAbstractSockets() ? undefined : findDesktopSocket()
   if (exposed !== undefined)
     return refuse(`this kernel cannot keep a guest from the desktop's socket ${exposed}`)
   const filter = buildKeyringSeccompFilter(process.arch)
   if (filter === undefined) return refuse(`there is no seccomp filter for the processor ${process.arch}`)
   own.passOnlyStandardStreams()
+  const launcher: readonly [string, ...string[]] =
+    network === undefined ? [bwrap] : launchInNetwork(own, bwrap, network)
+  const resolver = network === undefined ? [] : resolverOptions(own)
   const { options, outside } = unwrapVariables(process.env)
   const unlisted = own.memoryFile(Buffer.from(options.map((option) => `${option}\0`).join('')))
   const files = ['--args', String(unlisted), '--seccomp', String(own.memoryFile(filter))]
   // Make bubblewrap ignore the signals sent to the whole process group. Otherwise it would die, and the command's exit code would be lost.
   for (const name of ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const) own.ignore(constants.signals[name])
-  own.exec([bwrap, ...files, ...rest], outside)
+  own.exec([...launcher, ...files, ...mountOptions(mounts), ...resolver, ...rest], outside)
 }
+
+function launchInNetwork(
+  own: CurrentProcessSyscalls,
+  bwrap: string,
+  network: NonNullable<SandboxLaunchPlan['network']>,
+): readonly [string, ...string[]] {
+  if (network.pid !== undefined) return [network.nsenter, ...buildNsenterOptions(network.pid), bwrap]
+  const { pid, keepAlive } = createGuestNetwork(own, bwrap, network.slirp4netns)
+  own.passOnlyStandardStreams(keepAlive)
+  return [network.nsenter, ...buildNsenterOptions(pid), bwrap, '--sync-fd', String(keepAlive)]
+}
+
+const resolverOptions = (own: CurrentProcessSyscalls): readonly string[] =>
+  readIfAccessible(() => {
+    const path = realpathSync('/etc/resolv.conf')
+    const text = buildGuestResolvConf(readFileSync(path, 'utf8'))
+    return ['--ro-bind-data', String(own.memoryFile(Buffer.from(text))), path]
+  })
 
 try {
   becomeBubblewrap(process.argv.slice(2))

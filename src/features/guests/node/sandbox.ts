@@ -1,21 +1,23 @@
 /** Wraps a command so that it runs under bubblewrap, and tests whether the sandbox works on this machine. */
 
 import { execFile, spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { accessSync, constants, existsSync } from 'node:fs'
 import { delimiter, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { CodedError, LIMITS, type Reason } from '../../../base/index.ts'
 import type { ExecutionSpec } from '../../../exec/index.ts'
 import { findNvidiaDeviceNodes } from '../../../os/index.ts'
-import { isAtOrBelow, mountOptions, type SandboxBindMount } from '../core/mounts.ts'
+import { isAtOrBelow, type SandboxBindMount } from '../core/mounts.ts'
 import { GUEST_DEFAULT_ENV, GUEST_HOME, renumberGpus, wrapVariables } from '../core/variables.ts'
+import type { SandboxLaunchPlan } from './launch-plan.ts'
 import { buildHostMounts, resolveBindMounts } from './machine-view.ts'
+import type { NetworkPrograms } from './network.ts'
 
 /** The sandbox's launcher script: a `.ts` file in the repository, a `.js` file in the published package. */
 const PROGRAM = fileURLToPath(new URL(`./sandbox-main${import.meta.url.slice(-3)}`, import.meta.url))
 
 /**
- * The network stays shared, for downloads, forwards and groups. `--new-session` would take the command out of reach of the guardian's
+ * `--new-session` would take the command out of reach of the guardian's
  * TERM. It is not needed against TIOCSTI either, because the command's only terminal is its own.
  */
 const NAMESPACES = [
@@ -52,6 +54,14 @@ const MISSING: SandboxBlocker = {
   hint: 'install it, such as with `sudo apt install bubblewrap`',
 }
 
+const TUN_DEVICE = '/dev/net/tun'
+
+const APPARMOR_COMMAND = `echo 'abi <abi/4.0>, profile bwrap /usr/bin/bwrap flags=(unconfined) { userns, }' | sudo tee /etc/apparmor.d/bwrap && sudo apparmor_parser -r /etc/apparmor.d/bwrap`
+
+export interface SandboxRestrictions extends Pick<SandboxLaunchPlan, 'network'> {
+  readonly hidesPrivateFiles?: boolean
+}
+
 type Command = Pick<ExecutionSpec, 'argv' | 'cwd' | 'env' | 'defaultEnv' | 'folders'>
 type Confined = Pick<ExecutionSpec, 'argv' | 'cwd' | 'env' | 'defaultEnv' | 'isIsolated'>
 
@@ -74,6 +84,27 @@ export class Sandbox {
     return this.find() === undefined ? MISSING : undefined
   }
 
+  /** The programs that give a guest a network of its own, or why this machine cannot do that. */
+  findNetworkPrograms(): NetworkPrograms | Omit<SandboxBlocker, 'reason'> {
+    const [slirp4netns, nsenter] = [this.find('slirp4netns'), this.find('nsenter')]
+    if (slirp4netns === undefined || nsenter === undefined) {
+      const name = slirp4netns === undefined ? 'slirp4netns' : 'util-linux'
+      return {
+        cause: `${name} is not installed`,
+        hint: `install it, such as with \`sudo apt install ${name}\``,
+      }
+    }
+    try {
+      accessSync(TUN_DEVICE, constants.R_OK | constants.W_OK)
+      return { slirp4netns, nsenter }
+    } catch {
+      return {
+        cause: `the account of the node cannot open ${TUN_DEVICE}`,
+        hint: `type \`sudo modprobe tun; sudo chmod 666 ${TUN_DEVICE}\``,
+      }
+    }
+  }
+
   /**
    * @param home the folder of the machine that becomes the guest's home folder.
    * @param gpus the uuids of the NVIDIA GPUs that the command may use.
@@ -85,6 +116,7 @@ export class Sandbox {
     home: string | undefined,
     gpus: readonly string[],
     deviceFiles: readonly string[] = [],
+    { network, hidesPrivateFiles }: SandboxRestrictions = {},
   ): Confined {
     const bwrap = this.find()
     if (bwrap === undefined) throw new CodedError('guest.no_sandbox', { reason: MISSING.cause })
@@ -95,7 +127,7 @@ export class Sandbox {
     const view = {
       ...buildHostMounts(this.dataDir, pathsOf(true)),
       writable: [...homes, ...resolveBindMounts(pathsOf(false))],
-      devices: [...nodes.paths, ...deviceFiles],
+      devices: deviceFiles,
     }
     const cwd = resolve(GUEST_HOME, command.cwd ?? '.')
     const isShown = [...view.readOnly, ...view.writable].some(({ path }) => isAtOrBelow(cwd, path))
@@ -106,12 +138,14 @@ export class Sandbox {
     const finder = Object.keys(env).every((name) => /^[A-Za-z_]\w*$/.test(name))
       ? ['/bin/sh', '-c', FIND_PROGRAM, 'sh']
       : []
+    const searched = hidesPrivateFiles ? resolveBindMounts(pathsOf(true)).map(({ real }) => real) : undefined
+    const plan: SandboxLaunchPlan = { bwrap, mounts: view, gpus, searched, network }
     return {
       argv: [
         process.execPath,
         // Without `--`, Node.js would interpret some of the guest's arguments, such as `--env-file`.
-        ...['--', PROGRAM, bwrap],
-        ...[...this.optionsOf(bwrap), ...mountOptions(view), '--chdir', cwd, '--'],
+        ...['--', PROGRAM, JSON.stringify(plan)],
+        ...[...this.optionsOf(bwrap), '--chdir', cwd, '--'],
         // Reset the signal handlers, so that the command does not ignore the signals that bubblewrap ignores.
         ...['/usr/bin/env', '--default-signal', '--', ...finder, ...command.argv],
       ],
@@ -123,12 +157,12 @@ export class Sandbox {
   }
 
   /** Tests the sandbox by running `true` in it. */
-  async trial(): Promise<SandboxBlocker | undefined> {
+  async trial(network?: NetworkPrograms): Promise<SandboxBlocker | undefined> {
     const plain = this.plainBlocker()
     if (plain !== undefined) return plain
     // bubblewrap may have been updated since its options were cached.
     this.known = undefined
-    const { argv, env } = this.around({ argv: ['true'], cwd: '/', env: {} }, undefined, [])
+    const { argv, env } = this.around({ argv: ['true'], cwd: '/', env: {} }, undefined, [], [], { network })
     const [program, ...rest] = argv
     const said = await new Promise<string | undefined>((done) => {
       const options = { env, cwd: '/', timeout: LIMITS.sandboxTrialMsMax, killSignal: 'SIGKILL' } as const
@@ -139,9 +173,9 @@ export class Sandbox {
     return said === undefined ? undefined : refusal(said)
   }
 
-  private find(): string | undefined {
+  private find(program = 'bwrap'): string | undefined {
     const folders = this.searchPath.split(delimiter).filter((folder) => isAbsolute(folder))
-    return folders.map((folder) => join(folder, 'bwrap')).find((path) => existsSync(path))
+    return folders.map((folder) => join(folder, program)).find((path) => existsSync(path))
   }
 
   private optionsOf(bwrap: string): readonly string[] {
@@ -156,10 +190,12 @@ export class Sandbox {
 function refusal(said: string): SandboxBlocker {
   const [line = ''] = said.replace(/^populi: [^:]*: /, '').split('\n')
   const hint = line.includes("desktop's socket")
-    ? 'boot Linux 6.12 or newer with Landlock, or end the desktop'
+    ? 'give guests a network of their own (`sudo apt install slirp4netns`), boot Linux 6.12 or newer with Landlock, or end the desktop'
     : line.includes('default-signal')
       ? 'install GNU coreutils 8.31 or newer'
-      : 'allow user namespaces for bubblewrap: a container usually forbids them, and Ubuntu 24.04 needs an AppArmor profile that grants `userns` to /usr/bin/bwrap'
+      : /child failed|slirp4netns|nsenter/.test(said)
+        ? "repair slirp4netns, or let the guest use this machine's network with `populi guests share NODE --host-network`"
+        : `allow user namespaces for bubblewrap, which a container usually forbids; on Ubuntu 24.04, type \`${APPARMOR_COMMAND}\``
   return {
     reason: 'sandbox_refused',
     cause: `a trial of the sandbox has failed (${line.slice(0, LIMITS.sandboxErrorCharsMax)})`,
