@@ -33,6 +33,7 @@ export const PROTOCOL_FEATURES = {
   model_routes: 'The node also passes on the own routes of llama-server and vLLM, such as `/infill`.',
   model_forms: 'The node also passes on requests for audio and images, whose bodies can be multipart forms.',
   model_copies: 'The node sends a model to another machine, and hands a received one to its own server.',
+  model_copy_lists: 'The node lists the models that it is receiving, and cancels such a copy.',
   shared_tasks: 'The node lists its tasks for admins on other machines, and answers their calls about them.',
   keepers: 'The node takes over tasks that were typed on a machine that sleeps.',
   waking: 'The node sends the magic packet for a sleeping machine in its network when another node asks.',

@@ -1,7 +1,7 @@
 /** Copies between the real ollamas of desk and attic. The laptop has none. attic is a worker that shares nothing. */
 
 import { execFileSync, spawnSync } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import {
   appendFileSync,
@@ -13,9 +13,11 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { CLI, DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
@@ -31,6 +33,7 @@ import { tinyModel } from '../../bootstrap/testbeds/models/tiny-model.ts'
 import { KiB, MiB } from '../../src/base/index.ts'
 import { accountsCanRun, TestAccount } from './support/accounts.ts'
 import { untilConnected } from './support/conditions.ts'
+import { TestMesh } from './support/mesh.ts'
 import { addressOf, modelsEnv } from './support/models.ts'
 import { UploadGate } from './support/upload-gate.ts'
 
@@ -242,6 +245,18 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     await expect.poll(blobs).toEqual([])
   })
 
+  it('another admin lists a copy and cancels it', async () => {
+    gate.hold()
+    const running = failure(desk, 'tiny', 'attic')
+    await holding()
+    expect(await laptop.cli(['models', 'copies'])).toMatch(/tiny:latest +desk +attic +.* of 6\d.* running\n$/)
+    await laptop.cli(['models', 'cancel', 'tiny', 'attic'])
+    expect(await running).toContain('was cancelled from laptop')
+    await expect(laptop.cli(['models', 'cancel', 'tiny', 'attic'])).rejects.toThrow('is not receiving')
+    gate.release()
+    await expect.poll(blobs).toEqual([])
+  })
+
   it('a client that leaves its pull ends the copy', async () => {
     gate.hold()
     const url = await addressOf(desk)
@@ -382,5 +397,127 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     if (spawnSync('setfacl', ['--version']).status !== 0) return
     execFileSync('sh', ['-c', /`(sudo .*)`/.exec(said)?.[1]?.replaceAll('sudo ', '') ?? 'false'])
     expect(await copy(laptop, 'tiny', 'attic')).toContain('"type":"copied"')
+  })
+})
+
+describe.skipIf(!isInstalled('ollama-new'))('2 real nodes with ollama 0.24 and 0.40', () => {
+  type Side = 'old' | 'new'
+  let folder: string
+  let mesh: TestMesh
+  let servers: Record<Side, ServerProcess>
+  const digestOf = (bytes: Buffer): string => `sha256:${hash('sha256', bytes)}`
+  const upload = async (side: Side, body: Buffer): Promise<string> => {
+    await fetch(`${servers[side].url}/api/blobs/${digestOf(body)}`, { method: 'POST', body })
+    return digestOf(body)
+  }
+  const create = async (side: Side, model: string, fields: object): Promise<void> =>
+    expect(await post(`${servers[side].url}/api/create`, { model, stream: false, ...fields })).toEqual({
+      status: 'success',
+    })
+  const atSource = (model: string, to: Side): string => `${model}@${to === 'old' ? 'new' : 'old'}`
+  const copy = (model: string, to: Side): Promise<string> =>
+    mesh.get('old').cli(['models', 'copy', atSource(model, to), to, '--json'])
+  const refusal = (model: string, to: Side): Promise<string> =>
+    mesh
+      .get('old')
+      .cli(['models', 'copy', atSource(model, to), to])
+      .catch(String)
+  const modelfileOf = async (side: Side, model: string): Promise<string[]> =>
+    (await ollamaSays(folder, servers[side].url, 'show', '--modelfile', model))
+      .replace(/\/.*\/blobs/g, '')
+      .split('\n')
+      .sort()
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'populi-ollamas-'))
+    servers = {
+      old: await startOllama(join(folder, 'old')),
+      new: await startOllama(join(folder, 'new'), 'ollama-new'),
+    }
+    mesh = await TestMesh.form(['old', 'new'], (name) => ({
+      ...modelsEnv(servers[name as Side].url),
+      POPULI_MODELS_SHARE: 'on',
+    }))
+  })
+
+  afterAll(async () => {
+    await Promise.all([mesh, ...Object.values(servers)].map((one) => one.end()))
+    await rm(folder, { recursive: true, force: true })
+  })
+
+  describe.each([
+    ['old', 'new'],
+    ['new', 'old'],
+  ] as const)('from %s to %s', (from, to) => {
+    it('a created model arrives with all its parts', async () => {
+      const model = `me/${from}:v1`
+      const projector = gguf({ 'general.architecture': 'clip', 'general.type': 'projector' }, KiB)
+      await create(from, model, {
+        files: {
+          'a.gguf': await upload(from, tinyModel(from === 'old' ? 7 : 8)),
+          'b.gguf': await upload(from, projector),
+        },
+        template: '<{{ .Prompt }}>',
+        system: 'Be brief.',
+        license: ['one', 'two'],
+        parameters: { stop: ['a', 'b'], top_p: 0.91 },
+        messages: [{ role: 'user', content: 'hi' }],
+      })
+      expect(await copy(model, to)).toContain('"isUnchanged":false,"differs":[]')
+      expect(await modelfileOf(to, model)).toEqual(await modelfileOf(from, model))
+      expect(await copy(model, to)).toContain('"isUnchanged":true')
+    })
+
+    it('a template in the weights, which only 0.40 uses, does not make the copy a different model', async () => {
+      const weights = gguf({ 'general.architecture': 'llama', 'tokenizer.chat_template': '{{ messages }}' })
+      await create(from, from, { files: { 'a.gguf': await upload(from, weights) } })
+      expect(await copy(from, to)).toContain(to === 'old' ? '"differs":["template"]' : '"type":"copied"')
+      expect(await copy(from, to)).toContain('"isUnchanged":true')
+    })
+  })
+
+  it('a manifest list that 0.40 has pulled arrives, and 0.24 runs it', async () => {
+    const blobs = new Map<string, Buffer>()
+    const add = (mediaType: string, content: object) => {
+      const bytes = Buffer.isBuffer(content)
+        ? content
+        : Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType, ...content }))
+      blobs.set(digestOf(bytes), bytes)
+      return { mediaType, digest: digestOf(bytes), size: bytes.length }
+    }
+    const child = add('application/vnd.docker.distribution.manifest.v2+json', {
+      config: add('application/vnd.docker.container.image.v1+json', { model_format: 'gguf' }),
+      layers: [add('application/vnd.ollama.image.model', tinyModel(9))],
+    })
+    const list = add('application/vnd.ollama.manifest.list.v2+json', {
+      manifests: [
+        { ...child, digest: digestOf(Buffer.alloc(1)), runner: 'mlx', format: 'safetensors' },
+        { ...child, runner: 'llamacpp', format: 'gguf' },
+      ],
+    })
+    const registry = createServer(({ url = '', headers }, response) => {
+      const bytes = blobs.get(/sha256:\w+/.exec(url)?.[0] ?? list.digest)
+      response
+        .writeHead(bytes ? 200 : 404, {
+          'content-length': bytes?.length ?? 0,
+          location: `http://${headers.host}${url}`,
+        })
+        .end(bytes)
+    }).listen(0, '127.0.0.1')
+    onTestFinished(() => void registry.close())
+    await once(registry, 'listening')
+    const model = `127.0.0.1:${(registry.address() as AddressInfo).port}/me/pulled:v1`
+    await ollamaSays(folder, servers.new.url, 'pull', '--insecure', `http://${model}`)
+    expect(await copy(model, 'old')).toContain('"isUnchanged":false,"differs":[]')
+    const asked = { model, prompt: 'a', stream: false, options: { num_predict: 4, num_thread: 1 } }
+    expect((await post(`${servers.old.url}/api/generate`, asked))['response']).toMatch(/^[a-z]{4}$/)
+  })
+
+  it('a model that the other version cannot take is refused with the cause', async () => {
+    const adapter = await upload('old', gguf({ 'general.architecture': 'llama', 'general.type': 'adapter' }))
+    await create('old', 'tuned', { from: 'tiny', adapters: { 'a.gguf': adapter } })
+    expect(await refusal('tuned', 'new')).toMatch(/0.40.4\) cannot take tuned.*adapters/)
+    await create('new', 'recent', { from: 'tiny', requires: '0.35.0' })
+    expect(await refusal('recent', 'old')).toContain('needs ollama 0.35.0 or newer')
   })
 })

@@ -235,20 +235,23 @@ it('when the owner stops sharing, answers end and no request arrives any more', 
   await desk.cli(['models', 'share', 'on'])
 })
 
-it('while desk restarts, its model is never unknown, because clients do not repeat a request after 404', async () => {
+it('while desk restarts, requests wait, also for a server that starts after its node', async () => {
   await deskAnswers()
   const answers = new Set<string>()
   let isBack = false
   const restarted = desk
     .end('SIGTERM')
+    .then(() => far.close())
     .then(() => desk.up())
+    .then(() => expect.poll(() => placesOf(laptop, 'big')).toEqual({ desk: 'model_server_down' }))
+    .then(() => far.startAgain())
     .then(deskAnswers)
     .finally(() => {
       isBack = true
     })
   while (!isBack) answers.add(String(await answerer(chat(url, 'big'))))
   await restarted
-  expect([...answers].filter((answer) => !/^(desk$|50[23] .*desk)/.test(answer))).toEqual([])
+  expect([...answers]).toEqual(['desk'])
 })
 
 it('when desk is killed, a stream ends with an error, and a request without a first byte moves', async () => {
@@ -258,7 +261,7 @@ it('when desk is killed, a stream ends with an error, and a request without a fi
   await desk.end('SIGKILL')
   expect(await answer.text()).toMatch(/^data: 1\n\ndata: \{"type":"error".*desk was lost.*\n\n$/)
   expect(await answerer(waiting)).toBe('laptop')
-  expect(await answerer(chat(url, 'big'))).toMatch(/^503 .*desk: the node/)
+  expect(await laptop.cli(['models', 'big'])).toContain('A request waits for desk')
   expect(await (await fetch(`${url}/v1/models`)).json()).toMatchObject({
     data: [{ id: 'chat' }, { id: 'small' }],
   })

@@ -267,6 +267,24 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       expect(await textOf('split')).not.toBe('')
     })
 
+    it('a frozen helper ends the answer with an error, and frees both GPUs', async () => {
+      await textOf('split')
+      const [ofHelper = expect.fail()] = await running('helper split')
+      for (const pid of await processesOf(ofHelper.taskId)) process.kill(pid, 'SIGSTOP')
+      expect(await ask('split').all).toContain('its helper on attic has hung')
+      for (const node of [desk, attic]) await expectGpu(node, 'free')
+    })
+
+    it('`ollama ps` gets the size of the weights that the command names', async () => {
+      await writeFile(join(homeOf('desk'), 'sized.gguf'), Buffer.alloc(4321))
+      await configure({ ...START, sized: { command: ['sh', '-c', 'exec "$@"', '~/sized.gguf', ...played] } })
+      await textOf('sized')
+      expect(String(execFileSync(...on('desk', 'curl', '--silent', '127.0.0.1:9849/api/ps')))).toContain(
+        '"size":4321,',
+      )
+      await configure(START)
+    })
+
     it("the owner's game on the helper's GPU stops the whole server", async () => {
       const { attic: gpu = expect.fail() } = gpus
       await textOf('split')

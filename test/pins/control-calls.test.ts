@@ -82,6 +82,7 @@ const askAll = (client: ControlClient): readonly (() => Promise<unknown>)[] => [
   () => client.models({}),
   () => client.models({ enabled: true, share: false }),
   () => client.copyModel({ model: 'qwen3:14b@desk', to: 'attic', replaces: false }, ...READER),
+  () => client.modelCopies({ cancel: { model: 'qwen3:14b', to: 'attic' } }),
   () => client.reactions({ does: 'show' }),
   () => client.reactions({ does: 'reload' }),
   () => client.reactions({ does: 'mute', forMs: 60_000 }),

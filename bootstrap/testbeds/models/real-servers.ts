@@ -12,7 +12,7 @@ import { tinyModel } from './tiny-model.ts'
 
 export const TOOLS = fileURLToPath(new URL('../../../node_modules/.cache/models', import.meta.url))
 
-type Tool = 'llama-server' | 'ollama' | 'python' | 'litellm' | 'whisper-server'
+type Tool = 'llama-server' | 'ollama' | 'ollama-new' | 'python' | 'litellm' | 'whisper-server'
 export const toolPath = (tool: Tool): string => join(TOOLS, tool, 'bin', tool)
 export const isInstalled = (tool: Tool): boolean => existsSync(toolPath(tool))
 
@@ -112,9 +112,9 @@ export async function ollamaSays(folder: string, url: string, ...args: readonly 
 }
 
 /** Starts ollama with the model `tiny`. */
-export async function startOllama(folder: string): Promise<ServerProcess> {
+export async function startOllama(folder: string, tool: Tool = 'ollama'): Promise<ServerProcess> {
   const server = new ServerProcess((port) => ({
-    argv: [toolPath('ollama'), 'serve'],
+    argv: [toolPath(tool), 'serve'],
     env: ollamaEnv(folder, `127.0.0.1:${port}`),
   }))
   writeFileSync(

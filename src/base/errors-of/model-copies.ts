@@ -30,7 +30,7 @@ export const MODEL_COPIES_ERRORS = {
     '{node} is already receiving {model} from {source}',
     409,
     5,
-    'wait for that copy, or end it with Ctrl-C, and then try again',
+    'wait for that copy, or end it with `populi models cancel {model} {node}`, and then try again',
   ),
   'models.copy_too_old': entry(
     'the version of populi on {node} cannot copy models',
@@ -85,6 +85,36 @@ export const MODEL_COPIES_ERRORS = {
     409,
     4,
     'if ollama runs in a container, mount its store at the same path inside and outside and set OLLAMA_MODELS to it; otherwise download the model on {node} again',
+  ),
+  'models.store_unknown': entry(
+    'ollama on {node} (version {version}) stores {model} in a layout that populi does not know: {why}',
+    409,
+    4,
+    'update populi on {node}, or download the model on the other machine',
+  ),
+  'models.ollama_incompatible': entry(
+    'ollama on {node} (version {version}) cannot take {model}: {why}',
+    409,
+    4,
+    'install on {node} the version that `ollama --version` shows on {source}, or change the model',
+  ),
+  'models.no_copy': entry(
+    '{node} is not receiving "{model}"',
+    404,
+    3,
+    '`populi models copies` lists the running copies',
+  ),
+  'models.copy_cancelled': entry(
+    'the copy of {model} was cancelled from {by}',
+    409,
+    1,
+    'run the command again to send the missing files',
+  ),
+  'models.copy_list_too_old': entry(
+    'the version of populi on {node} cannot list or cancel copies',
+    409,
+    4,
+    'press Ctrl-C where the copy was started, or update populi on {node}',
   ),
   'models.damaged': entry(
     'the file {path} of {model} on {node} does not match its checksum',

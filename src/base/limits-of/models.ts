@@ -43,6 +43,8 @@ export const MODELS_LIMITS = {
   modelStartMsMax: 30 * 60_000,
   /** Helper machines of one server of `models.start`. llama.cpp works with 16 devices at most. More are refused with `config.invalid`. */
   modelHelpersMax: 15,
+  /** Time for which a helper may use no CPU although it has work. One step on a GPU takes seconds. After it, its server is stopped with `models.helper_lost`. */
+  modelHelperStallMsMax: 60_000,
   /** Streams to one machine that stay open for further requests. Above the limit, a stream is closed after its answer. */
   modelIdleStreamsMax: 16,
 } as const

@@ -93,7 +93,35 @@ const copyModelNoticeSchema = z.discriminatedUnion('type', [
 ])
 export type CopyModelNotice = z.infer<typeof copyModelNoticeSchema>
 
+const modelCopiesRequestSchema = z.object({
+  cancel: optional(copyModelRequestSchema.pick({ model: true, to: true })),
+})
+export type ModelCopiesRequest = z.infer<typeof modelCopiesRequestSchema>
+
+const modelCopiesSchema = z.object({
+  copies: list(
+    z.object({
+      model: text,
+      from: text,
+      to: nodeIdField,
+      bytes: count,
+      bytesTotal: count,
+      isWaiting: z.boolean(),
+    }),
+  ),
+  warnings: list(text),
+})
+export type ModelCopiesView = z.infer<typeof modelCopiesSchema>
+
 export const MODELS_CALLS = {
+  /** Lists the running copies of the mesh, or cancels one and returns it. */
+  modelCopies: defineCall({
+    route: 'POST /v1/models/copies',
+    roles: ADMIN,
+    input: modelCopiesRequestSchema,
+    output: modelCopiesSchema,
+    audit: ({ cancel }) => cancel && { action: 'models.cancel', subject: `${cancel.model} to ${cancel.to}` },
+  }),
   /** Copies a model from the ollama of one machine to that of another. */
   copyModel: defineStreamCall({
     route: 'POST /v1/models/copy',

@@ -14,6 +14,7 @@ interface TcpSocket {
   readonly local: SocketEnd
   readonly remote: SocketEnd
   readonly state: string
+  readonly hasUnreadBytes: boolean
   readonly uid: number
   readonly inode: string
 }
@@ -46,8 +47,17 @@ function rowsOf(table: string): readonly TcpSocket[] {
     .split('\n')
     .slice(1)
     .map((line) => {
-      const [, local = '', remote = '', state = '', , , , uid, , inode = ''] = line.trim().split(/\s+/)
-      return { local: endOf(local), remote: endOf(remote), state, uid: Number(uid), inode }
+      const [, local = '', remote = '', state = '', queues = '', , , uid, , inode = ''] = line
+        .trim()
+        .split(/\s+/)
+      return {
+        local: endOf(local),
+        remote: endOf(remote),
+        state,
+        hasUnreadBytes: !/:0+$/.test(queues),
+        uid: Number(uid),
+        inode,
+      }
     })
 }
 
@@ -78,6 +88,13 @@ export async function clientPortsOf(port: number): Promise<readonly number[]> {
     return remote.port === port && LOOPBACK.has(remote.address) ? [local.port] : []
   })
 }
+
+/** Whether the server at `port` has unread input. A connection that it has not accepted has inode 0, and does not count. */
+export const portHasUnreadInput = async (port: number): Promise<boolean> =>
+  ((await tcpSockets()) ?? []).some(
+    ({ state, local, inode, hasUnreadBytes }) =>
+      state === ESTABLISHED && local.port === port && inode !== '0' && hasUnreadBytes,
+  )
 
 type Connection = Pick<Socket, 'localAddress' | 'localPort' | 'remoteAddress' | 'remotePort'>
 

@@ -33,3 +33,7 @@ export async function memoryKibOf(pid: number, isShared: boolean): Promise<numbe
   const fields = text.matchAll(/^(?:Pss_|Rss)(?:Anon|Shmem):\s*(\d+)/gm)
   return [...fields].reduce((sum, [, kib]) => sum + Number(kib), 0)
 }
+
+/** Whether a process is stopped, or waits uninterruptibly in the kernel, as for a driver. */
+export const isProcessBlocked = (pid: number): boolean =>
+  /^State:\s+[DTt]/m.test(readKernelFile(`/proc/${pid}/status`))

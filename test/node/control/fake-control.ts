@@ -108,6 +108,7 @@ export class FakeControl implements NodeControl {
   doctor: NodeControl['doctor'] = async () => this.examination
   orders: NodeControl['orders'] = () => ORDERS
   models: NodeControl['models'] = () => Promise.reject(new CodedError('models.off'))
+  modelCopies: NodeControl['modelCopies'] = async () => ({ copies: [], warnings: [] })
   copyModel: NodeControl['copyModel'] = () => Promise.reject(new CodedError('models.off'))
   wake: NodeControl['wake'] = ({ node }) => Promise.reject(new CodedError('wake.not_allowed', { node }))
   wakeSettings: NodeControl['wakeSettings'] = () => ({ wakeable: false, sleepWhenIdleMs: 0, cards: [] })

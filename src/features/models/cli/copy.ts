@@ -4,8 +4,9 @@ import { addCommand, type Cli, TransferProgressLine } from '../../../cli/index.t
 import { createColourizer, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { type CopyModelNotice, type CopyModelRequest, MODELS_CALLS } from '../spec.ts'
+import { renderModelCopies } from './render.ts'
 
-export function addModelCopyCommand(cli: Cli, models: Command): void {
+export function addModelCopyCommands(cli: Cli, models: Command): void {
   addCommand<{ replace?: boolean }>(cli, models, 'copy', {
     summary: "copy a model into another machine's ollama",
     description:
@@ -16,6 +17,25 @@ export function addModelCopyCommand(cli: Cli, models: Command): void {
     .argument('<model>', 'name of a model; MODEL@NODE names the source')
     .argument('<node>', 'the machine that gets it')
     .option('--replace', 'replace a different model of this name on that machine')
+  addCommand(cli, models, 'copies', {
+    summary: 'list the running copies of models',
+    examples: ['populi models copies'],
+    run: async () =>
+      cli.answer(await cli.clientOf(MODELS_CALLS).modelCopies({}), (view) =>
+        renderModelCopies(view, cli.display),
+      ),
+  })
+  addCommand(cli, models, 'cancel', {
+    summary: 'cancel the copy of a model, wherever it was started',
+    examples: ['populi models cancel qwen3:14b attic'],
+    run: async (_, [model = '', to = '']) =>
+      cli.answer(
+        await cli.clientOf(MODELS_CALLS).modelCopies({ cancel: { model, to } }),
+        () => `The copy of ${printable(model)} to ${printable(to)} is cancelled.\n`,
+      ),
+  })
+    .argument('<model>', 'name of a model')
+    .argument('<node>', 'the machine that is receiving it')
 }
 
 async function copy(cli: Cli, request: CopyModelRequest): Promise<void> {

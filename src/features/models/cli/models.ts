@@ -3,7 +3,7 @@ import { CodedError, toCodedError } from '../../../base/index.ts'
 import { onOffKind, parseValueOrThrow } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { MODELS_CALLS } from '../spec.ts'
-import { addModelCopyCommand } from './copy.ts'
+import { addModelCopyCommands } from './copy.ts'
 import { renderModelChoice, renderModels } from './render.ts'
 
 /** The exit code when turning the proxy or sharing on or off did not take effect. */
@@ -39,7 +39,7 @@ export function addModels(cli: Cli, program: Command): void {
     examples: ['populi models share on'],
     run: (_, [word]) => change(cli, 'share', parseValueOrThrow(onOffKind, 'argument', word)),
   }).argument('<on|off>', 'whether the other machines may send requests')
-  addModelCopyCommand(cli, command)
+  addModelCopyCommands(cli, command)
 }
 
 async function change(cli: Cli, name: 'enabled' | 'share', on: boolean): Promise<void> {

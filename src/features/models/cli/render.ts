@@ -1,7 +1,7 @@
 import { formatSize } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { type Column, printable, renderTable } from '../../../cli/render/index.ts'
-import type { ModelsView, ModelView } from '../spec.ts'
+import type { ModelCopiesView, ModelsView, ModelView } from '../spec.ts'
 
 type Display = Cli['display']
 
@@ -72,6 +72,18 @@ export function renderModelChoice(view: ModelsView, display: Display): string {
     lines(notices(view))
   )
 }
+
+const COPY_COLUMNS: readonly Column<ModelCopiesView['copies'][number]>[] = [
+  { title: 'MODEL', cell: ({ model }) => model },
+  { title: 'FROM', cell: ({ from }) => from },
+  { title: 'TO', cell: ({ to }) => to },
+  { title: 'SENT', cell: ({ bytes, bytesTotal }) => `${formatSize(bytes)} of ${formatSize(bytesTotal)}` },
+  { title: 'STATE', cell: ({ isWaiting, from }) => (isWaiting ? `waiting for ${from}` : 'running') },
+]
+
+export const renderModelCopies = ({ copies, warnings }: ModelCopiesView, display: Display): string =>
+  (copies.length === 0 ? 'No running copy was found.\n' : renderTable(COPY_COLUMNS, copies, display)) +
+  lines(warnings.map((warning) => `warning: ${warning}`))
 
 const notices = ({ waiting, warnings }: ModelsView): readonly string[] => [
   ...(waiting === 0 ? [] : [`${requests(waiting)} ${waiting === 1 ? 'waits' : 'wait'} for a server.`]),

@@ -50,6 +50,7 @@ export class ModelProxy {
   private readonly mayBeGuest: ((socket: Socket) => Promise<boolean>) | undefined
   private rules: ProxyAccessRules = { origins: [], token: undefined }
   private readonly budget = new RequestBudget()
+  private readonly open = new Set<RequestCancellation>()
 
   /** @param mayBeGuest returns true for a caller that needs the token even on loopback. */
   constructor(
@@ -78,6 +79,12 @@ export class ModelProxy {
   follow(addresses: readonly string[], rules: ProxyAccessRules): Promise<void> {
     this.rules = rules
     return this.listeners.follow(addresses, rules.token !== undefined)
+  }
+
+  /** Stops listening, and answers the open requests with `reason`. */
+  close(reason: CodedError): void {
+    for (const cancel of this.open) cancel.fire(reason)
+    this.listeners.close()
   }
 
   private async serve(exchange: Exchange, path: string, isOnLoopback: boolean): Promise<void> {
@@ -126,6 +133,7 @@ export class ModelProxy {
   ): Promise<void> {
     this.budget.take(1, 0)
     const cancel = new RequestCancellation()
+    this.open.add(cancel)
     let bytes = 0
     let comments: NodeJS.Timeout | undefined
     response.on('close', () => {
@@ -144,6 +152,7 @@ export class ModelProxy {
       if (question.wantsEvents) comments = setInterval(() => reply.keepWaiting(), COMMENT_EVERY_MS)
       await answer(question, cancel)
     } finally {
+      this.open.delete(cancel)
       clearInterval(comments)
       this.budget.giveBack(1, bytes)
     }

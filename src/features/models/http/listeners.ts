@@ -10,6 +10,8 @@ type Handler = (request: IncomingMessage, response: ServerResponse, isOnLoopback
 
 /** Longer than the idle timeout of clients, so that the server never closes a connection just as a client reuses it. */
 const KEEP_ALIVE_MS = 120_000
+/** How long a client has to read its last response after the proxy is closed. */
+const CLOSE_GRACE_MS = 3000
 
 const LISTEN_PROBLEMS: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another program uses the port',
@@ -30,6 +32,7 @@ export class ModelProxyListeners {
   private addresses: readonly string[] = []
   private readonly opened = new Map<string, Opened>()
   private readonly connections = new Set<Socket>()
+  private readonly closing = new WeakSet<Socket>()
 
   constructor(handler: Handler) {
     this.handler = handler
@@ -67,10 +70,13 @@ export class ModelProxyListeners {
     this.failures = failures
   }
 
-  /** Closes all listeners and aborts the open requests. */
+  /** Closes all listeners at once, and each connection after its open response. */
   close(): void {
     for (const address of this.opened.keys()) this.release(address)
-    for (const socket of this.connections) socket.destroy()
+    for (const socket of this.connections) {
+      this.closing.add(socket)
+      setTimeout(() => socket.destroy(), CLOSE_GRACE_MS).unref()
+    }
     this.addresses = []
     this.failures = []
   }
@@ -99,6 +105,9 @@ export class ModelProxyListeners {
     const server = process
       .getBuiltinModule('node:http')
       .createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => {
+        const { socket } = request
+        if (this.closing.has(socket)) return void socket.destroy()
+        response.once('finish', () => this.closing.has(socket) && socket.destroySoon())
         // If this listener has been closed, close the connection after the response.
         if (!server.listening) response.shouldKeepAlive = false
         this.handler(request, response, isLoopback(host) || this.isListedLoopback(request.socket))

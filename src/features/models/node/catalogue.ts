@@ -39,6 +39,9 @@ export type RankedModelServer = ModelVerdict<ModelLocation>
 /** How long a server is ranked last after it has failed. */
 const FAILED_MS = 30_000
 
+/** The objections that a restart of the server's machine causes. */
+const RESTART_REASONS: readonly Reason[] = ['worker_not_alive', 'worker_not_connected', 'model_server_down']
+
 export class MeshModelCatalogue {
   readonly peers: PeerModelListCache
   private readonly context: ModelsContext
@@ -57,7 +60,8 @@ export class MeshModelCatalogue {
     this.peers = new PeerModelListCache(context)
   }
 
-  follow({ aliases }: ModelsConfig): void {
+  follow({ aliases, waitMs }: ModelsConfig): void {
+    this.peers.restartMs = waitMs
     this.aliasNames = Object.keys(aliases)
     this.aliases = new Map(
       Object.entries(aliases).map(([name, models]) => [normalizeModelName(name), models]),
@@ -95,10 +99,21 @@ export class MeshModelCatalogue {
     return rankModelServers(author.length > 0 ? author : places, buildPlacementPolicy(this.context.config))
   }
 
+  /** Whether a server is worth waiting for, because its machine was lost so recently that it may be restarting. */
+  mayBeRestarting({ candidate, objections }: RankedModelServer): boolean {
+    const others = objections.filter((reason) => !RESTART_REASONS.includes(reason))
+    return (
+      others.length < objections.length &&
+      canAnswerSoon({ candidate, objections: others }) &&
+      this.peers.mayBeRestarting(candidate.node.peer)
+    )
+  }
+
   /** The candidates for a request that names no model: the distinct models of all servers except ollama and LM Studio. */
   soleModels(): readonly string[] {
-    const all = this.rank({})
-      .filter(canAnswerSoon)
+    const ranked = this.rank({})
+    const usable = ranked.filter(canAnswerSoon)
+    const all = (usable.length > 0 ? usable : ranked.filter((one) => this.mayBeRestarting(one)))
       .map(({ candidate }) => candidate.offer)
       .filter(({ ollamaVersion, kind }) => ollamaVersion === undefined && kind !== 'LM Studio')
     // Group by the weights' fingerprint, so that the aliases of one model count once.

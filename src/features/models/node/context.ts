@@ -26,6 +26,8 @@ export interface ModelsContext extends Omit<PeerAccessContext, 'remote'> {
   readonly knows: (peer: PeerId, feature: ProtocolFeature) => boolean
   /** Whether a machine can be woken once it has gone to sleep. */
   readonly isWakeable: (peer: PeerId) => boolean
+  /** When the connection to a peer last ended. */
+  readonly disconnectedAt: (peer: PeerId) => number | undefined
   readonly wake: (peer: PeerId) => void
   readonly meta: MetaStore
   readonly starts: StartContext

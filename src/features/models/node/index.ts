@@ -32,6 +32,11 @@ export function create(host: Host): FeatureParts<typeof MODELS_CALLS, Models> {
   const recordOf = (peer: PeerId): NodeRecord | undefined =>
     (host.hooks.one('sleepers')?.of(peer) ?? membership.member(peer))?.record
   let readyAt = host.scheduler.now()
+  const disconnectedAt = new Map<PeerId, number>()
+  host.network.onPeer(({ type, peer }) => {
+    if (type === 'disconnected' && recordOf(peer) !== undefined)
+      disconnectedAt.set(peer, host.scheduler.now())
+  })
   const context: ModelsContext = {
     ...buildPeerContext(host),
     config,
@@ -48,6 +53,7 @@ export function create(host: Host): FeatureParts<typeof MODELS_CALLS, Models> {
       return supportsProtocolFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
     },
     knows: (peer, feature) => supportsProtocolFeature(recordOf(peer), feature),
+    disconnectedAt: (peer) => disconnectedAt.get(peer),
     isWakeable: (peer) => Array.isArray(recordOf(peer)?.wake_cards),
     wake: (peer) => host.hooks.one('sleepers')?.want(peer),
     meta: host.stores.meta,
@@ -69,7 +75,11 @@ export function create(host: Host): FeatureParts<typeof MODELS_CALLS, Models> {
     pull: copies.pull,
   })
   return {
-    handlers: { models: (request) => models.control(request), copyModel: copies.copyModel },
+    handlers: {
+      models: (request) => models.control(request),
+      copyModel: copies.copyModel,
+      modelCopies: copies.modelCopies,
+    },
     onWorkStop: copies.stop,
     service: models,
     ready: () => {

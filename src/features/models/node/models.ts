@@ -103,7 +103,7 @@ export class Models {
     this.versionAtRest = this.version
     this.stopRetry?.()
     const { running } = this
-    running?.stop()
+    running?.stop(new CodedError('node.stopping'))
     this.running = undefined
     await running?.own.leftHelpers()
   }
@@ -168,7 +168,7 @@ export class Models {
       await this.running.follow(config, token)
     } else if (this.running !== undefined || this.versionAtRest !== undefined) {
       this.running?.served.refuse()
-      this.running?.stop()
+      this.running?.stop(new CodedError('models.off'))
       this.running = undefined
       this.versionAtRest = undefined
     } else return

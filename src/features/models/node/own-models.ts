@@ -241,7 +241,9 @@ export class LocalModelServers {
       ...(task?.needs.gpus === 0 ? [] : gpus),
       ...others.filter(({ layer }) => layer !== 'integrated'),
     ].reduce((sum, { memoryMib = 0 }) => sum + memoryMib, 0)
-    return mib > BUILT_IN_GPU_MIB && mib * MiB >= sizeBytes / 2
+    // The weights of a started server may be split across machines, so only its stated need counts.
+    const neededMib = task === undefined ? sizeBytes / MiB : (task.needs.min_vram_mib ?? 0)
+    return mib > BUILT_IN_GPU_MIB && mib >= neededMib / 2
   }
 
   /** Refreshing the GPUs notifies `sharing`, which then calls `changed` on this object. */

@@ -15,6 +15,8 @@ const COUNTS_MS = 5000
 
 interface Known {
   readonly offers: readonly ModelOffer[]
+  /** Models that the machine has not listed again since its restart, because its node can start before their server. */
+  readonly awaited?: readonly ModelOffer[]
   readonly loading?: readonly string[] | undefined
   readonly version: number | undefined
   readonly at: number
@@ -22,6 +24,8 @@ interface Known {
 }
 
 export class PeerModelListCache {
+  /** How long after a disconnect a machine is assumed to be restarting. */
+  restartMs = 0
   private readonly context: ModelsContext
   private readonly known = new Map<PeerId, Known>()
   private readonly fetching = new Map<string, Promise<void>>()
@@ -35,9 +39,16 @@ export class PeerModelListCache {
   /** Returns a node's cached models, even if the node is unreachable, so that an error can name it. */
   of(node: Candidate, isWanted: (name: string) => boolean): readonly ModelOffer[] {
     if (!this.shares(node)) return []
-    const all = node.sleep === undefined ? this.known.get(node.peer)?.offers : this.sleepers.of(node.peer)
+    const { offers: listed = [], awaited = [] } = this.known.get(node.peer) ?? {}
+    const awake = awaited.length > 0 && this.mayBeRestarting(node.peer) ? [...listed, ...awaited] : listed
+    const all = node.sleep === undefined ? awake : this.sleepers.of(node.peer)
     const offers = all?.filter(({ name }) => isWanted(name)) ?? []
     return this.ageMs(node) < COUNTS_MS ? offers : offers.map((offer) => ({ ...offer, othersRequests: 0 }))
+  }
+
+  mayBeRestarting(peer: PeerId): boolean {
+    const { scheduler, disconnectedAt } = this.context
+    return scheduler.now() - (disconnectedAt(peer) ?? Number.NEGATIVE_INFINITY) < this.restartMs
   }
 
   loadingOn(node: Candidate): readonly string[] {
@@ -95,7 +106,14 @@ export class PeerModelListCache {
     const version = versionAt(peer)
     try {
       const { offers, loading } = await rpc.request(peer, LIST_MODELS, { looks: pollsServers }, FETCH_MS)
-      this.known.set(peer, { offers, loading, version, at: scheduler.now(), failure: undefined })
+      this.known.set(peer, {
+        offers,
+        awaited: this.findAwaited(peer, offers),
+        loading,
+        version,
+        at: scheduler.now(),
+        failure: undefined,
+      })
       this.sleepers.learn(peer, offers)
     } catch (thrown) {
       this.known.set(peer, {
@@ -106,6 +124,16 @@ export class PeerModelListCache {
         failure: toCodedError(thrown).message,
       })
     }
+  }
+
+  private findAwaited(peer: PeerId, offers: readonly ModelOffer[]): readonly ModelOffer[] {
+    const known = this.known.get(peer)
+    if (known === undefined || !this.mayBeRestarting(peer)) return []
+    const isFromBefore = known.at <= (this.context.disconnectedAt(peer) ?? 0)
+    const objection = { reason: 'model_server_down', text: 'its server has not started again' }
+    return (isFromBefore ? known.offers : (known.awaited ?? []))
+      .filter(({ server }) => !offers.some((offer) => offer.server === server))
+      .map((offer) => ({ ...offer, objection }))
   }
 
   /** Whether a node shares models. A known node without a record still counts, because after a restart its record arrives later than its connection. */

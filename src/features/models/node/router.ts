@@ -38,10 +38,14 @@ import {
 
 /** How often a waiting request checks for a usable server. The check reads cached data, so it is cheap. */
 const RETRY_MS = 100
+/** How often a restarted machine is made to poll its servers while requests wait for one of them. */
+const RESCAN_MS = 1000
 
 /** Only the start of a response is searched for its id, because servers put the id before the text. */
 const ID_WITHIN_BYTES = 4096
 const OVERLOADED = [429, 503]
+/** A node that is stopping or starting causes these errors while it is connected. */
+const LOSSES: readonly string[] = ['models.machine_lost', 'node.stopping']
 const REFUSALS: readonly string[] = ['models.refused', 'models.cannot_stop']
 
 interface RouterInit {
@@ -56,6 +60,7 @@ export class Router implements ModelService {
   private readonly context: ModelsContext
   private readonly init: RouterInit
   private readonly peers: RemoteModelClient
+  private rescansAt = 0
 
   constructor(context: ModelsContext, init: RouterInit) {
     this.context = context
@@ -108,6 +113,8 @@ export class Router implements ModelService {
         const error = await this.attempt(next, request, reply, cancel)
         if (error === undefined) return
         if (reply.hasBegun || cancel.reason !== undefined) throw error
+        // A long answer may have used up the waiting time before its machine was lost.
+        if (tries.isFirstLoss(error)) waitsUntil = scheduler.now() + waitMs()
         tries.add(next, error, reply.status)
       } else if (!hasScanned) {
         // Rescan once before waiting or failing: the model may have just been downloaded.
@@ -122,7 +129,9 @@ export class Router implements ModelService {
       } else if (
         scheduler.now() < waitsUntil &&
         // Keep waiting after waking a machine, because its node may come up before its model server.
-        (all.length === 0 ? hasWoken || catalogue.loading(nodes).length > 0 : left.some(isAwakeAndMayAnswer))
+        (all.length === 0
+          ? hasWoken || catalogue.loading(nodes).length > 0
+          : this.awaitsRestart(request, left) || left.some(isAwakeAndMayAnswer))
       ) {
         await this.pause(cancel)
         tries.forgetRefusals()
@@ -141,6 +150,18 @@ export class Router implements ModelService {
     if (asleep.some(({ sleep }) => sleep?.state === 'waking')) return true
     if (asleep[0] === undefined || only('model_server_loading').length > 0) return false
     this.context.wake(asleep[0].peer)
+    return true
+  }
+
+  /** Whether the request waits for a machine that may be restarting. If so, the servers are polled again. */
+  private awaitsRestart({ unloads }: RequestWithModel, left: readonly RankedModelServer[]): boolean {
+    const { catalogue } = this.init
+    if (unloads || !left.some((server) => catalogue.mayBeRestarting(server))) return false
+    const now = this.context.scheduler.now()
+    if (now >= this.rescansAt) {
+      this.rescansAt = now + RESCAN_MS
+      void catalogue.peers.scan()
+    }
     return true
   }
 
@@ -281,14 +302,20 @@ class Tries {
   /** The servers that refused this request temporarily. They are tried again after a pause. */
   private readonly refused = new Set<string>()
   private readonly excused = new Set<string>()
+  private hasLost = false
+
+  isFirstLoss({ code }: CodedError): boolean {
+    return !this.hasLost && LOSSES.includes(code)
+  }
 
   add({ key }: ModelLocation, error: CodedError, status: number | undefined): void {
     this.lastError = error
-    // These errors get one retry: a lost connection may already be restored, as after a sleep, and 503 may mean that a model is loading.
-    const isTransient = error.code === 'models.machine_lost' || status === 503
-    const isExcused = isTransient && !this.excused.has(key)
-    if (isTransient) this.excused.add(key)
-    const tried = error.code === 'models.refused' || isExcused ? this.refused : this.failed
+    const isLost = LOSSES.includes(error.code)
+    this.hasLost ||= isLost
+    // 503 gets one retry, because it may mean that a model is loading.
+    const isExcused = status === 503 && !this.excused.has(key)
+    if (isExcused) this.excused.add(key)
+    const tried = error.code === 'models.refused' || isLost || isExcused ? this.refused : this.failed
     tried.add(key)
   }
 

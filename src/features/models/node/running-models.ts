@@ -1,3 +1,4 @@
+import { CodedError } from '../../../base/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
 import { canAnswerSoon } from '../../../placement/index.ts'
 import { ModelProxy, unknownModelError } from '../http/index.ts'
@@ -49,7 +50,7 @@ export class ModelProxyRuntime {
     this.config = config
     this.token = token
     if (!config.share) this.served.refuse()
-    if (!config.enabled) this.proxy.listeners.close()
+    if (!config.enabled) this.proxy.close(new CodedError('models.off'))
     this.own.follow(config)
     this.catalogue.follow(config)
     await this.listen()
@@ -62,9 +63,9 @@ export class ModelProxyRuntime {
     return this.proxy.follow(enabled ? listen : [], { origins, token: this.token })
   }
 
-  stop(): void {
+  stop(reason: CodedError): void {
     this.stopPolling()
-    this.proxy.listeners.close()
+    this.proxy.close(reason)
     this.router.stop()
     this.served.stop()
     this.own.stop()
@@ -78,7 +79,7 @@ export class ModelProxyRuntime {
     const verdicts = catalogue
       .rank(model === undefined ? {} : { model })
       .filter(({ candidate }) => model !== undefined || candidate.offer.isUnlisted !== true)
-    const models = verdicts.map(viewOf)
+    const models = verdicts.map((verdict) => viewOf(verdict, catalogue.mayBeRestarting(verdict)))
     if (model === undefined) models.sort((one, other) => one.name.localeCompare(other.name, 'en'))
     else if (models.length === 0) throw unknownModelError(model, catalogue.listed())
     const warnings = [
@@ -98,7 +99,7 @@ export class ModelProxyRuntime {
   }
 }
 
-function viewOf(verdict: RankedModelServer): ModelView {
+function viewOf(verdict: RankedModelServer, mayBeRestarting: boolean): ModelView {
   const { node, offer, fitsGpu, openRequests, hasFailed } = verdict.candidate
   const { name, kind, state, detail, sizeBytes } = offer
   return {
@@ -113,6 +114,6 @@ function viewOf(verdict: RankedModelServer): ModelView {
     ...(detail !== undefined && { detail }),
     reasons: verdict.objections,
     why: formatServerObjections(verdict),
-    mayWait: verdict.objections.length > 0 && canAnswerSoon(verdict),
+    mayWait: mayBeRestarting || (verdict.objections.length > 0 && canAnswerSoon(verdict)),
   }
 }

@@ -268,3 +268,13 @@ it('a body from a Windows file gets another name for its model and keeps a seed 
     '{"model":"b",\r\n"seed":9223372036854775807,"t":1.0}',
   )
 })
+
+it('a proxy that is switched off tells an open request why', async () => {
+  const proxy = new ModelProxy(service)
+  await proxy.follow(['127.0.0.1:0'], RULES)
+  answer = (_, __, cancel) => cancel.race(new Promise(() => proxy.close(new CodedError('models.off'))))
+  expect(await ask(CHAT, BODY, {}, proxy.listeners.urls[0])).toMatchObject({
+    status: 503,
+    text: expect.stringContaining('models.off'),
+  })
+})

@@ -4,11 +4,11 @@ import { parseModelRequest, RequestCancellation } from '../../../../src/features
 import { Router } from '../../../../src/features/models/node/router.ts'
 
 it.each([
-  [1, 'answered'],
-  [2, 'models.machine_lost'],
+  [3, 'answered', 4],
+  [99, 'models.machine_lost', 11],
 ])(
   'the connection to the only server is lost %i times before the first byte: %s',
-  async (losses, outcome) => {
+  async (losses, outcome, attempts) => {
     const nothing = () => undefined
     const ask = vi.fn(async () => {
       if (ask.mock.calls.length <= losses) throw new CodedError('models.machine_lost', { node: 'desk' })
@@ -17,11 +17,17 @@ it.each([
     const catalogue = {
       peers: { update: nothing },
       scan: nothing,
+      mayBeRestarting: () => false,
       began: nothing,
       ended: nothing,
       rank: () => [{ candidate, objections: [] }],
     }
-    const scheduler = { now: () => 0, after: (_: number, then: () => void) => setImmediate(then) }
+    let now = 0
+    const after = (delayMs: number, then: () => void) => {
+      now += delayMs
+      setImmediate(then)
+    }
+    const scheduler = { now: () => now, after }
     const router = new Router(
       { scheduler, logger: silentLogger, nodes: () => [] } as never,
       { own: { ask }, catalogue, waitMs: () => 1000 } as never,
@@ -33,6 +39,6 @@ it.each([
         () => 'answered',
         ({ code, message }) => code ?? message,
       )
-    expect([await answered, ask.mock.calls.length]).toEqual([outcome, 2])
+    expect([await answered, ask.mock.calls.length]).toEqual([outcome, attempts])
   },
 )

@@ -36,3 +36,22 @@ it('the models of a wakeable machine are fetched before any request, and are kno
     { ...OFFER, state: 'asleep', loadMs: 0, othersRequests: 0 },
   ])
 })
+
+it('a model that a restarted machine does not list yet stays known until the waiting time is over', async () => {
+  let now = 0
+  const cache = new PeerModelListCache({
+    rpc: { request: async () => ({ offers: now === 0 ? [BUSY] : [] }) },
+    scheduler: { now: () => now },
+    disconnectedAt: () => (now === 0 ? undefined : 1000),
+    versionAt: () => 1,
+    isWakeable: () => false,
+    meta: { get: () => undefined },
+  } as unknown as ModelsContext)
+  cache.restartMs = 60_000
+  const reasons = []
+  for (now of [0, 15_000, 60_000, 61_000]) {
+    await cache.fetch(DESK.peer, false)
+    reasons.push(cache.of(DESK, () => true)[0]?.objection?.reason)
+  }
+  expect(reasons).toEqual(['gpu_leased', 'model_server_down', 'model_server_down', undefined])
+})

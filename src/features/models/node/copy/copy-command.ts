@@ -1,7 +1,14 @@
 /** Coordinates `populi models copy` on the node where the user ran it, which may be the source, the target or neither. */
 
 import { randomUUID } from 'node:crypto'
-import { CodedError, LIMITS, type NodeId, type PeerId, toCodedError } from '../../../../base/index.ts'
+import {
+  CodedError,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  parsePeerId,
+  toCodedError,
+} from '../../../../base/index.ts'
 import { findMatchingName } from '../../../../base/values/index.ts'
 import {
   createNoSuchNodeError,
@@ -10,12 +17,13 @@ import {
   sleep,
 } from '../../../../node/index.ts'
 import { normalizeModelName, unknownModelError } from '../../http/index.ts'
-import type { CopyModelNotice, CopyModelRequest } from '../../spec.ts'
+import type { CopyModelNotice, CopyModelRequest, ModelCopiesRequest, ModelCopiesView } from '../../spec.ts'
 import { LIST_MODELS } from '../messages.ts'
 import type { CopyContext } from './context.ts'
 import { explainUncopyableModel } from './file-models.ts'
 import {
   END_RECEIVE,
+  LIST_COPIES,
   type ModelCopyStatus,
   OFFER_MODEL,
   RECEIVE_MODEL,
@@ -88,6 +96,42 @@ export class CopyCommand {
     } finally {
       rpc.request(target, END_RECEIVE, { id: request.id }, TIMEOUT_MS).catch(() => undefined)
     }
+  }
+
+  /** Answers the control call `modelCopies`. It asks the targets, because a copy can outlive the node of its command. */
+  async listOrCancel({ cancel }: ModelCopiesRequest): Promise<ModelCopiesView> {
+    await this.context.contacted()
+    if (cancel !== undefined) {
+      const { model } = splitModelAndNode(this.context, cancel.model)
+      const copies = await this.copiesTo(this.reach(cancel.to), model)
+      if (copies.length === 0) throw new CodedError('models.no_copy', { model, node: cancel.to })
+      return { copies, warnings: [] }
+    }
+    const warnings: string[] = []
+    const lists = this.context
+      .nodes()
+      .filter(({ self, status }) => self || status === 'alive' || status === 'suspect')
+      .map(({ peer, nodeId }) =>
+        this.copiesTo(peer).catch((thrown: unknown) => {
+          warnings.push(`copies to ${nodeId} are not listed: ${toCodedError(thrown).message}`)
+          return []
+        }),
+      )
+    return { copies: (await Promise.all(lists)).flat(), warnings }
+  }
+
+  private async copiesTo(target: PeerId, cancel?: string): Promise<ModelCopiesView['copies']> {
+    const { rpc, nameOf, knows, transport } = this.context
+    const to = nameOf(target) as NodeId
+    if (target !== transport.self && !knows(target, 'model_copy_lists'))
+      throw new CodedError('models.copy_list_too_old', { node: to })
+    const { copies } = await rpc.request(
+      target,
+      LIST_COPIES,
+      cancel === undefined ? {} : { cancel },
+      TIMEOUT_MS,
+    )
+    return copies.map((copy) => ({ ...copy, from: nameOf(parsePeerId(copy.from)), to }))
   }
 
   /** Resolves a node name, and checks that the node can take part in a copy. @throws CodedError `task.no_such_node`, or why it cannot. */

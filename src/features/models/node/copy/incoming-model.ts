@@ -119,6 +119,9 @@ export class IncomingModel {
     const ollama = await this.findOllama()
     if (ollama === undefined) throw this.noOllama(recipe)
     if (await this.hasSameModel(ollama, recipe)) return { bytes: 0, isUnchanged: true, differs: [] }
+    const incompatibility = await ollama.findIncompatibility(recipe)
+    if (incompatibility !== undefined)
+      throw new CodedError('models.ollama_incompatible', { ...this.names, ...incompatibility })
     const missing: ModelBlob[] = []
     for (const blob of recipe.blobs) if (!(await ollama.has(blob))) missing.push(blob)
     const bytes = missing.reduce((sum, { size }) => sum + size, 0)
@@ -155,14 +158,16 @@ export class IncomingModel {
   }
 
   /** Whether this ollama already has an identical model. @throws CodedError `models.name_taken` if it differs and may not be replaced. */
-  private async hasSameModel(ollama: Ollama, { traits }: OllamaModelDefinition): Promise<boolean> {
+  private async hasSameModel(ollama: Ollama, { traits, fields }: OllamaModelDefinition): Promise<boolean> {
     const { model, replaces } = this.request
     // With `replaces`, ignore errors, so that a model that ollama can no longer read can still be overwritten.
     const shown = await ollama
       .show(model)
       .catch((thrown: unknown) => (replaces ? undefined : Promise.reject(thrown)))
     if (shown === undefined) return false
-    const parts = findDifferingModelParts(traits, shown.traits)
+    const parts = findDifferingModelParts(traits, shown.traits).filter(
+      (part) => part !== 'template' || !shown.storesTemplate(fields.template),
+    )
     if (parts.length > 0 && !replaces)
       throw new CodedError('models.name_taken', { ...this.names, parts: parts.join(', ') })
     return parts.length === 0

@@ -14,6 +14,7 @@ import { ModelCopySender } from './sent-models.ts'
 
 interface ModelCopies {
   readonly copyModel: CopyCommand['run']
+  readonly modelCopies: CopyCommand['listOrCancel']
   readonly pull: PullHandler
   readonly stop: () => void
 }
@@ -39,6 +40,7 @@ export function createModelCopyService(
   const command = new CopyCommand(context)
   return {
     copyModel: (...asked) => command.run(...asked),
+    modelCopies: (request) => command.listOrCancel(request),
     pull: createOllamaPullHandler(context, control.as('model proxy', MODELS_CALLS).copyModel),
     stop: () => {
       for (const end of ends) end.stop()

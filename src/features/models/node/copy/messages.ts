@@ -62,6 +62,7 @@ export const modelDefinitionSchema = z.object({
     renderer: text.optional(),
     parser: text.optional(),
     requires: text.optional(),
+    capabilities: z.array(id).optional(),
   }),
   traits: traitsSchema,
 })
@@ -127,4 +128,19 @@ export const END_RECEIVE = peerRequest('models.end_receive', {
   roles: ADMIN,
   input: z.object({ id }),
   output: EMPTY_OBJECT_SCHEMA,
+})
+
+/** Lists the copies that a node is receiving. With `cancel`, it stops the copy of that model, and lists only that one. */
+export const LIST_COPIES = peerRequest('models.copies', {
+  roles: ADMIN,
+  input: z.object({ cancel: typedName.optional() }),
+  output: z.object({
+    copies: z
+      .array(
+        blobProgressSchema
+          .omit({ digest: true })
+          .extend({ ...offered.shape, from: id, isWaiting: z.boolean() }),
+      )
+      .max(LIMITS.modelCopiesMax),
+  }),
 })

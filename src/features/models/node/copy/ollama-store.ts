@@ -29,15 +29,30 @@ const layerSchema = z.object({
 })
 type Layer = z.output<typeof layerSchema>
 const manifestSchema = z.object({ config: layerSchema, layers: z.array(layerSchema) })
-const configSchema = modelDefinitionSchema.shape.fields.pick({ renderer: true, parser: true, requires: true })
+/** One manifest for each of ollama's runners, either in full or as the digest of a blob. */
+const manifestListSchema = z.object({
+  manifests: z.array(
+    z.looseObject({ runner: z.string().optional(), digest: layerSchema.shape.digest.optional() }),
+  ),
+})
+const configSchema = modelDefinitionSchema.shape.fields.pick({
+  renderer: true,
+  parser: true,
+  requires: true,
+  capabilities: true,
+})
 
+/** The folder in `manifests-v2` for models whose name has no host. */
+const DEFAULT_V2_HOST = 'ollama.com'
+/** Layers that are no part of the model. They only keep an older ollama from pruning the manifests of a newer one. */
+const MANIFEST_LAYER = /\.manifest\.(list\.)?v2\+json$/
 const BLOB_KINDS = ['model', 'projector', 'adapter']
 /** The layers that contain text. `embed` is accepted but not copied, because ollama ignores it. */
 const TEXT_KINDS = ['template', 'prompt', 'system', 'license', 'params', 'messages', 'embed']
 
 const kindOf = ({ mediaType }: Layer): string => mediaType.replace('application/vnd.ollama.image.', '')
 
-/** @throws CodedError `models.not_copyable`, `models.store_forbidden`, `models.store_unreadable`, `models.damaged` */
+/** @throws CodedError `models.not_copyable`, `models.store_forbidden`, `models.store_unreadable`, `models.store_unknown`, `models.damaged` */
 export async function readModelDefinition(
   ollama: Ollama,
   model: string,
@@ -49,9 +64,17 @@ export async function readModelDefinition(
     throw notCopyable('ollama lists it, but does not find its files')
   if (shown.path === undefined) throw notCopyable('it has no GGUF file, like models in the cloud or for MLX')
   const store = new Store(await resolveServerPath(ollama.address, dirname(dirname(shown.path))), node)
-  const manifest = await store.manifestOf(model)
+  const unknown = async (why: string): Promise<CodedError> =>
+    new CodedError('models.store_unknown', {
+      model,
+      node,
+      why,
+      version: (await ollama.version()) ?? 'unknown',
+    })
+  const manifest = await store.findManifest(model, shown.runner !== undefined)
+  if (manifest === undefined) throw await unknown('its manifest is neither in manifests nor in manifests-v2')
   try {
-    const { config, layers } = manifestSchema.parse(JSON.parse(await store.text(manifest)))
+    const { config, layers } = await store.readManifest(manifest, shown.runner)
     const strange = layers.map(kindOf).find((kind) => ![...BLOB_KINDS, ...TEXT_KINDS].includes(kind))
     if (strange !== undefined) throw notCopyable(`it has a layer of the kind ${strange}`)
     const of = (...kinds: readonly string[]): Layer[] => layers.filter((one) => kinds.includes(kindOf(one)))
@@ -71,13 +94,18 @@ export async function readModelDefinition(
       parameters: Object.assign({}, ...(await parsed('params'))),
       messages: (await parsed('messages')).at(-1),
     }
+    // Only versions that set `requires` treat several weights files as the shards of one model.
+    if (of('model').length > 1 && fields.requires !== undefined)
+      throw notCopyable(`its weights are split into ${of('model').length} files`)
+    if (of(...BLOB_KINDS).length > LIMITS.modelBlobsMax)
+      throw notCopyable(`it has more than ${LIMITS.modelBlobsMax} files`)
     const blobs = await Promise.all(
       BLOB_KINDS.flatMap((kind) => of(kind)).map((one) => store.blob(one, model)),
     )
     return modelDefinitionSchema.parse(JSON.parse(JSON.stringify({ blobs, fields, traits: shown.traits })))
   } catch (thrown) {
     if (thrown instanceof CodedError) throw thrown
-    throw notCopyable(`its manifest has an unknown form, or more than ${LIMITS.modelBlobsMax} files`)
+    throw await unknown(`${manifest} has an unknown format`)
   }
 }
 
@@ -99,19 +127,45 @@ class Store {
     this.node = node
   }
 
-  /** Returns the manifest's path. The path includes the registry host and the namespace, which a short model name omits. */
-  async manifestOf(model: string): Promise<string> {
+  /**
+   * Returns the manifest's path. After an upgrade or downgrade of ollama, both folders can have one.
+   * @param prefersV2 whether this ollama reads `manifests-v2` first.
+   */
+  async findManifest(model: string, prefersV2: boolean): Promise<string | undefined> {
     const [last = '', namespace = 'library', named] = model.split('/').reverse()
     const [name = '', tag = 'latest'] = last.split(':')
-    const folder = join(this.folder, 'manifests')
-    const hosts = await readdir(folder).catch((cause: unknown) => this.fail(folder, cause))
-    const host =
-      named ??
-      hosts.find((one) => normalizeModelName(`${one}/${namespace}/${last}`) === normalizeModelName(model))
-    return join(folder, host ?? '', namespace, name, tag)
+    const ifMissing = (path: string) => (cause: NodeJS.ErrnoException) =>
+      cause.code === 'ENOENT' ? undefined : this.fail(path, cause)
+    const legacy = join(this.folder, 'manifests')
+    const implied = ((await readdir(legacy).catch(ifMissing(legacy))) ?? []).filter(
+      (host) => normalizeModelName(`${host}/${namespace}/${last}`) === normalizeModelName(model),
+    )
+    const hosts = named === undefined ? [...implied, DEFAULT_V2_HOST] : [named]
+    const v1 = hosts.map((host) => join('manifests', host))
+    const v2 = hosts.map((host) => join('manifests-v2', host.replaceAll(':', '%3A')))
+    for (const folder of prefersV2 ? [...v2, ...v1] : [...v1, ...v2]) {
+      const path = join(this.folder, folder, namespace, name, tag)
+      const found = await stat(path).catch(ifMissing(path))
+      if (found !== undefined) return path
+    }
+    // A store that is hidden in a container must not be reported as an unknown layout.
+    const blobs = join(this.folder, 'blobs')
+    await access(blobs).catch((cause: unknown) => this.fail(blobs, cause))
+    return undefined
   }
 
-  pathOf({ digest }: Layer): string {
+  /** Reads a manifest. From a manifest list, it reads the entry for `runner`. */
+  async readManifest(path: string, runner: string | undefined): Promise<z.output<typeof manifestSchema>> {
+    const named: unknown = JSON.parse(await this.text(path))
+    const entry = manifestListSchema.safeParse(named).data?.manifests.find((one) => one.runner === runner)
+    const digest = entry?.['layers'] === undefined ? entry?.digest : undefined
+    const { config, layers } = manifestSchema.parse(
+      digest === undefined ? (entry ?? named) : JSON.parse(await this.text(this.pathOf({ digest }))),
+    )
+    return { config, layers: layers.filter(({ mediaType }) => !MANIFEST_LAYER.test(mediaType)) }
+  }
+
+  pathOf({ digest }: Pick<Layer, 'digest'>): string {
     return join(this.folder, 'blobs', digest.replace(':', '-'))
   }
 

@@ -20,6 +20,7 @@ const PLAIN_TEMPLATE = '{{ .Prompt }}'
 const tagsSchema = z.object({ models: z.array(z.object({ name: z.string() })) })
 const shownSchema = z.object({
   modelfile: z.string(),
+  details: z.object({ runner: z.string().optional() }).optional(),
   template: z.string().default(''),
   system: z.string().default(''),
   license: z.string().default(''),
@@ -37,6 +38,10 @@ interface Shown {
   /** The path of the weights file, as ollama reports it. `undefined` for a cloud model. */
   readonly path: string | undefined
   readonly traits: ModelPartHashes
+  /** The engine for which the weights are made. ollama 0.24 names none. */
+  readonly runner: string | undefined
+  /** Whether this template is stored with the model. ollama 0.40 may use and show the one in the weights instead. */
+  readonly storesTemplate: (template: string | undefined) => boolean
 }
 
 export const listServerAddresses = ({ servers }: ModelsConfig): readonly string[] =>
@@ -73,15 +78,21 @@ export class Ollama {
 
   /** @returns `undefined` when it has no such model. @throws CodedError `models.server_failed` */
   async show(model: string): Promise<Shown | undefined> {
-    const answer = await this.send('POST', '/api/show', { model })
+    // ollama 0.40 converts some weights and keeps both forms. Every version can import the original, whose runner is `ggml`.
+    const original = await this.send('POST', '/api/show', { model, runner: 'ggml' })
+    const answer = original.status >= 400 ? await this.send('POST', '/api/show', { model }) : original
     if (answer.status === 404) return undefined
     const shown = jsonOf(shownSchema, answer)
     if (shown === undefined)
       throw new CodedError('models.server_failed', { server: this.address, why: formatOllamaError(answer) })
     const lines = (pattern: RegExp): readonly string[] => shown.modelfile.match(pattern) ?? []
-    const hashOf = (value: unknown): string => hash('sha256', JSON.stringify(value), 'base64url')
     return {
       path: /^FROM (.*\/blobs\/sha256-\w+)$/m.exec(shown.modelfile)?.[1],
+      runner: shown.details?.runner || undefined,
+      storesTemplate: (template = PLAIN_TEMPLATE) =>
+        ['', '"', '"""'].some((quote) =>
+          shown.modelfile.includes(`\nTEMPLATE ${quote}${template}${quote}\n`),
+        ),
       traits: {
         weights: hashOf(lines(/(?<=^FROM .*sha256-)\w+/gm)),
         adapters: hashOf(lines(/(?<=^ADAPTER .*sha256-)\w+/gm)),
@@ -93,6 +104,34 @@ export class Ollama {
         renderer: hashOf(lines(/^(RENDERER|PARSER) .*/gm)),
       },
     }
+  }
+
+  async version(): Promise<string | undefined> {
+    return jsonOf(
+      z.object({ version: z.string().max(LIMITS.idBytesMax) }),
+      await this.send('GET', '/api/version'),
+    )?.version
+  }
+
+  /** Finds out why this ollama cannot take a model, before any of its files is sent. */
+  async findIncompatibility({
+    blobs,
+    fields,
+  }: OllamaModelDefinition): Promise<{ readonly version: string; readonly why: string } | undefined> {
+    const version = (await this.version()) ?? 'unknown'
+    // ollama checks `requires` only when it pulls. A build from its sources reports 0.0.0.
+    const [has = '0.0.0', needs = '0'] = [version, fields.requires].map(
+      (one) => one?.match(/\d{1,6}(\.\d{1,6}){1,2}/)?.[0],
+    )
+    if (has !== '0.0.0' && has.localeCompare(needs, 'en', { numeric: true }) < 0)
+      return { version, why: `the model needs ollama ${needs} or newer` }
+    // ollama validates a request before it opens the files, so a missing blob makes this a dry run.
+    const answer = await this.create('populi-probe', {
+      fields,
+      blobs: blobs.map((blob) => ({ ...blob, digest: `sha256:${NO_BLOB}` })),
+    })
+    const why = formatOllamaError(answer)
+    return answer.status === 400 && !why.includes(NO_BLOB) ? { version, why } : undefined
   }
 
   /** The fingerprint of the weights, in the same form as in other nodes' offers. */
@@ -122,7 +161,11 @@ export class Ollama {
    */
   create(
     model: string,
-    { blobs, fields }: Pick<OllamaModelDefinition, 'blobs' | 'fields'>,
+    {
+      blobs,
+      fields: { capabilities, ...fields },
+      traits,
+    }: Omit<OllamaModelDefinition, 'traits'> & { readonly traits?: ModelPartHashes },
     isPlain = false,
   ): Promise<OllamaResponse> {
     const named = (isAdapter: boolean): Record<string, string> | undefined => {
@@ -131,11 +174,22 @@ export class Ollama {
         ? undefined
         : Object.fromEntries(some.map(({ digest }, at) => [`${at}.gguf`, digest]))
     }
-    const plain = isPlain && {
-      template: fields.template ?? PLAIN_TEMPLATE,
-      parameters: { stop: [], ...fields.parameters },
+    // If the source uses the template in the weights, the derived template is closer to it than the plain one.
+    const usesOwnTemplate = fields.template === undefined && traits?.template !== hashOf(PLAIN_TEMPLATE)
+    const plain = isPlain &&
+      !usesOwnTemplate && {
+        template: fields.template ?? PLAIN_TEMPLATE,
+        parameters: { stop: [], ...fields.parameters },
+      }
+    const body = {
+      ...fields,
+      ...plain,
+      model,
+      info: capabilities && { capabilities },
+      files: named(false),
+      adapters: named(true),
+      stream: false,
     }
-    const body = { ...fields, ...plain, model, files: named(false), adapters: named(true), stream: false }
     return this.send('POST', '/api/create', body, Number.POSITIVE_INFINITY)
   }
 
@@ -172,6 +226,8 @@ export class Ollama {
     })
   }
 }
+
+const hashOf = (value: unknown): string => hash('sha256', JSON.stringify(value), 'base64url')
 
 const jsonOf = <Value>(schema: z.ZodType<Value>, { text }: OllamaResponse): Value | undefined =>
   tryOrUndefined(() => schema.parse(JSON.parse(text)))

@@ -38,7 +38,7 @@ export function createOllamaPullHandler(
       if (drained !== undefined) await Promise.race([drained, hasLeft])
     }
     await copy({ model, to: node, replaces: false }, report, left.signal)
-    if (left.signal.aborted) return
+    if (cancel.reason !== undefined) throw cancel.reason
     if (isStream) reply.finish()
     else reply.json(200, { status: 'success' })
   }

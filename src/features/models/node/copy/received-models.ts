@@ -14,7 +14,7 @@ import {
 import { normalizeModelName } from '../../http/index.ts'
 import { type CopyContext, requireBelowLimit } from './context.ts'
 import { IncomingModel } from './incoming-model.ts'
-import { END_RECEIVE, RECEIVE_MODEL, type ReceiveRequest } from './messages.ts'
+import { END_RECEIVE, LIST_COPIES, RECEIVE_MODEL, type ReceiveRequest } from './messages.ts'
 
 /** A poll waits this long for the copy to end before it returns the progress. */
 const LONG_POLL_MS = 250
@@ -46,6 +46,28 @@ export class ModelCopyReceiver {
       this.followers.delete(keyOf(peer, id))
       if (copy !== undefined && !this.isFollowed(copy)) copy.stop(cancelled())
       return {}
+    })
+    rpc.handle(LIST_COPIES, ({ cancel }, peer) => {
+      const found = this.running.filter(
+        ({ request }) =>
+          cancel === undefined || normalizeModelName(request.model) === normalizeModelName(cancel),
+      )
+      for (const copy of found) {
+        const refusal = this.refusal(peer, copy.request, true)
+        if (refusal !== undefined) throw refusal
+        if (cancel !== undefined)
+          copy.stop(
+            new CodedError('models.copy_cancelled', { model: copy.request.model, by: context.nameOf(peer) }),
+          )
+      }
+      const copies = found.map(({ request: { model, from }, state: { blobs, isWaiting } }) => ({
+        model,
+        from,
+        isWaiting,
+        bytes: blobs.reduce((sum, { bytes }) => sum + bytes, 0),
+        bytesTotal: blobs.reduce((sum, { bytesTotal }) => sum + bytesTotal, 0),
+      }))
+      return { copies }
     })
     transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') for (const copy of this.running) copy.disconnected(peer)

@@ -32,9 +32,11 @@ export function serveHelpers(context: ModelsContext, { own, isSharing }: Host): 
       { user: from, owner: context.transport.self },
       false,
     )
+    const listens = helper === undefined ? ('not' as const) : await readPortExposure(port)
     return {
       mustLeave: !isSharing() || order !== undefined || helper?.mustLeave === true,
-      listens: helper === undefined ? ('not' as const) : await readPortExposure(port),
+      listens,
+      isHung: listens === 'on_loopback' && (await helper?.isHung(port)) === true,
     }
   })
 }

@@ -2,6 +2,13 @@
 
 import { LIMITS, type Resources, type TaskId } from '../../../../base/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'
+import {
+  cpuMsOf,
+  findSocketPid,
+  isProcessBlocked,
+  listLoopbackListeners,
+  portHasUnreadInput,
+} from '../../../../os/index.ts'
 import type { ModelsContext } from '../context.ts'
 import { LocalModelServer } from '../own-server.ts'
 
@@ -23,6 +30,8 @@ export class LocalGpuHelper extends LocalModelServer {
   private readonly ended = Promise.withResolvers<void>()
   private readonly stopChecks: StopTimer
   private polledAt: number
+  private pid: Promise<number | undefined> | undefined
+  private progress = { cpuMs: -1, at: 0 }
 
   constructor(context: ModelsContext, init: HostedHelperInit) {
     super(context, `helper ${init.taskId}`, init.onEnd)
@@ -41,6 +50,20 @@ export class LocalGpuHelper extends LocalModelServer {
 
   polled(): void {
     this.polledAt = this.context.scheduler.now()
+  }
+
+  /**
+   * Whether the process that listens at `port` has long used no CPU, while it is blocked or has unread input.
+   * A probe cannot tell this, because llama.cpp's helper serves one connection at a time.
+   */
+  async isHung(port: number): Promise<boolean> {
+    this.pid ??= listLoopbackListeners().then((inodes) => findSocketPid(inodes?.get(port)))
+    const pid = await this.pid
+    if (pid === undefined) return false
+    const hasWork = isProcessBlocked(pid) || (await portHasUnreadInput(port))
+    const [cpuMs, now] = [cpuMsOf(pid), this.context.scheduler.now()]
+    if (!hasWork || cpuMs !== this.progress.cpuMs) this.progress = { cpuMs, at: now }
+    return now - this.progress.at > LIMITS.modelHelperStallMsMax
   }
 
   owns(): boolean {

@@ -43,6 +43,8 @@ export class OnDemandModelServer extends LocalModelServer {
   private failure: string | undefined
   private stopIdleTimer: StopTimer | undefined
   private isClosed = false
+  /** The size of the weights at the last start, if the command names their files. */
+  private weightsBytes: number | undefined
 
   constructor(
     context: ModelsContext,
@@ -80,12 +82,13 @@ export class OnDemandModelServer extends LocalModelServer {
   }
 
   get models(): readonly ServerModel[] {
-    const { name, minVramMib } = this.model
+    const { name, minVramMib, memoryMib } = this.model
+    const statedMib = minVramMib ?? memoryMib
     return [
       {
         name,
         isLoaded: this.run?.stage === 'ready' && !this.run.isLeaving,
-        sizeBytes: minVramMib && minVramMib * MiB,
+        sizeBytes: statedMib === undefined ? this.weightsBytes : statedMib * MiB,
       },
     ]
   }
@@ -266,8 +269,9 @@ export class OnDemandModelServer extends LocalModelServer {
       throw new CodedError('models.no_file', { model: this.id, node: this.context.self, path })
     const places =
       helpers === undefined ? [] : await placeHelpers(this.context, this.id, helpers, this.failedHelpers)
-    if (this.task.needs.gpus === 0)
-      await this.memoryQueue.take({ run, mib: memoryMib ?? (await measureWeightsMib(command, folder)) })
+    const weightsMib = await measureWeightsMib(command, folder)
+    this.weightsBytes = Number.isFinite(weightsMib) ? weightsMib * MiB : undefined
+    if (this.task.needs.gpus === 0) await this.memoryQueue.take({ run, mib: memoryMib ?? weightsMib })
     run.enter('starting')
     return Promise.all(places.map((place) => startHelper(run, place)))
   }
