@@ -407,7 +407,10 @@ describe.skipIf(!isInstalled('ollama-new'))('2 real nodes with ollama 0.24 and 0
   let servers: Record<Side, ServerProcess>
   const digestOf = (bytes: Buffer): string => `sha256:${hash('sha256', bytes)}`
   const upload = async (side: Side, body: Buffer): Promise<string> => {
-    await fetch(`${servers[side].url}/api/blobs/${digestOf(body)}`, { method: 'POST', body })
+    await fetch(`${servers[side].url}/api/blobs/${digestOf(body)}`, {
+      method: 'POST',
+      body: new Uint8Array(body),
+    })
     return digestOf(body)
   }
   const create = async (side: Side, model: string, fields: object): Promise<void> =>
