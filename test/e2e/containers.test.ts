@@ -323,10 +323,12 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     'the defaults of an image apply to setup, `exec` and cancel, and a failure without them names the option',
     NIGHTLY,
     async () => {
-      await buildShapedImage(theLab(), engine, 'server', {
+      // `docker import` cannot set a stop signal.
+      await buildShapedImage(theLab(), 'podman', 'localhost/server', {
         files: `script serve 'trap "echo saved; exit" USR1; cat ~/state; sleep 600 & wait'; user app 1000`,
         settings: ['USER app', 'CMD ["/serve"]', 'STOPSIGNAL SIGUSR1'],
       })
+      if (engine === 'docker') await theLab().asAccount(['sh', '-c', 'podman save server | docker load'])
       expect((await run(['--image=server', '--', 'false'])).err).toContain('--image-defaults')
       const folder = await project({
         'populi.project.toml': 'image = "server"\nsetup = "echo ready > ~/state"\n',
