@@ -235,6 +235,15 @@ it('when the owner stops sharing, answers end and no request arrives any more', 
   await desk.cli(['models', 'share', 'on'])
 })
 
+it('a request for a server that has stopped waits a moment, because its machine may be shutting down', async () => {
+  await deskAnswers()
+  far.close()
+  const began = performance.now()
+  expect(await answerer(chat(url, 'big'))).toMatch(/^50[23] .*desk/)
+  expect(performance.now() - began).toBeGreaterThan(2900)
+  await far.startAgain()
+})
+
 it('while desk restarts, requests wait, also for a server that starts after its node', async () => {
   await deskAnswers()
   const answers = new Set<string>()

@@ -40,6 +40,8 @@ import {
 const RETRY_MS = 100
 /** How often a restarted machine is made to poll its servers while requests wait for one of them. */
 const RESCAN_MS = 1000
+/** A shutdown can stop a model server before its node. A request waits this long to see whether the node follows. */
+const SHUTDOWN_MS = 3000
 
 /** Only the start of a response is searched for its id, because servers put the id before the text. */
 const ID_WITHIN_BYTES = 4096
@@ -131,7 +133,9 @@ export class Router implements ModelService {
         // Keep waiting after waking a machine, because its node may come up before its model server.
         (all.length === 0
           ? hasWoken || catalogue.loading(nodes).length > 0
-          : this.awaitsRestart(request, left) || left.some(isAwakeAndMayAnswer))
+          : this.awaitsRestart(request, left) ||
+            left.some(isAwakeAndMayAnswer) ||
+            (!request.unloads && tries.awaitsShutdown(all, scheduler.now())))
       ) {
         await this.pause(cancel)
         tries.forgetRefusals()
@@ -303,6 +307,18 @@ class Tries {
   private readonly refused = new Set<string>()
   private readonly excused = new Set<string>()
   private hasLost = false
+  private stoppedAt: number | undefined
+
+  /** Whether a server on another machine has just been found stopped. It then gets one more try, in case its machine restarts. */
+  awaitsShutdown(all: readonly RankedModelServer[], now: number): boolean {
+    const stopped = all.filter(
+      ({ candidate, objections }) => !candidate.node.self && objections.includes('model_server_down'),
+    )
+    if (stopped.length === 0) return false
+    if (this.stoppedAt === undefined) for (const { candidate } of stopped) this.failed.delete(candidate.key)
+    this.stoppedAt ??= now
+    return now < this.stoppedAt + SHUTDOWN_MS
+  }
 
   isFirstLoss({ code }: CodedError): boolean {
     return !this.hasLost && LOSSES.includes(code)
