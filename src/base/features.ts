@@ -47,6 +47,7 @@ export const PROTOCOL_FEATURES = {
   snapshots:
     'As a keeper, the node stores the snapshot of each task, and passes on the results of each one by one.',
   shared_folders: 'The node lets the members of an array use one copy of their folder.',
+  max_failures: 'As a keeper, the node stops an array when too many of its members have failed.',
 } as const satisfies Record<string, string>
 
 export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES

@@ -309,7 +309,7 @@ export const REASONS = {
   gpu_quarantined: reason('a GPU of the node is in quarantine because of errors', CHECK_EVIDENCE),
   reserved_for_earlier: reason(
     'the node is reserved for a task that has waited longer',
-    'wait, or submit the task with a higher `--priority`',
+    'wait, or move the task ahead with `populi queue ID --next`',
   ),
 
   // Why placement chose or passed over a node.
@@ -434,6 +434,7 @@ export const REASONS = {
     'the command has ended, and `--restart always` starts it again after a pause',
     '`populi logs` shows its output, and `populi cancel` ends the task',
   ),
+  held: reason('the task is held, and does not start', '`populi queue ID --release` lets it start'),
   dependency_unfinished: reason(
     'the task has to wait for the tasks that `--after` names',
     '`populi tasks` lists them',

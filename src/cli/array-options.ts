@@ -15,6 +15,7 @@ export interface ArrayOptions {
   readonly each?: string
   readonly everywhere?: boolean
   readonly atOnce?: number
+  readonly maxFailures?: number
 }
 
 /** The default of `--at-once` in version 0.2. A node of that version requires `atOnce` in every array request. */
@@ -26,12 +27,13 @@ export async function applyArrayOptions(
   options: ArrayOptions,
   request: RunRequest,
 ): Promise<RunRequest> {
-  const { array, each, everywhere, atOnce = array?.atOnce } = options
+  const { array, each, everywhere, maxFailures, atOnce = array?.atOnce } = options
   const [kind, other] = listGivenOptions({ '--array': array, '--each': each, '--everywhere': everywhere })
-  if (kind === undefined && atOnce !== undefined)
+  const [needsArray] = listGivenOptions({ '--at-once': atOnce, '--max-failures': maxFailures })
+  if (kind === undefined && needsArray !== undefined)
     throw new CodedError('input.invalid', {
-      field: '--at-once',
-      got: atOnce,
+      field: needsArray,
+      got: `${atOnce ?? maxFailures}`,
       accepts: 'the option --array, --each or --everywhere beside it',
     })
   if (kind === undefined) return request
@@ -45,15 +47,18 @@ export async function applyArrayOptions(
     const { preparePerLineCommand, readEachOptionLines } = await import('./each-lines.ts')
     const argv = preparePerLineCommand(request.argv)
     const lines = await readEachOptionLines(cli.io, each)
-    return { ...request, argv, array: { indices: [[1, lines.length]], atOnce, lines } }
+    return { ...request, argv, array: { indices: [[1, lines.length]], atOnce, maxFailures, lines } }
   }
   if (array !== undefined) {
     const isOlder = atOnce === undefined && (await isOlderNode(cli, '0.3'))
-    return { ...request, array: { indices: array.indices, atOnce: isOlder ? OLDER_AT_ONCE : atOnce } }
+    return {
+      ...request,
+      array: { indices: array.indices, atOnce: isOlder ? OLDER_AT_ONCE : atOnce, maxFailures },
+    }
   }
   await checkNodeSupportsOptions(cli, { '--everywhere': true }, '0.3')
   const machines = await lendingMachines(cli, request)
-  return { ...request, array: { indices: [[1, machines.length]], atOnce, machines } }
+  return { ...request, array: { indices: [[1, machines.length]], atOnce, maxFailures, machines } }
 }
 
 /** Warns about GNU parallel placeholders that will not be replaced. Arguments with spaces are skipped, because braces are normal in inline scripts. */

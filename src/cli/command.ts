@@ -153,6 +153,16 @@ export const addParentCommand = (
   summary: string,
 ): Command => program.command(name).summary(summary).description(summary).helpGroup(HELP_GROUPS[group])
 
+/** The options that narrow a list of tasks. */
+export interface TaskFilters {
+  readonly state?: readonly TaskView['state'][]
+  readonly since?: number
+  readonly on?: string
+  readonly from?: string
+  readonly members?: string
+  readonly before?: string
+}
+
 /** How a feature extends the CLI: its own commands, and hooks into the core commands. */
 export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   readonly commands?: readonly ((cli: Cli, program: Command) => void)[]
@@ -160,7 +170,9 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
   /** `populi attach`: the running tasks of all machines, or `undefined` when they cannot be fetched. */
   tasksOfMesh?(cli: Cli): Promise<readonly TaskView[] | undefined>
-  /** `populi attach`: wakes a machine that is asleep, and returns when it answers. */
+  /** `--all`: the user's tasks that match, oldest first. */
+  filterTasks?(cli: Cli, filters: TaskFilters, words: readonly string[]): Promise<readonly TaskView[]>
+  /** `populi attach`, `cp` and `forward`: wakes a machine that is asleep, and returns when it answers. */
   wake?(cli: Cli, node: string): Promise<void>
   /** `populi explain` with an argument that is not a task id. @returns whether the feature has handled it. */
   explain?(cli: Cli, name: string): Promise<boolean>

@@ -5,7 +5,14 @@
 
 export { captureLocalGpus, writeBugReportFile } from './bug-report.ts'
 export { buildProgram, main } from './cli.ts'
-export { addCommand, addDataDirOptions, addParentCommand, Cli, type CliFeature } from './command.ts'
+export {
+  addCommand,
+  addDataDirOptions,
+  addParentCommand,
+  Cli,
+  type CliFeature,
+  type TaskFilters,
+} from './command.ts'
 export { COMPLETION_SCRIPTS } from './commands/completion.ts'
 export { stopNode } from './commands/down.ts'
 export { printTaskLogEvent } from './commands/logs.ts'
@@ -14,6 +21,7 @@ export { addSwitchScopeOptions, type SwitchScopeOptions, setKillSwitch } from '.
 export { canPromptUser, confirmWithUser } from './confirm.ts'
 export type { CliDeps, StartedNodeHandle } from './deps.ts'
 export { nodeLogPath } from './detached-node.ts'
+export { reportError } from './errors.ts'
 export { EXIT_FAILED, exitCodeOfSignal, exitCodeOfTask } from './exit-code.ts'
 export { TransferProgressLine } from './files-line.ts'
 export {
@@ -47,4 +55,6 @@ export { applyProjectOptions } from './project/project-options.ts'
 export type { ServiceView } from './service/service-manager.ts'
 export { needsShell, wrapInShell } from './shell-command.ts'
 export { addTaskFlags, buildRunRequest, isCwdInNamedPath, type TaskFlags } from './task-request.ts'
+export { addTaskSelection, selectTasks, TASK_SINCE_MS_MAX, type TaskSelection } from './task-selection.ts'
 export { promptWithoutEcho } from './unseen-input.ts'
+export { wakeNamedMachines } from './wake-machines.ts'

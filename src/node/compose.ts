@@ -313,7 +313,8 @@ const sleepWarning = (node: string): string =>
 
 /** Whether a task still needs this node in order to start. A task array stays `queued` to the end, so it counts only until all its members are created. */
 function hasYetToStart(record: TaskRecord): boolean {
-  const { state, array } = record
+  const { state, array, isHeld } = record
+  if (isHeld) return false
   return array !== undefined && isArrayRunning(record)
     ? array.next < countNumbersInRanges(array.indices)
     : state !== 'running'

@@ -94,6 +94,7 @@ export { runLendCommandOffline, runSwitchCommandOffline } from './policy/at-rest
 export { SwitchControl } from './policy/switch-control.ts'
 export { KillSwitches } from './policy/switches.ts'
 export { type EmbeddableNode, startNode } from './start-node.ts'
+export { addRunningMembers } from './submitter/array-members.ts'
 export { parseKnownReason } from './submitter/candidates.ts'
 export { describeTaskState } from './submitter/explaining.ts'
 export { buildBatchTaskFields, type NewTask } from './submitter/new-task.ts'

@@ -1,4 +1,4 @@
-/** Holds keep a task queued even if a node has capacity: unfinished dependencies, a retry backoff, or an array waiting for its members. */
+/** Holds keep a task queued even if a node has capacity: `populi queue --hold`, unfinished dependencies, a retry backoff, or an array waiting for its members. */
 import { LIMITS, type Reason, type UnixMs, unixMs } from '../base/index.ts'
 import { formatDuration } from '../base/values/index.ts'
 import type { Outcome } from './messages.ts'
@@ -7,15 +7,46 @@ import { formatArrayProgress, isArrayRunning } from './task-array.ts'
 import type { TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
-export const isTaskOnHold = ({ after = [], retries, restartPause, array }: TaskRecord): boolean =>
-  after.length > 0 || (retries?.atUnixMs ?? restartPause?.untilUnixMs) !== undefined || array !== undefined
+export const isTaskOnHold = ({ after = [], retries, restartPause, array, isHeld }: TaskRecord): boolean =>
+  isHeld === true ||
+  after.length > 0 ||
+  (retries?.atUnixMs ?? restartPause?.untilUnixMs) !== undefined ||
+  array !== undefined
 
-export function describeTaskHold({
-  after = [],
-  retries,
-  restartPause,
-  array,
-}: TaskRecord): { readonly reason: Reason; readonly detail: string } | undefined {
+export const readTaskPriority = ({ demand }: TaskRecord): number =>
+  demand.priority ?? LIMITS.taskPriorityDefault
+
+interface Hold {
+  readonly reason: Reason
+  readonly detail: string
+}
+
+export function describeTaskHold(record: TaskRecord): Hold | undefined {
+  const other = describeAutomaticHold(record)
+  if (record.isHeld !== true) return other
+  if (other === undefined) return { reason: 'held', detail: 'is held' }
+  return { reason: other.reason, detail: `is held, and ${other.detail}` }
+}
+
+export function applySteering(
+  recorder: TaskRecorder,
+  { priority, isHeld }: Extract<SubmitterEvent, { type: 'steered' }>,
+): void {
+  const { demand, state, array, isHeld: wasHeld = false } = recorder.record
+  const changes = [
+    ...(isHeld === wasHeld ? [] : [isHeld ? 'held' : 'released']),
+    ...(priority === readTaskPriority(recorder.record) ? [] : [`priority set to ${priority}`]),
+  ]
+  if (changes.length === 0) return
+  recorder.update({ isHeld, demand: { ...demand, priority } })
+  // Without a hold the reason is cleared, so that the next scan of the queue records what the task waits for.
+  if (state === 'queued' && array === undefined)
+    recorder.update({ reason: describeTaskHold(recorder.record)?.reason })
+  recorder.addHistory({ detail: changes.join(', ') })
+  recorder.mustWrite()
+}
+
+function describeAutomaticHold({ after = [], retries, restartPause, array }: TaskRecord): Hold | undefined {
   const [first] = after
   if (first !== undefined) {
     const more = after.length === 1 ? '' : ` and ${after.length - 1} more`

@@ -24,7 +24,7 @@ export {
   rankStatusAnswerSchema,
   rankStatusRequestSchema,
 } from './group-messages.ts'
-export { describeTaskHold, isTaskOnHold } from './holds.ts'
+export { describeTaskHold, isTaskOnHold, readTaskPriority } from './holds.ts'
 export type { JournalRecord, JournalStore, JournalWrite } from './journal-store.ts'
 export {
   type ClockReading,
@@ -87,6 +87,7 @@ export {
   createTaskArrayState,
   deriveMemberTaskId,
   hasMembersToCreate,
+  hasReachedMaxFailures,
   isArrayRunning,
   listIncompleteIndices,
 } from './task-array.ts'

@@ -32,7 +32,7 @@ import { isContainerProblem, mayStartNewAttempt, waitsForRequestedNode } from '.
 import { BoundAttempt } from './bound-attempt.ts'
 import { archiveAttempt, handleStaleAttemptMessage, recordAttemptDownload } from './earlier-attempts.ts'
 import { FallbackStateHandler } from './fallback-wait.ts'
-import { applyHoldEvent } from './holds.ts'
+import { applyHoldEvent, applySteering } from './holds.ts'
 import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
 import type { SubmitterEffect, SubmitterEvent, TaskTime, WorkerResourceShortage } from './submitter-events.ts'
@@ -150,6 +150,8 @@ export class SubmittedTask {
         return this.onCancel(event.replacedBy)
       case 'interrupt-requested':
         return this.onInterrupt()
+      case 'steered':
+        return applySteering(this.recorder, event)
       case 'hold-checked':
       case 'dependency-ended':
         return applyHoldEvent(this.recorder, event) ? this.place({}) : undefined

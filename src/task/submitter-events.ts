@@ -64,6 +64,8 @@ export type SubmitterEvent =
   | { readonly type: 'interrupt-requested' }
   /** `cancel --force`: end a cancelled task without waiting for its worker. */
   | { readonly type: 'abandoned' }
+  /** `populi queue` has set the priority of the task, and whether it is held. */
+  | { readonly type: 'steered'; readonly priority: number; readonly isHeld: boolean }
   /** A periodic check of a task that is on hold (`holds.ts`), to notice that its retry delay or deadline has passed. */
   | { readonly type: 'hold-checked' }
   /** A task that this one depends on has ended. If `failure` is set, it says why this task can no longer start. */

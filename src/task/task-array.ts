@@ -88,11 +88,18 @@ export function formatArrayProgress(array: TaskArray): string {
   return `has ${completed} of ${size} members completed${failed === 0 ? '' : `, and ${failed} without success`}`
 }
 
+export const hasReachedMaxFailures = (array: TaskArray | undefined): boolean =>
+  array?.maxFailures !== undefined && countNumbersInRanges(array.failed) >= array.maxFailures
+
 export const hasMembersToCreate = (
   { array, cancelRequested, deadlineUnixMs }: TaskRecord,
   now: UnixMs,
 ): boolean =>
-  array !== undefined && array.next < sizeOf(array) && !cancelRequested && now < (deadlineUnixMs ?? now + 1)
+  array !== undefined &&
+  array.next < sizeOf(array) &&
+  !cancelRequested &&
+  !hasReachedMaxFailures(array) &&
+  now < (deadlineUnixMs ?? now + 1)
 
 /**
  * Updates an array when a member is created or ends. Creation needs no journal write, because a restarted node finds the member by its
@@ -151,7 +158,11 @@ function end(recorder: TaskRecorder, array: TaskArray): void {
     recorder,
     `To repeat the members that did not complete, run \`populi retry --failed ${taskId}\`${byHand}`,
   )
-  const error = `${missing.length} of ${sizeOf(array)} members did not complete; \`populi logs ${taskId}\` names them`
+  const limit =
+    hasReachedMaxFailures(array) && !cancelRequested
+      ? `--max-failures ${array.maxFailures} was reached, and `
+      : ''
+  const error = `${limit}${missing.length} of ${sizeOf(array)} members did not complete; \`populi logs ${taskId}\` names them`
   if (cancelRequested) recorder.cancelled(error)
   else
     recorder.finish('failed', {

@@ -167,6 +167,8 @@ export const arrayInputsSchema = z.object({
 const arraySchema = arrayInputsSchema.extend({
   /** The maximum number of members that run at once. Absent: as many as fit. */
   atOnce: z.number().optional(),
+  /** No further member starts once this many have ended without success. */
+  maxFailures: z.number().optional(),
   /** `open`: the positions of the unfinished members. `next`: the position of the next member to create. */
   open: z.array(z.number()),
   next: z.number(),
@@ -235,6 +237,8 @@ const recordSchema = z.object({
     .array(z.object({ taskId: branded<TaskId>(), anyEnd: z.boolean() }))
     .readonly()
     .optional(),
+  /** Set by `populi queue --hold`: no attempt starts until the task is released. */
+  isHeld: z.boolean().optional(),
   array: arraySchema.optional(),
   group: groupSchema.optional(),
   /** The node that the user asked for. */
@@ -367,6 +371,7 @@ export type TaskSpec = Pick<
   | 'model'
   | 'retries'
   | 'after'
+  | 'isHeld'
   | 'array'
   | 'group'
 >

@@ -104,6 +104,7 @@ it('only the admin sees the tasks of other machines, and hands tasks over', asyn
     await expect(box.cli([command, ofDesk])).rejects.toThrow('this needs the role admin or submitter')
     await expect(ci.cli([command, ofDesk])).rejects.toThrow(`there is no task ${ofDesk}`)
   }
+  await expect(box.cli(['queue', ofDesk, '--hold'])).rejects.toThrow('this needs the role admin or submitter')
   await expect(ci.cli(['submit', '--keeper', 'desk', '--', 'true'])).rejects.toThrow(
     'only admins hand tasks over',
   )

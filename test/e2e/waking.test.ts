@@ -2,9 +2,10 @@
  * Real nodes in real networks. `box` reaches the household only through WireGuard, so `nas` has to send the magic packet.
  * SIGSTOP plays the suspend of `desk`, and a listener on its UDP port 9 plays the network card.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
@@ -124,6 +125,15 @@ describe.skipIf(reason !== undefined)(
       expect(await box.cli(['wake', 'desk'])).toMatch(
         /^nas sent the magic packet to desk\..*\ndesk is awake after /,
       )
+    })
+
+    it('populi status calls desk asleep, and populi cp wakes it', async () => {
+      await suspendDesk()
+      expect(await box.cli(['status'])).toContain('asleep')
+      const [source, copy] = [join(lab.folder, 'notes'), join(lab.folder, 'copy')]
+      await writeFile(source, 'from desk')
+      await box.cli(['cp', `desk:${source}`, copy])
+      expect(await readFile(copy, 'utf8')).toBe('from desk')
     })
 
     it('a shell says that desk is asleep, and opens there', async () => {

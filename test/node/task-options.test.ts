@@ -82,6 +82,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
     cwd: ['/usr', '/usr', 'worker.command.cwd'],
     array: ['7', '7', 'worker.command.env.POPULI_ARRAY_INDEX'],
     'at-once': ['3', 3, 'task.array.atOnce'],
+    'max-failures': ['2', 2, 'task.array.maxFailures'],
     keeper: ['here', 'here', 'task.keeper'],
   },
   list: {

@@ -39,6 +39,7 @@ test('no call is answered without a key, and none starts a command or invites a 
     'artifacts',
     'artifact',
     'stop',
+    'steer',
     'drain',
     'stop-lending',
     'sign-out',
@@ -187,6 +188,7 @@ test('a browser has the rights of its newest link, and no others', async () => {
     'artifact',
     'stop',
     'retry',
+    'steer',
     'drain',
     'stop-lending',
   ])

@@ -103,6 +103,7 @@ const askAll = (client: ControlClient): readonly (() => Promise<unknown>)[] => [
   () => client.setSecret({ name: 'HF_TOKEN', value: 'hf_value' }),
   () => client.secrets(),
   () => client.removeSecret({ name: 'HF_TOKEN' }),
+  () => client.steer(ID, { priority: 'next', isHeld: false }),
 ]
 
 /** The first line, and the beginning of the body. */

@@ -117,6 +117,36 @@ export const TASK_ERRORS = {
     4,
     'use the id of one of its members: {members}',
   ),
+  'task.is_array': entry(
+    'this command is for one member, but task {taskId} is an array that {progress}',
+    409,
+    4,
+    'use the id or name of a member; `populi tasks --members {taskId}` lists them',
+  ),
+  'task.not_waiting': entry(
+    'task {taskId} is not in the queue any more; its state is {state}',
+    409,
+    4,
+    '`populi queue` lists the tasks that wait',
+  ),
+  'task.queued_as_member': entry(
+    'task {taskId} has its place in the queue from task {whole}, of which it is a member',
+    409,
+    4,
+    'repeat the command with {whole}',
+  ),
+  'task.no_higher_priority': entry(
+    'task {taskId} cannot pass task {first}, which has the highest possible priority',
+    409,
+    4,
+    'run `populi queue {first} --priority {lower}`, and repeat the command',
+  ),
+  'task.queue_outdated': entry(
+    'the queue of task {taskId} cannot be changed, because this node or the keeper of the task is older than 0.4',
+    409,
+    4,
+    '`populi nodes` shows the versions; update that machine and restart its node',
+  ),
   'task.too_many': entry(
     'this node has {count} unfinished tasks, and the limit is {max}',
     503,

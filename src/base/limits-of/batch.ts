@@ -20,6 +20,10 @@ export const BATCH_LIMITS = {
   arrayMembersMax: 1_000_000,
   /** The list of `--each`: 200,000 paths of 80 characters. A longer one is refused. */
   arrayListBytesMax: 16 * MiB,
+  /** Running members that the status line of an array names. The others are counted. */
+  runningMembersNamedMax: 3,
+  /** Tasks that `cancel --all` and `wait --all` handle at a time, each over its own connection. The others follow. */
+  selectedTasksAtOnceMax: 16,
   /** Unfinished members of one array. A higher `--at-once` is refused, and without that option further members wait. */
   arrayAtOnceMax: 512,
   /** Unfinished members of all arrays of one node, besides its other tasks. Further members wait. */

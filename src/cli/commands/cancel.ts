@@ -1,10 +1,16 @@
 import type { Command } from 'commander'
+import { isErrorWithCode } from '../../base/index.ts'
+import type { TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { confirmWithUser } from '../confirm.ts'
 import { reportError } from '../errors.ts'
 import { completeTaskIds } from '../help/command-text.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import { formatDownloadRemarks } from '../render/files.ts'
+import { readShownState } from '../render/queue.ts'
 import { formatTaskEndSentence } from '../render/task.ts'
+import { printable } from '../render/text.ts'
+import { addTaskSelection, selectTasks, splitIntoIdBatches, type TaskSelection } from '../task-selection.ts'
 
 function idsIn(args: readonly string[]): readonly string[] | undefined {
   const ids = args.filter((word) => /^\d+$/.test(word))
@@ -12,29 +18,58 @@ function idsIn(args: readonly string[]): readonly string[] | undefined {
 }
 
 export function addCancelCommand(cli: Cli, program: Command): void {
-  addCommand<{ force?: boolean }>(cli, program, 'cancel', {
+  const command = addCommand<TaskSelection & { force?: boolean; yes?: boolean }>(cli, program, 'cancel', {
     group: 'run',
     summary: 'cancel tasks and wait until they have ended',
     guessedAs: { kill: (args) => idsIn(args) ?? ['ID'], stop: idsIn },
     values: { id: completeTaskIds(({ endedUnixMs }) => endedUnixMs === undefined) },
     description:
       'Several tasks are cancelled at the same time. If a task is bound to a node that is out of reach, the cancel is recorded for later and the command exits with 5. Any other task on such a node counts as ended when its lease expires. Ctrl-C ends the waiting, but the tasks are still cancelled. With --json, each task is one line.',
-    examples: ['populi cancel 4711', 'populi cancel 4711 4712'],
-    run: async ({ force }, ids) => {
+    examples: [
+      'populi cancel 4711',
+      'populi cancel 4711 4712',
+      'populi cancel --all',
+      'populi cancel --state queued train',
+    ],
+    run: async ({ force, yes, ...selection }, ids) => {
       await checkNodeSupportsOptions(cli, { '--force': force }, '0.3')
-      const codes = await Promise.all(ids.map((id) => cancel(cli, id, force === true)))
+      const selected = await selectTasks(cli, selection, ids)
+      if (selected?.length && !yes && !(await confirmCancel(cli, selected))) return
+      const codes: number[] = []
+      for (const batch of selected ? batchWaitingFirst(selected) : [ids])
+        codes.push(
+          ...(await Promise.all(batch.map((id) => cancel(cli, id, force === true, selected !== undefined)))),
+        )
       cli.exitCode = codes.find((code) => code !== 0) ?? 0
     },
   })
-    .argument('<id...>', 'ids or names of the tasks, or `last`')
+  addTaskSelection(command)
+    .option('-y, --yes', 'do not ask before cancelling with --all or a filter')
     .option(
       '--force',
       'end the task even if its node does not answer; the command may run there until that node is back',
     )
 }
 
+function confirmCancel(cli: Cli, tasks: readonly TaskView[]): Promise<boolean> {
+  const lines = tasks.map(
+    (task) => `${task.taskId}  ${readShownState(task)}  ${printable(task.name ?? task.argv.join(' '))}\n`,
+  )
+  const count = tasks.length === 1 ? '1 task' : `${tasks.length} tasks`
+  return confirmWithUser(cli, lines.join(''), `Cancel ${count}?`, `cancelling ${count}`)
+}
+
+/** Waiting tasks go first, newest first, so that none starts because a GPU becomes free or a task in its `--after` ends. */
+function batchWaitingFirst(tasks: readonly TaskView[]): readonly (readonly string[])[] {
+  const waiting = tasks.filter((task) => readShownState(task) === 'queued').reverse()
+  return [
+    ...waiting.map(({ taskId }) => [taskId]),
+    ...splitIntoIdBatches(tasks.filter((task) => !waiting.includes(task))),
+  ]
+}
+
 /** Cancels one task and returns an exit code. Errors are printed instead of thrown, so that the other tasks are still cancelled. */
-async function cancel(cli: Cli, id: string, force: boolean): Promise<number> {
+async function cancel(cli: Cli, id: string, force: boolean, mayHaveEnded: boolean): Promise<number> {
   try {
     const ended = await cli.client.cancel(await cli.task(id, true), force ? { force } : undefined)
     await cli.answer(ended, (task) => formatTaskEndSentence(task))
@@ -44,6 +79,7 @@ async function cancel(cli: Cli, id: string, force: boolean): Promise<number> {
     for (const remark of settled ? formatDownloadRemarks(settled) : []) await cli.say(`populi: ${remark}\n`)
     return 0
   } catch (thrown) {
+    if (mayHaveEnded && isErrorWithCode(thrown, 'task.ended')) return 0
     return await reportError(thrown, cli, 'populi cancel')
   }
 }

@@ -26,6 +26,8 @@ export function addExecCommand(cli: Cli, program: Command): void {
       // Commander keeps `--` in the arguments when a positional argument precedes it.
       const argv = words[0] === '--' ? words.slice(1) : words
       const task = await cli.client.task(await cli.task(id))
+      if (task.array && task.waits)
+        throw new CodedError('task.is_array', { taskId: task.taskId, progress: task.waits })
       if (task.state !== 'running')
         throw new CodedError('task.not_running', { taskId: task.taskId, state: task.state })
       throwIfGroupTask(task)

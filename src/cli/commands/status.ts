@@ -17,8 +17,8 @@ export function addStatusCommand(cli: Cli, program: Command): void {
 }
 
 function renderStatus(cli: Cli, status: StatusView): string {
-  const { authority, members, role } = status
-  const seen = Object.entries(members).filter(([, count]) => count > 0)
+  const { authority, role } = status
+  const seen = countMembersByLabel(status, cli.io.stdout.isTerminal).filter(([, count]) => count > 0)
   return renderFields(
     [
       ['node', status.nodeId, 'bold'],
@@ -86,4 +86,16 @@ function authorityText({ role, leader }: AuthorityView): string {
   if (role === 'leader') return 'this node is the leader'
   const part = role === 'none' || role === 'learner' ? 'this node has no vote' : `this node is a ${role}`
   return leader === undefined ? `no leader; ${part}` : `${leader} is the leader; ${part}`
+}
+
+/** A terminal counts sleeping machines apart. A pipe keeps the counts that scripts read, with a remark. */
+function countMembersByLabel(
+  { members, asleep = [] }: StatusView,
+  isTerminal: boolean,
+): readonly (readonly [string, number])[] {
+  const counts = Object.entries(members).map(([label, count]): [string, number] => {
+    const sleeping = asleep.filter(({ status }) => status === label).length
+    return isTerminal || sleeping === 0 ? [label, count - sleeping] : [`${label} (${sleeping} asleep)`, count]
+  })
+  return isTerminal ? [...counts, ['asleep', asleep.length]] : counts
 }

@@ -5,6 +5,7 @@ import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { formatDownloadRemarks } from '../render/files.ts'
+import { readShownState } from '../render/queue.ts'
 import { formatResourceLimits, formatTaskRequirements } from '../render/requirements.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
 import {
@@ -34,6 +35,7 @@ export function addTaskCommand(cli: Cli, program: Command): void {
 function renderTask(cli: Cli, task: TaskDetailView): string {
   const since = (atUnixMs: number): string => `${ago(cli.io.now() - atUnixMs)} (${formatLocalIso(atUnixMs)})`
   const { deadlineUnixMs, endedUnixMs, cancelLatencyMs, timeoutMs } = task
+  const state = cli.io.stdout.isTerminal ? readShownState(task) : task.state
   const { git, checkpoint } = task.folder ?? {}
   const whole = task.source === undefined ? task : undefined
   const fields = renderFields(
@@ -41,7 +43,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['task', task.taskId, 'bold'],
       ['name', task.name],
       ['command', quoteForShell(task.argv)],
-      ['state', task.state, stateColour(task.state)],
+      ['state', state, stateColour(state)],
       ['outcome', task.waits ?? formatTaskOutcome(task)],
       ['left', formatLeftoverProcesses(task)],
       ...formatDownloadRemarks(task).map((remark) => ['files', remark.replace(/\n.*/s, '')] as const),

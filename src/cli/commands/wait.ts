@@ -5,26 +5,40 @@ import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
 import { formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
 import { formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
+import {
+  addEndedTaskSelection,
+  addTaskSelection,
+  selectTasks,
+  splitIntoIdBatches,
+  type TaskSelection,
+} from '../task-selection.ts'
 
 export function addWaitCommand(cli: Cli, program: Command): void {
-  addCommand<{ quiet?: boolean }>(cli, program, 'wait', {
+  const command = addCommand<TaskSelection & { quiet?: boolean }>(cli, program, 'wait', {
     group: 'run',
     summary: 'wait until tasks have ended, and return their exit code',
     description:
       'The exit code is the same as that of `populi run`: 128 + signal number if a signal ended the command, 124 if it reached its time limit, 127 or 126 if it could not be started, and 1 if it could not be run to its end. For several tasks it is the exit code of the first one in the list that failed. On a terminal, an array has a progress bar. Ctrl-C ends only the waiting, not the tasks. With --json, each task is one line.',
-    examples: ['populi wait 4711', 'populi wait 4711 4712 || echo one of them failed'],
-    run: async ({ quiet = false }, ids) => {
-      cli.exitCode = await wait(cli, ids, quiet)
+    examples: ['populi wait 4711', 'populi wait 4711 4712 || echo one of them failed', 'populi wait --all'],
+    run: async ({ quiet = false, ...selection }, ids) => {
+      const selected = await selectTasks(cli, selection, ids)
+      for (const batch of selected ? splitIntoIdBatches(selected) : [ids]) {
+        const code = await wait(cli, batch, quiet)
+        cli.exitCode ||= code
+      }
     },
   })
-    .argument('<id...>', 'ids or names of the tasks, or `last`')
-    .option('-q, --quiet', 'print nothing')
+  addEndedTaskSelection(cli, addTaskSelection(command)).option('-q, --quiet', 'print nothing')
 }
 
-/** Warns the user if the task's worker or keeper is unreachable. */
+/** Warns the user if the task is held, or its worker or keeper is unreachable. */
 export async function warnIfUnreachable(cli: Cli, id: TaskId): Promise<void> {
   if (cli.json || !cli.io.stderr.isTerminal) return
   const task = await cli.client.task(id)
+  if (task.isHeld)
+    await cli.say(
+      `populi: task ${id} is held; \`populi queue ${task.partOf ?? id} --release\` lets it start\n`,
+    )
   const isKeeperAway = task.source === 'note' && task.endedUnixMs === undefined && !task.needsThisNode
   const away = isKeeperAway ? `its keeper ${task.submitter} is out of reach` : formatUnreachableWorker(task)
   if (away !== undefined) await cli.say(`populi: task ${id} waits for its machine: ${away}\n`)

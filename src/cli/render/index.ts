@@ -13,6 +13,7 @@ export {
 export { formatActiveOrders, formatLinkStatus, hasLinkProblem, shortenGpuName } from './node.ts'
 export { formatAdminOrder } from './order.ts'
 export { type Colour, type ColouredSpan, createColourizer, type TextColourizer } from './paint.ts'
+export { formatQueueStatus, readShownState } from './queue.ts'
 export { formatResourceLimits, formatTaskRequirements } from './requirements.ts'
 export { joinPrintableLines } from './switches.ts'
 export { type Column, renderFields, renderTable } from './table.ts'

@@ -1,7 +1,9 @@
 /** Lists current and past tasks across the mesh, resolves task names, and routes calls to the machine that has the task (ADR 0079). */
 
 import { defineFeature } from '../feature.ts'
+import { filterTasks } from './cli/filter-tasks.ts'
 import { findTask, listRunningMeshTasks } from './cli/find-task.ts'
+import { addQueueCommand } from './cli/queue.ts'
 import { addTasksCommand } from './cli/tasks.ts'
 import { ANYWHERE_CALLS } from './spec.ts'
 
@@ -9,7 +11,8 @@ export const anywhereFeature = defineFeature({
   name: 'anywhere',
   calls: ANYWHERE_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addTasksCommand],
+  commands: [addTasksCommand, addQueueCommand],
+  filterTasks,
   findTask,
   tasksOfMesh: listRunningMeshTasks,
 })

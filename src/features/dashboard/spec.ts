@@ -11,6 +11,7 @@ import {
   type OrderView,
   optional,
   type PlacementExplanationView,
+  type SteerRequest,
   type TaskDetailView,
   type TaskPage,
   type TaskQuery,
@@ -24,7 +25,7 @@ import type { OverviewView } from '../overview/spec.ts'
 
 /**
  * The rights that a browser can have. All may `see` the overview. `output` includes a task's command and history, `stop` includes
- * rerunning a task, and `drain` includes making this machine refuse other machines' tasks.
+ * rerunning, holding and reordering tasks, and `drain` includes making this machine refuse other machines' tasks.
  */
 export const DASHBOARD_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain'] as const
 export type DashboardRight = (typeof DASHBOARD_RIGHTS)[number]
@@ -141,6 +142,7 @@ export interface DashboardApi {
   /** `node` names the task's submitter, if the request must go to another machine. */
   stop: { asks: { taskId: string; node: string | undefined }; gets: object }
   retry: { asks: { taskId: string; onlyFailed: boolean }; gets: { taskId: string } }
+  steer: { asks: SteerRequest & { taskId: string }; gets: object }
   drain: { asks: { node: string; on: boolean }; gets: OrderView }
   'stop-lending': { asks: object; gets: { lends: boolean; because: readonly string[] } }
 }

@@ -34,6 +34,7 @@ import {
   retryRequestSchema,
   runEventSchema,
   runRequestSchema,
+  steerRequestSchema,
   taskDetailSchema,
   taskSchema,
   tasksSchema,
@@ -114,6 +115,17 @@ const TASK_CALLS = {
     output: taskSchema,
     isSlow: true,
     audit: (id, options) => ({ action: options?.force ? 'task.abandon' : 'task.cancel', subject: id }),
+  }),
+  /** Changes the priority of a waiting task, holds it or releases it. Resolves when that is on disk. */
+  steer: defineCall({
+    route: 'POST /v1/tasks/:id/queue',
+    roles: SUBMITTING_ROLES,
+    input: steerRequestSchema,
+    output: taskSchema,
+    audit: (id, { priority, isHeld }) => ({
+      action: isHeld ? 'task.hold' : priority === undefined ? 'task.release' : 'task.priority',
+      subject: id,
+    }),
   }),
   wait: defineBlockingCall({
     route: 'POST /v1/tasks/:id/wait',

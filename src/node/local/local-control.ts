@@ -54,13 +54,14 @@ import type { MeshNode } from '../mesh/mesh-node.ts'
 import type { AllowedNetworks } from '../policy/networks.ts'
 import type { SwitchControl } from '../policy/switch-control.ts'
 import type { KillSwitches } from '../policy/switches.ts'
-import { countArrayMembers } from '../submitter/array-members.ts'
+import { addRunningMembers, countArrayMembers } from '../submitter/array-members.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
 import { buildExplanationView, describeTaskState } from '../submitter/explaining.ts'
 import { buildGroupTaskFields, validateGroupRequest } from '../submitter/group-request.ts'
 import { buildBatchTaskFields, checkRestartRequest } from '../submitter/new-task.ts'
 import { checkRequestedNode, resolveFallbackPolicy } from '../submitter/placing.ts'
 import { buildRetryRequest } from '../submitter/repeated-task.ts'
+import { steerTask } from '../submitter/steering.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { describeSubmitterDependence, waitForTaskStart } from '../submitter/task-dependence.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
@@ -184,6 +185,7 @@ export class CoreControlHandlers implements CoreHandlers {
     const { node, config, clock, self, version, dataDir, guardian } = this.init
     const { nodeId, peerId, scopeId } = self
     const authority = await this.authority(deadlineMs)
+    const asleep = node.membership.members().filter(({ peer }) => this.isAsleep(peer))
     const warnings = [
       ...membershipExpiryWarnings(this.init),
       ...listNodeWarnings(node, this.init.listening).map(({ text }) => text),
@@ -203,6 +205,7 @@ export class CoreControlHandlers implements CoreHandlers {
       labels: this.init.config.labels,
       authority,
       members: countMembers(node.membership.members()),
+      ...(asleep.length > 0 && { asleep: asleep.map((one) => ({ node: one.nodeId, status: one.status })) }),
       unfinishedTasks:
         node.submitter.unfinishedCount +
         this.handedTasks().filter(({ endedUnixMs }) => endedUnixMs === undefined).length,
@@ -257,14 +260,18 @@ export class CoreControlHandlers implements CoreHandlers {
     const views = { linkOf, losesLong, adminState, clocks: node.wallClocks, diskOf, updateOf, registry }
     const mesh = { now: clock.now(), authority, runningHere: node.worker.running, ...views }
     const machines = node.membership.members().map((member) => {
-      const { state = 'not_woken' } = node.hooks.one('sleepers')?.of(member.peer)?.sleep ?? {}
-      const view = { ...buildNodeView(member, mesh), ...(state !== 'not_woken' && { isAsleep: true }) }
+      const view = { ...buildNodeView(member, mesh), ...(this.isAsleep(member.peer) && { isAsleep: true }) }
       const seenUnixMs = view.lastSeenAgoMs === undefined ? this.init.seenBefore(view.nodeId) : undefined
       return seenUnixMs === undefined
         ? view
         : { ...view, lastSeenAgoMs: Math.max(0, clock.wall() - seenUnixMs) }
     })
     return [...machines, ...legacyNodeViews(node, machines, adminState)]
+  }
+
+  private isAsleep(peer: PeerId): boolean {
+    const { state = 'not_woken' } = this.init.node.hooks.one('sleepers')?.of(peer)?.sleep ?? {}
+    return state !== 'not_woken'
   }
 
   async leases(): Promise<readonly LeaseView[]> {
@@ -294,7 +301,9 @@ export class CoreControlHandlers implements CoreHandlers {
   private readonly nameOf = (peer: PeerId): NodeId | undefined => this.init.node.orders.nameOf(peer)
 
   tasks(): readonly TaskView[] {
-    return [...this.init.node.submitter.records().map(buildTaskView), ...this.handedTasks()]
+    const { submitter } = this.init.node
+    const own = submitter.records().map((record) => addRunningMembers(buildTaskView(record), submitter))
+    return [...own, ...this.handedTasks()]
   }
 
   private handedTasks(): readonly TaskView[] {
@@ -305,13 +314,10 @@ export class CoreControlHandlers implements CoreHandlers {
     const { submitter, queue } = this.init.node
     const { task, output, moved, pull } = this.submission(id)
     const view = buildTaskDetailView(task.record, await output.open(), queue.surfaceOf(task.record))
-    const { awayText, ...now } = countArrayMembers(task.taskId, submitter.unfinished())
     return {
-      ...view,
+      ...addRunningMembers(view, submitter),
       ...(view.folder && { folder: { ...view.folder, moved } }),
       ...(pull && { pull }),
-      ...(view.array && { array: { ...view.array, ...now } }),
-      ...(view.waits && { waits: view.waits + awayText }),
     }
   }
 
@@ -321,6 +327,13 @@ export class CoreControlHandlers implements CoreHandlers {
     if (submission.isEnded) throw new CodedError('task.ended', { taskId: id })
     await cancelAndWait({ ...config, scheduler, tasks: node.submitter }, submission, options)
     return buildTaskView(submission.task.record)
+  }
+
+  readonly steer: CoreHandlers['steer'] = async (id, request) => {
+    const { submitter, queue } = this.init.node
+    await steerTask(submitter, taskId(id), request)
+    queue.changed()
+    return addRunningMembers(buildTaskView(this.submission(id).task.record), submitter)
   }
 
   async input(id: TaskId, pieces: AsyncIterable<Uint8Array>): Promise<void> {

@@ -9,11 +9,13 @@ import {
   arrayMemberPosition,
   deriveMemberTaskId,
   hasMembersToCreate,
+  hasReachedMaxFailures,
   isArrayRunning,
   isPastPlacement,
   isTaskOnHold,
   type TaskRecord,
 } from '../../task/index.ts'
+import type { TaskView } from '../control/views/task-view.ts'
 import { sleep } from '../transport/ports.ts'
 import { describeTaskState } from './explaining.ts'
 import { buildArrayMemberTask } from './member-task.ts'
@@ -117,12 +119,13 @@ export class TaskArrayDriver {
     return chooseArrayReservationMode(this.record, this.context.coresFor)
   }
 
-  /** Whether an array member is waiting for capacity. Members that wait for a retry or for a specific machine do not count. */
+  /** Whether an array member is held or waits for capacity. Members that wait for a retry or for a specific machine do not count. */
   private hasWaitingMember(): boolean {
     if (this.record.array?.atOnce !== undefined) return false
     for (const member of this.members) {
       const { record } = member.task
-      if (isPastPlacement(record) || isTaskOnHold(record) || record.returnsTo !== undefined) continue
+      const waitsAlone = isTaskOnHold(record) || record.returnsTo !== undefined
+      if (isPastPlacement(record) || (waitsAlone && record.isHeld !== true)) continue
       if (this.awaited !== member) void this.fillAfter(member)
       return true
     }
@@ -152,6 +155,8 @@ export class TaskArrayDriver {
       this.recordDuration(member.task.record)
     }
     this.array.handle({ type: 'member-ended', position, ...endOf(member) })
+    if (hasReachedMaxFailures(this.record.array))
+      for (const other of this.members) if (!isPastPlacement(other.task.record)) other.cancel()
     await this.fill()
   }
 
@@ -179,6 +184,7 @@ export class TaskArrayDriver {
           ? await resultDownloads().rescan({ ...this.record, taskId })
           : folder?.git
         if (this.record.cancelRequested) return 'the array was cancelled'
+        if (hasReachedMaxFailures(this.record.array)) return 'too many members have failed'
         known = this.tasks.submitWork(
           buildArrayMemberTask(
             isFiller ? withOneCoreReserved(this.record) : this.record,
@@ -234,4 +240,26 @@ export function countArrayMembers(
         ? ''
         : `; ${count} bound to ${nodes}, which cannot be reached. \`populi retry --force --failed ${array}\` runs the rest elsewhere`,
   }
+}
+
+/** Adds to the view of an array which of its members run. Other views are returned unchanged. */
+export function addRunningMembers<View extends TaskView>(
+  view: View,
+  tasks: { unfinished(): readonly Submission[] },
+): View {
+  if (view.array === undefined) return view
+  if (view.waits === undefined) return { ...view, array: { ...view.array, running: 0, away: 0 } }
+  const unfinished = tasks.unfinished()
+  const { awayText, ...counts } = countArrayMembers(view.taskId, unfinished)
+  const named = unfinished
+    .map(({ task }) => task.record)
+    .filter(
+      ({ partOf, state, attempt }) =>
+        partOf === view.taskId && state === 'running' && !attempt?.awaySinceUnixMs,
+    )
+    .slice(0, LIMITS.runningMembersNamedMax)
+    .map(({ name, attempt }) => `${name} on ${attempt?.nodeId}`)
+  const more = counts.running > named.length ? ` and ${counts.running - named.length} more` : ''
+  const running = named.length === 0 ? '' : `; running: ${named.join(', ')}${more}`
+  return { ...view, array: { ...view.array, ...counts }, waits: view.waits + running + awayText }
 }

@@ -92,7 +92,7 @@ export class CapacityClaims {
   private send(wanted: ReadonlyMap<PeerId, readonly CapacityClaim[]>): void {
     for (const peer of new Set([...this.lines.keys(), ...wanted.keys()])) {
       const [before, claims = []] = [this.lines.get(peer), wanted.get(peer)]
-      if (idsOf(before?.claims) === idsOf(claims)) continue
+      if (fingerprintClaims(before?.claims) === fingerprintClaims(claims)) continue
       const ready = claims.flatMap(({ taskId }) => (before?.ready.includes(taskId) ? taskId : []))
       void this.keep(peer, { claims, ready })
     }
@@ -120,4 +120,5 @@ export class CapacityClaims {
   }
 }
 
-const idsOf = (claims: readonly CapacityClaim[] = []): string => claims.map(({ taskId }) => taskId).join()
+const fingerprintClaims = (claims: readonly CapacityClaim[] = []): string =>
+  claims.map(({ taskId, priority }) => `${taskId}:${priority}`).join()

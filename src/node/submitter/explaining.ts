@@ -3,7 +3,13 @@
 import { REASONS, unreachable } from '../../base/index.ts'
 import { countNumbersInRanges, formatLocalTime } from '../../base/values/index.ts'
 import type { PlacementPlan } from '../../placement/index.ts'
-import { BIND_CAUSES, describeTaskHold, formatGroupMachines, type TaskRecord } from '../../task/index.ts'
+import {
+  BIND_CAUSES,
+  describeTaskHold,
+  formatGroupMachines,
+  hasReachedMaxFailures,
+  type TaskRecord,
+} from '../../task/index.ts'
 import type { PlacementExplanationView } from '../control/views/explanation-view.ts'
 
 export function describeTaskState(record: TaskRecord): string {
@@ -63,6 +69,8 @@ function whyBound({ attempt }: TaskRecord): string {
 }
 
 function failureText({ error, outcome, attempt, array, reason }: TaskRecord, why: string): string {
+  if (hasReachedMaxFailures(array))
+    return `has failed, because it reached --max-failures ${array?.maxFailures}`
   if (array !== undefined && reason === 'array_ended')
     return `has failed, because ${countNumbersInRanges(array.failed)} of its ${countNumbersInRanges(array.indices)} members did not complete`
   const code = outcome?.exitCode === undefined ? undefined : `exit code ${outcome.exitCode}`

@@ -41,6 +41,7 @@ export function buildArrayMemberTask(
     // Without `atOnce`, members are created until one has to wait, so `noWait` must not apply to them.
     demand: array.atOnce === undefined && demand.noWait ? { ...demand, noWait: undefined } : demand,
     ...(machine !== undefined && { on: machine, ...resolveFallbackPolicy({ on: machine }, self) }),
+    ...(whole.isHeld && { isHeld: true }),
     ...(isFiller && { isFiller }),
     ...(whole.keeper && { keeper: whole.keeper }),
     folder: whole.folder && {

@@ -52,13 +52,14 @@ function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): Tas
     const accepts = 'none beside --array, whose members would replace or wait for the array'
     throw new CodedError('input.invalid', { field: '--queue', got: `${demand.queue}`, accepts })
   }
-  const { indices, lines, machines } = array
+  const { indices, lines, machines, maxFailures } = array
   // Whether array members may each reserve a core. Not if they must be able to fall back to this node, which tasks with a reservation never do.
   const mayFill = on === undefined || fallback !== 'local' || mayBind === true
   const atOnce = array.atOnce ?? machines?.length ?? (mayFill ? undefined : SMALL_MESH_ARRAY_CONCURRENCY)
   return createTaskArrayState({
     indices,
     ...(atOnce && { atOnce }),
+    ...(maxFailures && { maxFailures }),
     ...(lines && { lines }),
     ...(machines && { machines }),
   })

@@ -49,6 +49,7 @@ import {
   isLastingContainerProblem,
   isPastPlacement,
   isTaskOnHold,
+  readTaskPriority,
   runsInSessionOrder,
   type SubmitterEvent,
   type TaskRecord,
@@ -204,6 +205,13 @@ export class PlacementQueue {
       this.scanIn(SCAN_MS)
       return behind(before)
     }
+    const outranked =
+      choice.surface !== 'none' && mayWait ? this.placeAfterHigherPriorities(record, candidates) : undefined
+    if (outranked?.surface === 'none') {
+      this.remember(record.taskId, exclude)
+      this.scanIn(SOON_MS)
+      return eventOf(outranked)
+    }
     if (choice.surface === 'none') {
       this.remember(record.taskId, exclude)
       const canMakeSpace = candidates.some((node) => hasModelOnGpu(node) || node.sleep !== undefined)
@@ -215,6 +223,19 @@ export class PlacementQueue {
     if (event.type !== 'placed' || choice.reason !== 'local_queue_default') return event
     const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)
     return { ...event, detail: missing && `runs here, because ${missing}` }
+  }
+
+  /** Capacity that was freed since the last scan belongs to waiting tasks with a higher priority. @returns `undefined` if there are none. */
+  private placeAfterHigherPriorities(
+    record: TaskRecord,
+    candidates: readonly Candidate[],
+  ): PlacementChoice | undefined {
+    const records = this.records()
+    const isHigher = (other: TaskRecord): boolean => readTaskPriority(other) > readTaskPriority(record)
+    const higher = records.some(isHigher) ? waitingForCapacity(records).filter(isHigher) : []
+    if (higher.length === 0) return undefined
+    const waiting = [...higher, record].map((one) => this.waitingOf(one))
+    return placeWaitingTasks(waiting, candidates, this.policy(), this.shares(records)).turns.at(-1)?.choice
   }
 
   /** Counts the cores, busy or not, of all machines that are eligible to run the task. */
@@ -410,7 +431,7 @@ export class PlacementQueue {
     const refusals = [...(this.refusals.get(taskId) ?? [])].filter((one) => this.isInForce(one))
     return {
       task: this.taskOf(record),
-      priority: demand.priority ?? LIMITS.taskPriorityDefault,
+      priority: readTaskPriority(record),
       session: demand.session ?? COMMON_SESSION,
       waitedMs: this.init.clock.wall() - createdUnixMs,
       exclude: new Set(refusals.map(([peer]) => peer)),

@@ -45,6 +45,7 @@ export function buildRetryRequest(
     array: array && {
       indices: collapseToRanges(onlyFailed ? listIncompleteIndices(array) : expandRanges(array.indices)),
       atOnce: array.atOnce,
+      maxFailures: array.maxFailures,
       lines: array.lines,
       machines: array.machines,
     },

@@ -19,11 +19,13 @@ import {
   decodeJournalTasks,
   hasTerminal,
   isGroupRankWork,
+  isPastPlacement,
   isReplacedByNewerTask,
   minJournalledOutputEnd,
   newTaskRecord,
   newTraceparent,
   parseTraceId,
+  readTaskPriority,
   runsInSessionOrder,
   SubmittedTask,
   type TaskMessage,
@@ -122,6 +124,7 @@ export class Submitter {
     const logs = new Set((await outputs.keys()).filter((key) => !key.startsWith(COPIED_LOG_PREFIX)))
     for (const key of logs) if (unreadable.includes(key.replace(/-.*/, ''))) logs.delete(key)
     this.init.rollCall.start(records.filter(({ endedUnixMs }) => endedUnixMs === undefined))
+    const waitingOutputEnds = new Map<Submission, number>()
     for (const record of records) {
       for (const key of lateLogsOf(record)) logs.delete(key)
       const submission = this.adopt(record, undefined)
@@ -129,12 +132,21 @@ export class Submitter {
       const hasOutput = logs.delete(record.taskId) || known > 0
       const outputEnd = hasOutput ? await submission.output.recover(known) : 0
       if (submission.isEnded) continue
-      submission.handle({ type: 'recovered', outputEnd })
+      if (isPastPlacement(record)) submission.handle({ type: 'recovered', outputEnd })
+      else waitingOutputEnds.set(submission, outputEnd)
       // Give the user time to reattach to the terminal.
       if (hasTerminal(record.work)) submission.endUnseen()
     }
     for (const key of logs) if (this.submissions.has(parseArrayIdFromLogKey(key) as TaskId)) logs.delete(key)
-    for (const submission of this.unfinished()) this.awaitOthers(submission, PEER_CONNECT_GRACE_MS)
+    // Waiting tasks are placed in the order in which they resume, and a GPU may have become free meanwhile.
+    const byPriority = this.unfinished().toSorted(
+      (one, other) => readTaskPriority(other.task.record) - readTaskPriority(one.task.record),
+    )
+    for (const submission of byPriority) {
+      const outputEnd = waitingOutputEnds.get(submission)
+      if (outputEnd !== undefined) submission.handle({ type: 'recovered', outputEnd })
+      this.awaitOthers(submission, PEER_CONNECT_GRACE_MS)
+    }
     if (this.open.size > 0) this.init.binder.watch()
     await Promise.all([...logs].map((key) => outputs.remove(key)))
   }

@@ -1,4 +1,4 @@
-import { pickLauncherFields } from '../../base/index.ts'
+import { pickLauncherFields, restartsAlways } from '../../base/index.ts'
 import {
   attemptLabel,
   cancelLatencyMs,
@@ -8,9 +8,11 @@ import {
   type EarlierAttempt,
   hasTerminal,
   isFinal,
+  isPastPlacement,
   listAttemptsWithUnfetchedFiles,
   mayBeRunning,
   type OutputLog,
+  readTaskPriority,
   type TaskRecord,
   timeoutMsOf,
   uploadedFolderOf,
@@ -37,6 +39,11 @@ export function buildTaskView(record: TaskRecord): TaskView {
     ...(hasTerminal(record.work) ? { terminal: true } : {}),
     state: record.state,
     ...(hold && { waits: hold.detail }),
+    ...(!isPastPlacement(record) && {
+      priority: readTaskPriority(record),
+      ...(record.isHeld && { isHeld: true }),
+    }),
+    ...(restartsAlways(record.demand.resources) && { restartsAlways: true }),
     node: attempt?.nodeId,
     ...(record.group && {
       members: record.group.members.map(({ taskId, nodeId: node }) => ({ taskId, node })),

@@ -381,6 +381,16 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     isDerived: true,
   },
   {
+    flag: '--max-failures <n>',
+    help: 'start no more members of the array once this many have failed or were cancelled; running ones may finish',
+    field: 'array.maxFailures',
+    entries: ['run', 'submit'],
+    kind: integerKind(1, LIMITS.arrayMembersMax),
+    isDerived: true,
+    since: '0.4',
+    needs: 'max_failures',
+  },
+  {
     flag: '--retries <n>',
     help: 'repeat a command that fails up to this many times, after 30 s, 1 min, 2 min and so on',
     field: 'retries',

@@ -49,3 +49,7 @@ test('a rented machine keeps a task with secrets only when the task names it', (
   expect(chooseKeeper([rented], { ...wishes, on: ['pod'] })).toBe(rented)
   expect(chosen([rented])).toBe('pod')
 })
+
+test('a task joins the queue of earlier tasks, even if it names another machine', () => {
+  expect(chooseKeeper([desk, nas], { on: ['desk'], related: [], queues: [nas.peer] })).toBe(nas)
+})

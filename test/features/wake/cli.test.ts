@@ -6,6 +6,7 @@ import { initNode } from '../../../src/library/index.ts'
 import { createControlClient } from '../../../src/node/control/index.ts'
 import { startNode } from '../../../src/node/index.ts'
 import { cli } from '../../cli/support.ts'
+import { FakeControl } from '../../node/control/fake-control.ts'
 import { temporaryFolder } from '../../node/control/harness.ts'
 import { LOOPBACK_FLAGS } from '../../node/support/declarations.ts'
 
@@ -54,3 +55,17 @@ it('1 real node: wakeable says that a flag overrides it, and wake refuses an unk
   expect(await populi('wake desk')).toMatchObject({ code: 0, out: 'desk is awake already.\n' })
   expect((await populi('wake dsek --json')).out).toContain('task.no_such_node')
 })
+
+it.each(['cp attic:notes .', 'forward attic 80'])(
+  '`%s` wakes only the machine that it names',
+  async (line) => {
+    const control = new FakeControl()
+    const nodes = await control.nodes()
+    const woken: string[] = []
+    control.nodes = async () => nodes.map((node) => ({ ...node, isAsleep: true }))
+    control.wake = async ({ node }) => void woken.push(node)
+    control.onForward = () => Promise.reject(new Error('ends the command'))
+    await cli(line.split(' '), { control })
+    expect(woken).toEqual(['attic'])
+  },
+)

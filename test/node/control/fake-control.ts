@@ -147,6 +147,7 @@ export class FakeControl implements NodeControl {
     return KEPT
   }
 
+  steer: NodeControl['steer'] = async () => DONE
   retry: NodeControl['retry'] = async () => DONE
 
   onResults: NodeControl['results'] = async (id) => ({ ...DONE, taskId: id })

@@ -8,6 +8,8 @@ import {
   integerOptionParser,
   repeatableOptionParser,
   sinceOptionParser,
+  TASK_SINCE_MS_MAX,
+  type TaskFilters,
 } from '../../../cli/index.ts'
 import {
   ago,
@@ -15,6 +17,7 @@ import {
   formatTaskOutcome,
   formatUnreachableWorker,
   printable,
+  readShownState,
   renderTable,
   stateColour,
 } from '../../../cli/render/index.ts'
@@ -27,17 +30,11 @@ import { ignoreUnknownCallError } from './find-task.ts'
 const ENDED_LISTED = 20
 /** The default limit with `--all` or `--state`. It exceeds the task journal's capacity, so the whole journal is listed. */
 const MANY_LISTED = 1000
-const SINCE_MS_MAX = 366 * 24 * 3_600_000
-const ENDED: readonly TaskState[] = ['completed', 'failed', 'cancelled']
+export const ENDED_STATES: readonly TaskState[] = ['completed', 'failed', 'cancelled']
 
-interface TasksOptions {
+interface TasksOptions extends TaskFilters {
   readonly all?: boolean
   readonly mesh?: boolean
-  readonly state?: readonly TaskState[]
-  readonly since?: number
-  readonly on?: string
-  readonly members?: string
-  readonly before?: string
   readonly limit?: number
 }
 
@@ -71,7 +68,7 @@ export function addTasksCommand(cli: Cli, program: Command): void {
     .option(
       '--since <when>',
       'leave out tasks that had ended by then, such as 17:30 or 7d',
-      sinceOptionParser('--since', SINCE_MS_MAX, cli.io),
+      sinceOptionParser('--since', TASK_SINCE_MS_MAX, cli.io),
     )
     .option('--on <node>', 'list only tasks that run or ran on this machine')
     .option('--members <task>', 'list the members of this array or group')
@@ -87,14 +84,23 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
   const { all, state, mesh = false, members } = options
   const isMany = all === true || state !== undefined || members !== undefined
   const { limit = isMany ? MANY_LISTED : ENDED_LISTED } = options
-  const query = await queryOf(cli, options, words)
+  const query = await buildTaskQuery(cli, options, words)
   const states = state ?? TASK_STATES
   const [unfinished, ended] = await Promise.all([
-    collect(cli, { ...query, states: states.filter((one) => !ENDED.includes(one)) }, LIMITS.historyTasksMax),
-    collect(cli, { ...query, states: states.filter((one) => ENDED.includes(one)) }, limit),
+    collectTasks(
+      cli,
+      { ...query, states: states.filter((one) => !ENDED_STATES.includes(one)) },
+      LIMITS.historyTasksMax,
+    ),
+    collectTasks(cli, { ...query, states: states.filter((one) => ENDED_STATES.includes(one)) }, limit),
   ])
+  // Scripts that read a pipe or JSON rely on an array being `queued` until it ends.
+  const isForPerson = cli.io.stdout.isTerminal && !cli.json
+  const open = isForPerson
+    ? unfinished.tasks.map((task) => ({ ...task, state: readShownState(task) }))
+    : unfinished.tasks
   // Deduplicate, because a task can end between the two queries.
-  const byId = new Map([...unfinished.tasks, ...ended.tasks].map((task) => [task.taskId, task]))
+  const byId = new Map([...open, ...ended.tasks].map((task) => [task.taskId, task]))
   const tasks = [...byId.values()].sort(compareTasksNewestFirst).reverse()
   const unasked = [
     ...new Map([...unfinished.unasked, ...ended.unasked].map((one) => [one.node, one])).values(),
@@ -112,7 +118,7 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
   )
 }
 
-async function queryOf(
+export async function buildTaskQuery(
   cli: Cli,
   options: TasksOptions,
   words: readonly string[],
@@ -134,7 +140,11 @@ async function queryOf(
 }
 
 /** Reads pages until it has `limit` tasks. */
-async function collect(cli: Cli, query: Omit<TaskQuery, 'limit'>, limit: number): Promise<TaskPage> {
+export async function collectTasks(
+  cli: Cli,
+  query: Omit<TaskQuery, 'limit'>,
+  limit: number,
+): Promise<TaskPage> {
   let all: TaskPage = { tasks: [], next: query.before, unasked: [] }
   if (limit === 0 || query.states?.length === 0) return { ...all, next: undefined }
   do {

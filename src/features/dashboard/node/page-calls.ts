@@ -6,7 +6,7 @@
 
 import { z } from 'zod'
 import { type Clock, CodedError, LIMITS, type NodeId, quoteForShell, taskId } from '../../../base/index.ts'
-import { type Client, CORE_CALLS, taskQuerySchema } from '../../../node/control/index.ts'
+import { type Client, CORE_CALLS, steerRequestSchema, taskQuerySchema } from '../../../node/control/index.ts'
 import { type EventSink, fromJson } from '../../../node/index.ts'
 import { ADMIN, type RoleGuard } from '../../../node/roles/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
@@ -57,6 +57,7 @@ const REQUIRED_RIGHTS: Readonly<Record<Name, DashboardRight>> = {
   artifacts: 'artifacts',
   artifact: 'artifacts',
   stop: 'stop',
+  steer: 'stop',
   drain: 'drain',
   'stop-lending': 'drain',
 }
@@ -69,6 +70,7 @@ const artifactSchema = taskSchema.extend({ name: z.string() })
 const outputSchema = taskSchema.extend({ from: z.int().nonnegative() })
 const searchSchema = taskSchema.extend({ text: z.string().min(1) })
 const stopSchema = taskSchema.extend({ node: z.string().min(1).optional() })
+const steerSchema = taskSchema.extend(steerRequestSchema.shape)
 const retrySchema = taskSchema.extend({ onlyFailed: z.boolean() })
 const curvesSchema = z.object({ taskIds: z.array(z.string()), metric: z.string().optional() })
 const listSchema = taskQuerySchema.pick({ text: true, states: true, partOf: true, before: true })
@@ -146,6 +148,11 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
   retry: async (asked) => {
     const { taskId: id, onlyFailed } = readInput(asked, retrySchema)
     return { taskId: (await allowed(asked, 'retry').retry(taskId(id), { onlyFailed })).taskId }
+  },
+  steer: async (asked) => {
+    const { taskId: id, ...change } = readInput(asked, steerSchema)
+    await allowed(asked, 'steer').steer(taskId(id), change)
+    return {}
   },
   drain: async (asked) => {
     const order = { field: 'maintenance', reason: undefined, until: undefined, drainMs: undefined } as const

@@ -1,7 +1,14 @@
 import { posix } from 'node:path'
 import type { Command } from 'commander'
 import { CodedError, toCodedError, unreachable } from '../../../base/index.ts'
-import { absolutePath, addCommand, type Cli, type CliIo, TransferProgressLine } from '../../../cli/index.ts'
+import {
+  absolutePath,
+  addCommand,
+  type Cli,
+  type CliIo,
+  TransferProgressLine,
+  wakeNamedMachines,
+} from '../../../cli/index.ts'
 import {
   createColourizer,
   formatCopySummary,
@@ -32,6 +39,10 @@ export function addCp(cli: Cli, program: Command): void {
       if (target === '' || target === '-') throw refused('target', target, 'a path, such as . or attic:')
       const to = endOf(cli.io, target)
       const needsSlash = sources.length !== 1 && !/(^|\/)$/.test(to.path)
+      await wakeNamedMachines(
+        cli,
+        [...sources, to].flatMap(({ node }) => node ?? []),
+      )
       await copyAll(cli, sources, needsSlash ? { ...to, path: `${to.path}/` } : to)
     },
   })

@@ -7,7 +7,7 @@ import {
   type ValueKind,
   wordKind,
 } from '../../../base/values/index.ts'
-import { absolutePath, addCommand, type Cli } from '../../../cli/index.ts'
+import { absolutePath, addCommand, type Cli, wakeNamedMachines } from '../../../cli/index.ts'
 import { type Colour, createColourizer, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { FORWARD_CALLS, type ForwardNotice, type ForwardRequest } from '../spec.ts'
@@ -49,6 +49,10 @@ export function addForward(cli: Cli, program: Command): void {
     run: async ({ socket }, [to = '', ports = '']) => {
       const { port, localPort } = parseValueOrThrow(portsKind, 'port', ports)
       const path = socket === undefined ? undefined : absolutePath(cli.io, socket)
+      // The port opens even if waking fails, because somebody may still switch the machine on.
+      await wakeNamedMachines(cli, [to]).catch((thrown: unknown) =>
+        say(cli, printable(toCodedError(thrown).message), 'yellow'),
+      )
       await keepOpen(cli, { to, port, localPort, socket: path })
     },
   })

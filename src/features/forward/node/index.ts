@@ -1,6 +1,7 @@
 /** Connects `populi forward` with the parts of the node that it uses. */
 
 import type { TaskId } from '../../../base/index.ts'
+import { CodedError } from '../../../base/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { buildPeerContext, createNoSuchNodeError, type FeatureParts, type Host } from '../../../node/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
@@ -30,6 +31,9 @@ export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
       forward: async (request, ...reader) => {
         const to = host.core.existing(request.to)
         const task = registry.peerOf(to) === undefined ? await findTaskIdByName(host.control, to) : undefined
+        const view = task && (await host.control.as('node', CORE_CALLS).task(task))
+        if (view?.array && view.waits)
+          throw new CodedError('task.is_array', { taskId: view.taskId, progress: view.waits })
         return forwards.run({ ...request, to: task ?? to }, ...reader)
       },
     },

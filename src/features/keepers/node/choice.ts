@@ -36,6 +36,8 @@ interface Wishes {
   readonly on: readonly string[]
   /** The keepers of unfinished tasks with the same folder. */
   readonly related: readonly PeerId[]
+  /** The keepers of this machine's other unfinished tasks. Priorities and `--after` work only within one keeper. */
+  readonly queues?: readonly PeerId[]
   /** The protocol features that the task's options require. */
   readonly needs?: readonly string[]
 }
@@ -59,6 +61,7 @@ export function chooseKeeper(others: readonly KeeperCandidate[], wishes: Wishes)
   // The ranking criteria, most important first. Machines without GPUs, such as a NAS, are preferred as less likely to be switched off.
   const merits = ({ peer, name, record }: KeeperCandidate): readonly boolean[] => [
     wishes.related.includes(peer),
+    wishes.queues?.includes(peer) === true,
     wishes.on.includes(name),
     record?.fleet_role === 'production',
     (record?.gpus?.length ?? 0) === 0 && (record?.amd_gpus ?? []).every(({ system_memory }) => system_memory),

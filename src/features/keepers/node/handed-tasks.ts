@@ -86,6 +86,11 @@ export class KeeperTaskCallProxy {
         return this.wait(id, args[1] as AbortSignal)
       case CORE_CALLS.cancel.route:
         return this.cancel(entry, args)
+      case CORE_CALLS.steer.route:
+        return this.forward(call, args).then(async (view) => {
+          await this.init.handOvers.sync(entry.keeper.peer)
+          return this.toLocalView(id, view)
+        })
       case CORE_CALLS.retry.route:
         return this.retry(id, entry, args[1] as RetryRequest)
       case FILES_CALLS.results.route:

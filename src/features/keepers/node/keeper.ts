@@ -16,6 +16,7 @@ import {
 } from '../../../base/index.ts'
 import { number, optional, type RunRequest, type TaskView, taskIdField } from '../../../node/control/index.ts'
 import {
+  addRunningMembers,
   buildRetryRequest,
   buildTaskView,
   type Rpc,
@@ -245,7 +246,9 @@ export class Keeper {
 
   private viewOf(taskId: TaskId): TaskView | undefined {
     const record = this.init.submitter.get(taskId)?.task.record
-    return record === undefined ? this.init.remembered?.(taskId) : abridgeTaskView(buildTaskView(record))
+    return record === undefined
+      ? this.init.remembered?.(taskId)
+      : abridgeTaskView(addRunningMembers(buildTaskView(record), this.init.submitter))
   }
 
   private isOf(peer: PeerId, { typedOn }: Pick<TaskRecord, 'typedOn'>): boolean {

@@ -8,6 +8,7 @@ import {
   type PeerId,
   present,
   type Reason,
+  restartsAlways,
   type TaskId,
 } from '../../../base/index.ts'
 import { supportsProtocolFeature } from '../../../membership/index.ts'
@@ -234,7 +235,11 @@ export class HandOverStarter {
       .members()
       .filter(({ self, peer }) => !self && !node.orders.adminState(peer).isRetired)
     const machines = others.map(({ peer }) => describeKeeperCandidate(host, peer))
-    const wishes = { on, related, needs: this.requiredFeatures(request) }
+    // A server with `--restart always` never ends, so it neither joins a queue nor draws other tasks to its keeper.
+    const queues = (restartsAlways(request.demand?.resources) ? [] : handOvers.all())
+      .filter(({ task }) => task.endedUnixMs === undefined && !task.restartsAlways)
+      .map(({ keeper }) => keeper.peer)
+    const wishes = { on, related, queues, needs: this.requiredFeatures(request) }
     // All other machines are offline and the task cannot start here. Pick an offline keeper anyway, to take over the task when it returns.
     const later =
       isAlone &&

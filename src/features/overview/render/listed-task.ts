@@ -1,11 +1,14 @@
 /** Formats the entries of the all-tasks list. Like the overview, they omit the command and the error text. */
 
 import type { NodeId } from '../../../base/index.ts'
+import { readShownState } from '../../../cli/render/index.ts'
 import type { TaskState, TaskView, UnqueriedNode } from '../../../node/control/index.ts'
 import type { MeshTaskView } from '../spec.ts'
 import { formatTimeSince } from './overview.ts'
 
-export interface ListedTask extends MeshTaskView, Pick<TaskView, 'array' | 'partOf' | 'source'> {
+export interface ListedTask
+  extends MeshTaskView,
+    Pick<TaskView, 'array' | 'partOf' | 'source' | 'priority' | 'isHeld'> {
   /** Whether the task is an array or a group. */
   readonly hasMembers: boolean
   /** Whether to offer a retry. False if `populi retry` is known to refuse the task. */
@@ -18,8 +21,7 @@ export const hasEnded = ({ state }: { readonly state: TaskState }): boolean =>
 /** @param asked the node that returned the task. It is the submitter unless the task names another. */
 export function toListedTask(task: TaskView, asked: NodeId): ListedTask {
   const { taskId, argv, node, leaseId, reason, createdUnixMs, array, partOf, typedOn, source } = task
-  // An array with unfinished members is shown as running, although its own state stays `queued`.
-  const state = task.state === 'queued' && (array?.unfinished ?? 0) > 0 ? 'running' : task.state
+  const state = readShownState(task)
   return {
     taskId,
     state,
@@ -31,6 +33,8 @@ export function toListedTask(task: TaskView, asked: NodeId): ListedTask {
     partOf,
     typedOn,
     source,
+    priority: task.priority,
+    isHeld: task.isHeld,
     name: task.name ?? argv[0]?.split('/').at(-1) ?? 'unknown',
     now: statusText(task),
     waits: undefined,
@@ -47,12 +51,13 @@ function statusText(task: TaskView): string {
   if (array !== undefined)
     return [
       ...(state === 'cancelled' ? [state] : []),
+      ...(task.isHeld ? ['held'] : []),
       `${array.completed} of ${array.size} completed`,
       ...(array.failed === 0 ? [] : [`${array.failed} failed or cancelled`]),
     ].join(', ')
   const nodes = node ?? members.map((member) => member.node).join(', ')
   return [
-    state,
+    task.isHeld ? 'held' : state,
     ...(nodes === '' ? [] : [`on ${nodes}`]),
     ...(state === 'failed' && exitCode !== 0 ? [`with exit code ${exitCode}`] : []),
     ...(endedUnixMs === undefined ? [] : [`after ${formatTimeSince(createdUnixMs, endedUnixMs)}`]),

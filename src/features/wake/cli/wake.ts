@@ -11,7 +11,7 @@ export function addWake(cli: Cli, program: Command): void {
   addCommand(cli, program, 'wake', {
     group: 'machines',
     summary: 'wake a sleeping machine with wake-on-LAN',
-    description: `A node that is awake in the network of that machine sends the magic packet, so this machine may be anywhere. The command waits up to ${WAIT} for an answer. The machine must allow it (\`populi wakeable on\`). Tasks, shells, schedules and requests for models wake it by themselves.`,
+    description: `A node that is awake in the network of that machine sends the magic packet, so this machine may be anywhere. The command waits up to ${WAIT} for an answer. The machine must allow it (\`populi wakeable on\`). Tasks, shells, copies, forwards, schedules and requests for models wake it by themselves.`,
     examples: ['populi wake desk'],
     run: (_, [node = '']) =>
       cli.clientOf(WAKE_CALLS).wake({ node }, (notice) => cli.answer(notice, textOf), cli.untilEnd),

@@ -76,6 +76,8 @@ export const statusSchema = z.object({
   labels,
   authority: authoritySchema,
   members: z.record(memberStatus, count).readonly(),
+  /** The machines that sleep and can be woken, each with the status under which `members` counts it, or `unseen`. */
+  asleep: optional(list(z.object({ node: nodeIdField, status: text }))),
   unfinishedTasks: count,
   /** The number of tasks that are running on this node. */
   runningHere: count,

@@ -113,7 +113,7 @@ export const taskSchema = z.object({
   ...CLUSTER_LAUNCHER_FIELDS,
   /** The array or group that this task belongs to. */
   partOf: optional(taskIdField),
-  /** For a task array: its member counts by state. `running` and `away` (bound to an unreachable machine) appear only in the single-task view. */
+  /** For a task array: its member counts by state. `running` and `away` (bound to an unreachable machine) may be absent from lists. */
   array: optional(
     z.object({
       size: count,
@@ -132,6 +132,12 @@ export const taskSchema = z.object({
   source: optional(z.enum(['worker', 'history', 'note'])),
   /** A human-readable description of what the task waits for: another task, a retry, or its member tasks. */
   waits: optional(text),
+  /** Set while the task is in the queue. The highest priority starts first. */
+  priority: optional(count),
+  /** Whether `populi queue --hold` keeps the task, or further members of the array, from starting. */
+  isHeld: optional(z.boolean()),
+  /** Whether the task was submitted with `--restart always`. */
+  restartsAlways: optional(z.boolean()),
   pull: optional(pullSchema),
   /** Set if the task is bound to its node, so that it needs no lease and cannot move. The value is a reason code, such as `named_node`. */
   bound: optional(text),
@@ -331,6 +337,8 @@ const arraySchema = z
     indices: indicesSchema,
     /** How many array members may run at once. Absent: as many as free resources allow. */
     atOnce: optional(count.min(1).max(LIMITS.arrayAtOnceMax)),
+    /** No further member starts once this many have ended without success. */
+    maxFailures: optional(count.min(1)),
     /** The text that replaces `{}` in each array member's command. Array index 1 uses the first entry. */
     lines: optional(z.array(withoutNul.min(1)).max(LIMITS.arrayMembersMax).readonly()),
     /** The node that runs each array member. Array index 1 uses the first entry. */
@@ -466,6 +474,13 @@ export const cancelOptionsSchema = z.object({
   interrupt: optional(z.boolean()),
 })
 export type CancelOptions = z.infer<typeof cancelOptionsSchema>
+
+/** A field that is absent stays as it is. The priority `next` is one above that of all other waiting tasks. */
+export const steerRequestSchema = z.object({
+  priority: optional(z.union([count.max(LIMITS.taskPriorityMax), z.literal('next')])),
+  isHeld: optional(z.boolean()),
+})
+export type SteerRequest = z.infer<typeof steerRequestSchema>
 
 /** The options for reading a task's output. The task id is in the call's URL path. */
 export const logRequestSchema = z.object({

@@ -19,6 +19,7 @@ import { Artifacts } from './artifacts.tsx'
 import { MetricCurvesChart } from './curves.tsx'
 import { TaskOutput } from './output.tsx'
 import { DialogHeading, EventTimeline, FactList, MESH_QUERY_OPTIONS, NodeErrorBanner } from './parts.tsx'
+import { QueueButtons } from './queue-buttons.tsx'
 import { PaginatedTaskList } from './task-list.tsx'
 
 const NO_RIGHT =
@@ -57,6 +58,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
         <p class="banner yellow">Its submitter is away. This is what its worker has.</p>
       )}
       <FactList of={facts} />
+      {listed && <QueueButtons task={listed} scene={scene} />}
       {content === undefined && seen?.state === 'queued' && <ReasonList of={waitingReasons(seen, view)} />}
       {hasResults && <MetricCurvesChart key={listed.state} taskIds={[taskId]} />}
       {hasMembers && (

@@ -1,0 +1,56 @@
+import { CodedError, LIMITS, TASK_STATES } from '../../../base/index.ts'
+import type { Cli, TaskFilters } from '../../../cli/index.ts'
+import { printable, readShownState } from '../../../cli/render/index.ts'
+import type { TaskView } from '../../../node/control/index.ts'
+import { nameOfTask } from '../listing.ts'
+import { buildTaskQuery, collectTasks, ENDED_STATES } from './tasks.ts'
+
+/** Finds the tasks for `--all`. The mesh has no user accounts, so a user's tasks are those that were submitted on one machine. */
+export async function filterTasks(
+  cli: Cli,
+  filters: TaskFilters,
+  words: readonly string[],
+): Promise<readonly TaskView[]> {
+  const { from, state, since, on, members } = filters
+  const { nodeId: self, role } = await cli.client.status()
+  const origin = from === undefined ? self : await findNode(cli, from)
+  // An admin always asks the mesh, because its own records of kept tasks are some seconds old.
+  const mesh = role === 'admin' || origin !== self
+  const query = await buildTaskQuery(cli, filters, words)
+  const states = TASK_STATES.filter((one) => since !== undefined || !ENDED_STATES.includes(one))
+  const { tasks, unasked } = await collectTasks(
+    cli,
+    { ...query, mesh, states, members: on === undefined ? 'folded' : 'all' },
+    LIMITS.historyTasksMax,
+  )
+  for (const { node, why } of unasked)
+    if (origin !== self || tasks.some(({ submitter }) => submitter === node))
+      await cli.say(
+        `populi: ${printable(`the tasks that ${node} keeps may be missing or outdated, because ${why}`)}\n`,
+      )
+  const matching = tasks
+    .filter(({ typedOn, submitter = self }) => members !== undefined || (typedOn ?? submitter) === origin)
+    .filter((task) => state?.includes(readShownState(task)) ?? true)
+    // A script that runs as a task must not wait for itself.
+    .filter(
+      ({ taskId, schedule, model }) =>
+        (schedule ?? model) === undefined && taskId !== cli.io.env['POPULI_TASK_ID'],
+    )
+  const endless = matching.filter(({ terminal, restartsAlways }) => terminal || restartsAlways)
+  if (endless.length > 0 && !cli.json) {
+    const names = endless.map((task) => `${task.taskId} (${nameOfTask(task)})`).join(', ')
+    await cli.say(`populi: shells and servers are left out: ${printable(names)}\n`)
+  }
+  return matching.filter((task) => !endless.includes(task)).reverse()
+}
+
+async function findNode(cli: Cli, typed: string): Promise<string> {
+  const names = (await cli.client.nodes()).map(({ nodeId }) => nodeId)
+  const found = names.find((name) => name.toLowerCase() === typed.toLowerCase())
+  if (found !== undefined) return found
+  throw new CodedError('input.invalid', {
+    field: '--from',
+    got: typed,
+    accepts: `one of ${names.join(', ')}`,
+  })
+}

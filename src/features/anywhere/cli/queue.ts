@@ -1,0 +1,161 @@
+import type { Command } from 'commander'
+import { CodedError, isErrorWithCode, LIMITS, quoteForShell, type TaskId } from '../../../base/index.ts'
+import {
+  addCommand,
+  addTaskSelection,
+  type Cli,
+  integerOptionParser,
+  reportError,
+  selectTasks,
+  type TaskSelection,
+} from '../../../cli/index.ts'
+import {
+  type Column,
+  formatQueueStatus,
+  formatReasonSentence,
+  printable,
+  readShownState,
+  renderTable,
+} from '../../../cli/render/index.ts'
+import type { SteerRequest, TaskView } from '../../../node/control/index.ts'
+import { nameOfTask } from '../listing.ts'
+import { filterTasks } from './filter-tasks.ts'
+import { ignoreUnknownCallError } from './find-task.ts'
+import { collectTasks } from './tasks.ts'
+
+interface QueueOptions extends TaskSelection {
+  readonly next?: boolean
+  readonly priority?: number
+  readonly hold?: boolean
+  readonly release?: boolean
+}
+
+const WAITING_STATES: readonly TaskView['state'][] = ['queued', 'placing']
+
+export function addQueueCommand(cli: Cli, program: Command): void {
+  const command = addCommand<QueueOptions>(cli, program, 'queue', {
+    group: 'tasks',
+    summary: 'list, reorder, hold or release waiting tasks',
+    guessedAs: { hold: (args) => [...args, '--hold'], squeue: () => [] },
+    description:
+      'Without a change, the command lists your waiting tasks by priority and age. Running tasks are never interrupted. A change of an array applies to its members that have not started. With --json, each changed task is one line.',
+    examples: [
+      'populi queue',
+      'populi queue --all --hold',
+      'populi queue 4711 --next',
+      'populi queue --from laptop --release',
+    ],
+    run: (options, words) => {
+      const request = buildSteerRequest(options)
+      return request === undefined ? list(cli, options, words) : steerAll(cli, options, words, request)
+    },
+  })
+    .option('--next', 'release the tasks, and give them a higher priority than all that wait')
+    .option(
+      '--priority <n>',
+      `set the priority, from 0 to ${LIMITS.taskPriorityMax}`,
+      integerOptionParser('--priority', LIMITS.taskPriorityMax),
+    )
+    .option('--hold', 'keep the tasks from starting')
+    .option('--release', 'let held tasks start')
+  addTaskSelection(command)
+}
+
+function buildSteerRequest({ next, priority, hold, release }: QueueOptions): SteerRequest | undefined {
+  if (hold && (release || next))
+    throw new CodedError('task.options_clash', { option: '--hold', other: next ? '--next' : '--release' })
+  if (next && priority !== undefined)
+    throw new CodedError('task.options_clash', { option: '--next', other: '--priority' })
+  if (next) return { priority: 'next', isHeld: false }
+  return (priority ?? hold ?? release) === undefined
+    ? undefined
+    : { priority, isHeld: release ? false : hold }
+}
+
+const isWaiting = ({ state }: TaskView): boolean => WAITING_STATES.includes(state)
+
+const readPriority = ({ priority }: TaskView): number => priority ?? LIMITS.taskPriorityDefault
+
+const sortInQueueOrder = (tasks: readonly TaskView[]): readonly TaskView[] =>
+  tasks.toSorted(
+    (one, other) => readPriority(other) - readPriority(one) || one.createdUnixMs - other.createdUnixMs,
+  )
+
+const COLUMNS: readonly Column<TaskView>[] = [
+  { title: 'TASK', align: 'right', cell: ({ taskId }) => taskId },
+  { title: 'NAME', cell: nameOfTask },
+  { title: 'PRIORITY', align: 'right', cell: ({ priority }) => priority },
+  { title: 'STATE', cell: (task) => (task.isHeld ? 'held' : readShownState(task)) },
+  {
+    title: 'WHY',
+    shrinks: true,
+    cell: ({ waits, reason }) => waits ?? (reason && formatReasonSentence(reason)),
+  },
+  { title: 'COMMAND', cell: ({ argv }) => quoteForShell(argv) },
+]
+
+async function list(cli: Cli, options: QueueOptions, words: readonly string[]): Promise<void> {
+  const tasks = sortInQueueOrder((await filterTasks(cli, options, words)).filter(isWaiting))
+  await cli.answer(tasks, () =>
+    tasks.length === 0
+      ? `No task from ${options.from ?? 'this machine'} waits; --from NODE lists those of another.\n`
+      : renderTable(COLUMNS, tasks, cli.display),
+  )
+  await warnOfSeveralQueues(cli, tasks)
+}
+
+async function steerAll(
+  cli: Cli,
+  options: QueueOptions,
+  words: readonly string[],
+  request: SteerRequest,
+): Promise<void> {
+  const selected = (await selectTasks(cli, options, words))?.filter(isWaiting)
+  if (selected?.length === 0 && !cli.json) await cli.say('populi: no waiting task was changed\n')
+  const named: TaskView[] = []
+  for (const word of selected ? [] : words) named.push(await cli.client.task(await cli.task(word, true)))
+  // A released task can start at once, so the first in the queue is released first.
+  const tasks = options.next && !selected ? named : sortInQueueOrder(selected ?? named)
+  const passed = new Set<TaskId>()
+  const change = async ({ taskId }: TaskView, asked: SteerRequest): Promise<TaskView | undefined> => {
+    try {
+      return passed.has(taskId) ? undefined : await steer(cli, taskId, asked)
+    } catch (thrown) {
+      passed.add(taskId)
+      // A task that has started meanwhile needs no release.
+      if (!(selected && request.isHeld === false && isErrorWithCode(thrown, 'task.not_waiting')))
+        cli.exitCode = await reportError(thrown, cli, 'populi queue')
+      return undefined
+    }
+  }
+  // Each task passes all others, so the first must move last.
+  if (options.next) for (const task of tasks.slice(1).reverse()) await change(task, { priority: 'next' })
+  for (const [at, task] of tasks.entries()) {
+    const changed = await change(task, options.next && at > 0 ? { isHeld: false } : request)
+    if (changed !== undefined)
+      await cli.answer(
+        changed,
+        () => `Task ${task.taskId} ${printable(`(${nameOfTask(task)}) ${formatQueueStatus(changed)}`)}.\n`,
+      )
+  }
+  if (request.priority === undefined) return
+  // Only an admin may list the mesh, and only an admin has keepers.
+  const page = await collectTasks(cli, { mesh: true, states: WAITING_STATES }, LIMITS.taskPageMax).catch(
+    () => undefined,
+  )
+  await warnOfSeveralQueues(cli, page?.tasks ?? [])
+}
+
+async function steer(cli: Cli, taskId: TaskId, request: SteerRequest): Promise<TaskView> {
+  const changed = await cli.client.steer(taskId, request).catch(ignoreUnknownCallError)
+  if (changed === undefined) throw new CodedError('task.queue_outdated', { taskId })
+  return changed
+}
+
+async function warnOfSeveralQueues(cli: Cli, waiting: readonly TaskView[]): Promise<void> {
+  const keepers = [...new Set(waiting.flatMap(({ submitter }) => submitter ?? []))]
+  if (keepers.length > 1)
+    await cli.say(
+      `populi: warning: ${printable(keepers.join(' and '))} each have a queue, and take GPUs regardless of the priorities in the other; \`populi queue ID --hold\` keeps a task back\n`,
+    )
+}

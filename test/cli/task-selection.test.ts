@@ -1,0 +1,66 @@
+import { expect, test, vi } from 'vitest'
+import { taskId, unixMs } from '../../src/base/index.ts'
+import type { TaskView } from '../../src/node/control/index.ts'
+import { ATTIC, DESK, DONE, FakeControl } from '../node/control/fake-control.ts'
+import { cli } from './support.ts'
+
+const KINDS: readonly Partial<TaskView>[] = [
+  { state: 'running' },
+  { typedOn: DESK, submitter: ATTIC, priority: 5 },
+  { array: { size: 2, completed: 0, failed: 0, unfinished: 2, running: 1 }, priority: 9 },
+  { typedOn: ATTIC },
+  { submitter: ATTIC },
+  { schedule: 'photos' },
+  { model: 'qwen' },
+  { terminal: true },
+  { restartsAlways: true },
+]
+
+function createControl(): FakeControl {
+  const control = new FakeControl()
+  const tasks = KINDS.map(
+    (kind, at): TaskView => ({
+      ...DONE,
+      taskId: taskId(`${at + 1}`),
+      createdUnixMs: unixMs(at),
+      state: 'queued',
+      endedUnixMs: undefined,
+      ...kind,
+    }),
+  )
+  control.searchTasks = async () => ({ tasks: tasks.toReversed(), next: undefined, unasked: [] })
+  return control
+}
+
+test.each([
+  ['cancel --all --yes', 'cancel', '213', 0],
+  ['cancel --state queued --yes', 'cancel', '2', 0],
+  ['cancel --from attic --yes', 'cancel', '54', 0],
+  ['cancel --all', 'cancel', '', 2],
+  ['cancel --yes', 'cancel', '', 2],
+  ['cancel --all --yes ', 'cancel', '', 2],
+  ['wait --all', 'wait', '123', 0],
+  ['queue --all --release', 'steer', '32', 0],
+  ['queue --hold', 'steer', '', 2],
+] as const)('`%s` calls %s for the tasks "%s"', async (line, call, ids, exitCode) => {
+  const control = createControl()
+  const spy = vi.spyOn(control, call).mockResolvedValue({ ...DONE, state: 'completed', exitCode: 0 })
+  const { code } = await cli(line.split(' '), { control })
+  expect([spy.mock.calls.map(([id]) => id).join(''), code]).toEqual([ids, exitCode])
+})
+
+test.each([
+  ['y', 3],
+  ['', 0],
+])('on a terminal, `cancel --all` asks, and the answer "%s" cancels %i tasks', async (answer, count) => {
+  const control = createControl()
+  const spy = vi.spyOn(control, 'cancel').mockResolvedValue(DONE)
+  const { err } = await cli(['cancel', '--all'], {
+    control,
+    columns: 80,
+    isStdinTerminal: true,
+    stdin: [`${answer}\n`],
+  })
+  expect(err).toContain('Cancel 3 tasks?')
+  expect(spy).toHaveBeenCalledTimes(count)
+})
