@@ -123,7 +123,7 @@ export function buildProgram(
     .helpCommand(false)
     .configureHelp({ formatHelp: (command, help) => formatHelp(command, help, helpShowsAll) })
     .enablePositionalOptions()
-    .addHelpText('after', EPILOGUE)
+    .addHelpText('after', helpShowsAll ? EPILOGUE : '')
     .showSuggestionAfterError(false)
     .exitOverride()
     .configureOutput({

@@ -9,6 +9,7 @@ import {
   CORE_CALLS,
   type CoreClient,
   type RunEvent,
+  type StatusView,
   type TaskView,
   toJson,
 } from '../node/control/index.ts'
@@ -70,6 +71,17 @@ export class Cli {
   get meshWords(): readonly string[] {
     if (this.profile !== undefined) return ['--profile', this.profile]
     return this.dataDir === resolveDataDirectory(undefined, this.io) ? [] : ['--data-dir', this.dataDir]
+  }
+
+  /** Whether to print lease numbers, peer ids and the like. A pipe always gets them, because scripts may read them. */
+  showsInternals(wide: boolean | undefined): boolean {
+    return wide === true || !this.io.stdout.isTerminal
+  }
+
+  /** The last lines of a failed task if `stream` is a terminal; otherwise empty. */
+  async errorOutput(task: TaskView, stream: 'stdout' | 'stderr'): Promise<string> {
+    if (this.json || !this.io[stream].isTerminal) return ''
+    return (await this.features.find((one) => one.renderErrorOutput)?.renderErrorOutput?.(this, task)) ?? ''
   }
 
   /** Colours and width for tables on standard output. */
@@ -176,6 +188,10 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   wake?(cli: Cli, node: string): Promise<void>
   /** `populi explain` with an argument that is not a task id. @returns whether the feature has handled it. */
   explain?(cli: Cli, name: string): Promise<boolean>
+  /** `populi status`: what has happened to tasks in the last `sinceMs`. Empty if nothing has. */
+  renderRecap?(cli: Cli, status: StatusView, sinceMs: number): Promise<string>
+  /** `populi task` and `populi wait`: the last lines of a task that has failed. Empty for other tasks. */
+  renderErrorOutput?(cli: Cli, task: TaskView): Promise<string>
   /** `populi nodes`: the tasks that run in the mesh. */
   runningTasks?(cli: Cli): Promise<readonly { readonly node: string | undefined; readonly name: string }[]>
   /** For `populi down`: lists the work that stops when `node` is shut down. */

@@ -3,9 +3,11 @@ import { commandTree } from '../../bootstrap/release/manual.ts'
 import { flattenCommandTree, metadataByCommand } from '../../src/cli/index.ts'
 import { cli } from './support.ts'
 
-test('the first screen of --help has the commands of the tutorial, and no line is wider than it', async () => {
+test('--help fits on one screen, has the commands of the tutorial, and no line is wider than it', async () => {
   const lines = (await cli(['--help'], { columns: 80 })).out.split('\n')
-  const first = lines.slice(0, 24).flatMap((line) => /^ {2}(\S+)/.exec(line)?.[1] ?? [])
+  expect(lines.length).toBeLessThanOrEqual(24)
+  expect(lines.at(-2)).toContain('`populi --help --all`')
+  const first = lines.flatMap((line) => /^ {2}(\S+)/.exec(line)?.[1] ?? [])
   expect(first.join(' ')).toBe(
     'up down invite join status nodes gpus top doctor run shell submit logs wait cancel tasks',
   )

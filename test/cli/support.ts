@@ -32,6 +32,7 @@ export interface Setup {
   readonly env?: Readonly<Record<string, string>>
   readonly cwd?: string
   readonly account?: number
+  readonly now?: () => number
   readonly stdin?: readonly string[] | AsyncIterable<Uint8Array>
   readonly isStdinTerminal?: boolean
   readonly interfaces?: ReturnType<CliIo['interfaces']>
@@ -82,7 +83,7 @@ export function calling(argv: readonly string[], setup: Setup = {}): Calling {
     passedInput: async () => setup.passedInput,
     stdout: setup.stdout ?? out.sink,
     stderr: err.sink,
-    now: () => NOW + control.pausedMs,
+    now: setup.now ?? (() => NOW + control.pausedMs),
     pause: (ms) => control.pause(ms),
     onInterrupt: (handler) => {
       handlers.add(handler)

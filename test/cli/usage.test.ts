@@ -31,7 +31,7 @@ test.each(COMMANDS)(
 )
 
 test('--help lists every command, the exit codes and where the data lies', async () => {
-  const { code, out } = await cli(['--help'])
+  const { code, out } = await cli(['--help', '--all'])
   expect(code).toBe(0)
   for (const name of COMMANDS) expect(out).toMatch(new RegExp(`\n {2}${name} `))
   expect(out).toMatch(/Exit codes: 0 success, 1 failure, 2 wrong use/)

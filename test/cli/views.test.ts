@@ -209,8 +209,8 @@ test('tasks on a terminal: a long outcome shares the width with the command', as
   const control = new FakeControl()
   control.tasks = () => [{ ...DONE, state: 'failed', error: 'attic had to stop: '.repeat(5) }]
   expect((await cli(['tasks'], { control, columns: 80, env: { NO_COLOR: '1' } })).out).toBe(
-    `TASK  STATE   NODE   LEASE  CREATED    OUTCOME               COMMAND
-  81  failed  attic     17  1 min ago  attic had to stop: …  python3 'train mod…
+    `TASK  STATE   NODE   CREATED    OUTCOME                  COMMAND
+  81  failed  attic  1 min ago  attic had to stop: att…  python3 'train model.p…
 `,
   )
 })

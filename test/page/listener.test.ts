@@ -32,6 +32,9 @@ test('no call is answered without a key, and none starts a command or invites a 
     'tasks',
     'output',
     'search',
+    'last-line',
+    'results',
+    'result',
     'curves',
     'schedules',
     'models',
@@ -183,6 +186,9 @@ test('a browser has the rights of its newest link, and no others', async () => {
   for (const name of [
     'output',
     'search',
+    'last-line',
+    'results',
+    'result',
     'curves',
     'artifacts',
     'artifact',
@@ -206,14 +212,18 @@ test('without the right output, no command, error or printed value is shown or c
     name: 'train',
     argv: ['train', '--password=hunter2'],
     error: 'hunter2 is wrong',
+    state: 'failed',
+    attached: false,
   }
   control.tasks = () => [control.detail]
   control.schedules = async () => ({ schedules: [NIGHTLY], noLeaderSinceUnixMs: undefined })
   control.onLogs = (_, report) =>
     report({ type: 'output', stream: 'stdout', chunk: Buffer.from('hunter2_loss 2\nhunter2_loss 1\n') })
   const answers = async (key: string) => {
-    const names = ['tasks', 'task', 'curves', 'schedules']
-    const all = await Promise.all(names.map((name) => call(url, name, key, { taskId, taskIds: [taskId] })))
+    const names = ['tasks', 'task', 'curves', 'schedules', 'recap']
+    const all = await Promise.all(
+      names.map((name) => call(url, name, key, { taskId, taskIds: [taskId], sinceUnixMs: 0 })),
+    )
     expect(all.filter((answer) => 'code' in answer)).toEqual([])
     const found = async (text: string) => (await call(url, 'tasks', key, { text })).tasks.length
     return [
@@ -222,7 +232,7 @@ test('without the right output, no command, error or printed value is shown or c
       await found('train'),
     ]
   }
-  expect(await answers((await signIn(link)).key)).toEqual([['tasks', 'task', 'curves'], 1, 1])
+  expect(await answers((await signIn(link)).key)).toEqual([['tasks', 'task', 'curves', 'recap'], 1, 1])
   const phone = await signIn((await dashboard.link({ may: ['see', 'artifacts', 'stop'] })).link)
   expect(await answers(phone.key)).toEqual([[], 0, 1])
 })

@@ -14,6 +14,12 @@ export const DASHBOARD_ERRORS = {
     4,
     'sign it in again, and name all its rights with `populi dashboard --may`',
   ),
+  'page.no_result': entry(
+    '{name} cannot be downloaded, because {why}',
+    404,
+    3,
+    '`populi files {taskId}` shows the results of the task',
+  ),
   'page.link_used': entry(
     'this link was used already, or it is older than two minutes',
     401,

@@ -38,6 +38,18 @@ export const PAGE_LIMITS = {
   pageMetricsMax: 32,
   /** The newest events that the page shows of a machine. `populi events` has the rest. */
   pageEventsMax: 20,
+  /** A result file that the page downloads, which the browser holds in memory. A larger one is listed without a button. */
+  pageResultBytesMax: 512 * MiB,
+  /** Failed tasks that `populi status` and the page describe, and as many restarted ones. The others are counted, so that the recap fits on a screen. */
+  recapTasksMax: 3,
+  /** A `populi run` that ends within this time is left out of the recap, because the user has watched it end. */
+  recapWatchedMsMax: 60_000,
+  /** The end of a task's output in which its error is looked for. It holds the report that torchrun prints after a traceback. */
+  errorOutputBytesMax: 16 * KiB,
+  /** Lines of error output that `populi task`, `populi wait` and the page show first. `populi logs` has the rest. */
+  errorOutputLinesMax: 5,
+  /** Time for reading the last lines of a task from another machine. After it, the task is shown without them. */
+  lastLinesTimeoutMs: 3000,
   /** The newest tasks that `populi top` lists for a search: ten screens. Another search finds older ones. */
   topTasksMax: 200,
 } as const

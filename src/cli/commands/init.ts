@@ -24,7 +24,7 @@ export function renderEnrolledNode(cli: Cli, node: EnrolledNode): string {
     [
       ['node', node.nodeId, 'bold'],
       ['role', formatRoleWithExpiry(node)],
-      ['peer', node.peerId],
+      ['peer', cli.showsInternals(false) ? node.peerId : undefined],
       ['scope', node.scopeId],
       ['data', node.dataDir],
     ],

@@ -3,7 +3,7 @@
  * the last one was written, so that a slow reader of the output slows the command down.
  */
 
-import { CodedError, LIMITS, type Reason, type TaskId, toCodedError, unreachable } from '../../base/index.ts'
+import { CodedError, LIMITS, type TaskId, toCodedError, unreachable } from '../../base/index.ts'
 import { type RunEvent, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import type { Cli } from '../command.ts'
@@ -26,6 +26,7 @@ import {
   formatReasonWithCode,
   formatTaskEndClause,
   stateColour,
+  USUAL_REASONS,
 } from '../render/task.ts'
 import { printable, printableLines } from '../render/text.ts'
 
@@ -36,11 +37,6 @@ const EXIT_UNAVAILABLE = 5
 
 /** These states usually last milliseconds, so they are printed only when their reason is unusual. */
 const BEFORE_START: ReadonlySet<string> = new Set(['queued', 'placing', 'leasing', 'offered'])
-const USUAL_REASONS: ReadonlySet<string> = new Set<Reason>([
-  'requested_node',
-  'populi_remote_lease_hold',
-  'local_queue_default',
-])
 
 interface SessionOptions {
   readonly quiet: boolean
@@ -246,7 +242,8 @@ export class RunSession {
       (reason === undefined || USUAL_REASONS.has(reason) ? undefined : formatReasonWithCode(reason))
     if (BEFORE_START.has(event.state) && (why === undefined || why === this.lastWhy)) return
     const where = event.node === undefined ? '' : ` on ${event.node}`
-    const lease = event.leaseId === undefined ? '' : `, lease ${event.leaseId}`
+    const lease =
+      event.leaseId === undefined || this.cli.io.stderr.isTerminal ? '' : `, lease ${event.leaseId}`
     // Several states in a row can have the same reason, which is printed only once.
     const because = why === undefined || why === this.lastWhy ? '' : `: ${printableLines(why)}`
     this.lastWhy = why

@@ -1,52 +1,79 @@
 import type { Command } from 'commander'
-import { CodedError } from '../../base/index.ts'
+import { CodedError, DAY_MS } from '../../base/index.ts'
 import type { AuthorityView, ProblemBannerView, StatusView } from '../../node/control/index.ts'
+import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { sinceOptionParser } from '../options.ts'
 import { describeRemoteExecution } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
 import { formatReasonWithCode } from '../render/task.ts'
 import { duration, formatNodeClockSkews } from '../render/time.ts'
 
+const SINCE_MS_MAX = 90 * DAY_MS
+const INTERNAL_FIELDS = ['peer', 'scope', 'voters', 'learners', 'log']
+
 export function addStatusCommand(cli: Cli, program: Command): void {
-  addCommand(cli, program, 'status', {
+  addCommand<{ wide?: boolean; since?: number }>(cli, program, 'status', {
     group: 'mesh',
-    summary: 'show the state of this node and of the mesh',
-    examples: ['populi status'],
-    run: async () => cli.answer(await cli.client.status(), (status) => renderStatus(cli, status)),
+    summary: 'show how your tasks went, and the state of this node and the mesh',
+    description:
+      'On a terminal, or with --since, it begins with the tasks that failed, began again or completed, and the results that wait on other machines.',
+    examples: ['populi status', 'populi status --since 3d'],
+    run: async ({ wide, since }) => {
+      if (cli.json) refuseConflictingOptions('--json', { '--since': since })
+      const status = await cli.client.status()
+      const hasRecap = !cli.json && (cli.io.stdout.isTerminal || since !== undefined)
+      const recaps = hasRecap
+        ? await Promise.all(cli.features.map((one) => one.renderRecap?.(cli, status, since ?? DAY_MS)))
+        : []
+      await cli.answer(status, () => recaps.join('') + renderStatus(cli, status, cli.showsInternals(wide)))
+    },
   })
+    .option(
+      '--since <when>',
+      'report the tasks since then, such as 17:30 or 3d (default: 24h)',
+      sinceOptionParser('--since', SINCE_MS_MAX, cli.io),
+    )
+    .option('--wide', 'also show ids, votes, the replicated log and addresses, as in a pipe')
 }
 
-function renderStatus(cli: Cli, status: StatusView): string {
+function renderStatus(cli: Cli, status: StatusView, isWide: boolean): string {
   const { authority, role } = status
   const seen = countMembersByLabel(status, cli.io.stdout.isTerminal).filter(([, count]) => count > 0)
+  const hidden = [
+    ...INTERNAL_FIELDS,
+    ...(authority.leader === undefined ? [] : ['authority']),
+    ...(status.peerAddresses.length === 0 ? [] : ['listen']),
+  ]
+  const fields: Parameters<typeof renderFields>[0] = [
+    ['node', status.nodeId, 'bold'],
+    ['peer', status.peerId],
+    ['scope', status.scopeId],
+    ['role', role === 'admin' ? undefined : role],
+    ['up', `${duration(status.upMs)} (pid ${status.pid}, version ${status.version})`],
+    ['authority', authorityText(authority), authority.leader === undefined ? 'yellow' : 'green'],
+    ['voters', authority.voters.join(', ')],
+    ['learners', authority.learners.join(', ') || 'none'],
+    ['advice', authority.advice, 'yellow'],
+    ...(status.warnings ?? []).map((warning) => ['warning', warning, 'red'] as const),
+    ...(status.problems ?? [])
+      .filter((one) => !hasOwnLine(one, status))
+      .map((one) => ['problem', problemText(one), 'yellow'] as const),
+    ['log', `term ${authority.term}, commit ${authority.commitIndex}, applied ${authority.appliedIndex}`],
+    ['members', seen.map(([member, count]) => `${count} ${member}`).join(', ')],
+    ['tasks', `${status.unfinishedTasks} unfinished, ${status.runningHere} running here`],
+    ['remote', describeRemoteExecution(status)],
+    ['gpus', withheldText(status), 'yellow'],
+    ['clocks', clocksLine(status), 'yellow'],
+    ['http', status.facadeUrls.join(' ')],
+    ['labels', status.labels.length === 0 ? undefined : status.labels.join(',')],
+    status.peerAddresses.length > 0
+      ? ['listen', status.peerAddresses.join(' ')]
+      : ['listen', NOWHERE, 'yellow'],
+    ['data', status.dataDir],
+  ]
   return renderFields(
-    [
-      ['node', status.nodeId, 'bold'],
-      ['peer', status.peerId],
-      ['scope', status.scopeId],
-      ['role', role === 'admin' ? undefined : role],
-      ['up', `${duration(status.upMs)} (pid ${status.pid}, version ${status.version})`],
-      ['authority', authorityText(authority), authority.leader === undefined ? 'yellow' : 'green'],
-      ['voters', authority.voters.join(', ')],
-      ['learners', authority.learners.join(', ') || 'none'],
-      ['advice', authority.advice, 'yellow'],
-      ...(status.warnings ?? []).map((warning) => ['warning', warning, 'red'] as const),
-      ...(status.problems ?? [])
-        .filter((one) => !hasOwnLine(one, status))
-        .map((one) => ['problem', problemText(one), 'yellow'] as const),
-      ['log', `term ${authority.term}, commit ${authority.commitIndex}, applied ${authority.appliedIndex}`],
-      ['members', seen.map(([member, count]) => `${count} ${member}`).join(', ')],
-      ['tasks', `${status.unfinishedTasks} unfinished, ${status.runningHere} running here`],
-      ['remote', describeRemoteExecution(status)],
-      ['gpus', withheldText(status), 'yellow'],
-      ['clocks', clocksLine(status), 'yellow'],
-      ['http', status.facadeUrls.join(' ')],
-      ['labels', status.labels.length === 0 ? undefined : status.labels.join(',')],
-      status.peerAddresses.length > 0
-        ? ['listen', status.peerAddresses.join(' ')]
-        : ['listen', NOWHERE, 'yellow'],
-      ['data', status.dataDir],
-    ],
+    fields.filter(([name]) => isWide || !hidden.includes(name)),
     cli.display,
   )
 }

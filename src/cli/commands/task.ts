@@ -12,10 +12,12 @@ import {
   describeEarlierAttempt,
   formatGroupMembers,
   formatLeftoverProcesses,
+  formatReasonSentence,
   formatReasonWithCode,
   formatTaskOutcome,
   formatTimeSinceCreation,
   stateColour,
+  USUAL_REASONS,
 } from '../render/task.ts'
 import { ago, duration } from '../render/time.ts'
 
@@ -23,16 +25,25 @@ import { ago, duration } from '../render/time.ts'
 const MEAN_MS_MIN = 1000
 
 export function addTaskCommand(cli: Cli, program: Command): void {
-  addCommand(cli, program, 'task', {
+  addCommand<{ wide?: boolean }>(cli, program, 'task', {
     group: 'tasks',
     summary: 'show where a task ran, why, and what happened to it',
     examples: ['populi task 4711'],
-    run: async (_, [id = '']) =>
-      cli.answer(await cli.client.task(await cli.task(id)), (task) => renderTask(cli, task)),
-  }).argument('<id>', 'id or name of the task, or `last`')
+    run: async ({ wide }, [id = '']) => {
+      const task = await cli.client.task(await cli.task(id))
+      const error = await cli.errorOutput(task, 'stdout')
+      await cli.answer(
+        task,
+        () => `${error && `${error}\n`}${renderTask(cli, task, cli.showsInternals(wide))}`,
+      )
+    },
+  })
+    .argument('<id>', 'id or name of the task, or `last`')
+    .option('--wide', 'also show leases, reason codes and the trace id, as in a pipe')
 }
 
-function renderTask(cli: Cli, task: TaskDetailView): string {
+function renderTask(cli: Cli, task: TaskDetailView, isWide: boolean): string {
+  const internal = <Value>(value: Value): Value | undefined => (isWide ? value : undefined)
   const since = (atUnixMs: number): string => `${ago(cli.io.now() - atUnixMs)} (${formatLocalIso(atUnixMs)})`
   const { deadlineUnixMs, endedUnixMs, cancelLatencyMs, timeoutMs } = task
   const state = cli.io.stdout.isTerminal ? readShownState(task) : task.state
@@ -53,8 +64,11 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['keeper', task.typedOn && (task.submitter ?? 'this machine')],
       ['source', task.source && sourceText(task)],
       ['members', formatGroupMembers(task)],
-      ['lease', task.leaseId],
-      ['reason', task.reason === undefined ? undefined : formatReasonWithCode(task.reason)],
+      ['lease', internal(task.leaseId)],
+      [
+        'reason',
+        isWide ? task.reason && formatReasonWithCode(task.reason) : describeUnusualReason(task.reason),
+      ],
       ['kind', whole && kindText(whole)],
       ['needs', formatTaskRequirements(task.demand)],
       [
@@ -76,8 +90,8 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['deadline', deadlineUnixMs === undefined ? undefined : formatLocalIso(deadlineUnixMs)],
       ['attempts', whole?.attempts],
       ['starts', whole?.starts],
-      ['results', whole && resultsText(whole)],
-      ['run', runText(task)],
+      ['results', internal(whole && resultsText(whole))],
+      ['run', internal(runText(task))],
       [
         'cancel',
         cancelLatencyMs === undefined ? undefined : `${cancelLatencyMs} ms from the request to the end`,
@@ -92,11 +106,11 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ...(task.earlierAttempts ?? []).map(
         (one) => [`attempt ${one.attempt}`, describeEarlierAttempt(task, one)] as const,
       ),
-      ['trace', task.traceparent],
+      ['trace', internal(task.traceparent)],
     ],
     cli.display,
   )
-  return whole ? `${fields}\n${renderTable(historyColumns(task), task.history, cli.display)}` : fields
+  return whole ? `${fields}\n${renderTable(historyColumns(task, isWide), task.history, cli.display)}` : fields
 }
 
 function sourceText({ source, submitter, node }: TaskDetailView): string {
@@ -157,11 +171,23 @@ function outputText({ taskId: id, outputBytes, outputBytesKept, source, submitte
 
 type Change = TaskDetailView['history'][number]
 
-const historyColumns = (task: TaskDetailView): readonly Column<Change>[] => [
+const describeUnusualReason = (reason: string | undefined): string | undefined =>
+  reason === undefined || USUAL_REASONS.has(reason) ? undefined : formatReasonSentence(reason)
+
+const INTERNAL_COLUMNS: readonly Column<Change>[] = [
+  { title: 'LEASE', align: 'right', cell: ({ leaseId }) => leaseId },
+  { title: 'REASON', cell: ({ reason }) => reason },
+]
+
+const historyColumns = (task: TaskDetailView, isWide: boolean): readonly Column<Change>[] => [
   { title: 'AFTER', align: 'right', cell: (change) => formatTimeSinceCreation(task, change.atUnixMs) },
   { title: 'STATE', cell: (change) => change.state, colour: (change) => stateColour(change.state) },
   { title: 'NODE', cell: (change) => change.node },
-  { title: 'LEASE', align: 'right', cell: (change) => change.leaseId },
-  { title: 'REASON', cell: (change) => change.reason },
-  { title: 'DETAIL', cell: (change) => change.detail?.replace(/\s*\n\s*/g, '; ') },
+  ...(isWide ? INTERNAL_COLUMNS : []),
+  {
+    title: 'DETAIL',
+    cell: (change) =>
+      change.detail?.replace(/\s*\n\s*/g, '; ') ??
+      (isWide ? undefined : describeUnusualReason(change.reason)),
+  },
 ]

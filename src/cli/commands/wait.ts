@@ -54,7 +54,9 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
       found.map(async (id) => {
         if (!quiet) await warnIfUnreachable(cli, id)
         const task = await cli.client.wait(id, leave.signal)
+        const error = quiet ? '' : await cli.errorOutput(task, 'stderr')
         await progress.clear()
+        if (error !== '') await cli.say(error)
         if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
         const remarks =
           quiet || cli.json ? [] : [formatPathsKeptOnWorker(task) ?? [], formatDownloadRemarks(task)].flat()

@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { type Calls, type Client, CORE_CALLS, type TaskView } from '../../node/control/index.ts'
 import type { CliIo } from '../io.ts'
 
-/** The headings of `populi --help`, in its order. The first two groups must fit on a screen of 24 lines. */
+/** The headings of `populi --help --all`, in its order. `populi --help` has the first two, which must fit on a screen of 24 lines. */
 export const HELP_GROUPS = {
   mesh: 'Start and check your mesh',
   run: 'Run commands',

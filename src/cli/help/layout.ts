@@ -1,4 +1,4 @@
-/** The layout of `--help`: commands in groups and before the options, and rare options only with `--all`. */
+/** The layout of `--help`: commands in groups and before the options, and rare commands and options only with `--all`. */
 import type { Command, Help, Option } from 'commander'
 import {
   COMMON_OPTIONS,
@@ -7,6 +7,8 @@ import {
   metadataByCommand,
   subcommandsOf,
 } from './command-text.ts'
+
+const USUAL_GROUPS = 2
 
 type Item = readonly [term: string, text: string]
 
@@ -33,6 +35,17 @@ export function formatHelp(command: Command, help: Help, showsAll: boolean): str
   const shown = [...own, ...all.filter(isCommon)]
   const more = all.length - shown.length
   const names = subcommandsOf(command).map((one) => one.name())
+  const groups = groupCommandsByHeading(command).map(([title, members]) =>
+    list(
+      title,
+      members.map((one) => [one.name(), one.summary()]),
+      names,
+    ),
+  )
+  if (command.parent === null && !showsAll) {
+    const rest = '`populi --help --all` lists all commands; `populi help COMMAND` describes one.'
+    return `${[`Usage: ${help.commandUsage(command)}`, ...groups.slice(0, USUAL_GROUPS), rest].join('\n\n')}\n`
+  }
   const sections = [
     `Usage: ${help.commandUsage(command)}`,
     help.boxWrap(command.description(), width),
@@ -40,13 +53,7 @@ export function formatHelp(command: Command, help: Help, showsAll: boolean): str
       'Arguments',
       help.visibleArguments(command).map((one) => [one.name(), help.argumentDescription(one)]),
     ),
-    ...groupCommandsByHeading(command).map(([title, members]) =>
-      list(
-        title,
-        members.map((one) => [one.name(), one.summary()]),
-        names,
-      ),
-    ),
+    ...groups,
     list(
       'Options',
       shown.map((one) => [one.flags, help.optionDescription(one)]),

@@ -247,3 +247,18 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
     )
   return remarks
 }
+
+/** The results of an ended task that another machine still keeps for `populi files --get`. */
+export function findWaitingResults(task: TaskView, nowUnixMs: number): (Size & { node: string }) | undefined {
+  const { folder, partOf, state, endedUnixMs, source } = task
+  if (folder === undefined || endedUnixMs === undefined || partOf !== undefined || source === 'history')
+    return undefined
+  const { home, unfetched, isCopy } = folder
+  const waiting = home?.state === 'home' ? undefined : home
+  const isAtKeeper = isCopy === true && waiting !== undefined && waiting.names.length > 0
+  const atWorkerMs = state === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
+  if (nowUnixMs - endedUnixMs > (isAtKeeper ? LIMITS.gatheredResultsKeptMs : atWorkerMs)) return undefined
+  return (
+    unfetched ?? (waiting && { ...waiting, node: (isAtKeeper ? task.submitter : task.node) ?? 'its worker' })
+  )
+}

@@ -2,9 +2,11 @@
 
 export { describeEventType } from './event.ts'
 export {
+  findWaitingResults,
   formatCopySummary,
   formatDownloadRemarks,
   formatDownloadSummary,
+  formatFileCountAndSize,
   formatPathsKeptOnWorker,
   formatTruncatedList,
   formatUploadSummary,

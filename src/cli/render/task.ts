@@ -1,6 +1,6 @@
 /** Describes tasks for people, in the same words in `run`, `tasks` and `task`. */
 
-import { CodedError, isLimitBlocker, REASONS } from '../../base/index.ts'
+import { CodedError, isLimitBlocker, REASONS, type Reason } from '../../base/index.ts'
 import type { TaskDetailView, TaskState, TaskView } from '../../node/control/index.ts'
 import { mayNeedShell, wrapInShell } from '../shell-command.ts'
 import { formatDownloadSummary, formatFileCountAndSize } from './files.ts'
@@ -111,6 +111,13 @@ export function describeEarlierAttempt(
     parts.push(`${gets} ${formatFileCountAndSize(files)}`)
   return parts.join('; ')
 }
+
+/** The reasons of an ordinary placement, which tell the user nothing. */
+export const USUAL_REASONS: ReadonlySet<string> = new Set<Reason>([
+  'requested_node',
+  'populi_remote_lease_hold',
+  'local_queue_default',
+])
 
 /** Formats a reason as `sentence (code)`. An unknown code from a newer version is returned as is. */
 export const formatReasonWithCode = (reason: string): string =>

@@ -48,4 +48,4 @@ export async function findTaskIdByName(
   }
 }
 
-export { abridgeTaskView } from './listing.ts'
+export { abridgeTaskView, nameOfTask } from './listing.ts'

@@ -21,13 +21,13 @@ import {
 import { ALL } from '../../node/roles/index.ts'
 import type { ArtifactsView } from '../artifacts/spec.ts'
 import type { ListedTask, ModelsSummary, ScheduleSummary } from '../overview/render/index.ts'
-import type { OverviewView } from '../overview/spec.ts'
+import type { OverviewView, RecapEntry, TaskFailure } from '../overview/spec.ts'
 
 /**
  * The rights that a browser can have. All may `see` the overview. `output` includes a task's command and history, `stop` includes
  * rerunning, holding and reordering tasks, and `drain` includes making this machine refuse other machines' tasks.
  */
-export const DASHBOARD_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain'] as const
+export const DASHBOARD_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain', 'files'] as const
 export type DashboardRight = (typeof DASHBOARD_RIGHTS)[number]
 const rights = list(z.enum(DASHBOARD_RIGHTS))
 
@@ -80,6 +80,15 @@ export interface TaskContent {
   readonly output: { readonly lines: readonly string[] } | { readonly missing: string }
   /** Sentences about the uploaded folder and the results. */
   readonly files: readonly string[]
+  readonly failure: TaskFailure | undefined
+}
+
+export interface ResultFile {
+  readonly name: string
+  readonly bytes: number
+  readonly modifiedUnixMs: number
+  /** Why the file cannot be downloaded. */
+  readonly refusal: string | undefined
 }
 
 export interface MetricCurve {
@@ -95,6 +104,7 @@ export interface MetricCurve {
 export interface TaskCurve {
   readonly taskId: string
   readonly name: string
+  readonly isFailed: boolean
   readonly curve: MetricCurve | undefined
   /** Why the curve is incomplete or missing. */
   readonly notice: string | undefined
@@ -114,6 +124,15 @@ export interface DashboardApi {
   }
   artifacts: { asks: { taskId: string }; gets: ArtifactsView }
   artifact: { asks: { taskId: string; name: string }; gets: { base64: string } }
+  recap: { asks: { sinceUnixMs: number }; gets: { entries: readonly RecapEntry[]; atUnixMs: number } }
+  'last-line': { asks: { taskId: string }; gets: { line: string | undefined } }
+  /** The results of a task that lie in a folder of this machine. */
+  results: { asks: { taskId: string }; gets: { files: readonly ResultFile[] } }
+  /** Reads a chunk of a result, like `output`. It is refused if the file was modified after it was listed. */
+  result: {
+    asks: { taskId: string; name: string; modifiedUnixMs: number; from: number }
+    gets: DashboardApi['output']['gets']
+  }
   machine: { asks: { node: string }; gets: { events: readonly NodeEvent[] } }
   schedules: { asks: object; gets: { schedules: readonly ScheduleSummary[] } }
   models: { asks: object; gets: ModelsSummary }

@@ -9,8 +9,12 @@ export const overviewFeature = defineFeature({
   calls: OVERVIEW_CALLS,
   load: () => import('./node/index.ts'),
   commands: [addTop],
+  renderRecap: async (...asked) => (await import('./cli/recap.ts')).renderRecap(...asked),
+  renderErrorOutput: async (...asked) => (await import('./cli/recap.ts')).renderErrorOutput(...asked),
   runningTasks: async (cli) =>
     (await cli.clientOf(OVERVIEW_CALLS).overview()).tasks.filter(({ state }) => state === 'running'),
 })
 
+export { hasFailure, readLastLines, readTaskFailure, type TaskSearchClient } from './last-lines.ts'
 export { TaskOutputLineBuffer } from './output-lines.ts'
+export { collectRecap } from './recap.ts'

@@ -132,6 +132,27 @@ export const overviewSchema = z.object({
 })
 export type OverviewView = z.infer<typeof overviewSchema>
 
+export interface TaskFailure {
+  /** The task that printed `lines`. */
+  readonly taskId: string
+  /** The names of the failed members of an array or group, in the order in which they failed. */
+  readonly members: readonly string[]
+  readonly lines: readonly string[]
+  /** The line that most likely names the cause. */
+  readonly cause: string | undefined
+}
+
+/** One item of the recap with which `populi status` and the dashboard begin. */
+export interface RecapEntry {
+  readonly kind: 'failed' | 'restarted' | 'files' | 'completed' | 'missing'
+  readonly text: string
+  /** Set if the entry is about one task. */
+  readonly taskId?: string | undefined
+  readonly errorLine?: string | undefined
+  /** What to type next, without the leading `populi`. */
+  readonly commands: readonly string[]
+}
+
 /** Identifies a task to cancel, and the other machine on which it was submitted. */
 const cancelRequestSchema = z.object({ taskId: text.min(1), node: text.min(1) })
 export type CancelRequest = z.infer<typeof cancelRequestSchema>

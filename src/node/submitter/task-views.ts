@@ -63,9 +63,23 @@ export function buildTaskView(record: TaskRecord): TaskView {
     errorCode: outcome?.errorCode,
     left: outcome?.left,
     ...(usage && { usage }),
+    ...describeRestarts(record),
     ...(mayBeRunning(record) ? { mayBeRunning: true } : {}),
     ...(record.folder && { folder: folderView(record.folder, record) }),
   }
+}
+
+function describeRestarts({ starts, history, array }: TaskRecord): Pick<TaskView, 'restarts'> {
+  if (starts < 2 || array !== undefined) return {}
+  const runs = (at: number): boolean => history[at]?.state === 'running'
+  const last = history.findLastIndex((_, at) => runs(at) && !runs(at - 1))
+  const before = history.findLastIndex((_, at) => at < last && runs(at))
+  // A change without a reason of its own repeats that of the placement, which does not explain the restart.
+  const reason = history
+    .slice(before + 1, last)
+    .find((one) => ['fallback', 'queued'].includes(one.state) && one.reason !== history[before]?.reason)?.reason
+  const start = history[last]
+  return start ? { restarts: { count: starts - 1, atUnixMs: start.atUnixMs, ...(reason && { reason }) } } : {}
 }
 
 function folderView(

@@ -36,6 +36,7 @@ interface TasksOptions extends TaskFilters {
   readonly all?: boolean
   readonly mesh?: boolean
   readonly limit?: number
+  readonly wide?: boolean
 }
 
 export function addTasksCommand(cli: Cli, program: Command): void {
@@ -78,6 +79,7 @@ export function addTasksCommand(cli: Cli, program: Command): void {
       integerOptionParser('--limit', LIMITS.historyTasksMax),
     )
     .option('--before <task>', 'list only tasks that were submitted before this one')
+    .option('--wide', 'also show leases, as in a pipe')
 }
 
 async function list(cli: Cli, options: TasksOptions, words: readonly string[]): Promise<void> {
@@ -105,8 +107,11 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
   const unasked = [
     ...new Map([...unfinished.unasked, ...ended.unasked].map((one) => [one.node, one])).values(),
   ]
+  const shown = columns(cli.io.now(), tasks, mesh).filter(
+    ({ title }) => title !== 'LEASE' || cli.showsInternals(options.wide),
+  )
   await cli.answer(mesh ? { tasks, unasked, next: ended.next } : tasks, () =>
-    tasks.length === 0 ? 'No tasks.\n' : renderTable(columns(cli.io.now(), tasks, mesh), tasks, cli.display),
+    tasks.length === 0 ? 'No tasks.\n' : renderTable(shown, tasks, cli.display),
   )
   if (cli.json) return
   for (const { node, why } of unasked)

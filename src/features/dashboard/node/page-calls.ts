@@ -13,10 +13,12 @@ import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { fetchArtifact } from '../../artifacts/index.ts'
 import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
 import { MODELS_CALLS } from '../../models/spec.ts'
+import { collectRecap, readLastLines } from '../../overview/index.ts'
 import { modelsSummary, scheduleSummary, toListedTask } from '../../overview/render/index.ts'
 import { OVERVIEW_CALLS } from '../../overview/spec.ts'
 import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
 import type { BrowserSessionView, DashboardApi, DashboardRight } from '../spec.ts'
+import { listResultFiles, readResultPiece } from './result-files.ts'
 import { fetchTaskContent } from './task-content.ts'
 import { collectTaskCurves } from './task-curves.ts'
 import { readOutputPiece, searchOutput } from './task-output.ts'
@@ -45,6 +47,10 @@ type Name = Exclude<keyof DashboardApi, 'sign-in' | 'sign-out'>
 
 const REQUIRED_RIGHTS: Readonly<Record<Name, DashboardRight>> = {
   look: 'see',
+  recap: 'see',
+  'last-line': 'output',
+  results: 'files',
+  result: 'files',
   machine: 'see',
   schedules: 'see',
   models: 'see',
@@ -68,6 +74,8 @@ const drainSchema = machineSchema.extend({ on: z.boolean() })
 const taskSchema = z.object({ taskId: z.string() })
 const artifactSchema = taskSchema.extend({ name: z.string() })
 const outputSchema = taskSchema.extend({ from: z.int().nonnegative() })
+const resultSchema = outputSchema.extend({ name: z.string(), modifiedUnixMs: z.number() })
+const recapSchema = z.object({ sinceUnixMs: z.int().nonnegative() })
 const searchSchema = taskSchema.extend({ text: z.string().min(1) })
 const stopSchema = taskSchema.extend({ node: z.string().min(1).optional() })
 const steerSchema = taskSchema.extend(steerRequestSchema.shape)
@@ -88,6 +96,21 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
     const { taskId: id, name } = readInput(asked, artifactSchema)
     return { base64: (await fetchArtifact(allowed(asked, 'artifact'), taskId(id), name)).toString('base64') }
   },
+  recap: async (asked) => {
+    const nowUnixMs = asked.clock.wall()
+    const reader = { self: asked.self, mesh: seesMesh(asked), readsOutput: abilitiesOf(asked).output }
+    const query = { ...readInput(asked, recapSchema), ...reader, nowUnixMs }
+    return { entries: await collectRecap(allowed(asked, 'searchTasks'), query), atUnixMs: nowUnixMs }
+  },
+  'last-line': async (asked) => {
+    const id = taskId(readInput(asked, taskSchema).taskId)
+    return { line: (await readLastLines(allowed(asked, 'logs'), id)).all.at(-1) }
+  },
+  results: async (asked) => ({
+    files: await listResultFiles(await allowed(asked, 'tasks').tasks(), readInput(asked, taskSchema).taskId),
+  }),
+  result: async (asked) =>
+    readResultPiece(await allowed(asked, 'tasks').tasks(), readInput(asked, resultSchema)),
   machine: async (asked) => {
     const { node } = readInput(asked, machineSchema)
     const query = { kinds: MACHINE_EVENTS, node, sinceUnixMs: undefined, limit: LIMITS.pageEventsMax }
@@ -182,6 +205,7 @@ function abilitiesOf({ browser, rights }: Asked): DashboardApi['look']['gets']['
     browser.may.includes(right) && rights.refusalHere(PAGE_CONTROL_CALLS[call].roles) === undefined
   return {
     output: may('output', 'logs'),
+    files: may('files', 'tasks'),
     artifacts: may('artifacts', 'artifacts'),
     stop: may('stop', 'cancel'),
     stopAny: may('stop', 'cancelAt'),

@@ -8,18 +8,23 @@ import {
   formatPathsKeptOnWorker,
 } from '../../../cli/render/index.ts'
 import type { CoreClient, TaskDetailView } from '../../../node/control/index.ts'
+import { hasFailure, readTaskFailure, type TaskSearchClient } from '../../overview/index.ts'
 import { formatCountWithNoun } from '../../overview/render/index.ts'
 import type { TaskContent } from '../spec.ts'
 import { readLastOutputLines } from './task-output.ts'
 
-export async function fetchTaskContent(control: CoreClient, detail: TaskDetailView): Promise<TaskContent> {
+export async function fetchTaskContent(
+  control: TaskSearchClient,
+  detail: TaskDetailView,
+): Promise<TaskContent> {
   const { taskId, state, source, array } = detail
   const waitsForMachine = state === 'queued' && source === undefined && array === undefined
-  const [explanation, output] = await Promise.all([
+  const [explanation, output, failure] = await Promise.all([
     waitsForMachine ? control.explain(taskId) : undefined,
     outputOf(control, detail),
+    hasFailure(detail) ? readTaskFailure(control, detail) : undefined,
   ])
-  return { detail, explanation, output, files: filesOf(detail) }
+  return { detail, explanation, output, failure, files: filesOf(detail) }
 }
 
 async function outputOf(

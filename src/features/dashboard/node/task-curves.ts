@@ -44,7 +44,10 @@ export async function collectTaskCurves(
   }
 }
 
-type Named = Pick<ListedTask, 'taskId' | 'name'> & { readonly failure?: string }
+type Named = Pick<ListedTask, 'taskId' | 'name'> & {
+  readonly state?: ListedTask['state']
+  readonly failure?: string
+}
 
 /** Returns the task itself or, for an array or group, its most recent members in chronological order. */
 async function find(
@@ -72,10 +75,17 @@ async function find(
 /** Reads a task's metric curves. Never rejects, so that one unreachable machine does not hide the curves of other tasks. */
 async function readTask(
   sources: Sources,
-  { taskId, name, failure }: Named,
+  { taskId, name, state, failure }: Named,
 ): Promise<Omit<TaskCurve, 'curve'> & { curves: Curves; hasFailed: boolean }> {
   const { control, may } = sources
-  const none = { taskId, name, curves: new Map(), notice: undefined, hasFailed: false }
+  const none = {
+    taskId,
+    name,
+    isFailed: state === 'failed',
+    curves: new Map(),
+    notice: undefined,
+    hasFailed: false,
+  }
   if (failure !== undefined) return { ...none, hasFailed: true, notice: failure }
   try {
     const { source, outputBytes, outputBytesKept } = await control.task(taskId)

@@ -17,6 +17,7 @@ import { DIALOGS, refreshPolledCalls, useHashRoute, useNow, usePolledCall } from
 import { Machines } from './machines.tsx'
 import { LazyViewLoader } from './on-demand.tsx'
 import { Dialog, TextWithCode } from './parts.tsx'
+import { Recap } from './recap.tsx'
 import type { DashboardAction, DashboardContext } from './scene.ts'
 import { Tasks } from './tasks.tsx'
 
@@ -130,6 +131,7 @@ function Overview({ filter, scene }: { filter: string; scene: DashboardContext }
   const none = (text: string): string => (filter === '' ? text : 'No task matches.')
   return (
     <>
+      {filter === '' && <Recap time={scene.time} />}
       <ProblemBanners banners={scene.view.banners} />
       <Machines machines={machines} scene={scene} />
       <Tasks

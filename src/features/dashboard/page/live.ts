@@ -28,6 +28,9 @@ interface Polling<Name extends keyof DashboardApi> {
   readonly isFinal?: (value: DashboardApi[Name]['gets']) => boolean
 }
 
+/** For the additions to the overview, which search other machines and read output. */
+export const BACKGROUND_POLLING = { pollMs: 10_000, timeoutMs: 20_000, isCostly: true }
+
 /** Makes every `usePolledCall` hook poll at once. */
 export const refreshPolledCalls = (): void => void document.dispatchEvent(new Event(CHANGED))
 

@@ -5,9 +5,12 @@ import { ago, stateColour } from '../../../cli/render/index.ts'
 import { formatTaskProgress, waitingReasons } from '../../overview/render/index.ts'
 import type { MeshTaskView } from '../../overview/spec.ts'
 import { StopTaskButton } from './actions.tsx'
-import { buildDialogLink } from './live.ts'
+import { BACKGROUND_POLLING, buildDialogLink, usePolledCall } from './live.ts'
 import { TextWithCode } from './parts.tsx'
 import type { DashboardContext } from './scene.ts'
+
+/** Only the first rows show their last line of output, because each one takes a request. */
+const LAST_LINES_MAX = 8
 
 interface TasksProps {
   readonly title: string
@@ -24,8 +27,13 @@ export function Tasks({ title, tasks, none, isWide = false, scene }: TasksProps)
     <section aria-label={title} class={isWide ? 'wide' : undefined}>
       <h2>{title}</h2>
       <ul class="card">
-        {tasks.map((task) => (
-          <Task key={task.taskId} task={task} scene={scene} />
+        {tasks.map((task, at) => (
+          <Task
+            key={task.taskId}
+            task={task}
+            hasLastLine={scene.may.output && at < LAST_LINES_MAX}
+            scene={scene}
+          />
         ))}
         {tasks.length === 0 && (
           <li class="dim">
@@ -37,7 +45,19 @@ export function Tasks({ title, tasks, none, isWide = false, scene }: TasksProps)
   )
 }
 
-function Task({ task, scene }: { task: MeshTaskView; scene: DashboardContext }): VNode {
+function LastLine(asks: { taskId: string }): VNode {
+  return <samp class="dim">{usePolledCall('last-line', asks, BACKGROUND_POLLING).value?.line}</samp>
+}
+
+function Task({
+  task,
+  hasLastLine,
+  scene,
+}: {
+  task: MeshTaskView
+  hasLastLine: boolean
+  scene: DashboardContext
+}): VNode {
   const { view, time } = scene
   const { taskId, name, state, submitter, typedOn = submitter, now, sinceUnixMs } = task
   return (
@@ -49,6 +69,7 @@ function Task({ task, scene }: { task: MeshTaskView; scene: DashboardContext }):
           {view.ended.includes(task) ? `${now}, ${ago(time - sinceUnixMs)}` : formatTaskProgress(task, time)}
           {typedOn !== view.node && `, from ${typedOn}`}
         </p>
+        {state === 'running' && hasLastLine && <LastLine taskId={taskId} />}
         {state === 'queued' && <ReasonList of={waitingReasons(task, view)} />}
       </div>
       <StopTaskButton task={task} scene={scene} />

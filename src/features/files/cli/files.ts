@@ -5,11 +5,13 @@ import {
   type Cli,
   checkNodeSupportsOptions,
   parseAttemptOption,
+  reportError,
   TransferProgressLine,
 } from '../../../cli/index.ts'
 import {
   describeEarlierAttempt,
   type EarlierAttemptView,
+  findWaitingResults,
   formatDownloadRemarks,
   formatDownloadSummary,
   formatPathsKeptOnWorker,
@@ -38,13 +40,14 @@ export function addFiles(cli: Cli, program: Command): void {
       'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when it needs the space. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get downloads them. For a running task, --get fetches what it has made so far.',
     examples: ['populi files --on nas', 'populi files 62290318 --get'],
     run: async (options, [task]) => {
-      if (task === undefined) await showKept(cli, options)
+      if (task === undefined)
+        await (options.get && options.attempt === undefined ? getAllResults : showKept)(cli, options)
       else await showResults(cli, await cli.task(task, options.delete), options)
     },
   })
     .argument('[task]', 'id or name of a task, or `last`')
     .option('--on <node>', 'show what this machine keeps, instead of the own one')
-    .option('--get', 'download the files of the task')
+    .option('--get', 'download the files of the task; without a task, all results that wait for this machine')
     .option(
       '--attempt <n>',
       'the files of this earlier attempt, which `populi task` lists',
@@ -56,15 +59,27 @@ export function addFiles(cli: Cli, program: Command): void {
     )
 }
 
-async function showKept(
-  cli: Cli,
-  { on, get, attempt, delete: deletes = false }: FilesOptions,
-): Promise<void> {
+async function showKept(cli: Cli, { on, attempt, delete: deletes = false }: FilesOptions): Promise<void> {
   if (attempt !== undefined)
     throw refused('--attempt', 'no task', 'the id of a task: `populi files 4711 --attempt 1`')
-  if (get === true) throw refused('--get', 'no task', 'the id of a task: `populi files 4711 --get`')
   const kept = await cli.clientOf(FILES_CALLS).kept({ on, deletes })
   await cli.answer(kept, (view) => formatKeptFiles(view, cli.io.now(), cli.display))
+}
+
+async function getAllResults(cli: Cli, { on, delete: deletes }: FilesOptions): Promise<void> {
+  if (deletes || on !== undefined) throw refused(deletes ? '--delete' : '--on', '--get', 'one of the two')
+  const [{ nodeId }, tasks] = await Promise.all([cli.client.status(), cli.client.tasks()])
+  const waiting = tasks
+    .filter((task) => (task.typedOn ?? nodeId) === nodeId && findWaitingResults(task, cli.io.now()))
+    .toSorted((one, other) => one.createdUnixMs - other.createdUnixMs)
+  if (waiting.length === 0 && !cli.json) await cli.io.stdout.write('No results wait for this machine.\n')
+  for (const { taskId, folder } of waiting) {
+    if (!cli.json) await cli.io.stdout.write(`task ${taskId}, into ${printable(folder?.path ?? '')}:\n`)
+    // One machine that is out of reach must not hold back the results on the others.
+    await showResults(cli, taskId, { get: true }).catch(async (thrown: unknown) => {
+      cli.exitCode = await reportError(thrown, cli, 'populi files')
+    })
+  }
 }
 
 async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise<void> {

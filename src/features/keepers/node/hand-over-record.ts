@@ -80,7 +80,9 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
   // Use the locally stored secret sources, not the keeper's: a retry reads them on this machine, so the keeper must not control them.
   const view = request?.secrets || reported.secrets ? { ...reported, secrets: request?.secrets } : reported
   const submitter = view.submitter ?? keeper.name
-  if (folder === undefined || view.folder === undefined) return { ...view, submitter }
+  if (view.folder === undefined) return { ...view, submitter }
+  // A path that only the keeper names must never count as a folder of this machine.
+  if (folder === undefined) return { ...view, submitter, folder: { ...view.folder, isCopy: true } }
   const there = view.folder.home
   const isHere =
     view.taskId === entry.taskId ? resultsFingerprint(view) === folder.downloaded : !hasNewResults(entry)

@@ -11,13 +11,12 @@ export function renderRunningTaskRow(
   { node: self }: OverviewView,
   nowUnixMs: number,
 ): Line {
-  const { taskId, name, submitter, typedOn = submitter, leaseId } = task
+  const { taskId, name, submitter, typedOn = submitter } = task
   const from = typedOn === self ? '' : `, from ${typedOn}`
-  const lease = leaseId === undefined ? '' : `, lease ${leaseId}`
   return [
     [stateColour(task.state), `"${name}"`],
     ` ${formatTaskProgress(task, nowUnixMs)}`,
-    ['dim', `  task ${taskId}${lease}${from}`],
+    ['dim', `  task ${taskId}${from}`],
   ]
 }
 

@@ -41,9 +41,16 @@ export function toListedTask(task: TaskView, asked: NodeId): ListedTask {
     submitter: task.submitter ?? asked,
     sinceUnixMs: task.endedUnixMs ?? createdUnixMs,
     hasMembers: array !== undefined || task.members !== undefined,
-    isRepeatable: hasEnded(task) && (source ?? task.schedule ?? task.terminal) === undefined,
+    isRepeatable:
+      hasEnded(task) &&
+      (source ?? task.schedule ?? task.terminal) === undefined &&
+      !needsSecretsFromUser(task, asked),
   }
 }
+
+/** A node can read again only the secrets of its own store. The others come from the shell in which `populi retry` is typed. */
+export const needsSecretsFromUser = ({ secrets = {}, typedOn }: TaskView, asked: NodeId): boolean =>
+  Object.values(secrets).some((source) => source !== 'store' || (typedOn ?? asked) !== asked)
 
 /** Such as `failed on attic with exit code 3 after 2 min`, or `7 of 12 completed, 1 failed`. */
 function statusText(task: TaskView): string {

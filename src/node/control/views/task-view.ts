@@ -143,6 +143,8 @@ export const taskSchema = z.object({
   bound: optional(text),
   /** For a task bound to its node: when that node became unreachable. */
   awaySinceUnixMs: optional(unixMsField),
+  /** Set if the command was started more than once: how often it began again, and when and why it last did. */
+  restarts: optional(z.object({ count, atUnixMs: unixMsField, reason: optional(text) })),
   /** The name of the schedule that started the task. */
   schedule: optional(text),
   /** Set if the task serves a model, or lends a GPU to a model server: the model's name. */

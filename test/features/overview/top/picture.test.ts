@@ -39,8 +39,8 @@ test('80 columns: machines, what is wrong, what runs, and what waits with the re
               CPU 35 % of 16 cores  RAM 12.0 of 64 GiB  Disk 412 GB free
       nas  last seen 3 h ago
     RUNNING
-      "train llama" on desk for 2 h 10 min  task 81, lease 4711
-      "tests" on laptop for 12 s  task 83, lease 4712, from laptop
+      "train llama" on desk for 2 h 10 min  task 81
+      "tests" on laptop for 12 s  task 83, from laptop
     WAITING, AND WHY
       "render scene 7" is next, and has waited for 1 min  task 84
           on desk: the RTX 4090 must be given back by "train llama"

@@ -82,13 +82,14 @@ export function MetricCurvesChart({
         </>
       )}
       <ul class="legend">
-        {tasks.map(({ taskId, name, curve, notice }, at) => (
+        {tasks.map(({ taskId, name, curve, notice, isFailed }, at) => (
           <li key={taskId}>
             <i class={styleOf(at)} />
             <a href={buildDialogLink('task', taskId)}>{name}</a>{' '}
             <span class={curve?.nanSince === undefined ? 'dim' : 'diverged'}>
               {[lastOf(curve), notice].filter(Boolean).join(', ')}
             </span>
+            {isFailed && <span class="diverged"> failed</span>}
           </li>
         ))}
       </ul>

@@ -25,7 +25,10 @@ interface OutputProps {
 
 export function TaskOutput({ taskId, name, lines, scene }: OutputProps): VNode {
   const [text, setText] = useState('')
-  const run = (): Promise<string> => download(taskId, `${name}-${taskId}.log`)
+  const run = (): Promise<string> =>
+    downloadInPieces('The output', `${name}-${taskId}.log`, (from) =>
+      callNode('output', { taskId, from }, SLOW_TIMEOUT_MS),
+    )
   return (
     <>
       <div class="tools">
@@ -63,18 +66,19 @@ function Matches(asks: { taskId: string; text: string }): VNode {
   )
 }
 
-async function download(taskId: string, file: string): Promise<string> {
+/** @returns the message for the user. */
+export async function downloadInPieces(
+  what: string,
+  file: string,
+  read: (from: number) => Promise<PageCallResult<'output'>>,
+): Promise<string> {
   const pieces: Uint8Array<ArrayBuffer>[] = []
   for (let from: number | undefined = 0; from !== undefined; ) {
-    const { value, failure }: PageCallResult<'output'> = await callNode(
-      'output',
-      { taskId, from },
-      SLOW_TIMEOUT_MS,
-    )
+    const { value, failure }: PageCallResult<'output'> = await read(from)
     if (value === undefined) return formatErrorSentences(failure)
     pieces.push(base64ToBytes(value.base64))
     from = value.next
   }
   saveAsDownload(file, pieces)
-  return `The output is saved as ${file}.`
+  return `${what} is saved as ${file}.`
 }

@@ -2,10 +2,11 @@
 
 import type { VNode } from 'preact'
 import { quoteForShell } from '../../../../base/index.ts'
-import { ago, formatReasonSentence } from '../../../../cli/render/index.ts'
+import { ago, formatReasonSentence, formatTruncatedList } from '../../../../cli/render/index.ts'
 import {
   formatRemoteTaskHint,
   type ListedTask,
+  needsSecretsFromUser,
   replaceIdsWithNames,
   waitingReasons,
 } from '../../../overview/render/index.ts'
@@ -20,6 +21,7 @@ import { MetricCurvesChart } from './curves.tsx'
 import { TaskOutput } from './output.tsx'
 import { DialogHeading, EventTimeline, FactList, MESH_QUERY_OPTIONS, NodeErrorBanner } from './parts.tsx'
 import { QueueButtons } from './queue-buttons.tsx'
+import { ResultFiles } from './results.tsx'
 import { PaginatedTaskList } from './task-list.tsx'
 
 const NO_RIGHT =
@@ -39,11 +41,11 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
     State: task && replaceIdsWithNames((listed?.array === undefined && seen?.now) || task.now, view),
     Submitted: task && `${ago(time - task.createdUnixMs)} on ${typedOn ?? task.submitter}`,
     Keeper: typedOn && task?.submitter,
-    Lease: task?.leaseId,
     Task: taskId,
     'Member of': partOf && <a href={buildDialogLink('task', partOf)}>task {partOf}</a>,
     Command: content && <code class="lines">{quoteForShell(content.detail.argv)}</code>,
     Error: content?.detail.error && <TextWithCode text={content.detail.error} />,
+    ...listHints(content, scene),
     Output: whyNoOutput && <TextWithCode text={whyNoOutput} />,
   }
   const hasResults = may.artifacts && listed !== undefined && source !== 'history' && source !== 'note'
@@ -57,6 +59,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
       {source === 'worker' && (
         <p class="banner yellow">Its submitter is away. This is what its worker has.</p>
       )}
+      <ErrorOutput failure={content?.failure} />
       <FactList of={facts} />
       {listed && <QueueButtons task={listed} scene={scene} />}
       {content === undefined && seen?.state === 'queued' && <ReasonList of={waitingReasons(seen, view)} />}
@@ -67,10 +70,45 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
           <PaginatedTaskList query={{ partOf: taskId }} scene={scene} />
         </section>
       )}
+      {may.files && <ResultFiles taskId={taskId} scene={scene} />}
       {hasResults && <Artifacts taskId={taskId} />}
       {listed && content && <ContentSections {...content} name={listed.name} scene={scene} />}
     </>
   )
+}
+
+function ErrorOutput({ failure }: { failure: TaskContent['failure'] }): VNode | null {
+  if (failure === undefined || failure.lines.length + failure.members.length === 0) return null
+  const { taskId, members, lines } = failure
+  return (
+    <section aria-label="Failure" class="banner red">
+      {members.length > 0 && (
+        <p>
+          Failed: {formatTruncatedList(members)}. <a href={buildDialogLink('task', taskId)}>The first one</a>
+          {lines.length > 0 && ' printed:'}
+        </p>
+      )}
+      <samp>{lines.join('\n')}</samp>
+    </section>
+  )
+}
+
+/** Says what to do instead where the page has no button. */
+function listHints(content: TaskContent | undefined, { view, may }: DashboardContext): Record<string, VNode> {
+  if (content?.detail.endedUnixMs === undefined) return {}
+  const { taskId, folder, submitter = view.node, typedOn = submitter } = content.detail
+  const hints: Record<string, VNode> = {}
+  if (needsSecretsFromUser(content.detail, view.node))
+    hints['Repeat'] = (
+      <TextWithCode text={`type \`populi retry ${taskId}\` on ${typedOn}, which has its secrets`} />
+    )
+  if (folder?.home?.files && (typedOn !== view.node || !may.files))
+    hints['Results'] = (
+      <TextWithCode
+        text={`\`populi dashboard\` on ${typedOn} offers them to a browser with the right \`files\``}
+      />
+    )
+  return hints
 }
 
 function RunAgain({ task, scene }: { task: ListedTask; scene: DashboardContext }): VNode | null {

@@ -1,0 +1,61 @@
+/** The recap of `populi status`, and the error output of `populi task` and `populi wait`. */
+import { quoteForShell, toCodedError } from '../../../base/index.ts'
+import { formatLocalTime } from '../../../base/values/index.ts'
+import type { Cli } from '../../../cli/index.ts'
+import { formatTruncatedList, printable, truncateToWidth } from '../../../cli/render/index.ts'
+import { CORE_CALLS, type StatusView, type TaskView } from '../../../node/control/index.ts'
+import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
+import { hasFailure, readTaskFailure, type TaskSearchClient } from '../last-lines.ts'
+import { collectRecap } from '../recap.ts'
+import { RECAP_COLOURS } from '../render/index.ts'
+import type { RecapEntry } from '../spec.ts'
+import { wrapAtWords } from './spans.ts'
+
+const INDENT = ' '.repeat('restarted  '.length)
+const TEXT_WIDTH_MIN = 20
+
+const connect = (cli: Cli): TaskSearchClient => cli.clientOf({ ...CORE_CALLS, ...ANYWHERE_CALLS })
+const formatCommand = (cli: Cli, command: string): string =>
+  `${quoteForShell(['populi', ...cli.meshWords])} ${command}`
+
+export async function renderRecap(
+  cli: Cli,
+  { nodeId: self, role = 'admin' }: StatusView,
+  sinceMs: number,
+): Promise<string> {
+  const nowUnixMs = cli.io.now()
+  const sinceUnixMs = nowUnixMs - sinceMs
+  // The state of the node must be shown even if its tasks cannot be listed.
+  const entries = await collectRecap(connect(cli), {
+    self,
+    mesh: role === 'admin',
+    readsOutput: true,
+    sinceUnixMs,
+    nowUnixMs,
+  }).catch((thrown: unknown): RecapEntry[] => [
+    { kind: 'missing', text: `all tasks: ${toCodedError(thrown).message}`, commands: [] },
+  ])
+  if (entries.length === 0) return ''
+  const title = cli.display.paint('bold', `Tasks since ${formatLocalTime(sinceUnixMs)}`)
+  return `${title}\n${entries.map((entry) => renderEntry(cli, entry)).join('')}\n`
+}
+
+function renderEntry(cli: Cli, { kind, text, errorLine, commands }: RecapEntry): string {
+  const { paint, width } = cli.display
+  const textWidth = width ? Math.max(TEXT_WIDTH_MIN, width - INDENT.length) : Number.MAX_SAFE_INTEGER
+  const lines = [
+    ...wrapAtWords(printable(text), textWidth),
+    ...(errorLine === undefined ? [] : [paint('red', truncateToWidth(printable(errorLine), textWidth))]),
+    ...commands.map((command) => paint('dim', `$ ${formatCommand(cli, command)}`)),
+  ]
+  return `${paint(RECAP_COLOURS[kind], kind.padEnd(INDENT.length))}${lines.join(`\n${INDENT}`)}\n`
+}
+
+export async function renderErrorOutput(cli: Cli, task: TaskView): Promise<string> {
+  if (!hasFailure(task)) return ''
+  const { taskId, members, lines } = await readTaskFailure(connect(cli), task)
+  const failed = members.length === 0 ? '' : `Failed members: ${formatTruncatedList(members)}\n`
+  if (lines.length === 0) return failed
+  const title = `Last lines of ${members[0] ?? task.name ?? 'the task'} (\`${formatCommand(cli, `logs ${taskId}`)}\` prints all):`
+  return `${failed}${[title, ...lines].map(printable).join('\n  ')}\n`
+}

@@ -1,0 +1,165 @@
+/** The recap: which tasks failed, began again or completed while the user was away, and which results wait elsewhere (ADR 0108). */
+import { LIMITS, type NodeId, unixMs } from '../../base/index.ts'
+import {
+  ago,
+  findWaitingResults,
+  formatFileCountAndSize,
+  formatReasonSentence,
+  formatTaskOutcome,
+  formatTruncatedList,
+} from '../../cli/render/index.ts'
+import type { TaskState, TaskView } from '../../node/control/index.ts'
+import { nameOfTask } from '../anywhere/spec.ts'
+import { hasFailure, readTaskFailure, type TaskSearchClient } from './last-lines.ts'
+import type { RecapEntry } from './spec.ts'
+
+interface RecapQuery {
+  readonly self: NodeId
+  /** Whether this machine may ask for the tasks of the others. */
+  readonly mesh: boolean
+  /** Whether the reader may see output, and errors that can quote a command. */
+  readonly readsOutput: boolean
+  readonly sinceUnixMs: number
+  readonly nowUnixMs: number
+}
+
+/** Each group has a search of its own, so that many successes or a long queue cannot hide a failure. */
+const STATE_GROUPS: readonly (readonly TaskState[])[] = [['running'], ['completed', 'cancelled'], ['failed']]
+
+export async function collectRecap(
+  control: TaskSearchClient,
+  query: RecapQuery,
+): Promise<readonly RecapEntry[]> {
+  const { mesh, nowUnixMs, sinceUnixMs } = query
+  const [local, ...pages] = await Promise.all([
+    control.tasks(),
+    ...STATE_GROUPS.map((states) =>
+      control.searchTasks({ mesh, states, sinceUnixMs: unixMs(sinceUnixMs), limit: LIMITS.taskPageMax }),
+    ),
+  ])
+  const found = keepLastViews(pages.flatMap(({ tasks }) => tasks))
+  const tasks = found
+    .filter(isUnwatched)
+    .toSorted((one, other) => (other.endedUnixMs ?? nowUnixMs) - (one.endedUnixMs ?? nowUnixMs))
+  // A schedule that fails every minute takes one entry.
+  const failed = [
+    ...Map.groupBy(tasks.filter(hasFailure), ({ schedule, taskId }) => schedule ?? taskId).values(),
+  ]
+  const restarted = tasks.filter(({ restarts }) => restarts !== undefined && restarts.atUnixMs >= sinceUnixMs)
+  const list = mesh ? 'tasks --mesh' : 'tasks'
+  const max = LIMITS.recapTasksMax
+  const failures = await Promise.all(
+    failed
+      .slice(0, max)
+      .flatMap(([task, ...earlier]) => (task ? describeFailure(control, task, earlier.length, query) : [])),
+  )
+  const unasked = [...new Set(pages.flatMap((page) => page.unasked.map(({ node }) => node)))]
+  const gaps = [
+    ...(unasked.length > 0 ? [`tasks of ${formatTruncatedList(unasked)}, which cannot be asked`] : []),
+    ...(pages.some(({ next }) => next !== undefined) ? ['older tasks, because there are too many'] : []),
+  ]
+  return [
+    ...failures,
+    ...summarize('failed', failed.slice(max).flat(), ' more', [`${list} --state failed`]),
+    ...restarted.slice(0, max).map((task) => describeRestart(task, nowUnixMs)),
+    ...summarize('restarted', restarted.slice(max), ' more', []),
+    // Only the local view says whether results have come from the keeper to this machine.
+    ...describeWaitingResults(keepLastViews([...found, ...local]), query),
+    ...summarize(
+      'completed',
+      tasks.filter(({ state }) => state === 'completed'),
+      '',
+      [],
+    ),
+    ...gaps.map((text): RecapEntry => ({ kind: 'missing', text, commands: [] })),
+  ]
+}
+
+const keepLastViews = (tasks: readonly TaskView[]): readonly TaskView[] => [
+  ...new Map(tasks.map((task) => [task.taskId, task])).values(),
+]
+
+function isUnwatched({ attached, terminal, createdUnixMs, endedUnixMs }: TaskView): boolean {
+  const isShort = endedUnixMs !== undefined && endedUnixMs - createdUnixMs <= LIMITS.recapWatchedMsMax
+  return terminal !== true && !(attached && isShort)
+}
+
+const listNames = (tasks: readonly TaskView[]): string =>
+  formatTruncatedList([...new Set(tasks.map(nameOfTask))])
+
+function summarize(
+  kind: RecapEntry['kind'],
+  tasks: readonly TaskView[],
+  more: string,
+  commands: readonly string[],
+): readonly RecapEntry[] {
+  const { length } = tasks
+  if (length === 0) return []
+  const text = `${length}${more} ${length === 1 ? 'task' : 'tasks'}: ${listNames(tasks)}`
+  return [{ kind, text, commands, taskId: length === 1 ? tasks[0]?.taskId : undefined }]
+}
+
+async function describeFailure(
+  control: TaskSearchClient,
+  task: TaskView,
+  earlierRuns: number,
+  { readsOutput, nowUnixMs }: RecapQuery,
+): Promise<RecapEntry> {
+  const { taskId, node, array, endedUnixMs, source } = task
+  const { members, cause, taskId: printer } = await readTaskFailure(control, task, readsOutput)
+  const which = members.length === 0 ? '' : ` (${formatTruncatedList(members)})`
+  const how = array
+    ? `${array.failed} of ${array.size} members${which}`
+    : formatTaskOutcome(readsOutput ? task : { ...task, error: undefined })?.split('\n')[0]
+  const when = endedUnixMs === undefined ? 'still running' : ago(nowUnixMs - endedUnixMs)
+  const often = earlierRuns === 0 ? '' : `; ${earlierRuns + 1} runs have failed`
+  const canRetry = array !== undefined && endedUnixMs !== undefined && source === undefined
+  return {
+    kind: 'failed',
+    taskId,
+    text: `${nameOfTask(task)}${node ? ` on ${node}` : ''}, ${when}: ${how}${often}`,
+    errorLine: cause?.trim(),
+    commands: [
+      cause === undefined ? `task ${taskId}` : `logs ${printer}`,
+      ...(canRetry ? [`retry --failed ${taskId}`] : []),
+    ],
+  }
+}
+
+function describeRestart(task: TaskView, nowUnixMs: number): RecapEntry {
+  const { taskId, state, restarts } = task
+  const { count = 1, atUnixMs = nowUnixMs, reason } = restarts ?? {}
+  const when = `${count === 1 ? '' : `${count} times, last `}${ago(nowUnixMs - atUnixMs)}`
+  const why = reason === undefined ? '' : `: ${formatReasonSentence(reason)}`
+  return {
+    kind: 'restarted',
+    taskId,
+    text: `${nameOfTask(task)} (${state}), ${when}${why}`,
+    commands: [`task ${taskId}`],
+  }
+}
+
+/** One entry for each machine on which tasks were typed, because their results are downloaded to it. */
+function describeWaitingResults(
+  tasks: readonly TaskView[],
+  { self, nowUnixMs }: RecapQuery,
+): readonly RecapEntry[] {
+  const waiting = tasks.flatMap((task) => {
+    const results = findWaitingResults(task, nowUnixMs)
+    return results ? { ...results, task } : []
+  })
+  return [...Map.groupBy(waiting, ({ task }) => task.typedOn ?? task.submitter ?? self)].map(
+    ([owner, all]) => {
+      const sum = (what: 'files' | 'bytes'): number => all.reduce((total, one) => total + one[what], 0)
+      const files = sum('files')
+      const what = files === 0 ? 'results' : formatFileCountAndSize({ files, bytes: sum('bytes') })
+      const nodes = formatTruncatedList([...new Set(all.map(({ node }) => node))])
+      return {
+        kind: 'files',
+        taskId: all.length === 1 ? all[0]?.task.taskId : undefined,
+        text: `${what} of ${listNames(all.map(({ task }) => task))} ${files === 1 ? 'waits' : 'wait'} on ${nodes}${owner === self ? '' : `; type this on ${owner}`}`,
+        commands: ['files --get'],
+      }
+    },
+  )
+}

@@ -1,0 +1,10 @@
+import type { Colour } from '../../../cli/render/index.ts'
+import type { RecapEntry } from '../spec.ts'
+
+export const RECAP_COLOURS: Readonly<Record<RecapEntry['kind'], Colour>> = {
+  failed: 'red',
+  restarted: 'yellow',
+  files: 'cyan',
+  completed: 'green',
+  missing: 'dim',
+}
