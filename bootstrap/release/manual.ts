@@ -16,7 +16,7 @@ import { FEATURES } from '../../src/features/index.ts'
 
 /** A tree that is only read, so it needs neither a terminal nor a node. */
 export const commandTree = (): Command =>
-  buildProgram(new Cli({} as CliIo, { version: '' } as CliDeps, FEATURES), () => undefined)
+  buildProgram(new Cli({} as CliIo, { version: '' } as CliDeps, FEATURES), () => undefined, true)
 
 export const ownOptions = (command: Command): readonly Option[] =>
   command.options.filter(({ long }) => !COMMON_OPTIONS.includes(long))

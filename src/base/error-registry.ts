@@ -129,7 +129,7 @@ export const ERRORS = {
     'node {peer} is not the leader of the lease authority',
     503,
     5,
-    'try again; `populi status` shows which node is the leader',
+    'try again; `populi status --wide` shows which node is the leader',
   ),
   'authority.no_takeover': entry(
     'this node cannot take over the lease authority, because its copy of the state is not usable, or more than half of the voters that it knows still belong to the mesh',

@@ -395,7 +395,7 @@ export const REASONS = {
   // Reasons that arise after a task was placed.
   lease_unavailable: reason(
     'the lease authority did not grant a lease',
-    '`populi status` shows whether the authority has a leader, and what is missing if it has none',
+    '`populi status --wide` shows whether the authority has a leader, and what is missing if it has none',
   ),
   offer_refused: reason('the worker refused the task', '`populi task` shows the reason that it gave'),
   worker_lost: reason(

@@ -16,7 +16,7 @@ afterAll(() => mesh?.end())
 
 async function openTasks(): Promise<Page> {
   const page = await tab((await mesh.get('nas').cli(['dashboard', '--link', '--port', '0'])).trim())
-  await page.getByRole('link', { name: 'Tasks' }).click()
+  await page.getByRole('link', { name: 'Tasks', exact: true }).click()
   return page
 }
 

@@ -63,7 +63,7 @@ test.each([
       Schedules: /nightly[\s\S]*next in .* on attic[\s\S]*Run 7 failed on attic with exit code 3/,
       Models: /qwen3:14b[\s\S]*desk: loaded, 2 requests\s+attic: on disk/,
     })) {
-      await page.getByRole('link', { name: view }).click()
+      await page.getByRole('link', { name: view, exact: true }).click()
       await shows(page.locator('main'), text)
       await examine(page, `${view.toLowerCase()}-${device}`)
     }
@@ -82,7 +82,7 @@ test('the list of all tasks has pages, and a search or a state begins at the fir
     }))
   const page = await tab(link)
   const names = () => expect.poll(() => page.locator('.listed a').allInnerTexts())
-  await page.getByRole('link', { name: 'Tasks' }).click()
+  await page.getByRole('link', { name: 'Tasks', exact: true }).click()
   await names().toHaveLength(LIMITS.pageTasksMax)
   await button(page, 'Older').click()
   await names().toEqual(['job-1', 'job-0'])

@@ -44,7 +44,7 @@ test('3 machines: a task waits for the GPU and is explained, and gets it when a 
   await shows(region(page, 'Running'), /train\s+on attic for .*, from nas/)
   await submit('desk', 'render')
   await shows(region(page, 'Waiting, and why'), /render\s+is next[\s\S]*on attic: .*"train"/)
-  await page.getByRole('link', { name: 'render' }).click()
+  await page.getByRole('link', { name: 'render', exact: true }).click()
   await shows(page.getByRole('dialog'), /What must change[\s\S]*on nas: /)
   await button(page, 'Close').click()
 
@@ -54,7 +54,7 @@ test('3 machines: a task waits for the GPU and is explained, and gets it when a 
   await untilTerminated(train)
   await shows(region(page, 'Running'), /render\s+on attic for/)
   await shows(region(page, 'Waiting, and why'), 'Nothing waits.')
-  await page.getByRole('link', { name: 'render' }).click()
+  await page.getByRole('link', { name: 'render', exact: true }).click()
   await shows(page.locator('pre'), 'epoch 2')
   await button(page.getByRole('dialog'), 'Stop render').click()
   await button(page, 'Stop').click()
@@ -72,7 +72,7 @@ test('3 machines: artifacts show while their task runs, wait for a submitter tha
     echo whole > report.html; touch ${done}`
   const id = (await desk.cli(['submit', '--name', 'plot', '--on', 'attic', '--', 'sh', '-c', script])).trim()
   const page = await open()
-  await page.getByRole('link', { name: 'plot' }).click()
+  await page.getByRole('link', { name: 'plot', exact: true }).click()
   await shows(region(page, 'Artifacts'), '<b>half</b>')
   const picture = page.getByAltText('plots/loss.svg')
   await expect.poll(() => picture.evaluate((img: HTMLImageElement) => img.naturalWidth)).toBe(90)

@@ -87,7 +87,7 @@ test('markup in names, faults and output stays text', async () => {
   for (const part of ['pre', '.banner', '.machine', '.heading']) await shows(page.locator(part), markup)
   expect(await page.locator('img').count()).toBe(0)
   await button(page, 'Close').click()
-  await page.getByRole('link', { name: 'Tasks' }).click()
+  await page.getByRole('link', { name: 'Tasks', exact: true }).click()
   await shows(page.locator('.command'), markup)
   expect(await page.locator('img').count()).toBe(0)
 })

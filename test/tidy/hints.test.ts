@@ -45,7 +45,8 @@ function flawOf(line: string): string | undefined {
         .flatMap(({ options }) => options)
         .find(({ long, short }) => [long, short].includes(name))
       const isSetting = command.name() === 'up' && FLAGS_OF_UP.includes(name)
-      if (option === undefined && !isSetting && name !== '--help') return `it has no option ${name}`
+      const isHelp = name === '--help' || (name === '--all' && words.includes('--help'))
+      if (option === undefined && !isSetting && !isHelp) return `it has no option ${name}`
       if ((option?.required || isSetting) && name === word) at++
     } else if (!word.includes(ANY)) {
       const { registeredArguments: known } = command

@@ -12,7 +12,7 @@ export const ENROLMENT_ERRORS = {
     'this node has no HTTP address that an invite could name',
     409,
     2,
-    'see where it listens with `populi status`, and choose a network with `populi up --on INTERFACE`',
+    'see where it listens with `populi status --wide`, and choose a network with `populi up --on INTERFACE`',
   ),
   'enrol.invite_unknown': entry(
     'this mesh does not know the invite',
@@ -84,7 +84,7 @@ export const ENROLMENT_ERRORS = {
     'this node cannot admit machines, because some machines of the mesh run version 0.1 of populi, and this one does not hold the root key',
     503,
     5,
-    'run `populi invite` on a voter, which `populi status` names, or update populi on all machines first',
+    'run `populi invite` on a voter, which `populi status --wide` names, or update populi on all machines first',
   ),
   'enrol.outdated': entry(
     'populi on the joining machine is too old for this mesh, which uses {features}',

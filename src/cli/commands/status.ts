@@ -10,12 +10,12 @@ import { formatReasonWithCode } from '../render/task.ts'
 import { duration, formatNodeClockSkews } from '../render/time.ts'
 
 const SINCE_MS_MAX = 90 * DAY_MS
-const INTERNAL_FIELDS = ['peer', 'scope', 'voters', 'learners', 'log']
+const INTERNAL_FIELDS = ['peer', 'scope', 'learners', 'log']
 
 export function addStatusCommand(cli: Cli, program: Command): void {
   addCommand<{ wide?: boolean; since?: number }>(cli, program, 'status', {
     group: 'mesh',
-    summary: 'show how your tasks went, and the state of this node and the mesh',
+    summary: 'show how your tasks went, and the state of the mesh',
     description:
       'On a terminal, or with --since, it begins with the tasks that failed, began again or completed, and the results that wait on other machines.',
     examples: ['populi status', 'populi status --since 3d'],
@@ -42,7 +42,7 @@ function renderStatus(cli: Cli, status: StatusView, isWide: boolean): string {
   const seen = countMembersByLabel(status, cli.io.stdout.isTerminal).filter(([, count]) => count > 0)
   const hidden = [
     ...INTERNAL_FIELDS,
-    ...(authority.leader === undefined ? [] : ['authority']),
+    ...(authority.leader === undefined ? [] : ['authority', 'voters']),
     ...(status.peerAddresses.length === 0 ? [] : ['listen']),
   ]
   const fields: Parameters<typeof renderFields>[0] = [

@@ -29,6 +29,7 @@ export {
   formatUnreachableWorker,
   stateColour,
   throwIfGroupTask,
+  USUAL_REASONS,
 } from './task.ts'
 export {
   capitalizeFirst,

@@ -108,7 +108,7 @@ async function describeFailure(
   const { taskId, node, array, endedUnixMs, source } = task
   const { members, cause, taskId: printer } = await readTaskFailure(control, task, readsOutput)
   const which = members.length === 0 ? '' : ` (${formatTruncatedList(members)})`
-  const how = array
+  const how = array?.failed
     ? `${array.failed} of ${array.size} members${which}`
     : formatTaskOutcome(readsOutput ? task : { ...task, error: undefined })?.split('\n')[0]
   const when = endedUnixMs === undefined ? 'still running' : ago(nowUnixMs - endedUnixMs)

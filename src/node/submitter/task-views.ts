@@ -77,7 +77,9 @@ function describeRestarts({ starts, history, array }: TaskRecord): Pick<TaskView
   // A change without a reason of its own repeats that of the placement, which does not explain the restart.
   const reason = history
     .slice(before + 1, last)
-    .find((one) => ['fallback', 'queued'].includes(one.state) && one.reason !== history[before]?.reason)?.reason
+    .find(
+      (one) => ['fallback', 'queued'].includes(one.state) && one.reason !== history[before]?.reason,
+    )?.reason
   const start = history[last]
   return start ? { restarts: { count: starts - 1, atUnixMs: start.atUnixMs, ...(reason && { reason }) } } : {}
 }

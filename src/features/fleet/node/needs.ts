@@ -153,7 +153,7 @@ const needForClient = ({ nodeId }: Machine, address: string): NodeDependent => (
   name: address,
   when: isLoopback(address) ? 'removed' : 'off',
   message: `a program at ${address} uses the HTTP address of ${nodeId}`,
-  hint: 'give it the address of another admin, which `populi status` shows there',
+  hint: 'give it the address of another admin, which `populi status --wide` shows there',
 })
 
 function needsForModels({ nodeId }: Machine, models: readonly ModelView[]): readonly NodeDependent[] {

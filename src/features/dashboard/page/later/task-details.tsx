@@ -2,7 +2,12 @@
 
 import type { VNode } from 'preact'
 import { quoteForShell } from '../../../../base/index.ts'
-import { ago, formatReasonSentence, formatTruncatedList } from '../../../../cli/render/index.ts'
+import {
+  ago,
+  formatReasonSentence,
+  formatTruncatedList,
+  USUAL_REASONS,
+} from '../../../../cli/render/index.ts'
 import {
   formatRemoteTaskHint,
   type ListedTask,
@@ -148,7 +153,7 @@ function ContentSections({
   )
   const history = detail.history.map(({ atUnixMs, state, node, reason }) => {
     const where = node === undefined ? '' : ` (${node})`
-    const why = reason === undefined ? '' : `: ${formatReasonSentence(reason)}`
+    const why = reason === undefined || USUAL_REASONS.has(reason) ? '' : `: ${formatReasonSentence(reason)}`
     return [atUnixMs, `${state}${where}${why}`] as const
   })
   return (
