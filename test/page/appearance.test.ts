@@ -209,8 +209,8 @@ test('memory is flat after 50,000 updates, in each of which a task comes and one
         const { port1, port2 } = new MessageChannel()
         for (let at = 1; at <= updates; at += 1) {
           const tasks = [{ ...view.tasks[0], taskId: `${at}`, name: `update ${at}` }]
-          window.fetch = async () =>
-            ({ ok: true, json: async () => ({ view: { ...view, tasks }, may: {} }) }) as Response
+          const answer = { view: { ...view, tasks }, may: {}, entries: [] }
+          window.fetch = async () => ({ ok: true, json: async () => answer }) as Response
           document.dispatchEvent(new Event('visibilitychange'))
           while (document.querySelector('.task a')?.textContent !== `update ${at}`)
             await new Promise((resolve) => {

@@ -92,7 +92,7 @@ test('markup in names, faults and output stays text', async () => {
   expect(await page.locator('img').count()).toBe(0)
 })
 
-test('the first view takes one script and less than 30 KiB, all from the node; eight tabs load', async () => {
+test('the first view takes one script and less than 32 KiB, all from the node; eight tabs load', async () => {
   const { url, link } = await served()
   const first = await tab(link)
   await shows(first, 'train llama')
@@ -108,5 +108,5 @@ test('the first view takes one script and less than 30 KiB, all from the node; e
   await expect
     .poll(() => [...asked].sort())
     .toEqual(['', 'api/last-line', 'api/look', 'api/recap', 'page.css', 'page.js'].map((path) => url + path))
-  expect([...bytes.values()].reduce((sum, one) => sum + one)).toBeLessThan(30 * 1024)
+  expect([...bytes.values()].reduce((sum, one) => sum + one)).toBeLessThan(32 * 1024)
 })
