@@ -57,7 +57,10 @@ test('3 nodes: a new task does not take a free core from a waiting one with a hi
 test('3 nodes: a new priority also counts in the line at the worker', async () => {
   await enqueue('A', {}, 'sleep 5000')
   const other = await enqueue('B', {}, 'sleep 10', 'c')
-  await steer(await enqueue('C'), { priority: 200 })
+  await mesh.time.run(1500)
+  const own = await enqueue('C')
+  await mesh.time.run(1500)
+  await steer(own, { priority: 200 })
   await mesh.scene.finish(other)
   expect(started()).toBe('ACB')
 })
