@@ -1,10 +1,10 @@
 /** What a data folder has since version 0.3: a task history, snapshots, kept tasks and secrets. */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { SINCE_0_3 } from '../../bootstrap/testbeds/released/releases.ts'
-import { untilAllSee, untilConnected } from '../e2e/support/conditions.ts'
+import { PATIENT, untilAllSee, untilConnected } from '../e2e/support/conditions.ts'
 import type { Machine } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
@@ -13,6 +13,7 @@ describe.each(SINCE_0_3)('3 real nodes: a laptop, its keeper and a worker of ver
   let desk: Machine
   let laptop: Machine
   let attic: Machine
+  const refusals: string[] = []
 
   const pathOf = (name: string, file = '') => join(released.folder, `project-${name}`, file)
 
@@ -55,6 +56,9 @@ describe.each(SINCE_0_3)('3 real nodes: a laptop, its keeper and a worker of ver
     await submit('snapshot', 'here')
     await upgrade(laptop)
     await submit('mixed', 'desk')
+    await vi.waitUntil(async () => (await desk.cli(['tasks', 'mixed'])).includes('queued'), PATIENT)
+    for (const line of ['queue mixed --hold', 'submit --keeper desk --array 1-2 --max-failures 1 -- true'])
+      refusals.push(await laptop.cli(line.split(' ')).catch(String))
     await upgrade(desk)
     await desk.cli(['admin', 'maintenance', 'attic', '--off'])
   })
@@ -63,6 +67,11 @@ describe.each(SINCE_0_3)('3 real nodes: a laptop, its keeper and a worker of ver
 
   it('the history has a task that ended before the upgrade', async () => {
     expect(JSON.parse(await desk.cli(['tasks', 'ended', '--json']))).toMatchObject([{ state: 'completed' }])
+  })
+
+  it('a hold and --max-failures are refused for the old keeper', () => {
+    expect(refusals[0]).toContain('older than 0.4')
+    expect(refusals[1]).toContain('needs an update')
   })
 
   it('a task that waited at the keeper has its files and its secret', () => expectResult('kept'))
