@@ -10,6 +10,9 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '
 const REFERENCE = /\$\{([A-Za-z_]\w*)(?::-([^}$\\\n]*))?\}|\$+[{(A-Za-z_]/g
 const ESCAPE_OR_REFERENCE = new RegExp(`\\\\.|${REFERENCE.source}`, 'gs')
 const QUOTED = { "'": /^'([^']*)'/, '"': /^"((?:[^"\\]|\\.)*)"/s } as const
+/** `\'` is an apostrophe only if text follows, because version 0.3 accepted `'C:\data\'`. */
+const HAS_ESCAPED_APOSTROPHE = /^'[^']*\\'[^\S\n]*[^\s#]/
+const SINGLE_QUOTED_WITH_ESCAPES = /^'((?:[^'\\]|\\.)*)'/s
 
 interface EnvFileContext {
   /** The variables that a reference can use, beside those of earlier lines. */
@@ -74,14 +77,15 @@ function valueAt(text: string, context: LineContext): { value: string; length: n
     const value = line.replace(/\s#.*/s, '').trim()
     return { value: expand(value, REFERENCE, context), length: line.length }
   }
-  const [whole = '', inner = ''] = QUOTED[quote].exec(text.slice(start)) ?? refuse('has no closing quote')
+  const syntax = HAS_ESCAPED_APOSTROPHE.test(text.slice(start)) ? SINGLE_QUOTED_WITH_ESCAPES : QUOTED[quote]
+  const [whole = '', inner = ''] = syntax.exec(text.slice(start)) ?? refuse('has no closing quote')
   const after = firstLine(text.slice(start + whole.length))
   if (!/^\s*(#|$)/.test(after)) refuse('has a quote that is not closed, or text after the closing quote')
   const length = start + whole.length + after.length
   if (quote === '"') return { value: expand(inner, ESCAPE_OR_REFERENCE, context), length }
-  if (/\$\{.*\}|\\\\/s.test(inner))
+  if (/\$\{.*\}|\\\\|\\$/s.test(inner))
     warn('keeps the text in single quotes as it is, like Compose; python-dotenv would change it')
-  return { value: inner, length }
+  return { value: inner.replaceAll("\\'", "'"), length }
 }
 
 /** Replaces references and escapes in one pass, so that an inserted value is not expanded again. */

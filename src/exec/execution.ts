@@ -76,6 +76,8 @@ export interface ResolvedImage {
   /** The value of `USER`. Empty for root. */
   readonly user: string
   readonly home: string | undefined
+  /** The variables that a shell drops, because their names are not identifiers. */
+  readonly nonShellEnv: Readonly<Record<string, string>>
   readonly stopSignal: number | undefined
 }
 

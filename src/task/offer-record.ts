@@ -4,7 +4,7 @@ import { leaseStartSchema } from './lease-start.ts'
 import { executionOutcomeSchema } from './messages.ts'
 import { decodeRecord, encodeRecord } from './record-codec.ts'
 import { runStateChangeSchema } from './run-states.ts'
-import { hasSecrets, withoutSecretValues } from './secrets.ts'
+import { withoutSecretValues } from './secrets.ts'
 import { sharedTaskMetadataSchema } from './shared-facts.ts'
 import { STOP_CAUSE_OUTCOMES, type StopCause } from './stop-causes.ts'
 import { workSchema } from './work.ts'
@@ -62,9 +62,7 @@ export type OfferRecord = Readonly<z.output<typeof recordSchema>>
 
 /** Encodes the record for the journal without its secret values, which must stay off the disk. After a restart the guardian supplies them. */
 export const encodeOfferRecord = (record: OfferRecord): Uint8Array =>
-  encodeRecord(
-    record.work && hasSecrets(record.work) ? { ...record, work: withoutSecretValues(record.work) } : record,
-  )
+  encodeRecord(record.work ? { ...record, work: withoutSecretValues(record.work) } : record)
 export const decodeOfferRecord = (bytes: Uint8Array): OfferRecord =>
   decodeRecord(recordSchema, bytes, 'offer record')
 

@@ -34,7 +34,7 @@ export function withSecretValues(
   values: TaskOfferEnvelope['secrets'] = {},
   placeholders?: PlaceholderTerms,
 ): Work {
-  if (!('command' in work) || !hasSecrets(work)) return work
+  if (!('command' in work) || !(hasSecrets(work) || placeholders)) return work
   const entries = secretNamesOf(work).map((name) => {
     if (Object.hasOwn(values, name)) return [name, values[name]]
     throw new CodedError('wire.malformed', { what: 'envelope', reason: 'the value of a secret is missing' })
@@ -49,7 +49,7 @@ export function withSecretValues(
 }
 
 export function withoutSecretValues(work: Work): Work {
-  if (!('command' in work) || !hasSecrets(work)) return work
+  if (!('command' in work) || !(hasSecrets(work) || work.command.placeholders)) return work
   const names = new Set(secretNamesOf(work))
   const plain = Object.entries(work.command.env).filter(([name]) => !names.has(name))
   const { placeholders: _, ...command } = work.command
@@ -73,12 +73,17 @@ const namesCredential = (text: string): boolean => SECRET_NAME.test(text.replace
 const ORDINARY_WORD = /^(\p{Lu}?\p{Ll}{0,14}|[A-Z]{1,10}|([A-Z][a-z]{3,10}){1,3}[A-Z]{0,3})\d{0,5}[A-Za-z]?$/u
 /** Ten digits hold a date or a 32-bit random seed. */
 const ORDINARY_NUMBER = /^[-+]?\d{0,10}(\.\d+)?(e[-+]?\d{1,3})?$/i
+/** Such as `20240101` or `20240101_120000` in the name of a folder. */
+const COMPACT_DATE = /(?<!\d)20\d\d[01]\d[0-3]\d([T_-]?\d{6})?(?!\d)/g
 
 function isOrdinarySetting(name: string, value: string): boolean {
   if (ORDINARY_NUMBER.test(value)) return !namesCredential(name.replace(/SEED/gi, '_'))
   // JSON and connection strings have names of their own, as in `{"password": "garden"}`.
   if (namesCredential(name) || (/["'={]/.test(value) && namesCredential(value))) return false
-  return value.split(/[\s/:.,_=~"'{}[\]-]+/).every((word) => ORDINARY_WORD.test(word))
+  return value
+    .replace(COMPACT_DATE, '')
+    .split(/[\s\\/:.,_=~"'{}[\]-]+/)
+    .every((word) => ORDINARY_WORD.test(word))
 }
 
 /** Lists the secrets to mask in output. Skips the ordinary settings of an env file, such as `ENV=production`, to keep logs readable. */

@@ -55,6 +55,8 @@ export type GroupRankInfo = z.output<typeof membershipSchema>
 export const placeholderTermsSchema = z.object({
   key: z.string().max(LIMITS.idBytesMax),
   names: z.array(z.string()),
+  /** For `exec`: the tags of those secrets of the enclosing task that the submitter can restore. */
+  inheritedTags: z.array(z.string()).optional(),
 })
 export type PlaceholderTerms = z.output<typeof placeholderTermsSchema>
 

@@ -1,6 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the syntax of env files.
 import { expect, test } from 'vitest'
 import { parseEnvFile } from '../../src/cli/env-file.ts'
+import { decodeText } from '../../src/node/text-files/text-file.ts'
 
 const shell = { S: 'shell', KEY: 'other', EMPTY: '' }
 const read = (text: string, warnings: string[] = []) =>
@@ -18,6 +19,8 @@ test.each([
   ['A="one\r\n# two\r\n"\r\n', 'one\n# two\n'],
   ['A=C:\\new\\table', 'C:\\new\\table'],
   ['A={"key": "it\'s"}', '{"key": "it\'s"}'],
+  ["A='it\\'s'", "it's"],
+  ["A='C:\\data\\' # it's", 'C:\\data\\'],
   ['A=5$', '5$'],
   ['A=1\r\r\n\uFEFFA=2\r', '2'],
 ])('%j gives A the value %j', (text, value) => expect(read(text)).toEqual({ A: value }))
@@ -66,4 +69,9 @@ test.each([
 
 test('a value that doubles on each line is refused', () => {
   expect(() => read(`A=x\n${'A=${A}${A}\n'.repeat(40)}`)).toThrow('expands to more than')
+})
+
+test.each(['', '\uFEFF'])('a line in UTF-16 after UTF-8 and %j is named', (mark) => {
+  const bytes = Buffer.concat([Buffer.from('ENV=production\n'), Buffer.from(`${mark}B=2\r\n`, 'utf16le')])
+  expect(() => decodeText('.env', bytes)).toThrow('line 2 looks like UTF-16')
 })

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { launcher } from '../../bootstrap/release/launcher.ts'
 import { guardianEnvironment } from '../../src/exec/markers.ts'
 
 const textOf = (path: string): string => readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
@@ -27,4 +28,8 @@ test('what it asks of the memory is for the node alone; a command keeps what its
   })
   const others = { MALLOC_ARENA_MAX: '2', MALLOC_TRIM_THRESHOLD_: '0' }
   expect(guardianEnvironment(others, 'owner')).toMatchObject(others)
+})
+
+test("the launcher of a release ends the options of Node, which would otherwise read a task's `--env-file`", () => {
+  expect(launcher(textOf('src/cli/main.ts'))).toContain(' -- "$folder/dist/cli/main.js"')
 })

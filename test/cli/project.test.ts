@@ -99,7 +99,7 @@ test('options on the command line win, and --env and --with add', async () => {
 
 test.each([
   ['files = false', [], undefined, undefined],
-  ['files = false\nwith = ["data"]\ndelete = true\nsetup = "x"', [], undefined, undefined],
+  ['files = false\nwith = ["data"]\ndelete = true', [], undefined, undefined],
   ['files = false', ['--files'], undefined, []],
   ['files = false', ['--with', 'a'], undefined, ['a']],
   ['cwd = "/srv"', [], '/srv', undefined],
@@ -250,4 +250,12 @@ test('`submit` uses the file too, also when it has options that only `run` has',
 test('`shell` and `exec` do not use the file', async () => {
   write('nonsense')
   expect((await populi(['exec', String(taskId('81')), '--', 'ls'])).err).not.toContain('populi.project.toml')
+})
+
+test.each([
+  ['files = false', []],
+  ['', ['--cwd', '/srv']],
+])('%j and %j warn that the setup does not run', async (text, args) => {
+  write(`setup = "x"\n${text}`)
+  expect(await run(args)).toMatchObject({ code: 0, err: expect.stringMatching(/setup .* does not run/) })
 })

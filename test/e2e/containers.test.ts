@@ -295,6 +295,40 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     for (const _ of [1, 2]) expect((await run(['--', 'cat', '/tmp/package'], folder)).out).toBe('pinned\n')
   })
 
+  it.each([
+    ['cp -p /data/old /data/file', true],
+    ['chmod 700 /tmp/own', true],
+    ['rm /data/old', true],
+    ['echo > /dev/shm/file', true],
+    ['cp -p /data/old /volume/file', true],
+    ['cp /data/old .', false],
+  ])('the setup `%s` is repeated: %s', NIGHTLY, async (setup, isRepeated) => {
+    await buildShapedImage(theLab(), engine, 'changed', {
+      files: `mkdir data volume; touch data/old data/file volume/file tmp/own; chown -R ${engine === 'docker' ? LAB_UID : 0} data volume tmp/own`,
+      settings: ['VOLUME /volume'],
+    })
+    const folder = await project({ 'populi.project.toml': `setup = "${setup}"\n` })
+    const { err, code } = await run(['--image=changed', '--', 'true'], folder)
+    expect([code, err.includes('before every command')], err).toEqual([0, isRepeated])
+  })
+
+  it(
+    'the default command has the folder and variables of its image, also after a setup and piped variables',
+    NIGHTLY,
+    async () => {
+      await buildShapedImage(theLab(), engine, 'relative', {
+        files: 'rm bin/sh; cp /bin/dash bin/sh',
+        settings: ['WORKDIR /bin', 'ENV my.opt=1', 'CMD ["./env"]'],
+      })
+      const folder = await project({ 'populi.project.toml': 'setup = "true"\n' })
+      const { out, err } = await run(['--image=relative', '--env=LINES=a\nb'], folder)
+      expect(out, err).toMatch(/^my\.opt=1$/m)
+      const id = await begin(['--on', engine, '--image=relative', '--', 'sh', '-c', 'echo ready; sleep 600'])
+      expect((await populi(['exec', '--env=LINES=a\nb', id, '--', 'env'])).out).toMatch(/^my\.opt=1$/m)
+      await populi(['cancel', id])
+    },
+  )
+
   it.each(Object.entries(IMAGE_SHAPES))(
     'an image like %s prints the same as with the engine, and its result belongs to the account',
     NIGHTLY,

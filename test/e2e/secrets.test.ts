@@ -152,7 +152,7 @@ it('3 real nodes: values from the shell, a file in the uploaded folder and the s
   expect(values.filter((value) => backup.includes(value))).toEqual([])
 })
 
-it('3 real nodes: while the submitter is away, the spool and the journal of the worker have no value, nor has the output of `exec`', async () => {
+it('3 real nodes: while the submitter is away, the spool and the journal of the worker have no value, and a piped `exec` is unchanged or fails', async () => {
   const value = newValue()
   const script =
     'echo "token $A"; until [ -e "$0/go" ]; do sleep 0.1; done; echo "again $A" marker; touch "$0/said"'
@@ -169,9 +169,13 @@ it('3 real nodes: while the submitter is away, the spool and the journal of the 
     project,
   )
   await untilTask(desk, id, { state: 'running' })
-  expect((await typed(laptop, 'exec', id, '--', 'sh', '-c', `${printHash('A')}; echo $A`)).out).toBe(
-    `${hashOf(value)}  -\n${'*'.repeat(value.length)}\n`,
-  )
+  const exec = ['exec', id, '--', 'sh', '-c', `${printHash('A')}; echo $A`]
+  expect(await typed(desk, ...exec)).toMatchObject({ code: 0, out: `${hashOf(value)}  -\n${value}\n` })
+  expect(await typed(laptop, ...exec)).toMatchObject({
+    code: 1,
+    out: `${hashOf(value)}  -\n${'*'.repeat(value.length)}\n`,
+    err: expect.stringContaining('is damaged'),
+  })
   expect(await placesWith([value], ['cmdline'])).toEqual([])
   await desk.end('SIGKILL')
   await writeFile(join(project, 'go'), '')

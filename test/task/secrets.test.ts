@@ -14,6 +14,8 @@ test.each([
   ['AUTHOR', 'Jürgen Meier'],
   ['LABEL_MAPPING', '{"cat": 0, "dog": 1}'],
   ['ENCODER', 'all-MiniLM-L6-v2'],
+  ['OUT', '/data/run_20240101'],
+  ['C', 'C:\\new\\tmp'],
   ['ENV', 'production'],
   ['MODEL', 'meta-llama/Llama-3.1-8B'],
   ['API', 'http://localhost:8000/v1'],

@@ -110,7 +110,9 @@ def prepare(argv: Sequence[str], env: Env, options: Mapping[str, Option]) -> tup
     write(STDERR, asked.stderr)
     request: Json = answer["request"]
     if options.get("files") is False:
-        request.pop("folder", None)
+        folder = request.pop("folder", None) or {}
+        if folder.get("setup"):
+            say("warning: the setup of the project does not run, because of files=False")
     # These values stay out of the arguments, which every account of this machine can read.
     for name, value in env.items():
         if value is not None:

@@ -110,7 +110,7 @@ def submit(
     """Runs a command in the background. Every option of `populi submit` is a keyword."""
     if callable(argv):
         raise TypeError("submit runs a program; for a function, use populi.Executor().submit")
-    if isinstance(argv, str) or not argv or more:
+    if isinstance(argv, str) or more:
         raise TypeError('submit takes a program and its arguments, such as ["python3", "train.py"]')
     options.update(gpus=gpus, min_vram=min_vram, on=on, files=files)
     plain = {name: _with_ids(value) for name, value in options.items()}

@@ -80,7 +80,7 @@ export class RunSession {
     const request = {
       ...asked,
       ...(this.options.input && { input: true }),
-      ...(asked.secrets && isPiped && { unmaskedStdout: true }),
+      ...((asked.secrets ?? asked.inside) !== undefined && isPiped && { unmaskedStdout: true }),
     }
     const release = this.cli.io.onInterrupt((signal) => this.interrupt(signal))
     const left = new Promise<'left'>((settle) => {

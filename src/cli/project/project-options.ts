@@ -51,6 +51,12 @@ export async function applyProjectOptions<Options extends TaskFlags>(
   if (all['everywhere'] === false) dropped.push('everywhere')
   const inFile = Object.fromEntries(Object.entries(all).filter(([name]) => !dropped.includes(name)))
   const merged = merge(typed, inFile)
+  const hasFolder =
+    merged.files || merged.followEdits || merged.sharedFolder || merged.checkpoint !== undefined
+  if (setup !== undefined && !hasFolder)
+    await cli.say(
+      `populi: warning: the setup of ${path} does not run, because the folder is not uploaded; use \`--files\`${typed.cwd === undefined ? '' : ' instead of `--cwd`'}\n`,
+    )
   const isUsed = (name: string): boolean => name in inFile && (!(name in typed) || ADDED_TO.includes(name))
   const sets = [...shown].flatMap(([name, text]) =>
     isUsed(name) && name !== 'files' && text !== '' ? text : [],

@@ -30,12 +30,13 @@ import {
   findIgnoredLimitWarning,
   parseContainerStartError,
   parseInitExecError,
+  pickNonShellVariables,
 } from './engine-output.ts'
 import { type ContainerAccount, mapAccountToImageUser } from './image-user.ts'
 import { buildContainerName, containerGatePath, containerStateFolder } from './places.ts'
 import type { ContainerCleanup } from './removal.ts'
 import { writeToNamedPipe } from './variable-pipe.ts'
-import { planNamedVolumes } from './volumes.ts'
+import { askEngine, planNamedVolumes } from './volumes.ts'
 
 /** How much initial error output is kept. If the container cannot start, the engine prints the reason there. */
 const HEAD_CHARS_MAX = 4096
@@ -130,7 +131,9 @@ export class ContainerExecution implements Execution {
     // Stop tar from restoring file owners, as it does when run as root. A guest's container is not allowed to change owners.
     const forGuest = container.isConfined === true && { TAR_OPTIONS: '--no-same-owner' }
     const all = { PYTHONUNBUFFERED: '1', ...forGuest, ...env, ...spec.defaultEnv, ...spec.env }
-    const { plain, piped } = splitEnvForFileAndPipe(all, container.secretNames)
+    const isExecThroughShell = !isOwn && splitEnvForFileAndPipe(all, container.secretNames).piped !== ''
+    const inherited = isExecThroughShell && (await this.readNonShellVariables())
+    const { plain, piped } = splitEnvForFileAndPipe({ ...inherited, ...all }, container.secretNames)
     const own = buildContainerName(owner, executionId)
     const envFile = join(containerStateFolder(directory, name), `${own}.env`)
     const pipe = piped === '' ? undefined : own
@@ -192,6 +195,11 @@ export class ContainerExecution implements Execution {
       resolved,
       usual,
     )
+  }
+
+  private async readNonShellVariables(): Promise<Record<string, string>> {
+    const words = ['container', 'inspect', '--format={{json .Config.Env}}', this.name]
+    return pickNonShellVariables(JSON.parse(await askEngine(this.context, words, this.over.signal)))
   }
 
   private async makePipe(path: string, text: string): Promise<void> {
@@ -282,8 +290,8 @@ function describeUnusedDefaults(
     return resolved.user === '' && resolved.entrypoint.length === 0
       ? undefined
       : 'the image has its own entry point or user, which the command gets only with `--image-defaults`'
-  if (user === (resolved.user || '0:0')) return undefined
-  return isConfined
-    ? "a guest's command does not run as the user of the image"
+  // A guest was warned at the start.
+  return isConfined || user === (resolved.user || '0:0')
+    ? undefined
     : `the command ran as ${user}; if it needs the exact user of the image, use a worker with rootless podman`
 }

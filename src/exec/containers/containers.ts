@@ -60,6 +60,7 @@ export class ContainerRunner {
     const run: ContainerContext['run'] = (spec, reader) => init.guardian.run(spec, reader)
     this.images = new ContainerImagePuller({
       node: init.node,
+      account: (engine, signal) => this.account(engine, signal),
       engine: () => this.engine,
       gpuDocker: () => this.gpuDocker,
       call: this.call,

@@ -164,6 +164,16 @@ export function parseImageInspection(stdout: string): Omit<ResolvedImage, 'engin
     command: config?.Cmd ?? [],
     user: (config?.User ?? '').replace(/^(root|0)(:.*)?$/, ''),
     home: config?.Env?.findLast((one) => one.startsWith('HOME='))?.slice('HOME='.length),
+    nonShellEnv: pickNonShellVariables(config?.Env),
     stopSignal: /^\d\d?$/.test(signal) ? Number(signal) : constants.signals[`SIG${signal}` as NodeJS.Signals],
   }
 }
+
+/** Picks the variables that a shell would drop, such as `my.opt=1`, from the `Env` of an image or container. */
+export const pickNonShellVariables = (env: unknown): Record<string, string> =>
+  Object.fromEntries(
+    (words.parse(env) ?? []).flatMap((one) => {
+      const [, name, value = ''] = /^(?![A-Za-z_]\w*=)([^=]+)=(.*)$/s.exec(one) ?? []
+      return name === undefined ? [] : [[name, value]]
+    }),
+  )

@@ -32,6 +32,22 @@ for folder in "$4" "$PWD"; do [ "$folder" = / ] || chown -hR "$2" "$folder"; don
 echo adapted
 `
 
+const isRootlessPodman = ({ name }: ResolvedImage['engine']): boolean =>
+  name === 'podman' && process.getuid?.() !== 0
+
+/** @returns a line for the task's output if the account cannot act as the user of the image, or else an empty string. */
+export function formatImageUserWarning(
+  { user, engine }: ResolvedImage,
+  account: string,
+  isGuest: boolean,
+): string {
+  const isRoot = account === '0:0'
+  if (isRoot && user === '') return ''
+  if (!isGuest && (!isRoot || isRootlessPodman(engine))) return ''
+  const why = isGuest ? 'a guest cannot change the user' : 'that needs a worker with rootless podman'
+  return `populi: warning: the command runs as ${isRoot ? 'root' : account}, not as the image's user ${user || 'root'}; ${why}\n`
+}
+
 /** @param account the account for a command without `--image-defaults`. @throws CodedError */
 export async function mapAccountToImageUser(
   context: UserContext,
@@ -43,7 +59,7 @@ export async function mapAccountToImageUser(
   if (image.user === '' && isRoot) return account
   const user = await readImageUser(context, image)
   if (user === undefined) throw new CodedError('container.no_user', { image: imageName, user: image.user })
-  if (context.engine.name === 'podman' && process.getuid?.() !== 0)
+  if (isRootlessPodman(context.engine))
     return { user: image.user, env: {}, userOptions: [`--userns=keep-id:uid=${user.uid},gid=${user.gid}`] }
   const home = image.home ?? user.home
   const hasAccess = isRoot || account.user.startsWith(`${user.uid}:`)

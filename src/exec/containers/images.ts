@@ -22,6 +22,7 @@ import {
   parsePullError,
 } from './engine-output.ts'
 import { chooseGpuEngine } from './gpu-engine.ts'
+import { type ContainerAccount, formatImageUserWarning } from './image-user.ts'
 import { checkNamedPaths } from './named-paths.ts'
 
 const REPORT_MS = 500
@@ -33,6 +34,7 @@ type Report = (pull: { image: string; engine: string; line: string }) => void
 interface ImagesInit {
   /** The name of this node, for the commands in hints. */
   readonly node: string
+  readonly account: (engine: ContainerEngine, signal: AbortSignal) => Promise<ContainerAccount>
   readonly engine: () => ContainerEngine | undefined
   /** Docker, if the node may use it and it has NVIDIA's hook. */
   readonly gpuDocker: () => ContainerEngine | undefined
@@ -109,6 +111,11 @@ export class ContainerImagePuller {
     // Mark the engine as broken only if it fails a health check too. One bad image must not disable containers for all tasks.
     if (!(await this.works())) this.setProblem(failure)
     throw failure
+  }
+
+  async checkUser(image: ResolvedImage, isGuest: boolean, signal: AbortSignal): Promise<string> {
+    const { user } = await this.init.account(image.engine, signal)
+    return formatImageUserWarning(image, user, isGuest)
   }
 
   stop(): void {

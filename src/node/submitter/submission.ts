@@ -160,7 +160,14 @@ export class Submission {
   /** The last record written to the journal since the node started. */
   onDisk: TaskRecord | undefined
   /** Set if the reader gets standard output unchanged. Array members and ranks use their parent's. */
-  restorer: { register(secrets: ReturnType<typeof secretsToMask>): PlaceholderTerms } | undefined
+  restorer:
+    | {
+        register(
+          own: ReturnType<typeof secretsToMask>,
+          inherited: ReturnType<typeof secretsToMask>,
+        ): PlaceholderTerms
+      }
+    | undefined
   /** The progress of the file upload or download. */
   moved: FileTransferProgress | undefined
   /** The latest progress of the image pull. Cleared when the task's state changes. */
@@ -449,15 +456,28 @@ export class Submission {
     return hasSecrets(record.work) ? secretsOfTask(this.context.secrets(), record) : undefined
   }
 
+  /** The masked secrets of the task around an `exec`, if this node has their values. */
+  private inheritedSecrets(): ReturnType<typeof secretsToMask> {
+    const inside = commandOf(this.task.record.work)?.inside
+    const around = inside === undefined ? undefined : this.context.find(inside.replace(/-.*/, '') as TaskId)
+    const values = around?.secretValues()
+    return around === undefined || values instanceof CodedError
+      ? []
+      : secretsToMask(withSecretValues(around.task.record.work, values))
+  }
+
   /** Adds the secret values to an offer. If they are missing, the worker refuses a new offer but still answers a repeated one. */
   private withSecrets(message: TaskMessage): TaskMessage {
     if (message.type !== 'remote_task_envelope') return message
     const secrets = this.secretValues()
-    if (secrets === undefined || secrets instanceof CodedError) return message
+    if (secrets instanceof CodedError) return message
     const { partOf, work } = this.task.record
     const owner = partOf === undefined ? this : this.context.find(partOf)
-    const placeholders = owner?.restorer?.register(secretsToMask(withSecretValues(work, secrets)))
-    return { ...message, secrets, ...(placeholders && { placeholders }) }
+    const placeholders = owner?.restorer?.register(
+      secretsToMask(withSecretValues(work, secrets)),
+      this.inheritedSecrets(),
+    )
+    return { ...message, ...(secrets && { secrets }), ...(placeholders && { placeholders }) }
   }
 
   private send(to: PeerId, message: TaskMessage): void {

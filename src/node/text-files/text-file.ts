@@ -60,6 +60,10 @@ function flawOf(bytes: Uint8Array, isMarked: boolean, text: string | undefined):
   const nuls = [0, 1].map((side) => bytes.filter((byte, at) => byte === 0 && at % 2 === side).length)
   if (Math.min(...nuls) === 0 && Math.max(...nuls) * 3 > bytes.length)
     return 'it looks like UTF-16 without a byte-order mark'
+  const raw = Buffer.from(bytes).toString('latin1')
+  const utf16At = raw.search(/([ -~]\0){3}/)
+  if (utf16At >= 0)
+    return `line ${raw.slice(0, utf16At).split('\n').length} looks like UTF-16, which \`>>\` appends in Windows PowerShell`
   if (text === undefined) return `line ${brokenLine(bytes)} is in another encoding, such as Windows-1252`
   const line = text.slice(0, text.indexOf('\0')).split('\n').length
   return `line ${line} contains a NUL character, which a power cut can leave in a file`

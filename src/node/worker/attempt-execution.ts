@@ -1,6 +1,13 @@
 /** Runs an attempt's command or function at most once, from the final pre-start check to the outcome. */
 
-import { bootMs, CodedError, type Logger, present, toCodedError } from '../../base/index.ts'
+import {
+  bootMs,
+  CodedError,
+  type Logger,
+  present,
+  toCodedError,
+  usesImageDefaults,
+} from '../../base/index.ts'
 import { expandNamedPath, pathVariableName } from '../../base/values/index.ts'
 import type {
   Execution,
@@ -41,7 +48,9 @@ import {
   executionIdOf,
   formatEnvOverrideNotices,
   formatOutcomeError,
+  formatSetupOrderWarning,
   listPathMounts,
+  runsImageDefaultCommand,
 } from './execution-spec.ts'
 import type { WorkerGroupRank } from './group-seat.ts'
 import type { RestartSafeOutput } from './replayed-output.ts'
@@ -172,7 +181,15 @@ export class AttemptExecution {
       this.notices = await images.checkPaths(paths.flatMap((name) => config.paths[name] ?? []))
     const hasNvidiaGpus = Boolean(devices.environmentOf(executionIdOf(record))['CUDA_VISIBLE_DEVICES'])
     const request = { image, alwaysPulls: extra?.['pull'] === true, hasNvidiaGpus }
-    return images.fetch(request, this.init.onPull, signal)
+    const resolved = await images.fetch(request, this.init.onPull, signal)
+    if (usesImageDefaults(record.resources)) {
+      this.notices += await images.checkUser(resolved, isGuest?.(record.submitter) === true, signal)
+      this.notices += formatSetupOrderWarning(
+        record.work && commandOf(record.work)?.files?.setup?.run,
+        resolved,
+      )
+    }
+    return resolved
   }
 
   /**
@@ -396,11 +413,15 @@ export class AttemptExecution {
     const { image } = this
     const owner = around ?? record
     // The image id is passed so that the folder's setup runs again when the image changes.
-    const env = image === undefined ? asked.env : { ...asked.env, POPULI_IMAGE_ID: image.id }
+    const env =
+      image === undefined ? asked.env : { ...image.nonShellEnv, ...asked.env, POPULI_IMAGE_ID: image.id }
     const argv = image === undefined ? asked.argv : applyImageEntrypoint(asked.argv, record.resources, image)
     const inFolder = context.files().inFolder(record, around, { ...asked, argv, env })
+    const { cwd } = runsImageDefaultCommand(asked, record.resources) ? asked : inFolder
+    if (cwd !== inFolder.cwd)
+      this.notices += `populi: without a command, the image starts in its own working folder; only files in ${inFolder.cwd} are downloaded\n`
     const command = expandNamedPaths(
-      within(around, { ...inFolder, env: { ...this.seat?.variables, ...inFolder.env } }),
+      within(around, { ...inFolder, cwd, env: { ...this.seat?.variables, ...inFolder.env } }),
       owner.resources?.paths,
       context.config.paths,
     )

@@ -7,6 +7,7 @@ import {
   hasResourceLimits,
   imageCommandPlaceholder,
   LIMITS,
+  quoteForShell,
   type Resources,
   restartsAlways,
   type SerializedError,
@@ -119,6 +120,18 @@ export function applyImageEntrypoint(
   const [program, ...rest] = [...resolved.entrypoint, ...(given.length > 0 ? given : resolved.command)]
   if (!program) throw new CodedError('container.no_command', { image })
   return [program, ...rest]
+}
+
+/** The default command of an image may name files in its `WORKDIR`, so it starts there even if the task has an uploaded folder. */
+export const runsImageDefaultCommand = ({ argv }: Command, resources: Resources | undefined): boolean =>
+  usesImageDefaults(resources) &&
+  argv.length === 1 &&
+  argv[0] === imageCommandPlaceholder(resources?.image ?? '')
+
+/** An entry point may be a wrapper or a tool, so only the user can decide to run the setup through it. */
+export function formatSetupOrderWarning(setup: string | undefined, { entrypoint }: ResolvedImage): string {
+  if (setup === undefined || entrypoint[0] === undefined || setup.includes(entrypoint[0])) return ''
+  return `populi: warning: the setup runs without the image's entry point; if that activates an environment, as for conda, put \`${quoteForShell(entrypoint)}\` before each command of the setup\n`
 }
 
 /** The values of `--mount` for one named path. @throws CodedError `input.invalid` */

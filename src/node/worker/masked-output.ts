@@ -5,7 +5,7 @@ import type { Command, Outcome, OutputPiece } from '../../task/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { RestartSafeOutput } from './replayed-output.ts'
 import { maskSecretsInText, SecretMask, type SecretPattern } from './secret-mask.ts'
-import { createPlaceholderMask, type StreamReplacer } from './secret-placeholders.ts'
+import { createPlaceholderMask, extendPlaceholderTerms, type StreamReplacer } from './secret-placeholders.ts'
 
 type Stream = OutputPiece['stream']
 
@@ -25,17 +25,19 @@ export class MaskedOutput {
   private last: Promise<void> = Promise.resolve()
   private isLineOpen = false
 
+  /** @param inherited those of `patterns` that belong to the task around an `exec`. */
   constructor(
     output: RestartSafeOutput,
     patterns: readonly SecretPattern[],
     scheduler: Pick<Scheduler, 'after'>,
     command: MaskedCommand = {},
+    inherited: readonly SecretPattern[] = [],
   ) {
     this.output = output
     this.patterns = patterns
     this.scheduler = scheduler
     this.command = command
-    const { placeholders } = command
+    const placeholders = command.placeholders && extendPlaceholderTerms(command.placeholders, inherited)
     const stdout = placeholders ? createPlaceholderMask(patterns, placeholders) : new SecretMask(patterns)
     this.masks = { stdout, stderr: new SecretMask(patterns) }
   }
@@ -75,8 +77,7 @@ export class MaskedOutput {
     try {
       for (const stream of STREAMS) await this.pass(stream, this.masks[stream].end())
       const names = [...new Set([...this.output.masked, ...this.masks.stdout.found])].sort()
-      const except = this.command.placeholders ? ', except in the pipe or file that got standard output' : ''
-      const notice = `${this.isLineOpen ? lineEnd : ''}populi: the output has asterisks in place of the value of ${names.join(', ')}${except}${lineEnd}`
+      const notice = `${this.isLineOpen ? lineEnd : ''}populi: ${this.describeMasking(names)}${lineEnd}`
       if (names.length > 0) await this.pass('stderr', Buffer.from(notice))
     } catch {
       // Ignore the error: the result must be reported even if the output log cannot be opened.
@@ -85,11 +86,29 @@ export class MaskedOutput {
     const { error, unproven, left } = outcome
     return {
       ...outcome,
+      ...(this.hasChangedPipe &&
+        outcome.exitCode === 0 && { exitCode: 1, error: 'a secret was masked in its piped output' }),
       outputBytes: this.output.totalBytes,
       ...(error && { error: masked(error) }),
       ...(unproven && { unproven: masked(unproven) }),
       ...(left && { left: left.map(({ pid, command }) => ({ pid, command: masked(command) })) }),
     }
+  }
+
+  /** Whether a reader that asked for unchanged standard output got asterisks. */
+  private get hasChangedPipe(): boolean {
+    const { stdout } = this.masks
+    return this.command.placeholders !== undefined && stdout instanceof SecretMask && stdout.found.size > 0
+  }
+
+  /** The notice is part of the log, so it must also be true when `populi logs` prints it. */
+  private describeMasking(names: readonly string[]): string {
+    const what = `asterisks in place of the value of ${names.join(', ')}`
+    if (this.hasChangedPipe)
+      return `the piped output is damaged: it has ${what}, because the machine where you typed lacks the task's secrets; fetch files with \`populi cp\`, or encode the output with \`base64\` in the task`
+    return this.command.placeholders
+      ? `standard error and \`populi logs\`, even if redirected, have ${what}; only the original \`run\` or \`exec\` printed standard output unchanged`
+      : `the output has ${what}`
   }
 
   /** Only a command that may be waiting for an answer needs the possible start of a secret released after a pause. */

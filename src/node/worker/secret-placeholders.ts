@@ -15,11 +15,25 @@ interface Replacement extends SecretPattern {
   readonly replacement: Buffer
 }
 
+type NamedSecrets = readonly (readonly [string, string])[]
+
+const buildTag = (key: string, secret: Buffer): string =>
+  createHmac('sha256', key).update(secret).digest('base64url').slice(0, TAG_CHARS)
+
+/** Adds the secrets of the task around an `exec`. @returns `undefined` if the submitter lacks one of their values, or has a newer one. */
+export function extendPlaceholderTerms(
+  { key, names, inheritedTags = [] }: PlaceholderTerms,
+  inherited: readonly SecretPattern[],
+): PlaceholderTerms | undefined {
+  return inherited.every(({ bytes }) => inheritedTags.includes(buildTag(key, bytes)))
+    ? { key, names: [...names, ...inherited.map(({ name }) => name)] }
+    : undefined
+}
+
 /** The tag begins after the bytes that the worker may release early, so that it always arrives whole. */
 function buildPlaceholder(key: string, secret: Buffer): Buffer {
   const placeholder = Buffer.alloc(secret.length, '*')
-  const tag = createHmac('sha256', key).update(secret).digest('base64url').slice(0, TAG_CHARS)
-  placeholder.write(tag, LIMITS.maskReleasedBytesMax)
+  placeholder.write(buildTag(key, secret), LIMITS.maskReleasedBytesMax)
   return placeholder
 }
 
@@ -100,7 +114,8 @@ export class SecretRestorer {
   }
 
   /** Call this for each offer, because a stored secret can change between attempts and array members. */
-  register(secrets: readonly (readonly [string, string])[]): PlaceholderTerms {
+  register(own: NamedSecrets, inherited: NamedSecrets = []): PlaceholderTerms {
+    const secrets = [...own, ...inherited]
     for (const { name, bytes: secret } of buildSecretPatterns(
       secrets.filter(([, value]) => !this.values.has(value)),
     ))
@@ -110,7 +125,8 @@ export class SecretRestorer {
         this.replacer.replacements.push({ name, bytes, replacement: secret })
       }
     for (const [, value] of secrets) this.values.add(value)
-    return { key: this.key, names: secrets.map(([name]) => name) }
+    const inheritedTags = buildSecretPatterns(inherited).map(({ bytes }) => buildTag(this.key, bytes))
+    return { key: this.key, names: own.map(([name]) => name), inheritedTags }
   }
 
   take(chunk: Uint8Array): Uint8Array {

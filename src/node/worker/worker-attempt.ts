@@ -498,11 +498,9 @@ export class WorkerAttempt {
     if (!hasSecrets(work) && !hasSecrets(around?.work)) return undefined
     const inherited = buildSecretPatterns(secretsToMask(around?.work))
     const patterns = [...buildSecretPatterns(secretsToMask(work)), ...inherited]
-    // The submitter lacks the secrets of the surrounding task, so it could not restore them.
-    const command = { ...(work && commandOf(work)), ...(inherited.length > 0 && { placeholders: undefined }) }
     return patterns.length === 0
       ? undefined
-      : new MaskedOutput(output, patterns, this.context.scheduler, command)
+      : new MaskedOutput(output, patterns, this.context.scheduler, work && commandOf(work), inherited)
   }
 
   private createSpool(isOnDisk: boolean): OutputSpool {

@@ -53,6 +53,8 @@ export interface ContainerImages {
   ): Promise<ResolvedImage>
   /** @returns warning lines about the named paths to mount. @throws CodedError `container.no_path` */
   checkPaths(paths: readonly string[]): Promise<string>
+  /** @returns a warning line if the command cannot run as the user of the image. @throws CodedError `container.engine_failed` */
+  checkUser(image: ResolvedImage, isGuest: boolean, signal: AbortSignal): Promise<string>
   /** Whether a container with one NVIDIA GPU also sees the others, as under WSL. */
   showsAllGpus(): boolean
 }

@@ -197,6 +197,8 @@ def commands():
     assert typed.wait().exit_code == 0 and typed.logs() == "0.5 /b\n"
     assert populi.submit(["true"], after=typed).wait().exit_code == 0
     raises(TypeError, lambda: populi.submit(abs, -1), "Executor")
+    raises(populi.Error, lambda: populi.submit([]), "command")
+    raises(populi.Error, lambda: populi.submit([], image="No Name"), "--image")
 
 
 def square(x):

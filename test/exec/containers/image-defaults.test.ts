@@ -6,9 +6,13 @@ import { parsePathMount } from '../../../src/base/values/index.ts'
 import { buildCreateArguments } from '../../../src/exec/containers/arguments.ts'
 import { parseContainerStartError, parseImageInspection } from '../../../src/exec/containers/engine-output.ts'
 import { chooseGpuEngine } from '../../../src/exec/containers/gpu-engine.ts'
-import { resolveImageUser } from '../../../src/exec/containers/image-user.ts'
+import { formatImageUserWarning, resolveImageUser } from '../../../src/exec/containers/image-user.ts'
 import { checkNamedPaths } from '../../../src/exec/containers/named-paths.ts'
-import { applyImageEntrypoint } from '../../../src/node/worker/execution-spec.ts'
+import {
+  applyImageEntrypoint,
+  formatSetupOrderWarning,
+  runsImageDefaultCommand,
+} from '../../../src/node/worker/execution-spec.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'populi-images-'))
 afterAll(() => rmSync(root, { recursive: true }))
@@ -81,4 +85,31 @@ test.each(['data:here', 'data:/', '/disk:/data', 'data:/a/..', 'data:/.populi', 
 test('a Docker that cannot read the env file is taken for a snap', () => {
   const said = 'open /home/ada/.local/share/populi/1.env: permission denied'
   expect(parseContainerStartError({ engine: 'docker', image: 'app' }, said).message).toContain('snap')
+})
+
+const conda = {
+  ...parseImageInspection('1 {"Entrypoint":["/entry"],"User":"app","Env":["A=b.c=d","my.opt=a=b"]}'),
+  engine: docker,
+}
+
+test('the variables of an image that a shell drops are known', () => {
+  expect(conda.nonShellEnv).toEqual({ 'my.opt': 'a=b' })
+})
+
+test('a setup gets a warning until it uses the entry point', () => {
+  expect(formatSetupOrderWarning('pip install x', conda)).toContain('put `/entry` before')
+  expect(formatSetupOrderWarning('/entry pip install x', conda)).toBe('')
+})
+
+test('a guest and root are warned that they do not get the user of the image', () => {
+  expect(formatImageUserWarning(conda, '7:7', true)).toContain('a guest')
+  expect(formatImageUserWarning(conda, '0:0', false)).toContain("as root, not as the image's user app")
+  expect(formatImageUserWarning(conda, '7:7', false)).toBe('')
+})
+
+test('only a task without a command runs the default one', () => {
+  const resources = { image: 'app', extra: { image_defaults: true } }
+  expect(
+    ['image:app', 'ls'].map((word) => runsImageDefaultCommand({ argv: [word], env: {} }, resources)),
+  ).toEqual([true, false])
 })

@@ -72,7 +72,10 @@ test('a wrong argument is named with what it accepts', () => {
   expect(() => parseToolArguments(WORK, { command: 'ls', gpus: 'all' })).toThrow(
     'gpus "all": expected a number',
   )
-  expect(() => parseToolArguments(WORK, {})).toThrow('command "": expected a string')
+})
+
+test('an image needs no command', () => {
+  expect(parseToolArguments(WORK, { image: 'app', command: '' })).toEqual({ image: 'app' })
 })
 
 test('the schemas have only what every client accepts', () => {
@@ -81,7 +84,6 @@ test('the schemas have only what every client accepts', () => {
       /"(\$schema|anyOf|additionalProperties|minLength)"/,
     )
   expect(buildToolJsonSchema(WORK)).toMatchObject({
-    required: ['command'],
     properties: { gpus: { type: 'number' }, env: { type: 'array', items: { type: 'string' } } },
   })
 })

@@ -27,6 +27,7 @@ function masking(
     buildSecretPatterns(Object.entries(secrets)),
     time,
     command,
+    command.inside === undefined ? [] : buildSecretPatterns(Object.entries(secrets)),
   )
   const print = (text: string, stream: keyof typeof seen = 'stdout') => output.take(stream, Buffer.from(text))
   return { time, seen, output, print }
@@ -182,4 +183,17 @@ test('a replay from any byte continues the same placeholders, even where values 
     }),
     { numRuns: 500 },
   )
+})
+
+test.each([
+  [TOKEN, TOKEN, 0],
+  ['a newer value', STARS, 1],
+])('a piped `exec` whose submitter has %s prints %s, and exits with %i', async (known, printed, exitCode) => {
+  const restorer = new SecretRestorer(false)
+  const placeholders = restorer.register([], [['A', known]])
+  const { output, print, seen } = masking({ A: TOKEN }, { inside: '1-1', placeholders })
+  await print(TOKEN)
+  expect(await output.end(EXITED, '\n')).toMatchObject({ exitCode })
+  expect(seen.stdout).not.toContain(TOKEN)
+  expect(Buffer.from(restorer.take(Buffer.from(seen.stdout))).toString()).toBe(printed)
 })

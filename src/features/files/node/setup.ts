@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { tryOrUndefined } from '../../../base/index.ts'
+import { quoteForShell, tryOrUndefined } from '../../../base/index.ts'
 import { CONTAINER_CHANGES_SCRIPT } from '../../../os/index.ts'
 import type { Command, UploadedFolder } from '../../../task/index.ts'
 import { SETUP_RUNNING_MARKER, setupFileOf } from '../core/index.ts'
@@ -39,8 +39,16 @@ fi
 # File times have steps of up to 10 ms, and tell the files of the setup from those of the command.
 sleep 0.02 2>/dev/null
 unset POPULI_SETUP POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
-exec "$@"
 `
+
+/** A shell drops variables with names such as `my.opt`. Their values pass it under other names, and `env` sets them for the command. */
+function carryVariables(env: Command['env']): { aliases: Command['env']; script: string } {
+  const dropped = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name))
+  const aliases = Object.fromEntries(dropped.map(([, value], at) => [`POPULI_SETUP_${at}`, value]))
+  const words = dropped.map(([name], at) => `${quoteForShell([name])}="$POPULI_SETUP_${at}"`)
+  const script = `set -- env -- ${words.join(' ')} "$@"; unset ${Object.keys(aliases).join(' ')}\n`
+  return { aliases, script: dropped.length === 0 ? '' : script }
+}
 
 /** @param folder the folder copy. @returns the command preceded by its setup, or unmodified if nothing changed since the last setup. */
 export function wrapWithSetup(
@@ -53,7 +61,7 @@ export function wrapWithSetup(
   // The prefix invalidates the records of version 0.3, which did not check for changes to the container.
   const hash = createHash('sha256')
     .update(run)
-    .update(imageId === undefined ? '' : `image ${imageId}`)
+    .update(imageId === undefined ? '' : `container ${imageId}`)
   for (const path of when) hash.update(`\0${path}\0`).update(contentIn(folder, path))
   const state = hash.digest('hex')
   // Check that the setup's files still exist: between commands, the copy keeps only machine-specific and uploaded files.
@@ -63,15 +71,17 @@ export function wrapWithSetup(
   if (last !== '') writeFileSync(ensureSetupFile(folder), '')
   // A setup that has changed its container records this state instead, and therefore never counts as done.
   const repeatState = createHash('sha256').update(state).digest('hex')
+  const { aliases, script } = carryVariables(command.env)
   const env = {
     ...command.env,
+    ...aliases,
     POPULI_SETUP: run,
     POPULI_SETUP_FOLDER: folder,
     POPULI_SETUP_STATE: last === repeatState ? repeatState : state,
     ...(imageId !== undefined && last !== repeatState && { POPULI_SETUP_REPEAT: repeatState }),
     POPULI_SETUP_FILE: file,
   }
-  return { ...command, argv: ['/bin/sh', '-c', SCRIPT, 'sh', ...command.argv], env }
+  return { ...command, argv: ['/bin/sh', '-c', `${SCRIPT}${script}exec "$@"`, 'sh', ...command.argv], env }
 }
 
 export const hasSetupEnded = (folder: string): boolean =>

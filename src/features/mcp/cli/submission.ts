@@ -33,9 +33,11 @@ import {
 import { type AgentCall, createCapturingCli, formatForAgent } from './agent-call.ts'
 
 export const TASK_TOOL_ARGUMENTS = {
-  command: lenientShellCommandSchema.describe(
-    'a command line for /bin/sh; it gets no standard input, and without `files` it starts in the home folder of its machine',
-  ),
+  command: lenientShellCommandSchema
+    .optional()
+    .describe(
+      'a command line for /bin/sh; it gets no standard input, and without `files` it starts in the home folder of its machine; required, except to start an `image` with its own command',
+    ),
   files: lenientBooleanSchema
     .optional()
     .describe(
@@ -113,10 +115,17 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
   const options = await optionsOf(cli, isInSeconds ? { ...work, timeout: `${work.timeout}s` } : work)
   if (cli.project !== undefined) notes.push(cli.project)
   const env = variablesOf(options, notes)
-  const request = buildRunRequest(cli, { ...options, env }, ['sh', '-c', work.command])
+  const { command = '' } = work
+  if (command === '' && options.image === undefined)
+    throw new CodedError('input.invalid', {
+      field: 'command',
+      got: '',
+      accepts: 'a string, unless `image` is given',
+    })
+  const request = buildRunRequest(cli, { ...options, env }, command === '' ? [] : ['sh', '-c', command])
   if (request.machines !== undefined)
     throw new CodedError('agent.not_allowed', { what: 'run one task on several machines' })
-  const { folder, fallback, name = programOf(work.command) } = request
+  const { folder, fallback, name = programOf(command) } = request
   return {
     ...request,
     name,
@@ -138,6 +147,8 @@ async function optionsOf(cli: Cli, { command: _, files, folder, ...named }: Work
   command.parseOptions((files ?? folder !== undefined) ? [...words, '--files'] : words)
   const options = await applyProjectOptions(cli, command, 'mcp', command.opts<TaskFlags>())
   if (files !== false) return options
+  if (options.files && options.projectFolder?.setup)
+    await cli.say('populi: warning: the setup of the project does not run, because `files` is false\n')
   const { with: _with, keep: _keep, checkpoint: _checkpoint, ...rest } = options
   return { ...rest, files: false, delete: false, followEdits: false, sharedFolder: false }
 }

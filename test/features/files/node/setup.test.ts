@@ -70,3 +70,13 @@ test('a setup runs again when something that it had made is gone', () => {
   rmSync(join(copy, 'build'), { recursive: true })
   expect(run('ls ..', setup)).toStrictEqual(told(setup, 'build\nsrc\nuv.lock\n'))
 })
+
+test('a variable whose name a shell refuses reaches the command', () => {
+  const command = { argv: ['env'] as [string], env: { 'my.opt': "it's $A" } }
+  const {
+    argv: [program, ...args],
+    env,
+  } = wrapWithSetup(command, copy, { run: 'true', when: [] })
+  const { stdout } = spawnSync(program, args, { env, encoding: 'utf8' })
+  expect(stdout.match(/.*it's.*/g)).toEqual(["my.opt=it's $A"])
+})
