@@ -28,9 +28,9 @@ export const addTaskSelection = (command: Command): Command =>
       'like --all, but only tasks in this state; can be repeated',
       repeatableOptionParser(choiceOptionParser('--state', TASK_STATES)),
     )
-    .option('--on <node>', 'like --all, but only tasks that run on this machine')
+    .option('--on <node>', 'like --all, but only tasks that run on this machine or wait for it')
     .option('--before <task>', 'like --all, but only tasks that were submitted before this one')
-    .option('--members <task>', 'take the unfinished members of this array or group')
+    .option('--members <task>', 'take the members of this array or group')
 
 export const addEndedTaskSelection = (cli: Cli, command: Command): Command =>
   command.option(
@@ -55,14 +55,20 @@ export async function selectTasks(
       got: '',
       accepts: 'an id, a name, `last` or --all',
     })
-  const tasks =
-    (await cli.features.find((one) => one.filterTasks)?.filterTasks?.(cli, selection, words)) ?? []
+  const tasks = await findFilteredTasks(cli, selection, words)
   if (tasks.length === 0 && !cli.json)
     await cli.say(
       `populi: no unfinished task from ${from ?? 'this machine'} matches; \`populi tasks --mesh\` lists those of all machines\n`,
     )
   return tasks
 }
+
+export const findFilteredTasks = async (
+  cli: Cli,
+  filters: TaskFilters,
+  words: readonly string[],
+): Promise<readonly TaskView[]> =>
+  (await cli.features.find((one) => one.filterTasks)?.filterTasks?.(cli, filters, words)) ?? []
 
 export function splitIntoIdBatches(tasks: readonly TaskView[]): readonly (readonly string[])[] {
   const ids = tasks.map(({ taskId }) => taskId)

@@ -6,7 +6,7 @@ import { cli } from './support.ts'
 
 const KINDS: readonly Partial<TaskView>[] = [
   { state: 'running' },
-  { typedOn: DESK, submitter: ATTIC, priority: 5 },
+  { typedOn: DESK, submitter: ATTIC, priority: 5, queuedFor: DESK },
   { array: { size: 2, completed: 0, failed: 0, unfinished: 2, running: 1 }, priority: 9 },
   { typedOn: ATTIC },
   { submitter: ATTIC },
@@ -14,6 +14,7 @@ const KINDS: readonly Partial<TaskView>[] = [
   { model: 'qwen' },
   { terminal: true },
   { restartsAlways: true },
+  { state: 'failed', name: 'typo', attached: false },
 ]
 
 function createControl(): FakeControl {
@@ -28,7 +29,11 @@ function createControl(): FakeControl {
       ...kind,
     }),
   )
-  control.searchTasks = async () => ({ tasks: tasks.toReversed(), next: undefined, unasked: [] })
+  control.searchTasks = async ({ states }) => ({
+    tasks: tasks.filter(({ state }) => states?.includes(state)).reverse(),
+    next: undefined,
+    unasked: [],
+  })
   return control
 }
 
@@ -39,6 +44,8 @@ test.each([
   ['cancel --all', 'cancel', '', 2],
   ['cancel --yes', 'cancel', '', 2],
   ['cancel --all --yes ', 'cancel', '', 2],
+  ['wait --state failed', 'wait', '10', 0],
+  ['queue --on desk --hold', 'steer', '2', 0],
   ['wait --all', 'wait', '123', 0],
   ['queue --all --release', 'steer', '32', 0],
   ['queue --hold', 'steer', '', 2],
@@ -63,4 +70,20 @@ test.each([
   })
   expect(err).toContain('Cancel 3 tasks?')
   expect(spy).toHaveBeenCalledTimes(count)
+})
+
+test('`wait --all` names a task that has failed before it began', async () => {
+  const control = createControl()
+  vi.spyOn(control, 'wait').mockResolvedValue(DONE)
+  expect((await cli(['wait', '--all'], { control })).err).toContain('already failed: typo')
+})
+
+test('a selection that is empty while a keeper cannot be asked is no success', async () => {
+  const control = createControl()
+  control.searchTasks = async () => ({
+    tasks: [],
+    next: undefined,
+    unasked: [{ node: ATTIC, why: 'it is off' }],
+  })
+  expect((await cli(['wait', '--from', 'attic'], { control })).code).toBe(5)
 })

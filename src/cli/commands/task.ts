@@ -118,10 +118,11 @@ function sourceText({ source, submitter, node }: TaskDetailView): string {
   return `${source === 'worker' ? `the worker ${node}` : `the last report of ${submitter}`}, because ${submitter} cannot be asked`
 }
 
-function kindText({ attached, fallback, demand, members, bound, node }: TaskDetailView): string {
+function kindText({ attached, fallback, demand, members, bound, node, queuedFor }: TaskDetailView): string {
   const kind = attached ? 'attached: it ends when `populi run` ends' : 'detached: it keeps running by itself'
   if (members !== undefined) return `${kind}; if it fails on one of its machines, it ends on all`
   if (!attached && bound !== undefined) return `${kind}; it is bound to ${node}, and needs no other machine`
+  if (!attached && queuedFor !== undefined) return `${kind}; it is queued for ${queuedFor}`
   if (fallback === 'wait') return `${kind}; if its node is lost, it waits for that node`
   // A task with requirements or limits falls back to any suitable node, because this node may not meet them.
   const otherwise =

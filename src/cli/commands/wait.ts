@@ -4,14 +4,20 @@ import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
 import { formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
+import { formatTruncatedList } from '../render/index.ts'
 import { formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
+import { printable } from '../render/text.ts'
 import {
   addEndedTaskSelection,
   addTaskSelection,
+  findFilteredTasks,
   selectTasks,
   splitIntoIdBatches,
+  TASK_SINCE_MS_MAX,
   type TaskSelection,
 } from '../task-selection.ts'
+
+const RECENT_HOURS = 12
 
 export function addWaitCommand(cli: Cli, program: Command): void {
   const command = addCommand<TaskSelection & { quiet?: boolean }>(cli, program, 'wait', {
@@ -21,7 +27,14 @@ export function addWaitCommand(cli: Cli, program: Command): void {
       'The exit code is the same as that of `populi run`: 128 + signal number if a signal ended the command, 124 if it reached its time limit, 127 or 126 if it could not be started, and 1 if it could not be run to its end. For several tasks it is the exit code of the first one in the list that failed. On a terminal, an array has a progress bar. Ctrl-C ends only the waiting, not the tasks. With --json, each task is one line.',
     examples: ['populi wait 4711', 'populi wait 4711 4712 || echo one of them failed', 'populi wait --all'],
     run: async ({ quiet = false, ...selection }, ids) => {
-      const selected = await selectTasks(cli, selection, ids)
+      const { members, state = [] } = selection
+      const countsEnded =
+        members !== undefined || state.some((one) => ['completed', 'failed', 'cancelled'].includes(one))
+      const since = selection.since ?? (countsEnded ? TASK_SINCE_MS_MAX : undefined)
+      const selected = await selectTasks(cli, { ...selection, ...(since !== undefined && { since }) }, ids)
+      if (selected && since === undefined) await warnOfEarlierFailures(cli, selection, ids)
+      if (!quiet && !cli.io.stderr.isTerminal && selected?.some(({ isHeld }) => isHeld))
+        await cli.say('populi: some of the tasks are held; `populi queue` lists them\n')
       for (const batch of selected ? splitIntoIdBatches(selected) : [ids]) {
         const code = await wait(cli, batch, quiet)
         cli.exitCode ||= code
@@ -29,6 +42,22 @@ export function addWaitCommand(cli: Cli, program: Command): void {
     },
   })
   addEndedTaskSelection(cli, addTaskSelection(command)).option('-q, --quiet', 'print nothing')
+}
+
+/** A task that fails at once has ended before `wait --all` begins, and exit code 0 would hide it. */
+async function warnOfEarlierFailures(
+  cli: Cli,
+  selection: TaskSelection,
+  words: readonly string[],
+): Promise<void> {
+  const filters = { ...selection, state: ['failed'], since: RECENT_HOURS * 3_600_000 } as const
+  // The selection has already reported the machines that cannot be asked.
+  const failed = await findFilteredTasks(cli, filters, words).catch(() => [])
+  const names = failed.filter(({ attached }) => !attached).map(({ name, taskId }) => name ?? taskId)
+  if (names.length > 0)
+    await cli.say(
+      `populi: warning: the exit code leaves out tasks that had already failed: ${printable(formatTruncatedList(names.reverse()))}; \`--since ${RECENT_HOURS}h\` counts them\n`,
+    )
 }
 
 /** Warns the user if the task is held, or its worker or keeper is unreachable. */

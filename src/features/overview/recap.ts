@@ -109,7 +109,7 @@ async function describeFailure(
   const { members, cause, taskId: printer } = await readTaskFailure(control, task, readsOutput)
   const which = members.length === 0 ? '' : ` (${formatTruncatedList(members)})`
   const how = array?.failed
-    ? `${array.failed} of ${array.size} members${which}`
+    ? `${describeFailedMembers(array, endedUnixMs !== undefined)}${which}`
     : formatTaskOutcome(readsOutput ? task : { ...task, error: undefined })?.split('\n')[0]
   const when = endedUnixMs === undefined ? 'still running' : ago(nowUnixMs - endedUnixMs)
   const often = earlierRuns === 0 ? '' : `; ${earlierRuns + 1} runs have failed`
@@ -125,6 +125,14 @@ async function describeFailure(
     ],
   }
 }
+
+const describeFailedMembers = (
+  { size, completed, failed }: NonNullable<TaskView['array']>,
+  hasEnded: boolean,
+): string =>
+  hasEnded && completed + failed < size
+    ? `stopped with ${completed} of ${size} members completed, after failures`
+    : `${failed} of ${size} members`
 
 function describeRestart(task: TaskView, nowUnixMs: number): RecapEntry {
   const { taskId, state, restarts } = task

@@ -55,8 +55,9 @@ export class TaskArrayDriver {
   /** The overbooking factor for short array members (see `PlacementTask.overbooking`). None with a folder: such members hold a core far longer than they run. */
   get overbooking(): number | undefined {
     const { pace, record } = this
-    if (pace === undefined || record.folder !== undefined || record.array?.atOnce !== undefined)
-      return undefined
+    // Members that were offered ahead would start although a limit has been reached.
+    const limit = record.array?.atOnce ?? record.array?.maxFailures
+    if (pace === undefined || record.folder !== undefined || limit !== undefined) return undefined
     const meanMs = Math.max(
       1,
       pace.meanMs,

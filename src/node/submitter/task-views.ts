@@ -41,6 +41,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
     ...(hold && { waits: hold.detail }),
     ...(!isPastPlacement(record) && {
       priority: readTaskPriority(record),
+      ...(record.on !== undefined && { queuedFor: record.on }),
       ...(record.isHeld && { isHeld: true }),
     }),
     ...(restartsAlways(record.demand.resources) && { restartsAlways: true }),

@@ -131,7 +131,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   },
   {
     flag: '--files',
-    help: '--with',
+    help: 'upload the current folder, or the one above it that has a `populi.project.toml`, and download the files that the command creates or changes in it; files that are specific to this machine or ignored by git are not uploaded',
     field: 'folder',
     entries: BATCH_AND_SHELL,
     isDerived: true,

@@ -97,7 +97,7 @@ test.each([undefined, 10])(
   '3 nodes, --at-once %s: an array of 30 stops at --max-failures',
   async (atOnce) => {
     const record = await mesh.scene.finish(
-      submit('A', { array: { indices: [[1, 30]], maxFailures: 3, atOnce } }, 'fail 2000'),
+      submit('A', { array: { indices: [[1, 30]], maxFailures: 3, atOnce } }, 'fail 20'),
     )
     expect([started(), record.state]).toEqual(['AAA', 'failed'])
     expect(record.error).toContain('--max-failures 3 was reached, and 30 of 30')

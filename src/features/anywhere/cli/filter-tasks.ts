@@ -13,14 +13,15 @@ export async function filterTasks(
 ): Promise<readonly TaskView[]> {
   const { from, state, since, on, members } = filters
   const { nodeId: self, role } = await cli.client.status()
-  const origin = from === undefined ? self : await findNode(cli, from)
+  const origin = from === undefined ? self : await findNode(cli, '--from', from)
+  const worker = on === undefined ? undefined : await findNode(cli, '--on', on)
   // An admin always asks the mesh, because its own records of kept tasks are some seconds old.
   const mesh = role === 'admin' || origin !== self
   const query = await buildTaskQuery(cli, filters, words)
   const states = TASK_STATES.filter((one) => since !== undefined || !ENDED_STATES.includes(one))
   const { tasks, unasked } = await collectTasks(
     cli,
-    { ...query, mesh, states, members: on === undefined ? 'folded' : 'all' },
+    { ...query, node: undefined, mesh, states, members: on === undefined ? 'folded' : 'all' },
     LIMITS.historyTasksMax,
   )
   for (const { node, why } of unasked)
@@ -30,26 +31,33 @@ export async function filterTasks(
       )
   const matching = tasks
     .filter(({ typedOn, submitter = self }) => members !== undefined || (typedOn ?? submitter) === origin)
+    .filter(({ node, queuedFor }) => worker === undefined || (queuedFor ?? node) === worker)
     .filter((task) => state?.includes(readShownState(task)) ?? true)
     // A script that runs as a task must not wait for itself.
     .filter(
       ({ taskId, schedule, model }) =>
         (schedule ?? model) === undefined && taskId !== cli.io.env['POPULI_TASK_ID'],
     )
+  const [silent] = unasked
+  if (matching.length === 0 && origin !== self && silent !== undefined)
+    throw new CodedError('net.peer_unreachable', { peer: silent.node })
   const endless = matching.filter(({ terminal, restartsAlways }) => terminal || restartsAlways)
-  if (endless.length > 0 && !cli.json) {
+  if (endless.some(({ endedUnixMs }) => endedUnixMs === undefined) && !cli.json) {
     const names = endless.map((task) => `${task.taskId} (${nameOfTask(task)})`).join(', ')
     await cli.say(`populi: shells and servers are left out: ${printable(names)}\n`)
   }
-  return matching.filter((task) => !endless.includes(task)).reverse()
+  const ids = new Set(matching.map(({ taskId }) => taskId))
+  return matching
+    .filter((task) => !endless.includes(task) && !(task.partOf && ids.has(task.partOf)))
+    .reverse()
 }
 
-async function findNode(cli: Cli, typed: string): Promise<string> {
+async function findNode(cli: Cli, field: string, typed: string): Promise<string> {
   const names = (await cli.client.nodes()).map(({ nodeId }) => nodeId)
   const found = names.find((name) => name.toLowerCase() === typed.toLowerCase())
   if (found !== undefined) return found
   throw new CodedError('input.invalid', {
-    field: '--from',
+    field,
     got: typed,
     accepts: `one of ${names.join(', ')}`,
   })

@@ -134,6 +134,8 @@ export const taskSchema = z.object({
   waits: optional(text),
   /** Set while the task is in the queue. The highest priority starts first. */
   priority: optional(count),
+  /** The machine that `--on` names, while the task is in the queue. */
+  queuedFor: optional(text),
   /** Whether `populi queue --hold` keeps the task, or further members of the array, from starting. */
   isHeld: optional(z.boolean()),
   /** Whether the task was submitted with `--restart always`. */
