@@ -101,7 +101,11 @@ export class MeshModelCatalogue {
 
   /** Whether a server is worth waiting for, because its machine was lost so recently that it may be restarting. */
   mayBeRestarting({ candidate, objections }: RankedModelServer): boolean {
-    const others = objections.filter((reason) => !RESTART_REASONS.includes(reason))
+    // A restarted node is connected before its record arrives, and until then its version is unknown.
+    const lacksRecord = candidate.node.machine === undefined
+    const others = objections.filter(
+      (reason) => !RESTART_REASONS.includes(reason) && !(lacksRecord && reason === 'worker_outdated'),
+    )
     return (
       others.length < objections.length &&
       canAnswerSoon({ candidate, objections: others }) &&
