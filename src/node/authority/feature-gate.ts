@@ -101,7 +101,8 @@ export class FeatureGate {
 
   /** Rejects a command locally if `leader` is too old to decode it. @throws CodedError `authority.feature_off` */
   refuseForOldLeader(leader: PeerId, command: ClientCommand): void {
-    const feature = this.features.neededBy(command)
+    // A leader knows the features that the log uses, even if it has only just connected and reported none.
+    const feature = this.toEnableFor(command)
     if (feature === undefined || this.knows(leader, feature)) return
     throw this.featureOff(feature, [...new Set([leader, ...this.lacking(feature)])])
   }
