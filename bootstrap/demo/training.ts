@@ -41,7 +41,8 @@ export async function loseTrainer(
 ): Promise<DemoTraining> {
   const project = await mkdtemp(join(dirname(desk.dataDir), 'project-'))
   await writeFile(join(project, 'train.sh'), TRAIN)
-  const command = ['run', '--checkpoint', 'runs/last', '--', 'sh', 'train.sh']
+  // Without `--fallback`, a voter that is slow for a moment would bind the training to its machine.
+  const command = ['run', '--fallback', 'local', '--checkpoint', 'runs/last', '--', 'sh', 'train.sh']
   say(`$ populi ${command.join(' ')}`)
   const child = desk.start(command, project)
   child.stdin.end()
@@ -52,7 +53,7 @@ export async function loseTrainer(
     printed.push(line)
     say(`the training ${line}`)
     if (printed.length > 1) continue
-    const [task] = tasks.parse(JSON.parse(await desk.cli(['tasks', '--json'])))
+    const task = tasks.parse(JSON.parse(await desk.cli(['tasks', '--json']))).at(-1)
     await checkpointOf(desk, task?.taskId ?? '')
     say(`its checkpoint is on desk; ${task?.node} is killed`)
     await others.find(({ name }) => name === task?.node)?.end('SIGKILL')

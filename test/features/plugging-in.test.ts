@@ -53,7 +53,7 @@ test('2 machines: one more entry in the list gives a command, a call with its au
   const { populi } = await deskAndAttic([...FEATURES, greetFeature], 'greet.word = "ahoy"')
   expect(await populi('greet', 'attic')).toMatchObject({ code: 0, out: 'ahoy, desk\n' })
   expect((await populi('audit')).out).toMatch(/command line.*greet\.send.*attic/)
-  expect((await populi('--help')).out).toContain('greet a machine')
+  expect((await populi('--help', '--all')).out).toContain('greet a machine')
   expect((await populi('up', '--help', '--all')).out).toContain('--greet-word')
 })
 

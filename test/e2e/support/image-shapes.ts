@@ -38,8 +38,8 @@ export const IMAGE_SHAPES = {
     settings: ['USER 1000', 'WORKDIR /home/jovyan', 'CMD ["sh","-c","~/.local/lab"]'],
   },
   vllm: {
-    files: 'program root/vllm :',
-    settings: ['ENTRYPOINT ["/root/vllm","serve"]'],
+    files: 'program private/vllm :; chmod 700 private',
+    settings: ['ENTRYPOINT ["/private/vllm","serve"]'],
     args: ['--model', 'small'],
   },
   comfyui: {
