@@ -241,7 +241,8 @@ export class RaftLog {
   }
 
   private push(entry: Entry): void {
-    this.entries.push(entry)
+    // The data may be a view of a pooled buffer of 64 KiB, which the entry would keep alive until the log is compacted.
+    this.entries.push({ ...entry, data: new Uint8Array(entry.data) })
     this.laterBytes += entryBytes(entry.data)
   }
 
