@@ -61,8 +61,6 @@ async function startMesh({
   const cluster = await started(new PackagedCluster(folder, options.nodes, ENV))
   const [submitter] = cluster.nodes
   if (submitter === undefined) throw new BenchFailure('the mesh has no node')
-  // As the peer has two workers beside its server.
-  await submitter.cli(['lend', 'off']).catch(() => undefined)
   return { submitter, pids: cluster.pids() }
 }
 

@@ -21,6 +21,7 @@ import { reportPython } from './python.ts'
 import { reportSchedules } from './schedules.ts'
 import { reportScrape } from './scrape.ts'
 import { reportShell } from './shell.ts'
+import { reportSoak } from './soak.ts'
 import { reportStart } from './start.ts'
 import { reportCancel, reportTasks } from './task-benches.ts'
 import { reportTaskHistory } from './task-history.ts'
@@ -34,6 +35,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   'task-history': reportTaskHistory,
   start: reportStart,
   idle: reportIdle,
+  soak: reportSoak,
   detect: reportDetect,
   tasks: reportTasks,
   cancel: reportCancel,

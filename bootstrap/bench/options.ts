@@ -11,6 +11,7 @@ export const USAGE = `npm run bench -- NAME [options]
   task-history  lists, searches, start and memory of a node with 100,000 past tasks, compared with 100
   start     time from \`populi up\` until the node is ready, and its memory at rest, compared with the last release
   idle      CPU time and memory of idle nodes
+  soak      memory, open files and disk of nodes under mixed tasks, while one sleeps and restarts
   detect    time from kill -9 or kill -STOP of a node until the others report it dead
   tasks     tasks per second and time per task, compared with an HTTP request that starts the same command
   cancel    time from the call until the worker has confirmed that nothing is left
@@ -37,7 +38,7 @@ export const USAGE = `npm run bench -- NAME [options]
   --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup, python 5, task-history 15, failover 25, start, detect, shell, page, companion 10, files, model-copy 3, placement 50, interrupt 1000, scrape 500, models 300)
   --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60) and task-history (300)
   --grants N    grants in history (1000000)
-  --minutes N   length of idle (10)
+  --minutes N   length of idle (10) and soak (90)
   --stream-gib N  tasks: measures instead one command that prints this much
   --percent N   size of the arrays, the folders of files, the model of model-copy, the streams of shell and the history of task-history, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
@@ -63,6 +64,7 @@ const BENCHES = [
   'task-history',
   'start',
   'idle',
+  'soak',
   'detect',
   'tasks',
   'cancel',
@@ -131,6 +133,7 @@ const SHAPES: Record<BenchName, Shape> = {
   },
   start: { size: 'nodes', nodes: 1, nodesMin: 1, peer: 'release', clients: 0, rounds: 10, seconds: 60 },
   idle: { size: 'nodes', nodes: 20, nodesMin: 1, peer: undefined, clients: 0, rounds: 1 },
+  soak: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 0, rounds: 1 },
   detect: { size: 'nodes', nodes: 5, nodesMin: 3, peer: 'serf', clients: 0, rounds: 10 },
   tasks: { size: 'voters', nodes: 3, nodesMin: 3, peer: 'http', clients: 48, rounds: 5 },
   cancel: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 1, rounds: 5 },
@@ -167,7 +170,7 @@ export function readOptions(argv: readonly string[]): BenchOptions {
     rounds: wholeNumber('rounds', values.rounds, shape.rounds),
     seconds: readSeconds(values.seconds ?? String(shape.seconds ?? 3)),
     grants: wholeNumber('grants', values.grants, 1_000_000),
-    minutes: wholeNumber('minutes', values.minutes, 10),
+    minutes: wholeNumber('minutes', values.minutes, bench === 'soak' ? 90 : 10),
     percent: wholeNumber('percent', values.percent, 100),
     streamGiB: readStream(bench, values['stream-gib'], values.peer),
     peer: readPeer(bench, shape, values.peer),
