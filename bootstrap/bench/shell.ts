@@ -47,7 +47,8 @@ export async function reportShell({ options, folder, say, started }: Bench): Pro
     start: async () => void (await formMesh(here, [there], () => undefined)),
     end: async () => void (await Promise.all([here, there].map((node) => node.end('SIGTERM')))),
   })
-  const populi = [process.execPath, ...NODE_FLAGS, PROGRAM, '--data-dir', here.dataDir]
+  const program = [process.execPath, ...NODE_FLAGS, PROGRAM]
+  const populi = [...program, '--data-dir', here.dataDir]
   const streamMiB = Math.ceil((STREAM_MIB * options.percent) / 100)
   const enter = async (way: Way): Promise<Contestant> =>
     new Contestant(way, await started(new ForwardedPort(way.forward, streamMiB)), streamMiB)
@@ -72,23 +73,38 @@ export async function reportShell({ options, folder, say, started }: Bench): Pro
     for (const one of [ours, peer]) await one?.round(round > 0)
     if (ssh !== undefined && round > 0) controlledMs.push(await runMs([...ssh.controlledArgv(), 'true']))
   }
-  const own = ours.statistics()
+  const starts = await measureStarts(program, populi, options.rounds)
+  const own = { ...ours.statistics(), ...starts }
   say(`\npopuli   ${line(own)}`)
+  say(`         version ${own.versionMs} ms, status ${own.statusMs} ms, node -e 0 ${own.emptyNodeMs} ms`)
   if (ssh === undefined || peer === undefined) return { ours: own, peer: null, ratio: null }
   const other = { ...peer.statistics(), controlledRunMs: rounded(median(controlledMs), 1) }
   say(`ssh      ${line(other)}   over a control connection ${other.controlledRunMs} ms`)
-  return {
-    ours: own,
-    peer: { name: 'ssh', version: ssh.version, ...other },
-    ratio: {
-      echoP50Ms: rounded(own.echoP50Ms / other.echoP50Ms),
-      runMs: rounded(own.runMs / other.runMs),
-      controlledRunMs: rounded(own.runMs / other.controlledRunMs),
-      stdinMiBPerSecond: rounded(own.stdinMiBPerSecond / other.stdinMiBPerSecond, 3),
-      stdoutMiBPerSecond: rounded(own.stdoutMiBPerSecond / other.stdoutMiBPerSecond, 3),
-      forwardMiBPerSecond: rounded(own.forwardMiBPerSecond / other.forwardMiBPerSecond, 3),
-    },
+  const ratio = {
+    versionMs: rounded(own.versionMs / own.emptyNodeMs),
+    echoP50Ms: rounded(own.echoP50Ms / other.echoP50Ms),
+    runMs: rounded(own.runMs / other.runMs),
+    controlledRunMs: rounded(own.runMs / other.controlledRunMs),
+    stdinMiBPerSecond: rounded(own.stdinMiBPerSecond / other.stdinMiBPerSecond, 3),
+    stdoutMiBPerSecond: rounded(own.stdoutMiBPerSecond / other.stdoutMiBPerSecond, 3),
+    forwardMiBPerSecond: rounded(own.forwardMiBPerSecond / other.forwardMiBPerSecond, 3),
   }
+  say(
+    `ratios   version ${ratio.versionMs}, true ${ratio.controlledRunMs}, echo ${ratio.echoP50Ms}, MiB/s of the port ${ratio.forwardMiBPerSecond}`,
+  )
+  return { ours: own, peer: { name: 'ssh', version: ssh.version, ...other }, ratio }
+}
+
+/** Times whole processes. `version` answers before the program is loaded, so `status` stands for the other commands. */
+async function measureStarts(program: Argv, populi: Argv, rounds: number) {
+  const [empty, version, status]: [number[], number[], number[]] = [[], [], []]
+  for (let round = 0; round <= rounds; round += 1) {
+    empty.push(await runMs([process.execPath, '-e', '0']))
+    version.push(await runMs([...program, 'version']))
+    status.push(await runMs([...populi, 'status']))
+  }
+  const afterWarmUp = (times: readonly number[]): number => rounded(median(times.slice(1)), 1)
+  return { emptyNodeMs: afterWarmUp(empty), versionMs: afterWarmUp(version), statusMs: afterWarmUp(status) }
 }
 
 type Statistics = ReturnType<Contestant['statistics']>

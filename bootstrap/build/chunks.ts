@@ -10,23 +10,15 @@ interface Graph {
   ): { importedIds: readonly string[]; dynamicallyImportedIds: readonly string[] } | null
 }
 
-/** @param processes the entries of child processes, which must load nothing that they do not need. */
-export function chunkNames(
-  root: string,
-  processes: readonly string[],
-): (id: string, graph: Graph) => string | null {
+export function chunkNames(root: string): (id: string, graph: Graph) => string | null {
   let names: ReadonlyMap<string, string> | undefined
   return (id, graph) => {
-    names ??= namesIn(graph, (path) => join(root, path), processes)
+    names ??= namesIn(graph, (path) => join(root, path))
     return names.get(id) ?? null
   }
 }
 
-function namesIn(
-  graph: Graph,
-  at: (path: string) => string,
-  processes: readonly string[],
-): ReadonlyMap<string, string> {
+function namesIn(graph: Graph, at: (path: string) => string): ReadonlyMap<string, string> {
   const loadedBy = (roots: readonly string[]): ReadonlySet<string> => {
     const loaded = new Set(roots)
     for (const id of loaded) for (const next of graph.getModuleInfo(id)?.importedIds ?? []) loaded.add(next)
@@ -34,7 +26,6 @@ function namesIn(
   }
   const lazyOf = (id: string): readonly string[] => graph.getModuleInfo(id)?.dynamicallyImportedIds ?? []
   const [program, node] = [at('src/cli/program.ts'), at('src/node/index.ts')]
-  const ofProcesses = loadedBy(processes.map(at))
   const ofCommands = loadedBy([program])
   // Some commands load more later, and still no node.
   const light = new Set(ofCommands)
@@ -43,9 +34,11 @@ function namesIn(
       if (!loaded.has(node)) for (const one of loaded) light.add(one)
   const ofFeatures = [...ofCommands].flatMap(lazyOf).filter((id) => id.endsWith('/node/index.ts'))
   const named = [
-    // The library shares the commands, and must not run the program.
-    ...[...loadedBy([at('src/features/index.ts')])].map((id) => [id, 'commands'] as const),
+    // The library shares the commands, and must not run the program. The code cache loads them.
+    ...[...ofCommands]
+      .filter((id) => id !== program && id !== at('src/cli/code-cache.ts'))
+      .map((id) => [id, 'commands'] as const),
     ...[...loadedBy([node, ...ofFeatures])].flatMap((id) => (light.has(id) ? [] : [[id, 'node'] as const])),
   ]
-  return new Map(named.filter(([id]) => !ofProcesses.has(id)))
+  return new Map(named)
 }

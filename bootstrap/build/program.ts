@@ -1,7 +1,9 @@
 /** Bundles the program: few large files load several times faster than a thousand small ones. */
+
 import { copyFile, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Plugin, rolldown } from 'rolldown'
+import { type CodeSplittingGroup, type OutputChunk, type Plugin, rolldown } from 'rolldown'
+import { splitIntoCachedScript } from './cached-script.ts'
 import { chunkNames } from './chunks.ts'
 import { licencesOf } from './licences.ts'
 import { bundlePage } from './page.ts'
@@ -16,12 +18,38 @@ const PROCESSES = {
   'files-main': 'src/features/files/process/files-main.ts',
   'sandbox-main': 'src/features/guests/node/sandbox-main.ts',
 }
-const ENTRIES = { main: 'src/cli/main.ts', index: 'src/index.ts', ...PROCESSES }
+const ENTRIES = { main: 'src/cli/main.ts', index: 'src/index.ts', 'code-cache': 'src/cli/code-cache.ts' }
 
 export async function bundleProgram(root: string, folder: string): Promise<void> {
+  // The processes get their own bundle. Modules that they shared with the command line would split its one file into twenty.
+  const bundles = await Promise.all([
+    bundleEntries(root, ENTRIES, [{ debugName: 'layers', name: chunkNames(root) }]),
+    bundleEntries(root, PROCESSES, []),
+  ])
+  const chunks = bundles.flat()
+  for (const name of ['cli', 'program']) await mkdir(join(folder, name), { recursive: true })
+  for (const { fileName, code, moduleIds } of chunks) {
+    const has = (path: string): boolean => moduleIds.includes(join(root, path))
+    const text = escapeNonAscii(
+      withBuiltins(has('src/base/limits.ts') ? withRegistriesAsHashTables(code) : code),
+    )
+    const split = has('src/cli/cli.ts') ? splitIntoCachedScript(text) : undefined
+    if (split !== undefined) await writeFile(join(folder, 'program', split.name), split.script)
+    await writeFile(join(folder, fileName), split?.module ?? text)
+  }
+  await copyFile(join(root, 'src/features/ray/node/launcher.py'), join(folder, 'program/launcher.py'))
+  const modules = [...chunks.flatMap(({ moduleIds }) => moduleIds), ...(await bundlePage(root, folder))]
+  await writeFile(join(folder, 'LICENCES.txt'), licencesOf(modules))
+}
+
+async function bundleEntries(
+  root: string,
+  input: Record<string, string>,
+  groups: CodeSplittingGroup[],
+): Promise<OutputChunk[]> {
   const bundle = await rolldown({
     cwd: root,
-    input: ENTRIES,
+    input,
     platform: 'node',
     preserveEntrySignatures: 'allow-extension',
     external: ['koffi'],
@@ -32,18 +60,10 @@ export async function bundleProgram(root: string, folder: string): Promise<void>
     // Everything but the entry of the shell lies in one folder, two levels below package.json like the sources that read it.
     entryFileNames: ({ name }) => (name === 'main' ? 'cli/main.js' : 'program/[name].js'),
     chunkFileNames: 'program/[name]-[hash].js',
-    codeSplitting: {
-      includeDependenciesRecursively: false,
-      groups: [{ debugName: 'layers', name: chunkNames(root, Object.values(PROCESSES)) }],
-    },
+    codeSplitting: groups.length === 0 || { includeDependenciesRecursively: false, groups },
     comments: false,
   })
-  const chunks = output.filter((file) => file.type === 'chunk')
-  for (const name of ['cli', 'program']) await mkdir(join(folder, name), { recursive: true })
-  for (const { fileName, code } of chunks) await writeFile(join(folder, fileName), narrow(withBuiltins(code)))
-  await copyFile(join(root, 'src/features/ray/node/launcher.py'), join(folder, 'program/launcher.py'))
-  const modules = [...chunks.flatMap(({ moduleIds }) => moduleIds), ...(await bundlePage(root, folder))]
-  await writeFile(join(folder, 'LICENCES.txt'), licencesOf(modules))
+  return output.filter((file) => file.type === 'chunk')
 }
 
 /**
@@ -62,9 +82,16 @@ const withBuiltins = (code: string): string =>
     },
   )
 
-/** V8 keeps a text in half the memory if all its characters are below U+0100. */
-const narrow = (code: string): string =>
-  code.replaceAll(/[^\0-\u00ff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+/**
+ * V8 copies the layout of an object for each property that a spread adds, which takes 25 ms for these two registries. An object without a
+ * prototype is a hash table from the start. In the sources, TypeScript would take `__proto__` for an entry.
+ */
+const withRegistriesAsHashTables = (code: string): string =>
+  code.replaceAll(/^const (?:LIMITS|ERRORS) = \{$/gm, '$& __proto__: null,')
+
+/** ASCII needs no decoding, and V8 keeps it in half the memory. */
+const escapeNonAscii = (code: string): string =>
+  code.replaceAll(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 
 /** LevelDB's JavaScript is bundled. Its machine code is loaded by a file that must stay beside it. */
 const databaseBinary: Plugin = {

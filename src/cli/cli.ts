@@ -2,7 +2,7 @@
 
 import { Command, CommanderError } from 'commander'
 import { checkArgumentsAreUtf8 } from './argument-bytes.ts'
-import { addDataDirOptions, Cli, type CliFeature } from './command.ts'
+import { addDataDirOptions, Cli, type CliFeature, type CommandAdders } from './command.ts'
 import { addAdminCommand } from './commands/admin.ts'
 import { addAttachCommand } from './commands/attach.ts'
 import { addAuditCommand } from './commands/audit.ts'
@@ -74,7 +74,7 @@ export async function main(
     cli,
     (sink, text) => written.push(io[sink].write(text)),
     argv.includes('--all'),
-    callsRun(argv) ? FOR_RUN : undefined,
+    typedCommandName(argv),
   )
   try {
     checkArgumentsAreUtf8(argv, io.commandLine)
@@ -110,11 +110,12 @@ function withHelpOption(program: Command, argv: readonly string[]): readonly str
   return isHelp ? [...called, '--help'] : called
 }
 
+/** @param typed the command that will run. If it exists, the others are left out, because declaring them takes longer than most commands. */
 export function buildProgram(
   cli: Cli,
   write: (sink: 'stdout' | 'stderr', text: string) => void,
   helpShowsAll = false,
-  adders = [...COMMANDS, ...cli.features.flatMap(({ commands = [] }) => commands)],
+  typed?: string,
 ): Command {
   const program = addDataDirOptions(new Command('populi'))
     .description("A person's own machines as one GPU mesh with no hub.")
@@ -134,53 +135,59 @@ export function buildProgram(
       // Silence commander's own error output. `reportUsageError` prints usage errors in populi's format instead.
       outputError: () => undefined,
     })
-  for (const add of adders) add(cli, program)
+  const all = [COMMANDS, ...cli.features.map(({ commands = {} }) => commands)].flatMap((one) =>
+    Object.entries(one),
+  )
+  // Usage errors of `run` suggest the options of `submit`.
+  const needed = all.filter(([name]) => name === typed || (typed === 'run' && name === 'submit'))
+  for (const [, add] of needed.length > 0 ? needed : all) add(cli, program)
   return program
 }
 
-/**
- * The only commands registered for `populi run`. Scripts call it in loops, and registering all commands would take a tenth of each call.
- * `submit` is included because usage errors of `run` suggest its options.
- */
-const FOR_RUN = [addRunCommand, addSubmitCommand]
-
-const callsRun = ([first, , third]: readonly string[]): boolean =>
-  (first === '--data-dir' || first === '--profile' ? third : first) === 'run'
+/** The first word after the options that every command has. */
+export function typedCommandName(argv: readonly string[]): string | undefined {
+  for (let at = 0; at < argv.length; at += 1) {
+    const word = argv[at] ?? ''
+    if (word === '--data-dir' || word === '--profile') at += 1
+    else if (!/^--(json$|data-dir=|profile=)/.test(word)) return word
+  }
+  return undefined
+}
 
 /** Within each group, `--help` lists the commands in this order, and then those of the features. */
-const COMMANDS = [
-  addInitCommand,
-  addUpCommand,
-  addDownCommand,
-  addInviteCommand,
-  addJoinCommand,
-  addLendCommand,
-  addRunCommand,
-  addShellCommand,
-  addAttachCommand,
-  addExecCommand,
-  addSubmitCommand,
-  addStatusCommand,
-  addNodesCommand,
-  addGpusCommand,
-  addLeasesCommand,
-  addRevokeCommand,
-  addTaskCommand,
-  addExplainCommand,
-  addLogsCommand,
-  addWaitCommand,
-  addCancelCommand,
-  addRetryCommand,
-  addDrainCommand,
-  addAdminCommand,
-  addSwitchCommand,
-  addExpelCommand,
-  addEventsCommand,
-  addAuditCommand,
-  addProfilesCommand,
-  addServiceCommand,
-  addStoreCommand,
-  addCompletionCommand,
-  addRequestCommand,
-  addVersionCommand,
-]
+const COMMANDS: CommandAdders = {
+  init: addInitCommand,
+  up: addUpCommand,
+  down: addDownCommand,
+  invite: addInviteCommand,
+  join: addJoinCommand,
+  lend: addLendCommand,
+  run: addRunCommand,
+  shell: addShellCommand,
+  attach: addAttachCommand,
+  exec: addExecCommand,
+  submit: addSubmitCommand,
+  status: addStatusCommand,
+  nodes: addNodesCommand,
+  gpus: addGpusCommand,
+  leases: addLeasesCommand,
+  revoke: addRevokeCommand,
+  task: addTaskCommand,
+  explain: addExplainCommand,
+  logs: addLogsCommand,
+  wait: addWaitCommand,
+  cancel: addCancelCommand,
+  retry: addRetryCommand,
+  drain: addDrainCommand,
+  admin: addAdminCommand,
+  switch: addSwitchCommand,
+  expel: addExpelCommand,
+  events: addEventsCommand,
+  audit: addAuditCommand,
+  profiles: addProfilesCommand,
+  service: addServiceCommand,
+  store: addStoreCommand,
+  completion: addCompletionCommand,
+  request: addRequestCommand,
+  version: addVersionCommand,
+}

@@ -175,9 +175,12 @@ export interface TaskFilters {
   readonly before?: string
 }
 
+/** Functions that declare commands, by the name of the top-level command that each one adds or extends. */
+export type CommandAdders = Readonly<Record<string, (cli: Cli, program: Command) => void>>
+
 /** How a feature extends the CLI: its own commands, and hooks into the core commands. */
 export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
-  readonly commands?: readonly ((cli: Cli, program: Command) => void)[]
+  readonly commands?: CommandAdders
   /** Finds a task by name or id prefix. @returns `undefined` if the argument should be treated as a full task id. */
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
   /** `populi attach`: the running tasks of all machines, or `undefined` when they cannot be fetched. */

@@ -7,13 +7,28 @@ const NEEDED = [22, 18] as const
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 if (major > NEEDED[0] || (major === NEEDED[0] && minor >= NEEDED[1])) {
-  keepCompiledCode()
-  void import('./program.ts')
+  if (!printVersionIfAsked()) {
+    keepCompiledCode()
+    void import('./program.ts')
+  }
 } else {
   process.exitCode = 1
   process.stderr.write(
     `populi needs Node.js ${NEEDED.join('.')} or newer, and ${process.execPath} is version ${process.versions.node}.\n`,
   )
+}
+
+/** Answers a plain `populi version` without loading the program. @returns false if the program must answer, or report an error. */
+function printVersionIfAsked(): boolean {
+  if (process.argv.length !== 3 || process.argv[2] !== 'version') return false
+  const { readFileSync, writeFileSync } = process.getBuiltinModule('node:fs')
+  try {
+    const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'))
+    writeFileSync(1, `populi ${version}\n`)
+    return true
+  } catch {
+    return false
+  }
 }
 
 /** Enables the compile cache in the user's cache folder. Without such a folder, startup is only slower. */

@@ -4,7 +4,8 @@ import { readFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { FEATURES } from '../features/index.ts'
 import { createControlClient } from '../node/control/index.ts'
-import { main } from './cli.ts'
+import { main, typedCommandName } from './cli.ts'
+import { saveCompiledCode } from './code-cache.ts'
 import { collectGarbageWhenIdle } from './collect-at-rest.ts'
 import type { CliDeps } from './deps.ts'
 import { startDetachedNode, startLogRotation } from './detached-node.ts'
@@ -63,6 +64,11 @@ const deps: CliDeps = {
   service: createServiceManager(FEATURES),
 }
 
-// All output was written before `main` returned, so the process can end at once, even if a second Ctrl-C left work behind.
 const io = createProcessIo()
-io.end(await main(process.argv.slice(2), io, deps, FEATURES))
+const argv = process.argv.slice(2)
+const exitCode = await main(argv, io, deps, FEATURES)
+// Help and failures call little of a command's code, and their first word may be anything.
+const hasRun = exitCode === 0 && !argv.some((word) => ['--help', '-h', '--version', '-V'].includes(word))
+saveCompiledCode((hasRun && typedCommandName(argv)) || 'help')
+// All output was written before `main` returned, so the process can end at once, even if a second Ctrl-C left work behind.
+io.end(exitCode)

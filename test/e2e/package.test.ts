@@ -84,6 +84,8 @@ test('its types are those of the sources', async () => {
 test('the command line starts', async () => {
   const { stdout } = await run(process.execPath, [join(folder, 'dist/cli/main.js'), 'version', '--json'])
   expect(JSON.parse(stdout)).toMatchObject({ version: expect.any(String) })
+  const plain = await run(process.execPath, [join(folder, 'dist/cli/main.js'), 'version'])
+  expect(plain.stdout).toBe(`populi ${JSON.parse(stdout).version}\n`)
 })
 
 test('an option of a command never reaches Node.js', async () => {

@@ -11,7 +11,7 @@ export const anywhereFeature = defineFeature({
   name: 'anywhere',
   calls: ANYWHERE_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addTasksCommand, addQueueCommand],
+  commands: { tasks: addTasksCommand, queue: addQueueCommand },
   filterTasks,
   findTask,
   tasksOfMesh: listRunningMeshTasks,

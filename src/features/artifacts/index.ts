@@ -8,7 +8,7 @@ export const artifactsFeature = defineFeature({
   name: 'artifacts',
   calls: ARTIFACT_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addArtifactsCommand],
+  commands: { artifacts: addArtifactsCommand },
 })
 
 export { fetchArtifact } from './read-artifact.ts'

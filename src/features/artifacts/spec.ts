@@ -16,25 +16,29 @@ import {
 } from '../../node/control/index.ts'
 import { SUBMITTING_ROLES } from '../../node/roles/index.ts'
 
-const artifactsRequestSchema = z.object({
-  /** The absolute path of a file on this machine, which becomes an artifact of the task. */
-  add: optional(text.min(1)),
-  /** One piece of a file to add. Used instead of `add` when the task is on another machine. */
-  piece: optional(z.object({ name: text.min(1), size: count, offset: count, base64: z.base64() })),
-  /** Whether to first ask the worker for undelivered artifacts. */
-  fetches: z.boolean(),
-})
+const artifactsRequestSchema = z.lazy(() =>
+  z.object({
+    /** The absolute path of a file on this machine, which becomes an artifact of the task. */
+    add: optional(text.min(1)),
+    /** One piece of a file to add. Used instead of `add` when the task is on another machine. */
+    piece: optional(z.object({ name: text.min(1), size: count, offset: count, base64: z.base64() })),
+    /** Whether to first ask the worker for undelivered artifacts. */
+    fetches: z.boolean(),
+  }),
+)
 export type ArtifactsRequest = z.infer<typeof artifactsRequestSchema>
 
-const artifactSchema = z.object({
-  /** The path relative to `$POPULI_ARTIFACTS`. */
-  name: text,
-  bytes: count,
-  /** When the newest version of the file arrived. */
-  atUnixMs: unixMsField,
-  /** The location of the stored file on the machine that has the task. */
-  path: text,
-})
+const artifactSchema = z.lazy(() =>
+  z.object({
+    /** The path relative to `$POPULI_ARTIFACTS`. */
+    name: text,
+    bytes: count,
+    /** When the newest version of the file arrived. */
+    atUnixMs: unixMsField,
+    /** The location of the stored file on the machine that has the task. */
+    path: text,
+  }),
+)
 export type ArtifactView = z.infer<typeof artifactSchema>
 
 const artifactsSchema = z.object({

@@ -8,5 +8,5 @@ export const backupFeature = defineFeature({
   name: 'backup',
   calls: BACKUP_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addBackupCommand, addRestoreCommand],
+  commands: { backup: addBackupCommand, restore: addRestoreCommand },
 })

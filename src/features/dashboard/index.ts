@@ -8,5 +8,5 @@ export const dashboardFeature = defineFeature({
   name: 'dashboard',
   calls: DASHBOARD_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addDashboardCommand],
+  commands: { dashboard: addDashboardCommand },
 })

@@ -50,13 +50,15 @@ const pageLinkRequestSchema = accessRouteSchema.extend({
 })
 export type SignInLinkRequest = z.infer<typeof pageLinkRequestSchema>
 
-const pageLinkSchema = z.object({
-  url: text,
-  /** The sign-in link: `url` plus a one-time code. */
-  link: text,
-  /** The port on which the node listens. */
-  port: count,
-})
+const pageLinkSchema = z.lazy(() =>
+  z.object({
+    url: text,
+    /** The sign-in link: `url` plus a one-time code. */
+    link: text,
+    /** The port on which the node listens. */
+    port: count,
+  }),
+)
 export type SignInLinkView = z.infer<typeof pageLinkSchema>
 
 export const browserSchema = accessRouteSchema.extend({

@@ -9,6 +9,6 @@ export const doctorFeature = defineFeature({
   name: 'doctor',
   calls: DOCTOR_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addDoctorCommand],
+  commands: { doctor: addDoctorCommand },
   adviseOwner: listPermissionWarnings,
 })

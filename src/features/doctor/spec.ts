@@ -19,33 +19,37 @@ const short = text.max(LIMITS.addressBytesMax)
 const boundedList = <Item extends z.ZodType>(item: Item, max: number) => z.array(item).max(max).readonly()
 
 /** The result of probing one address of a peer (see `net/try-address.ts`). */
-const addressTrial = z.object({
-  host: short,
-  port: count,
-  outcome: z.enum(['works', 'long_lost', 'silent', 'refused', 'no_route', 'other_program']),
-  /** Both machines are on this address's subnet, so the probe is expected to succeed. */
-  isNear: z.boolean(),
-  /** The address is from the range of Tailscale. */
-  isTailscale: optional(z.boolean()),
-  /** The local network interface that routes to this address. */
-  via: optional(z.object({ name: short, mtu: optional(count) })),
-  /** Set if traffic to this address leaves through an unexpected interface (see `net/detour.ts`). */
-  detour: optional(z.object({ through: short, insteadOf: short, ownHost: short })),
-  /** See `net/peer-trial.ts`. Only sent between nodes. */
-  mac: optional(short),
-  /** The peer has not announced this address, which comes from Tailscale or from `peer.addresses`. */
-  isGuess: optional(z.boolean()),
-})
+const addressTrial = z.lazy(() =>
+  z.object({
+    host: short,
+    port: count,
+    outcome: z.enum(['works', 'long_lost', 'silent', 'refused', 'no_route', 'other_program']),
+    /** Both machines are on this address's subnet, so the probe is expected to succeed. */
+    isNear: z.boolean(),
+    /** The address is from the range of Tailscale. */
+    isTailscale: optional(z.boolean()),
+    /** The local network interface that routes to this address. */
+    via: optional(z.object({ name: short, mtu: optional(count) })),
+    /** Set if traffic to this address leaves through an unexpected interface (see `net/detour.ts`). */
+    detour: optional(z.object({ through: short, insteadOf: short, ownHost: short })),
+    /** See `net/peer-trial.ts`. Only sent between nodes. */
+    mac: optional(short),
+    /** The peer has not announced this address, which comes from Tailscale or from `peer.addresses`. */
+    isGuess: optional(z.boolean()),
+  }),
+)
 export type AddressProbeView = z.infer<typeof addressTrial>
 
 /** A machine's firewall, which determines the command that opens a port. */
-const firewall = z.object({
-  kind: z.enum(['ufw', 'firewalld', 'nft']),
-  /** The chains of nftables that can drop incoming packets, such as `inet filter input`, as far as this account may see them. */
-  chains: boundedList(short, LIMITS.firewallChainsMax),
-  /** Traffic passes the Hyper-V firewall of Windows first. Not a `kind`, because version 0.2 rejects unknown kinds. */
-  isWsl: optional(z.boolean()),
-})
+const firewall = z.lazy(() =>
+  z.object({
+    kind: z.enum(['ufw', 'firewalld', 'nft']),
+    /** The chains of nftables that can drop incoming packets, such as `inet filter input`, as far as this account may see them. */
+    chains: boundedList(short, LIMITS.firewallChainsMax),
+    /** Traffic passes the Hyper-V firewall of Windows first. Not a `kind`, because version 0.2 rejects unknown kinds. */
+    isWsl: optional(z.boolean()),
+  }),
+)
 export type FirewallView = z.infer<typeof firewall>
 
 /** The `tailscale set` options that can make this machine unreachable. */
@@ -53,34 +57,40 @@ const tailscaleOptions = z.object({ shieldsUp: z.boolean(), acceptsRoutes: z.boo
 export type TailscaleOptions = z.infer<typeof tailscaleOptions>
 
 /** A peer's results from probing the requester's addresses. Kept to one small packet, because the network may drop large ones. */
-export const reverseProbeSchema = z.object({
-  trials: boundedList(addressTrial, LIMITS.addressesMax),
-  firewall: optional(firewall),
-  tailscale: optional(tailscaleOptions),
-  /** The MAC addresses of the node's machine. Only sent between nodes. */
-  macs: optional(boundedList(short, LIMITS.interfacesMax)),
-})
+export const reverseProbeSchema = z.lazy(() =>
+  z.object({
+    trials: boundedList(addressTrial, LIMITS.addressesMax),
+    firewall: optional(firewall),
+    tailscale: optional(tailscaleOptions),
+    /** The MAC addresses of the node's machine. Only sent between nodes. */
+    macs: optional(boundedList(short, LIMITS.interfacesMax)),
+  }),
+)
 export type ReverseProbeView = z.infer<typeof reverseProbeSchema>
 
-const tailscale = z.object({
-  /** Tailscale's state while it waits for a login or an approval. Absent if it is connected or switched off. */
-  state: optional(short),
-  keyExpiresUnixMs: optional(number),
-  options: optional(tailscaleOptions),
-  /** Tailscale has no direct path to these addresses, and sends everything through its own relay. */
-  relayed: boundedList(z.object({ host: short, relay: short }), LIMITS.rosterMax),
-  /** The machines through which Tailscale reaches other networks. */
-  routers: optional(boundedList(z.object({ network: short, name: short }), LIMITS.rosterMax)),
-})
+const tailscale = z.lazy(() =>
+  z.object({
+    /** Tailscale's state while it waits for a login or an approval. Absent if it is connected or switched off. */
+    state: optional(short),
+    keyExpiresUnixMs: optional(number),
+    options: optional(tailscaleOptions),
+    /** Tailscale has no direct path to these addresses, and sends everything through its own relay. */
+    relayed: boundedList(z.object({ host: short, relay: short }), LIMITS.rosterMax),
+    /** The machines through which Tailscale reaches other networks. */
+    routers: optional(boundedList(z.object({ network: short, name: short }), LIMITS.rosterMax)),
+  }),
+)
 export type TailscaleView = z.infer<typeof tailscale>
 
-const wsl = z.object({
-  /** As `wslinfo` prints it, such as `nat` or `mirrored`. Absent when that is unknown. */
-  networking: optional(short),
-  /** Whether `.wslconfig` switches the idle timeout off. Absent when the files of Windows cannot be read. */
-  staysOn: optional(z.boolean()),
-  hasSystemd: z.boolean(),
-})
+const wsl = z.lazy(() =>
+  z.object({
+    /** As `wslinfo` prints it, such as `nat` or `mirrored`. Absent when that is unknown. */
+    networking: optional(short),
+    /** Whether `.wslconfig` switches the idle timeout off. Absent when the files of Windows cannot be read. */
+    staysOn: optional(z.boolean()),
+    hasSystemd: z.boolean(),
+  }),
+)
 export type WslView = z.infer<typeof wsl>
 
 /** Only shell-safe characters are allowed, because hints put the account name into a shell command. */
@@ -105,36 +115,40 @@ export const machineDiagnosticsSchema = z.object({
 })
 export type MachineDiagnostics = z.infer<typeof machineDiagnosticsSchema>
 
-const member = z.object({
-  node: nodeIdField,
-  /** Probes from this node to the peer's addresses. */
-  there: list(addressTrial),
-  /** Probes from the peer to this node's addresses. Absent unless the peer has answered. */
-  back: optional(reverseProbeSchema),
-  /** The peer's version is too old to probe this node's addresses in return. */
-  isTooOld: z.boolean(),
-  /** The peer's state according to the local Tailscale, if the peer's machine can be identified in the tailnet. */
-  tailnet: optional(z.object({ host: short, isOnline: z.boolean(), keyExpiresUnixMs: optional(number) })),
-  /** The peer's diagnostics about its own machine. Set only when that peer is examined in detail. */
-  machine: optional(machineDiagnosticsSchema),
-})
+const member = z.lazy(() =>
+  z.object({
+    node: nodeIdField,
+    /** Probes from this node to the peer's addresses. */
+    there: list(addressTrial),
+    /** Probes from the peer to this node's addresses. Absent unless the peer has answered. */
+    back: optional(reverseProbeSchema),
+    /** The peer's version is too old to probe this node's addresses in return. */
+    isTooOld: z.boolean(),
+    /** The peer's state according to the local Tailscale, if the peer's machine can be identified in the tailnet. */
+    tailnet: optional(z.object({ host: short, isOnline: z.boolean(), keyExpiresUnixMs: optional(number) })),
+    /** The peer's diagnostics about its own machine. Set only when that peer is examined in detail. */
+    machine: optional(machineDiagnosticsSchema),
+  }),
+)
 export type PeerDiagnostics = z.infer<typeof member>
 
 /** Without `node`, all nodes are examined. */
 const doctorRequestSchema = z.object({ node: optional(text) })
 export type DoctorRequest = z.infer<typeof doctorRequestSchema>
 
-const doctorSchema = z.object({
-  members: list(member),
-  machine: machineDiagnosticsSchema,
-  firewall: optional(firewall),
-  /** The owner has switched Tailscale off, which matters only while machines are unreachable. */
-  isTailscaleStopped: optional(z.boolean()),
-  /** The warnings of `populi status`, with a code for each. */
-  warnings: list(z.object({ code: text, message: text, hint: text })),
-  /** Settings that still work, but are less safe than the defaults of a new machine. */
-  cautions: optional(list(text)),
-})
+const doctorSchema = z.lazy(() =>
+  z.object({
+    members: list(member),
+    machine: machineDiagnosticsSchema,
+    firewall: optional(firewall),
+    /** The owner has switched Tailscale off, which matters only while machines are unreachable. */
+    isTailscaleStopped: optional(z.boolean()),
+    /** The warnings of `populi status`, with a code for each. */
+    warnings: list(z.object({ code: text, message: text, hint: text })),
+    /** Settings that still work, but are less safe than the defaults of a new machine. */
+    cautions: optional(list(text)),
+  }),
+)
 export type DoctorView = z.infer<typeof doctorSchema>
 
 export const DOCTOR_CALLS = {

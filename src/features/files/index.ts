@@ -9,7 +9,7 @@ export const filesFeature = defineFeature({
   name: 'files',
   calls: FILES_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addCp, addFiles],
+  commands: { cp: addCp, files: addFiles },
 })
 
 export { areNested } from './core/index.ts'

@@ -30,61 +30,69 @@ export type CopyRequestView = z.infer<typeof copyRequestSchema>
 
 const size = { files: count, bytes: count }
 
-const copyNoticeSchema = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('progress'), ...size, filesTotal: count, bytesTotal: count }),
-  /** The node cannot be reached. The copy goes on when it is back. */
-  z.object({ type: z.literal('waiting'), node: nodeIdField }),
-  /** The last notice: the amount that was transferred, and the destination. */
-  z.object({
-    type: z.literal('copied'),
-    ...size,
-    from: nodeIdField,
-    to: nodeIdField,
-    path: text,
-    /** The number of files that were already up to date at the target. */
-    unchanged: optional(count),
-    /** The paths that could not be copied: dangling links, sockets and devices. */
-    skipped: optional(list(text)),
-  }),
-])
+const copyNoticeSchema = z.lazy(() =>
+  z.discriminatedUnion('type', [
+    z.object({ type: z.literal('progress'), ...size, filesTotal: count, bytesTotal: count }),
+    /** The node cannot be reached. The copy goes on when it is back. */
+    z.object({ type: z.literal('waiting'), node: nodeIdField }),
+    /** The last notice: the amount that was transferred, and the destination. */
+    z.object({
+      type: z.literal('copied'),
+      ...size,
+      from: nodeIdField,
+      to: nodeIdField,
+      path: text,
+      /** The number of files that were already up to date at the target. */
+      unchanged: optional(count),
+      /** The paths that could not be copied: dangling links, sockets and devices. */
+      skipped: optional(list(text)),
+    }),
+  ]),
+)
 export type CopyNotice = z.infer<typeof copyNoticeSchema>
 
-const keptRequestSchema = z.object({
-  /** The node to query. Defaults to the local node. */
-  on: absent(text),
-  /** Whether to delete all unused folder copies before listing. */
-  deletes: z.boolean(),
-})
+const keptRequestSchema = z.lazy(() =>
+  z.object({
+    /** The node to query. Defaults to the local node. */
+    on: absent(text),
+    /** Whether to delete all unused folder copies before listing. */
+    deletes: z.boolean(),
+  }),
+)
 export type StoredFilesRequest = z.infer<typeof keptRequestSchema>
 
 /** The task files that a node stores. Times are durations, because the clocks of two machines differ. */
-export const storedFilesViewSchema = z.object({
-  node: nodeIdField,
-  /** Copies of folders in which commands run. */
-  copies: list(
-    z.object({ name: text, of: optional(nodeIdField), ...size, unusedMs: count, isTaken: z.boolean() }),
-  ),
-  /** Results that their submitter has not downloaded yet. */
-  results: list(z.object({ taskId: taskIdField, ...size, ageMs: count, leftMs: count })),
-  /** The file count and size of the content store, which holds snapshots and earlier results. */
-  stored: optional(z.object(size)),
-  /** The free space for more files. */
-  roomBytes: count,
-  deleted: optional(z.object({ copies: count, bytes: count })),
-})
+export const storedFilesViewSchema = z.lazy(() =>
+  z.object({
+    node: nodeIdField,
+    /** Copies of folders in which commands run. */
+    copies: list(
+      z.object({ name: text, of: optional(nodeIdField), ...size, unusedMs: count, isTaken: z.boolean() }),
+    ),
+    /** Results that their submitter has not downloaded yet. */
+    results: list(z.object({ taskId: taskIdField, ...size, ageMs: count, leftMs: count })),
+    /** The file count and size of the content store, which holds snapshots and earlier results. */
+    stored: optional(z.object(size)),
+    /** The free space for more files. */
+    roomBytes: count,
+    deleted: optional(z.object({ copies: count, bytes: count })),
+  }),
+)
 export type StoredFilesView = z.infer<typeof storedFilesViewSchema>
 
 /** Says whether to download or delete the results that wait on the worker. */
 const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']), attempt: optional(count) })
 export type ResultsRequest = z.infer<typeof resultsRequestSchema>
 
-const snapshotRequestSchema = z.object({
-  /** `compare` and `release` apply to `request.folder.snapshot`. */
-  does: z.enum(['take', 'compare', 'release']),
-  request: runRequestSchema,
-  /** `compare` ignores edits made after this time. */
-  untilUnixMs: optional(z.number()),
-})
+const snapshotRequestSchema = z.lazy(() =>
+  z.object({
+    /** `compare` and `release` apply to `request.folder.snapshot`. */
+    does: z.enum(['take', 'compare', 'release']),
+    request: runRequestSchema,
+    /** `compare` ignores edits made after this time. */
+    untilUnixMs: optional(z.number()),
+  }),
+)
 export type SnapshotRequest = z.infer<typeof snapshotRequestSchema>
 
 const snapshotSchema = z.object({ id: taskIdField, warnings: list(text) })

@@ -10,6 +10,6 @@ export const fleetFeature = defineFeature({
   name: 'fleet',
   calls: FLEET_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addDepends, addAbsence, addLeave],
+  commands: { depends: addDepends, absence: addAbsence, leave: addLeave },
   stopsWith: listShutdownBlockers,
 })

@@ -17,26 +17,30 @@ import { ADMIN, ALL } from '../../node/roles/index.ts'
 
 const fleetText = text.max(LIMITS.fleetTextCharsMax)
 
-export const nodeDependentSchema = z.object({
-  kind: z.enum(['vote', 'schedule', 'task', 'results', 'invite', 'client', 'model', 'rules']),
-  /** Identifies the dependent, such as a schedule name or a task id. */
-  name: fleetText,
-  /** When the dependent is affected. `off`: as soon as the machine is off. `removed`: only if the machine never comes back. */
-  when: z.enum(['off', 'removed']),
-  /** `message` describes the dependency to the user, and `hint` says how to remove it. */
-  message: fleetText,
-  hint: fleetText,
-})
+export const nodeDependentSchema = z.lazy(() =>
+  z.object({
+    kind: z.enum(['vote', 'schedule', 'task', 'results', 'invite', 'client', 'model', 'rules']),
+    /** Identifies the dependent, such as a schedule name or a task id. */
+    name: fleetText,
+    /** When the dependent is affected. `off`: as soon as the machine is off. `removed`: only if the machine never comes back. */
+    when: z.enum(['off', 'removed']),
+    /** `message` describes the dependency to the user, and `hint` says how to remove it. */
+    message: fleetText,
+    hint: fleetText,
+  }),
+)
 export type NodeDependent = z.infer<typeof nodeDependentSchema>
 
-const dependsSchema = z.object({
-  node: nodeIdField,
-  needs: list(nodeDependentSchema),
-  /** The number of further dependencies that did not fit into `needs`. */
-  more: count,
-  /** Machines that are off or too old to answer. Their tasks, results and clients are missing in the list. */
-  unasked: list(nodeIdField),
-})
+const dependsSchema = z.lazy(() =>
+  z.object({
+    node: nodeIdField,
+    needs: list(nodeDependentSchema),
+    /** The number of further dependencies that did not fit into `needs`. */
+    more: count,
+    /** Machines that are off or too old to answer. Their tasks, results and clients are missing in the list. */
+    unasked: list(nodeIdField),
+  }),
+)
 export type DependsView = z.infer<typeof dependsSchema>
 
 const dependsRequestSchema = z.object({ node: text })
@@ -45,16 +49,18 @@ export type DependsRequest = z.infer<typeof dependsRequestSchema>
 export const absenceDurationSchema = z.int().min(LIMITS.absenceMsMin).max(LIMITS.absenceMsMax)
 
 /** The absent machine's report after it has reconnected. */
-export const reconnectReportSchema = z.object({
-  /** How long the machine took to catch up after reconnecting. Absent if it could not reach a Raft leader. */
-  tookMs: optional(count),
-  /** Tasks that ran and ended on the machine while it was disconnected. */
-  ranOffline: count,
-  /** The number of tasks that were unfinished at the machine's return, and how many of them started exactly once. */
-  kept: count,
-  startedOnce: count,
-  troubles: z.array(fleetText).max(LIMITS.absenceProblemsMax).readonly(),
-})
+export const reconnectReportSchema = z.lazy(() =>
+  z.object({
+    /** How long the machine took to catch up after reconnecting. Absent if it could not reach a Raft leader. */
+    tookMs: optional(count),
+    /** Tasks that ran and ended on the machine while it was disconnected. */
+    ranOffline: count,
+    /** The number of tasks that were unfinished at the machine's return, and how many of them started exactly once. */
+    kept: count,
+    startedOnce: count,
+    troubles: z.array(fleetText).max(LIMITS.absenceProblemsMax).readonly(),
+  }),
+)
 export type AbsenceReconnectReport = z.infer<typeof reconnectReportSchema>
 
 export const absenceEvidenceSchema = z.object({

@@ -8,5 +8,5 @@ export const forwardFeature = defineFeature({
   name: 'forward',
   calls: FORWARD_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addForward],
+  commands: { forward: addForward },
 })

@@ -8,5 +8,5 @@ export const guestsFeature = defineFeature({
   name: 'guests',
   calls: GUESTS_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addGuests],
+  commands: { guests: addGuests },
 })

@@ -7,21 +7,23 @@ import { EXECUTING_ROLES } from '../../node/roles/index.ts'
 const blockerField = optional(z.object({ reason: text, cause: text, hint: text }))
 const shareFlags = { privateFiles: z.boolean(), hostNetwork: z.boolean() }
 
-const guestsSchema = z.object({
-  lends: z.boolean(),
-  /** Why this machine cannot confine guests. */
-  obstacle: blockerField,
-  /** Why guests cannot have a network of their own here. */
-  noOwnNetwork: optional(z.object({ cause: text, hint: text })),
-  submitters: list(
-    z.object({
-      nodeId: nodeIdField,
-      isTrusted: z.boolean(),
-      obstacle: blockerField,
-      reaches: optional(z.object({ paths: list(z.object({ name: text, path: text })), ...shareFlags })),
-    }),
-  ),
-})
+const guestsSchema = z.lazy(() =>
+  z.object({
+    lends: z.boolean(),
+    /** Why this machine cannot confine guests. */
+    obstacle: blockerField,
+    /** Why guests cannot have a network of their own here. */
+    noOwnNetwork: optional(z.object({ cause: text, hint: text })),
+    submitters: list(
+      z.object({
+        nodeId: nodeIdField,
+        isTrusted: z.boolean(),
+        obstacle: blockerField,
+        reaches: optional(z.object({ paths: list(z.object({ name: text, path: text })), ...shareFlags })),
+      }),
+    ),
+  }),
+)
 export type GuestsView = z.infer<typeof guestsSchema>
 
 export const GUESTS_CALLS = {

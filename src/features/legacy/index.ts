@@ -8,5 +8,5 @@ export const legacyFeature = defineFeature({
   name: 'legacy',
   calls: LEGACY_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addImportHub],
+  commands: { 'import-hub': addImportHub },
 })

@@ -7,5 +7,5 @@ export const mcpFeature = defineFeature({
   name: 'mcp',
   calls: {},
   load: async () => ({ create: () => ({ handlers: {} }) }),
-  commands: [addMcp],
+  commands: { mcp: addMcp },
 })

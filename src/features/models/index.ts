@@ -9,7 +9,7 @@ export const modelsFeature = defineFeature({
   name: 'models',
   calls: MODELS_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addModels],
+  commands: { models: addModels },
   settings: MODELS_SETTINGS,
   explain: explainModel,
 })

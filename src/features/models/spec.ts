@@ -16,47 +16,53 @@ import {
 } from '../../node/control/index.ts'
 import { ADMIN, ALL } from '../../node/roles/index.ts'
 
-const modelsRequestSchema = z.object({
-  /** Lists only the servers for this model, in the order in which a request would try them. */
-  model: optional(text.max(LIMITS.modelNameCharsMax)),
-  /** If `enabled` or `share` is given, the node writes that setting and then reloads all model settings. */
-  enabled: optional(z.boolean()),
-  share: optional(z.boolean()),
-})
+const modelsRequestSchema = z.lazy(() =>
+  z.object({
+    /** Lists only the servers for this model, in the order in which a request would try them. */
+    model: optional(text.max(LIMITS.modelNameCharsMax)),
+    /** If `enabled` or `share` is given, the node writes that setting and then reloads all model settings. */
+    enabled: optional(z.boolean()),
+    share: optional(z.boolean()),
+  }),
+)
 export type ModelsRequest = z.infer<typeof modelsRequestSchema>
 
-const modelSchema = z.object({
-  name: text,
-  node: nodeIdField,
-  /** The program, such as `ollama`. */
-  server: text,
-  /** `loaded` or `on_disk`, and for a server that its node starts also `stopped`, `fetching`, `waiting`, `starting` or `stopping`. `asleep` on a machine that can be woken. */
-  state: text,
-  /** Human-readable details of the state. */
-  detail: optional(text),
-  sizeBytes: absent(number),
-  fitsGpu: z.boolean(),
-  openRequests: count,
-  /** The server's last request failed recently, so it is tried last. */
-  hasFailed: z.boolean(),
-  /** Reason codes for why the server cannot take requests. Empty if it can. */
-  reasons: list(text),
-  /** `reasons` as human-readable text. */
-  why: absent(text),
-  /** Whether a request would wait for this server if no other one can take it. */
-  mayWait: z.boolean(),
-})
+const modelSchema = z.lazy(() =>
+  z.object({
+    name: text,
+    node: nodeIdField,
+    /** The program, such as `ollama`. */
+    server: text,
+    /** `loaded` or `on_disk`, and for a server that its node starts also `stopped`, `fetching`, `waiting`, `starting` or `stopping`. `asleep` on a machine that can be woken. */
+    state: text,
+    /** Human-readable details of the state. */
+    detail: optional(text),
+    sizeBytes: absent(number),
+    fitsGpu: z.boolean(),
+    openRequests: count,
+    /** The server's last request failed recently, so it is tried last. */
+    hasFailed: z.boolean(),
+    /** Reason codes for why the server cannot take requests. Empty if it can. */
+    reasons: list(text),
+    /** `reasons` as human-readable text. */
+    why: absent(text),
+    /** Whether a request would wait for this server if no other one can take it. */
+    mayWait: z.boolean(),
+  }),
+)
 export type ModelView = z.infer<typeof modelSchema>
 
-const modelsSchema = z.object({
-  enabled: z.boolean(),
-  share: z.boolean(),
-  urls: list(text),
-  models: list(modelSchema),
-  /** Requests at this machine's model proxy that wait for a server. */
-  waiting: count,
-  warnings: list(text),
-})
+const modelsSchema = z.lazy(() =>
+  z.object({
+    enabled: z.boolean(),
+    share: z.boolean(),
+    urls: list(text),
+    models: list(modelSchema),
+    /** Requests at this machine's model proxy that wait for a server. */
+    waiting: count,
+    warnings: list(text),
+  }),
+)
 export type ModelsView = z.infer<typeof modelsSchema>
 
 const copyModelRequestSchema = z.object({
@@ -79,18 +85,20 @@ export const modelCopyResultSchema = z.object({
   differs: list(text),
 })
 
-const copyModelNoticeSchema = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('progress'), blobs: list(blobProgressSchema) }),
-  /** The node cannot be reached. The copy goes on when it is back. */
-  z.object({ type: z.literal('waiting'), node: nodeIdField }),
-  z.object({
-    type: z.literal('copied'),
-    model: text,
-    from: nodeIdField,
-    to: nodeIdField,
-    ...modelCopyResultSchema.shape,
-  }),
-])
+const copyModelNoticeSchema = z.lazy(() =>
+  z.discriminatedUnion('type', [
+    z.object({ type: z.literal('progress'), blobs: list(blobProgressSchema) }),
+    /** The node cannot be reached. The copy goes on when it is back. */
+    z.object({ type: z.literal('waiting'), node: nodeIdField }),
+    z.object({
+      type: z.literal('copied'),
+      model: text,
+      from: nodeIdField,
+      to: nodeIdField,
+      ...modelCopyResultSchema.shape,
+    }),
+  ]),
+)
 export type CopyModelNotice = z.infer<typeof copyModelNoticeSchema>
 
 const modelCopiesRequestSchema = z.object({
@@ -98,19 +106,21 @@ const modelCopiesRequestSchema = z.object({
 })
 export type ModelCopiesRequest = z.infer<typeof modelCopiesRequestSchema>
 
-const modelCopiesSchema = z.object({
-  copies: list(
-    z.object({
-      model: text,
-      from: text,
-      to: nodeIdField,
-      bytes: count,
-      bytesTotal: count,
-      isWaiting: z.boolean(),
-    }),
-  ),
-  warnings: list(text),
-})
+const modelCopiesSchema = z.lazy(() =>
+  z.object({
+    copies: list(
+      z.object({
+        model: text,
+        from: text,
+        to: nodeIdField,
+        bytes: count,
+        bytesTotal: count,
+        isWaiting: z.boolean(),
+      }),
+    ),
+    warnings: list(text),
+  }),
+)
 export type ModelCopiesView = z.infer<typeof modelCopiesSchema>
 
 export const MODELS_CALLS = {

@@ -8,7 +8,7 @@ export const overviewFeature = defineFeature({
   name: 'overview',
   calls: OVERVIEW_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addTop],
+  commands: { top: addTop },
   renderRecap: async (...asked) => (await import('./cli/recap.ts')).renderRecap(...asked),
   renderErrorOutput: async (...asked) => (await import('./cli/recap.ts')).renderErrorOutput(...asked),
   runningTasks: async (cli) =>

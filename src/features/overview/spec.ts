@@ -26,14 +26,16 @@ import { ADMIN, ALL } from '../../node/roles/index.ts'
 
 const spaceSchema = z.object({ bytes: number, freeBytes: number })
 
-const usageSchema = z.object({
-  cores: count,
-  /** 100 when all cores are busy. */
-  cpuPercent: number,
-  memory: spaceSchema,
-  /** The disk of the node's data directory. */
-  disk: absent(spaceSchema),
-})
+const usageSchema = z.lazy(() =>
+  z.object({
+    cores: count,
+    /** 100 when all cores are busy. */
+    cpuPercent: number,
+    memory: spaceSchema,
+    /** The disk of the node's data directory. */
+    disk: absent(spaceSchema),
+  }),
+)
 export type UsageView = z.infer<typeof usageSchema>
 
 /** The fields that a machine reports and the overview passes on unchanged. */
@@ -45,12 +47,14 @@ const loadShape = {
   usage: optional(usageSchema),
 }
 
-const waitsSchema = z.object({
-  /** How many tasks of the same submitter are ahead of this task in the queue. */
-  ahead: absent(count),
-  /** The machines with the fewest unmet conditions, each with those conditions. */
-  places: list(z.object({ node: nodeIdField, conditions: list(text) })),
-})
+const waitsSchema = z.lazy(() =>
+  z.object({
+    /** How many tasks of the same submitter are ahead of this task in the queue. */
+    ahead: absent(count),
+    /** The machines with the fewest unmet conditions, each with those conditions. */
+    places: list(z.object({ node: nodeIdField, conditions: list(text) })),
+  }),
+)
 
 const taskShape = {
   taskId: taskIdField,
@@ -72,24 +76,26 @@ const taskShape = {
 const reportedTaskSchema = z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })
 
 /** One machine's contribution to the overview. Times are sent as ages, because the machines' clocks may differ. */
-export const nodeOverviewReportSchema = z.object({
-  ...loadShape,
-  tasks: list(reportedTaskSchema),
-  /** Tasks that have ended lately, the newest first. */
-  ended: list(reportedTaskSchema),
-  /** The number of unfinished tasks that did not fit into `tasks`. */
-  moreTasks: count,
-  /** The tasks that this machine runs for other machines, which may be offline. */
-  guests: list(
-    z.object({
-      taskId: taskIdField,
-      leaseId: absent(leaseIdField),
-      name: text,
-      submitter: text,
-      inStateMs: count,
-    }),
-  ),
-})
+export const nodeOverviewReportSchema = z.lazy(() =>
+  z.object({
+    ...loadShape,
+    tasks: list(reportedTaskSchema),
+    /** Tasks that have ended lately, the newest first. */
+    ended: list(reportedTaskSchema),
+    /** The number of unfinished tasks that did not fit into `tasks`. */
+    moreTasks: count,
+    /** The tasks that this machine runs for other machines, which may be offline. */
+    guests: list(
+      z.object({
+        taskId: taskIdField,
+        leaseId: absent(leaseIdField),
+        name: text,
+        submitter: text,
+        inStateMs: count,
+      }),
+    ),
+  }),
+)
 export type NodeOverviewReport = z.infer<typeof nodeOverviewReportSchema>
 
 const machineSchema = nodeSchema.extend({
@@ -107,29 +113,33 @@ const machineSchema = nodeSchema.extend({
 })
 export type MeshMachineView = z.infer<typeof machineSchema>
 
-const meshTaskSchema = z.object({
-  ...taskShape,
-  /** The machine that manages the task: its keeper, or else the machine on which the user created it. */
-  submitter: nodeIdField,
-  createdUnixMs: unixMsField,
-  /** The time at which the task entered its current state. */
-  sinceUnixMs: unixMsField,
-})
+const meshTaskSchema = z.lazy(() =>
+  z.object({
+    ...taskShape,
+    /** The machine that manages the task: its keeper, or else the machine on which the user created it. */
+    submitter: nodeIdField,
+    createdUnixMs: unixMsField,
+    /** The time at which the task entered its current state. */
+    sinceUnixMs: unixMsField,
+  }),
+)
 export type MeshTaskView = z.infer<typeof meshTaskSchema>
 
-export const overviewSchema = z.object({
-  /** The node that built this overview. */
-  node: nodeIdField,
-  /** When the overview was built. All times in this view use the clock of `node`. */
-  atUnixMs: unixMsField,
-  authority: authoritySchema,
-  machines: list(machineSchema),
-  /** Unfinished tasks of the whole mesh, the oldest first. */
-  tasks: list(meshTaskSchema),
-  /** Recently ended tasks, the newest first. */
-  ended: list(meshTaskSchema),
-  banners: list(problemBannerSchema),
-})
+export const overviewSchema = z.lazy(() =>
+  z.object({
+    /** The node that built this overview. */
+    node: nodeIdField,
+    /** When the overview was built. All times in this view use the clock of `node`. */
+    atUnixMs: unixMsField,
+    authority: authoritySchema,
+    machines: list(machineSchema),
+    /** Unfinished tasks of the whole mesh, the oldest first. */
+    tasks: list(meshTaskSchema),
+    /** Recently ended tasks, the newest first. */
+    ended: list(meshTaskSchema),
+    banners: list(problemBannerSchema),
+  }),
+)
 export type OverviewView = z.infer<typeof overviewSchema>
 
 export interface TaskFailure {

@@ -8,6 +8,6 @@ export const reactionsFeature = defineFeature({
   name: 'reactions',
   calls: REACTIONS_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addReactions, addReload],
+  commands: { reactions: addReactions, reload: addReload },
   tables: RULE_TABLES,
 })

@@ -19,28 +19,32 @@ import { ALL } from '../../node/roles/index.ts'
 /** A count per outcome, since the node started. */
 const counts = z.record(text, count).readonly()
 
-const reactionsSchema = z.object({
-  /** The file with the rules. */
-  path: text,
-  rules: list(z.object({ name: text, when: text, does: text, counts })),
-  channels: list(z.object({ name: text, type: text, waiting: count, counts })),
-  /** Other machines that have rules. */
-  others: list(text),
-  /** The names defined in the `[paths]` table, which is reloaded together with the rules. */
-  paths: optional(list(text)),
-  mutedUntilUnixMs: absent(number),
-  /** Warnings for the user, as full sentences that include the fix. */
-  warnings: list(text),
-})
+const reactionsSchema = z.lazy(() =>
+  z.object({
+    /** The file with the rules. */
+    path: text,
+    rules: list(z.object({ name: text, when: text, does: text, counts })),
+    channels: list(z.object({ name: text, type: text, waiting: count, counts })),
+    /** Other machines that have rules. */
+    others: list(text),
+    /** The names defined in the `[paths]` table, which is reloaded together with the rules. */
+    paths: optional(list(text)),
+    mutedUntilUnixMs: absent(number),
+    /** Warnings for the user, as full sentences that include the fix. */
+    warnings: list(text),
+  }),
+)
 export type ReactionsView = z.infer<typeof reactionsSchema>
 
-const reactionsRequestSchema = z.discriminatedUnion('does', [
-  z.object({ does: z.enum(['show', 'reload']) }),
-  /** `forMs: 0` unmutes the rules. */
-  z.object({ does: z.literal('mute'), forMs: count.max(LIMITS.ruleSpanMsMax) }),
-  /** Sends a test message through the channel as it is currently configured in the file. */
-  z.object({ does: z.literal('send'), channel: text, text: absent(text) }),
-])
+const reactionsRequestSchema = z.lazy(() =>
+  z.discriminatedUnion('does', [
+    z.object({ does: z.enum(['show', 'reload']) }),
+    /** `forMs: 0` unmutes the rules. */
+    z.object({ does: z.literal('mute'), forMs: count.max(LIMITS.ruleSpanMsMax) }),
+    /** Sends a test message through the channel as it is currently configured in the file. */
+    z.object({ does: z.literal('send'), channel: text, text: absent(text) }),
+  ]),
+)
 export type ReactionsRequest = z.infer<typeof reactionsRequestSchema>
 
 const replayRequestSchema = z.object({ sinceUnixMs: number })

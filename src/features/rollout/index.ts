@@ -9,5 +9,5 @@ export const rolloutFeature = defineFeature({
   name: 'rollout',
   calls: ROLLOUT_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addRollout, addMarkWrongCommand],
+  commands: { rollout: addRollout, reactions: addMarkWrongCommand },
 })

@@ -2,13 +2,13 @@
 
 import { defineFeature } from '../feature.ts'
 import { addApply, addDev } from './cli/apply.ts'
-import { addSchedule, listSchedulesByAuthors } from './cli/schedule.ts'
+import { addSchedule, addSchedules, listSchedulesByAuthors } from './cli/schedule.ts'
 import { SCHEDULE_CALLS } from './spec.ts'
 
 export const schedulesFeature = defineFeature({
   name: 'schedules',
   calls: SCHEDULE_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addSchedule, addApply, addDev],
+  commands: { schedule: addSchedule, schedules: addSchedules, apply: addApply, dev: addDev },
   endsWith: listSchedulesByAuthors,
 })

@@ -22,46 +22,50 @@ import {
 } from '../../node/control/index.ts'
 import { ADMIN } from '../../node/roles/index.ts'
 
-const runSchema = z.object({
-  run: count,
-  version: count,
-  /** `waiting`: no machine currently holds a lease for the run. */
-  state: z.enum(['waiting', 'running', 'completed', 'failed', 'cancelled', 'missed']),
-  /** Absent for a manual run. */
-  dueUnixMs: absent(unixMsField),
-  /** The number of missed due times that this entry stands for. `dueUnixMs` is the newest of them. */
-  times: absent(count),
-  beganUnixMs: unixMsField,
-  tookMs: absent(count),
-  node: absent(text),
-  /** The id of the run's task on `node`. */
-  taskId: absent(taskIdField),
-  /** The number of leases granted for the run; more than 1 if it was restarted. */
-  attempts: count,
-  exitCode: absent(number),
-  signal: absent(text),
-  reason: absent(text),
-  errorCode: absent(text),
-  /** Why the run failed or was missed, as a sentence. */
-  error: absent(text),
-})
+const runSchema = z.lazy(() =>
+  z.object({
+    run: count,
+    version: count,
+    /** `waiting`: no machine currently holds a lease for the run. */
+    state: z.enum(['waiting', 'running', 'completed', 'failed', 'cancelled', 'missed']),
+    /** Absent for a manual run. */
+    dueUnixMs: absent(unixMsField),
+    /** The number of missed due times that this entry stands for. `dueUnixMs` is the newest of them. */
+    times: absent(count),
+    beganUnixMs: unixMsField,
+    tookMs: absent(count),
+    node: absent(text),
+    /** The id of the run's task on `node`. */
+    taskId: absent(taskIdField),
+    /** The number of leases granted for the run; more than 1 if it was restarted. */
+    attempts: count,
+    exitCode: absent(number),
+    signal: absent(text),
+    reason: absent(text),
+    errorCode: absent(text),
+    /** Why the run failed or was missed, as a sentence. */
+    error: absent(text),
+  }),
+)
 export type ScheduleRunView = z.infer<typeof runSchema>
 
-const settingsSchema = z.object({
-  cron: text,
-  zone: text,
-  lateMs: count,
-  argv: list(text),
-  /** The names of the environment variables. Their values are omitted, because they may be secret. */
-  variables: list(text),
-  /** Names of secrets stored on the machine named by `on`. */
-  secrets: optional(list(text)),
-  cwd: absent(text),
-  on: absent(text),
-  demand: taskRequirementsSchema,
-  timeoutMs: absent(count),
-  retries: optional(count),
-})
+const settingsSchema = z.lazy(() =>
+  z.object({
+    cron: text,
+    zone: text,
+    lateMs: count,
+    argv: list(text),
+    /** The names of the environment variables. Their values are omitted, because they may be secret. */
+    variables: list(text),
+    /** Names of secrets stored on the machine named by `on`. */
+    secrets: optional(list(text)),
+    cwd: absent(text),
+    on: absent(text),
+    demand: taskRequirementsSchema,
+    timeoutMs: absent(count),
+    retries: optional(count),
+  }),
+)
 
 const versionSchema = z.object({
   version: count,
@@ -98,25 +102,29 @@ const scheduleSchema = versionSchema.extend({
 export type ScheduleView = z.infer<typeof scheduleSchema>
 
 /** A dry run of `add`. */
-const planSchema = z.object({
-  settings: settingsSchema,
-  machines: list(text),
-  /** `renews`: the settings are unchanged, but no machine will run the schedule for its current author. */
-  effect: z.enum(['adds', 'changes', 'renews', 'none']),
-  /** The names of the variables whose value changes. */
-  changedVariables: list(text),
-})
+const planSchema = z.lazy(() =>
+  z.object({
+    settings: settingsSchema,
+    machines: list(text),
+    /** `renews`: the settings are unchanged, but no machine will run the schedule for its current author. */
+    effect: z.enum(['adds', 'changes', 'renews', 'none']),
+    /** The names of the variables whose value changes. */
+    changedVariables: list(text),
+  }),
+)
 export type SchedulePlanView = z.infer<typeof planSchema>
 
-const schedulesSchema = z.object({
-  schedules: list(scheduleSchema),
-  /** Only in the response to `plan`, where `schedules` holds the current schedule. */
-  plan: optional(planSchema),
-  /** In the response to a change: an unreachable machine that missed the change and may be running the schedule on its own. */
-  unheardBy: optional(text),
-  /** Present while this node cannot reach a leader. The schedules then come from its local replica. */
-  noLeaderSinceUnixMs: absent(unixMsField),
-})
+const schedulesSchema = z.lazy(() =>
+  z.object({
+    schedules: list(scheduleSchema),
+    /** Only in the response to `plan`, where `schedules` holds the current schedule. */
+    plan: optional(planSchema),
+    /** In the response to a change: an unreachable machine that missed the change and may be running the schedule on its own. */
+    unheardBy: optional(text),
+    /** Present while this node cannot reach a leader. The schedules then come from its local replica. */
+    noLeaderSinceUnixMs: absent(unixMsField),
+  }),
+)
 export type SchedulesView = z.infer<typeof schedulesSchema>
 
 export const scheduleInputSchema = runRequestSchema
@@ -135,24 +143,26 @@ export type ScheduleInput = z.infer<typeof scheduleInputSchema>
 
 const name = text
 
-const scheduleRequestSchema = z.discriminatedUnion('does', [
-  z.object({ does: z.literal('list') }),
-  z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel']), name }),
-  /** `seen`: the version that the user has reviewed. Required to adopt a schedule whose author has left the mesh. */
-  z.object({ does: z.literal('adopt'), name, seen: optional(count) }),
-  z.object({
-    does: z.literal('add'),
-    name,
-    settings: scheduleInputSchema,
-    replaces: z.boolean(),
-    pauses: optional(z.boolean()),
-  }),
-  /** A dry run of `add`, with the same validation. */
-  z.object({ does: z.literal('plan'), name, settings: scheduleInputSchema }),
-  /** `version` defaults to the previous version. */
-  z.object({ does: z.literal('rollback'), name, version: optional(count) }),
-  z.object({ does: z.literal('run'), name, env: runRequestSchema.shape.env }),
-])
+const scheduleRequestSchema = z.lazy(() =>
+  z.discriminatedUnion('does', [
+    z.object({ does: z.literal('list') }),
+    z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel']), name }),
+    /** `seen`: the version that the user has reviewed. Required to adopt a schedule whose author has left the mesh. */
+    z.object({ does: z.literal('adopt'), name, seen: optional(count) }),
+    z.object({
+      does: z.literal('add'),
+      name,
+      settings: scheduleInputSchema,
+      replaces: z.boolean(),
+      pauses: optional(z.boolean()),
+    }),
+    /** A dry run of `add`, with the same validation. */
+    z.object({ does: z.literal('plan'), name, settings: scheduleInputSchema }),
+    /** `version` defaults to the previous version. */
+    z.object({ does: z.literal('rollback'), name, version: optional(count) }),
+    z.object({ does: z.literal('run'), name, env: runRequestSchema.shape.env }),
+  ]),
+)
 export type ScheduleRequest = z.infer<typeof scheduleRequestSchema>
 
 /** `run` defaults to the newest started run. With `follow`, a waiting run counts too. */

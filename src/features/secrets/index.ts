@@ -8,5 +8,5 @@ export const secretsFeature = defineFeature({
   name: 'secrets',
   calls: SECRET_CALLS,
   load: () => import('./node/index.ts'),
-  commands: [addSecret],
+  commands: { secret: addSecret },
 })

@@ -10,6 +10,6 @@ export const wakeFeature = defineFeature({
   calls: WAKE_CALLS,
   settings: WAKE_SETTINGS,
   load: () => import('./node/index.ts'),
-  commands: [addWake, addWakeable, addSleepWhenIdle],
+  commands: { wake: addWake, wakeable: addWakeable, 'sleep-when-idle': addSleepWhenIdle },
   wake: wakeBeforeCommand,
 })

@@ -47,16 +47,18 @@ export const WAKE_SETTINGS = {
 const plainName = text.max(LIMITS.addressBytesMax).regex(/^[\w.@-]+$/)
 
 /** A machine's self-check for waking: the Wake-on-LAN state of each network card, and whether it may suspend. */
-export const wakeCheckSchema = z.object({
-  cards: z
-    .array(
-      z.object({ name: plainName, state: z.enum(['on', 'off', 'wireless', 'unknown']).catch('unknown') }),
-    )
-    .max(LIMITS.wakeCardsMax)
-    .readonly(),
-  /** The node's user account, if the node is configured to suspend the machine but lacks permission. */
-  suspendDeniedTo: optional(plainName),
-})
+export const wakeCheckSchema = z.lazy(() =>
+  z.object({
+    cards: z
+      .array(
+        z.object({ name: plainName, state: z.enum(['on', 'off', 'wireless', 'unknown']).catch('unknown') }),
+      )
+      .max(LIMITS.wakeCardsMax)
+      .readonly(),
+    /** The node's user account, if the node is configured to suspend the machine but lacks permission. */
+    suspendDeniedTo: optional(plainName),
+  }),
+)
 export type WakeCheck = z.infer<typeof wakeCheckSchema>
 
 const wakeNoticeSchema = z.discriminatedUnion('type', [

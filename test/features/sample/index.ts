@@ -60,8 +60,8 @@ export const greetFeature = defineFeature({
     },
   ],
   load: async () => ({ create }),
-  commands: [
-    (cli, program) => {
+  commands: {
+    greet: (cli, program) => {
       const text = { group: 'inspect', summary: 'greet a machine', examples: ['populi greet attic'] } as const
       addCommand(cli, program, 'greet', {
         ...text,
@@ -69,5 +69,5 @@ export const greetFeature = defineFeature({
           cli.answer(await cli.clientOf(GREET_CALLS).greet({ node }), (answer) => `${answer}\n`),
       }).argument('<node>', 'the machine')
     },
-  ],
+  },
 })

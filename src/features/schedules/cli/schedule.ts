@@ -54,7 +54,6 @@ export function addSchedule(cli: Cli, program: Command): void {
   addList(cli, group, 'list')
   addRuns(cli, group)
   addChanges(cli, group)
-  addList(cli, program, 'schedules')
 }
 
 function addAdd(cli: Cli, group: Command): void {
@@ -99,6 +98,8 @@ function refuseWhatWouldFail(settings: ScheduleInput, { on, absolutePaths = fals
   const found = on !== undefined || absolutePaths ? undefined : findScheduleAbsolutePath(settings)
   if (found !== undefined) throw new CodedError('schedule.absolute_path', { what: found.what })
 }
+
+export const addSchedules = (cli: Cli, program: Command): void => addList(cli, program, 'schedules')
 
 function addList(cli: Cli, parent: Command, name: string): void {
   const text: CommandMetadata = {

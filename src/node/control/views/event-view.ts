@@ -31,13 +31,15 @@ export const eventStreamItemSchema = z.discriminatedUnion('type', [
 ])
 export type EventStreamItem = z.infer<typeof eventStreamItemSchema>
 
-export const eventQuerySchema = z.object({
-  /** The event kinds to include. An empty list means all kinds. */
-  kinds: list(kind),
-  /** Only events about this node. */
-  node: absent(text),
-  sinceUnixMs: absent(unixMsField),
-  /** Return at most this many of the newest matching events. With 0, no past events are returned. */
-  limit: count,
-})
+export const eventQuerySchema = z.lazy(() =>
+  z.object({
+    /** The event kinds to include. An empty list means all kinds. */
+    kinds: list(kind),
+    /** Only events about this node. */
+    node: absent(text),
+    sinceUnixMs: absent(unixMsField),
+    /** Return at most this many of the newest matching events. With 0, no past events are returned. */
+    limit: count,
+  }),
+)
 export type EventQuery = z.infer<typeof eventQuerySchema>

@@ -2,16 +2,18 @@
 import { z } from 'zod'
 import { absent, list, nodeIdField, number, optional, text } from './fields.ts'
 
-const verdictSchema = z.object({
-  node: nodeIdField,
-  eligible: z.boolean(),
-  /** The reason codes behind the verdict (docs/reference/reasons.md). */
-  reasons: list(text),
-  /** For each reason why the node is rejected, a description of what must change for it to take the task. */
-  conditions: list(text),
-  /** Penalty points of an eligible node; lower is better. One point equals one running task. */
-  score: absent(z.object({ load: number, link: number, fit: number, owner: number })),
-})
+const verdictSchema = z.lazy(() =>
+  z.object({
+    node: nodeIdField,
+    eligible: z.boolean(),
+    /** The reason codes behind the verdict (docs/reference/reasons.md). */
+    reasons: list(text),
+    /** For each reason why the node is rejected, a description of what must change for it to take the task. */
+    conditions: list(text),
+    /** Penalty points of an eligible node; lower is better. One point equals one running task. */
+    score: absent(z.object({ load: number, link: number, fit: number, owner: number })),
+  }),
+)
 export type NodeVerdictView = z.infer<typeof verdictSchema>
 
 export const placementExplanationSchema = z.object({

@@ -28,62 +28,68 @@ const takeover = absent(
   }),
 )
 
-export const expulsionRequestSchema = z.object({
-  /** The names or peer ids of the machines. */
-  nodes: z.array(text.min(1)).min(1).max(LIMITS.rosterMax).readonly(),
-  /** Lets this machine leave even if the remaining voters then have no majority. */
-  force: optional(z.boolean()),
-})
+export const expulsionRequestSchema = z.lazy(() =>
+  z.object({
+    /** The names or peer ids of the machines. */
+    nodes: z.array(text.min(1)).min(1).max(LIMITS.rosterMax).readonly(),
+    /** Lets this machine leave even if the remaining voters then have no majority. */
+    force: optional(z.boolean()),
+  }),
+)
 export type ExpulsionRequest = z.infer<typeof expulsionRequestSchema>
 
 /** A dry run of an expulsion: the consequences that it would have. */
-export const expulsionPlanSchema = z.object({
-  machines: list(
-    z.object({
-      node: nodeIdField,
-      self: z.boolean(),
-      isOut: z.boolean(),
-      /** Whether the machine may issue admin orders and invites. */
-      isAdmin: z.boolean(),
-      isVoter: z.boolean(),
-      lastSeenAgoMs: absent(number),
-      lastAddress: absent(text),
-    }),
-  ),
-  /** Other machines that joined in the last few days. If the expelled machine was stolen, one of them may belong to the thief. */
-  newcomers: list(z.object({ node: nodeIdField, atUnixMs: unixMsField })),
-  /** Expelled machines that would be readmitted, because they were expelled only by the machines in this request. */
-  returning: names,
-  votes,
-  /** Voters that are offline. If they are permanently lost too, they should be expelled in the same request. */
-  missingVoters: names,
-  takeover,
-})
+export const expulsionPlanSchema = z.lazy(() =>
+  z.object({
+    machines: list(
+      z.object({
+        node: nodeIdField,
+        self: z.boolean(),
+        isOut: z.boolean(),
+        /** Whether the machine may issue admin orders and invites. */
+        isAdmin: z.boolean(),
+        isVoter: z.boolean(),
+        lastSeenAgoMs: absent(number),
+        lastAddress: absent(text),
+      }),
+    ),
+    /** Other machines that joined in the last few days. If the expelled machine was stolen, one of them may belong to the thief. */
+    newcomers: list(z.object({ node: nodeIdField, atUnixMs: unixMsField })),
+    /** Expelled machines that would be readmitted, because they were expelled only by the machines in this request. */
+    returning: names,
+    votes,
+    /** Voters that are offline. If they are permanently lost too, they should be expelled in the same request. */
+    missingVoters: names,
+    takeover,
+  }),
+)
 export type ExpulsionPlanView = z.infer<typeof expulsionPlanSchema>
 
-export const expulsionSchema = z.object({
-  expelled: names,
-  /** Machines that have acknowledged the expulsion. */
-  confirmed: names,
-  /** Machines that are offline or did not answer. They learn of the expulsion when they next connect to a peer. */
-  silent: names,
-  /** Machines whose version does not support expulsions. They follow a `retire` order instead. */
-  outdated: names,
-  /** The number of the expelled machines' tasks that were running on this machine and are being stopped. */
-  tasks: count,
-  /** The number of open invites, all of which are revoked. */
-  invites: count,
-  /** The maximum time until the expelled machines' leases expire and their tasks can run elsewhere; 0 if they had no tasks. */
-  leasesEndInMs: number,
-  /** Admin orders that the expelled machines issued about other nodes, and that no longer apply. */
-  orders: list(z.object({ node: nodeIdField, field: text })),
-  returning: names,
-  /** Whether the rest of the mesh accepted the expulsion. False if no machine acknowledged it, or if they cannot decide which side to trust. */
-  isHeard: z.boolean(),
-  /** If `isHeard` is false, the machine on which to repeat the command. `undefined` means on every other machine. */
-  repeatOn: absent(nodeIdField),
-  votes,
-  missingVoters: names,
-  takeover,
-})
+export const expulsionSchema = z.lazy(() =>
+  z.object({
+    expelled: names,
+    /** Machines that have acknowledged the expulsion. */
+    confirmed: names,
+    /** Machines that are offline or did not answer. They learn of the expulsion when they next connect to a peer. */
+    silent: names,
+    /** Machines whose version does not support expulsions. They follow a `retire` order instead. */
+    outdated: names,
+    /** The number of the expelled machines' tasks that were running on this machine and are being stopped. */
+    tasks: count,
+    /** The number of open invites, all of which are revoked. */
+    invites: count,
+    /** The maximum time until the expelled machines' leases expire and their tasks can run elsewhere; 0 if they had no tasks. */
+    leasesEndInMs: number,
+    /** Admin orders that the expelled machines issued about other nodes, and that no longer apply. */
+    orders: list(z.object({ node: nodeIdField, field: text })),
+    returning: names,
+    /** Whether the rest of the mesh accepted the expulsion. False if no machine acknowledged it, or if they cannot decide which side to trust. */
+    isHeard: z.boolean(),
+    /** If `isHeard` is false, the machine on which to repeat the command. `undefined` means on every other machine. */
+    repeatOn: absent(nodeIdField),
+    votes,
+    missingVoters: names,
+    takeover,
+  }),
+)
 export type ExpulsionView = z.infer<typeof expulsionSchema>

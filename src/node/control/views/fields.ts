@@ -1,4 +1,7 @@
-/** Shared zod field schemas for control requests and responses. Types are inferred from the schemas, so each field is declared once. */
+/**
+ * Shared zod field schemas for control requests and responses. Types are inferred from the schemas, so each field is declared once. Large
+ * schemas are wrapped in `z.lazy`, because every command loads all of them and uses few.
+ */
 import { z } from 'zod'
 import type { LeaseId, NodeId, PeerId, ScopeId, ScopeKey, TaskId, UnixMs } from '../../../base/index.ts'
 

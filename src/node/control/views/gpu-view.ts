@@ -2,16 +2,18 @@
 import { z } from 'zod'
 import { absent, count, list, nodeIdField, number, text, unixMsField } from './fields.ts'
 
-const nowSchema = z.object({
-  usedMib: count,
-  gpuPercent: absent(count),
-  temperatureC: absent(number),
-  powerW: absent(count),
-  /** Why the device is throttled. */
-  slowdowns: list(text),
-  programs: list(z.object({ pid: count, name: absent(text), usedMib: absent(count) })),
-  evidence: list(z.object({ reason: text, detail: text, atUnixMs: unixMsField })),
-})
+const nowSchema = z.lazy(() =>
+  z.object({
+    usedMib: count,
+    gpuPercent: absent(count),
+    temperatureC: absent(number),
+    powerW: absent(count),
+    /** Why the device is throttled. */
+    slowdowns: list(text),
+    programs: list(z.object({ pid: count, name: absent(text), usedMib: absent(count) })),
+    evidence: list(z.object({ reason: text, detail: text, atUnixMs: unixMsField })),
+  }),
+)
 export type GpuLiveMetricsView = z.infer<typeof nowSchema>
 
 export const gpuSchema = z.object({

@@ -10,16 +10,18 @@ import {
   unixMsField,
 } from './fields.ts'
 
-const leaseSchema = z.object({
-  leaseId: leaseIdField,
-  scopeKey: scopeKeyField,
-  holder: nodeIdField,
-  ttlMs: number,
-  grantedUnixMs: unixMsField,
-  renewals: count,
-  /** The lease has been revoked, and its holder is stopping the work. */
-  revoked: z.boolean(),
-})
+const leaseSchema = z.lazy(() =>
+  z.object({
+    leaseId: leaseIdField,
+    scopeKey: scopeKeyField,
+    holder: nodeIdField,
+    ttlMs: number,
+    grantedUnixMs: unixMsField,
+    renewals: count,
+    /** The lease has been revoked, and its holder is stopping the work. */
+    revoked: z.boolean(),
+  }),
+)
 export type LeaseView = z.infer<typeof leaseSchema>
 
 export const leasesSchema = list(leaseSchema)

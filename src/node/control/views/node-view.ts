@@ -33,96 +33,106 @@ export type WithheldGpuView = z.infer<typeof gpusWithheld>[number]
 /** Defaults to empty, because a node that still runs an older version sends no labels. */
 const labels = list(text).default([])
 
-export const authoritySchema = z.object({
-  role: z.enum(['leader', 'follower', 'candidate', 'learner', 'none']),
-  leader: absent(nodeIdField),
-  term: count,
-  commitIndex: count,
-  appliedIndex: count,
-  voters: list(nodeIdField),
-  /** Nodes that follow the log without a vote. */
-  learners: list(nodeIdField),
-  /** The leader's human-readable advice about the voters. Absent when there is nothing to recommend. */
-  advice: absent(text),
-})
+export const authoritySchema = z.lazy(() =>
+  z.object({
+    role: z.enum(['leader', 'follower', 'candidate', 'learner', 'none']),
+    leader: absent(nodeIdField),
+    term: count,
+    commitIndex: count,
+    appliedIndex: count,
+    voters: list(nodeIdField),
+    /** Nodes that follow the log without a vote. */
+    learners: list(nodeIdField),
+    /** The leader's human-readable advice about the voters. Absent when there is nothing to recommend. */
+    advice: absent(text),
+  }),
+)
 export type AuthorityView = z.infer<typeof authoritySchema>
 
 /** A current problem that a person can fix. It is listed only while it lasts. */
-export const problemBannerSchema = z.object({
-  /** A reason code or an error code, or `warning` for the warnings of `populi status`. */
-  code: text,
-  node: absent(nodeIdField),
-  /** The affected device, path or clock. */
-  subject: absent(text),
-  schedule: optional(text),
-  fault: text,
-  remedy: absent(text),
-})
+export const problemBannerSchema = z.lazy(() =>
+  z.object({
+    /** A reason code or an error code, or `warning` for the warnings of `populi status`. */
+    code: text,
+    node: absent(nodeIdField),
+    /** The affected device, path or clock. */
+    subject: absent(text),
+    schedule: optional(text),
+    fault: text,
+    remedy: absent(text),
+  }),
+)
 export type ProblemBannerView = z.infer<typeof problemBannerSchema>
 
-export const statusSchema = z.object({
-  nodeId: nodeIdField,
-  peerId: peerIdField,
-  scopeId: scopeIdField,
-  version: text,
-  /** The rights of this machine in the mesh. Absent when an older node answers. */
-  role: optional(z.enum(ROLES)),
-  pid: number,
-  dataDir: text,
-  upMs: number,
-  facadeUrls: list(text),
-  /** The addresses at which peers can dial this node. Empty if no interface has the configured listen address. */
-  peerAddresses: list(text),
-  labels,
-  authority: authoritySchema,
-  members: z.record(memberStatus, count).readonly(),
-  /** The machines that sleep and can be woken, each with the status under which `members` counts it, or `unseen`. */
-  asleep: optional(list(z.object({ node: nodeIdField, status: text }))),
-  unfinishedTasks: count,
-  /** The number of tasks that are running on this node. */
-  runningHere: count,
-  /** The tasks running here that a restart of the service would end. Absent if it would end all. */
-  endedByRestart: list(count).optional(),
-  remoteExecute: z.object({ enabled: z.boolean(), reason: text }),
-  gpusWithheld,
-  /** Nodes whose wall clock differs from this one's by seconds or more. Negative: their clock is behind. */
-  clocksApart: list(z.object({ node: nodeIdField, aheadMs: number })).optional(),
-  /** Warnings for the owner, in whole sentences that say what to do. */
-  warnings: optional(list(text)),
-  /** All current problems in the mesh, including `warnings`. Nodes before version 0.3 do not send this field. */
-  problems: optional(list(problemBannerSchema)),
-})
+export const statusSchema = z.lazy(() =>
+  z.object({
+    nodeId: nodeIdField,
+    peerId: peerIdField,
+    scopeId: scopeIdField,
+    version: text,
+    /** The rights of this machine in the mesh. Absent when an older node answers. */
+    role: optional(z.enum(ROLES)),
+    pid: number,
+    dataDir: text,
+    upMs: number,
+    facadeUrls: list(text),
+    /** The addresses at which peers can dial this node. Empty if no interface has the configured listen address. */
+    peerAddresses: list(text),
+    labels,
+    authority: authoritySchema,
+    members: z.record(memberStatus, count).readonly(),
+    /** The machines that sleep and can be woken, each with the status under which `members` counts it, or `unseen`. */
+    asleep: optional(list(z.object({ node: nodeIdField, status: text }))),
+    unfinishedTasks: count,
+    /** The number of tasks that are running on this node. */
+    runningHere: count,
+    /** The tasks running here that a restart of the service would end. Absent if it would end all. */
+    endedByRestart: list(count).optional(),
+    remoteExecute: z.object({ enabled: z.boolean(), reason: text }),
+    gpusWithheld,
+    /** Nodes whose wall clock differs from this one's by seconds or more. Negative: their clock is behind. */
+    clocksApart: list(z.object({ node: nodeIdField, aheadMs: number })).optional(),
+    /** Warnings for the owner, in whole sentences that say what to do. */
+    warnings: optional(list(text)),
+    /** All current problems in the mesh, including `warnings`. Nodes before version 0.3 do not send this field. */
+    problems: optional(list(problemBannerSchema)),
+  }),
+)
 export type StatusView = z.infer<typeof statusSchema>
 
 const linkPath = z.enum(['loopback', 'lan', 'overlay', 'internet', 'relayed'])
 
-const linkSchema = z.object({
-  /** The kind of network that the connection uses. Absent without a connection. */
-  path: absent(linkPath),
-  remoteAddress: absent(text),
-  /** Set if the connection has fallen back to a worse network path: the path that it used before. */
-  downgradedFrom: absent(linkPath),
-  /** The smoothed round-trip time of this node's probes, and its variation. */
-  rttMs: absent(number),
-  rttVariationMs: absent(number),
-  /** Set when probes fail although other nodes reach the peer. It names the direction in which messages are lost. */
-  fault: absent(z.enum(['to_peer', 'from_peer', 'both'])),
-  /** True if small messages reach the peer but large ones do not, which indicates a wrong MTU. Otherwise absent. */
-  losesLong: optional(z.boolean()),
-})
+const linkSchema = z.lazy(() =>
+  z.object({
+    /** The kind of network that the connection uses. Absent without a connection. */
+    path: absent(linkPath),
+    remoteAddress: absent(text),
+    /** Set if the connection has fallen back to a worse network path: the path that it used before. */
+    downgradedFrom: absent(linkPath),
+    /** The smoothed round-trip time of this node's probes, and its variation. */
+    rttMs: absent(number),
+    rttVariationMs: absent(number),
+    /** Set when probes fail although other nodes reach the peer. It names the direction in which messages are lost. */
+    fault: absent(z.enum(['to_peer', 'from_peer', 'both'])),
+    /** True if small messages reach the peer but large ones do not, which indicates a wrong MTU. Otherwise absent. */
+    losesLong: optional(z.boolean()),
+  }),
+)
 
 /** The admin orders about a node, as far as the answering node knows them. */
-const nodeOrdersSchema = z.object({
-  quarantined: z.boolean(),
-  retired: z.boolean(),
-  /** True if the node is frozen by an admin order or by the fleet role `legacy`. Otherwise absent. */
-  frozen: optional(z.boolean()),
-  maintenance: z.boolean(),
-  maintenanceUntilUnixMs: absent(unixMsField),
-  drainDeadlineUnixMs: absent(unixMsField),
-  /** True once the node has published a record that reflects these orders. Only then is its `runningTasks` count newer than the orders. */
-  isFollowed: z.boolean(),
-})
+const nodeOrdersSchema = z.lazy(() =>
+  z.object({
+    quarantined: z.boolean(),
+    retired: z.boolean(),
+    /** True if the node is frozen by an admin order or by the fleet role `legacy`. Otherwise absent. */
+    frozen: optional(z.boolean()),
+    maintenance: z.boolean(),
+    maintenanceUntilUnixMs: absent(unixMsField),
+    drainDeadlineUnixMs: absent(unixMsField),
+    /** True once the node has published a record that reflects these orders. Only then is its `runningTasks` count newer than the orders. */
+    isFollowed: z.boolean(),
+  }),
+)
 export type NodeOrdersView = z.infer<typeof nodeOrdersSchema>
 
 export const nodeSchema = z.object({

@@ -5,22 +5,24 @@ import { absent, list, nodeIdField, text, unixMsField } from './fields.ts'
 
 const field = z.enum(['quarantine', 'maintenance', 'retire', 'freeze'])
 
-export const orderSchema = z.object({
-  node: nodeIdField,
-  /** The kind of order. It can also be `expel`, although expulsions are issued through the `expel` call instead of `order`. */
-  field: z.enum([...field.options, 'expel']),
-  /** `false`: the order lifts an earlier one. */
-  on: z.boolean(),
-  reason: absent(text),
-  untilUnixMs: absent(unixMsField),
-  drainDeadlineUnixMs: absent(unixMsField),
-  issuer: nodeIdField,
-  /** When the order was issued. This is hybrid logical time, so it follows whichever machine's clock was furthest ahead. */
-  givenUnixMs: unixMsField,
-  /** In the answer to a new order: the other machines that have confirmed it, and those that have not. */
-  confirmed: list(nodeIdField).optional(),
-  unconfirmed: list(nodeIdField).optional(),
-})
+export const orderSchema = z.lazy(() =>
+  z.object({
+    node: nodeIdField,
+    /** The kind of order. It can also be `expel`, although expulsions are issued through the `expel` call instead of `order`. */
+    field: z.enum([...field.options, 'expel']),
+    /** `false`: the order lifts an earlier one. */
+    on: z.boolean(),
+    reason: absent(text),
+    untilUnixMs: absent(unixMsField),
+    drainDeadlineUnixMs: absent(unixMsField),
+    issuer: nodeIdField,
+    /** When the order was issued. This is hybrid logical time, so it follows whichever machine's clock was furthest ahead. */
+    givenUnixMs: unixMsField,
+    /** In the answer to a new order: the other machines that have confirmed it, and those that have not. */
+    confirmed: list(nodeIdField).optional(),
+    unconfirmed: list(nodeIdField).optional(),
+  }),
+)
 export type OrderView = z.infer<typeof orderSchema>
 
 export const ordersSchema = list(orderSchema)

@@ -48,10 +48,12 @@ export const taskPageSchema = z.object({
 })
 export type TaskPage = z.infer<typeof taskPageSchema>
 
-export const taskLookupRequestSchema = z.object({
-  /** The user's input: an id, an id prefix, a name, or `last`. */
-  typed: searchText.min(1),
-  /** True if the caller is about to cancel or delete something. A name that matches several unfinished tasks is then rejected. */
-  ends: z.boolean(),
-})
+export const taskLookupRequestSchema = z.lazy(() =>
+  z.object({
+    /** The user's input: an id, an id prefix, a name, or `last`. */
+    typed: searchText.min(1),
+    /** True if the caller is about to cancel or delete something. A name that matches several unfinished tasks is then rejected. */
+    ends: z.boolean(),
+  }),
+)
 export type TaskLookupRequest = z.infer<typeof taskLookupRequestSchema>
