@@ -72,6 +72,9 @@ export async function reportArrayFiles(bench: Bench): Promise<Report> {
   return {
     ours: { files, timeMs, withoutFilesMs, sharedMs: middle(2), tenfoldMs },
     peer: ssh ? { name: 'rsync', version, timeMs: middle(3) } : null,
-    ratio: { ...ratio, ...(ssh && { time: rounded(timeMs / middle(3)) }) },
+    ratio: {
+      ...ratio,
+      ...(ssh && { time: rounded(timeMs / middle(3)), sharedTime: rounded(middle(2) / middle(3)) }),
+    },
   }
 }

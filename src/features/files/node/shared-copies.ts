@@ -9,12 +9,21 @@ import { resultsIdOf } from './results-id.ts'
 import { hasSetupEnded } from './setup.ts'
 
 const POLL_MS = 50
+/** How long the last member in a copy waits for the successor of one that has just left. */
+const SUCCESSOR_MS = 100
+/** No member waits in a copy that was filled longer ago, so that results still arrive while the array runs. */
+const KEPT_OPEN_MS = 5000
 
 interface Member {
   readonly array: string
   readonly execution: string
   readonly copy: SyncedWorkspace
+  readonly filledAt?: number | undefined
   hasStarted: boolean
+  isLeaving?: boolean
+  /** When another member last began to leave the copy. */
+  otherLeftAt?: number
+  onSuccessor?: () => void
 }
 
 export class SharedCopies {
@@ -45,7 +54,8 @@ export class SharedCopies {
           return undefined
         if (first) await this.init.client.call('join', { execution, beside: first.execution })
         const copy = first?.copy ?? (await fill())
-        this.members.set(executionIdOf(record), { array, execution, copy, hasStarted: false })
+        const filledAt = first ? first.filledAt : this.init.scheduler.now()
+        this.members.set(executionIdOf(record), { array, execution, copy, filledAt, hasStarted: false })
         return copy
       })
       if (entered !== undefined) return entered
@@ -61,19 +71,39 @@ export class SharedCopies {
 
   started(record: OfferRecord): void {
     const member = this.members.get(executionIdOf(record))
-    if (member !== undefined) member.hasStarted = true
+    if (member === undefined) return
+    member.hasStarted = true
+    for (const other of this.of(member.array)) other.onSuccessor?.()
   }
 
   /** Leaves the shared copy once all array members in it have started. One that never starts reports no results, so it must not leave last. */
-  leave<Result>(record: OfferRecord, collect: () => Promise<Result>): Promise<Result> {
-    const { array } = this.members.get(executionIdOf(record)) ?? {}
-    if (array === undefined) return collect()
+  async leave<Result>(record: OfferRecord, collect: () => Promise<Result>): Promise<Result> {
+    const member = this.members.get(executionIdOf(record))
+    if (member === undefined) return collect()
+    const { array } = member
+    await this.awaitSuccessor(member)
     return this.turns.run(array, async () => {
       while (this.of(array).some(({ hasStarted }) => !hasStarted)) await sleep(this.init.scheduler, POLL_MS)
       const collected = await collect()
       this.forget(record)
       return collected
     })
+  }
+
+  /** Short members often end together. Without a wait, the copy would be collected, downloaded and filled again each time. */
+  private async awaitSuccessor(member: Member): Promise<void> {
+    const { scheduler } = this.init
+    const staying = (): Member[] =>
+      this.of(member.array).filter((other) => other !== member && !other.isLeaving)
+    const { otherLeftAt = Number.NEGATIVE_INFINITY, filledAt = Number.NEGATIVE_INFINITY } = member
+    const waitMs = Math.min(otherLeftAt + SUCCESSOR_MS, filledAt + KEPT_OPEN_MS) - scheduler.now()
+    if (staying().length === 0 && waitMs > 0) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      member.onSuccessor = resolve
+      await promise.then(scheduler.after(waitMs, resolve))
+    }
+    member.isLeaving = true
+    for (const other of staying()) other.otherLeftAt = scheduler.now()
   }
 
   forget(record: OfferRecord): void {
