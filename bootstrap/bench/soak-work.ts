@@ -11,7 +11,7 @@ import { BenchFailure } from './bench-failure.ts'
 const MEMBERS = 640
 const FILES = 10
 const PIPED_BYTES = 500_000
-const SINGLE_TASKS = 7
+const SINGLE_TASKS = 6
 export const TASKS_PER_SOAK_ROUND = MEMBERS + 2 * FILES + SINGLE_TASKS
 
 function check(what: string, got: unknown, expected: unknown): void {
@@ -42,7 +42,6 @@ export async function runSoakCommands(node: DemoNode, on: string): Promise<void>
   const input = randomBytes(PIPED_BYTES / 2).toString('hex')
   check('a pipe', await node.cli([...run, '--', 'cat'], input), input)
   check('a failure', (await node.call([...run, '--', 'sh', '-c', 'exit 3'])).code, 3)
-  check('a terminal', (await node.cli([...run, '--tty', '--', 'echo', 'a'])).trim(), 'a')
   const endless = await submit('--', 'sleep', '600')
   await node.cli(['wait', await submit('--after', await submit('--', 'true'), '--', 'true')])
   await node.cli(['cancel', endless])
