@@ -53,6 +53,7 @@ import { allTaskOptions, optionName, TASK_NAME_KIND } from '../node/task-options
 import type { FallbackPolicy, Work } from '../task/index.ts'
 import { type CommandResult, type MeshTask, SubmittedMeshTask } from './mesh-task.ts'
 import { convertSettingsToFlags, type NodeSettings } from './settings.ts'
+import { createUnlessStopped, type UnlessStopped } from './unless-stopped.ts'
 
 export interface NodeOptions {
   /**
@@ -192,6 +193,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
   readonly scopeId: ScopeId
   readonly closed: Promise<void>
   private readonly running: EmbeddableNode
+  private readonly unlessStopped: UnlessStopped
   private readonly control: Client<typeof ALL_CALLS>
 
   constructor(running: EmbeddableNode) {
@@ -202,6 +204,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
     this.peerId = peerId
     this.scopeId = scopeId
     this.closed = running.stopped
+    this.unlessStopped = createUnlessStopped(running.stopped)
   }
 
   handle(name: string, handler: FunctionHandler | URL): void {
@@ -217,19 +220,19 @@ class RunningEmbeddedNode implements EmbeddedNode {
       asked.on === undefined
         ? asked
         : { ...asked, on: findMatchingName(asked.on, this.running.registry.names()) ?? asked.on }
-    const { node, stopped } = this.running
+    const { node } = this.running
     const { onOutput } = call
     const reader = async (event: RunEvent): Promise<void> => {
       if (event.type === 'output') await onOutput?.(event.stream, event.chunk)
     }
     const submission = node.submitter.submitWork(this.taskOf(call), onOutput && reader)
     await submission.accepted
-    return new SubmittedMeshTask(submission, stopped)
+    return new SubmittedMeshTask(submission, this.unlessStopped)
   }
 
   task(id: string): MeshTask<unknown> {
-    const { node, stopped } = this.running
-    return new SubmittedMeshTask(node.submitter.find(taskId(id)), stopped)
+    const { node } = this.running
+    return new SubmittedMeshTask(node.submitter.find(taskId(id)), this.unlessStopped)
   }
 
   providers(name: string): readonly NodeId[] {

@@ -1,7 +1,8 @@
-import { CodedError, LIMITS, present, type TaskId } from '../base/index.ts'
+import { LIMITS, present, type TaskId } from '../base/index.ts'
 import type { Submission } from '../node/index.ts'
 import type { OutputPiece, TaskHistoryEntry, TaskRecord } from '../task/index.ts'
 import { TaskError } from './task-error.ts'
+import type { UnlessStopped } from './unless-stopped.ts'
 
 /** The handle through which a program follows or cancels a task that it has submitted. */
 export interface MeshTask<Value> {
@@ -35,16 +36,11 @@ export interface CommandResult {
 export class SubmittedMeshTask implements MeshTask<never> {
   readonly result: Promise<never>
   private readonly submission: Submission
-  private readonly nodeGone: Promise<never>
+  private readonly unlessGone: UnlessStopped
 
-  /** @param nodeStopped settles when the node has stopped. */
-  constructor(submission: Submission, nodeStopped: Promise<void>) {
+  constructor(submission: Submission, unlessGone: UnlessStopped) {
     this.submission = submission
-    const gone = (): never => {
-      throw new CodedError('node.stopping')
-    }
-    this.nodeGone = nodeStopped.then(gone, gone)
-    this.nodeGone.catch(() => undefined)
+    this.unlessGone = unlessGone
     this.result = this.unlessGone(submission.done).then(() => valueOfTask(submission.task.record) as never)
     this.result.catch(() => undefined)
   }
@@ -88,10 +84,6 @@ export class SubmittedMeshTask implements MeshTask<never> {
       if (isSettled) return
       await this.unlessGone(nextChange)
     }
-  }
-
-  private unlessGone(what: Promise<void>): Promise<void> {
-    return Promise.race([what, this.nodeGone])
   }
 }
 
