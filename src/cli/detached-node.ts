@@ -2,7 +2,7 @@
 import { closeSync, copyFileSync, existsSync, fstatSync, ftruncateSync, openSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { CodedError, LIMITS, present, type SerializedError } from '../base/index.ts'
+import { CodedError, LIMITS, present, type SerializedError, tryOrUndefined } from '../base/index.ts'
 
 const STANDARD_ERROR = 2
 const LOG_POLL_MS = 10_000
@@ -48,9 +48,12 @@ export function startLogRotation(dataDir: string): void {
   const file = statSync(path, { throwIfNoEntry: false })
   const { dev, ino } = fstatSync(STANDARD_ERROR)
   if (file === undefined || file.ino !== ino || file.dev !== dev) return
-  setInterval(() => {
-    if (fstatSync(STANDARD_ERROR).size <= LIMITS.detachedLogBytesMax) return
-    copyFileSync(path, `${path}.old`)
-    ftruncateSync(STANDARD_ERROR)
-  }, LOG_POLL_MS).unref()
+  setInterval(() => rotateFullLog(path, STANDARD_ERROR), LOG_POLL_MS).unref()
+}
+
+export function rotateFullLog(path: string, descriptor: number): void {
+  if (fstatSync(descriptor).size <= LIMITS.detachedLogBytesMax) return
+  // The disk may be full, or the user may have deleted the log. Neither must end the node.
+  tryOrUndefined(() => copyFileSync(path, `${path}.old`))
+  tryOrUndefined(() => ftruncateSync(descriptor))
 }
