@@ -6,8 +6,9 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { getCompileCacheDir } from 'node:module'
 import { basename, join } from 'node:path'
 import { Script } from 'node:vm'
+import { crc32 } from 'node:zlib'
 
-/** The file has one line with `tag` and `commands`, followed by `code`. */
+/** The file has one line with a checksum, `tag` and `commands`, followed by `code`. V8 itself would crash on damaged code. */
 interface CacheFile {
   /** Identifies the version and the flags of V8. */
   readonly tag: string
@@ -39,16 +40,12 @@ export function saveCompiledCode(command: string): void {
   const { script, path, tag, commands } = loaded
   // A node changes the flags of V8, and the next command would reject code that was saved under them.
   if (tag !== currentV8Tag()) return
-  const header = Buffer.from(`${[tag, ...commands, command].join(' ')}\n`)
+  const code = script.createCachedData()
+  const header = Buffer.from(`${[crc32(code), tag, ...commands, command].join(' ')}\n`)
   const temporary = `${path}.${process.pid}`
   try {
     try {
-      // V8 verifies no checksum, so the file must be complete on disk before it gets its name.
-      writeFileSync(temporary, Buffer.concat([header, script.createCachedData()]), {
-        flag: 'wx',
-        mode: 0o600,
-        flush: true,
-      })
+      writeFileSync(temporary, Buffer.concat([header, code]), { flag: 'wx', mode: 0o600 })
       renameSync(temporary, path)
     } finally {
       rmSync(temporary, { force: true })
@@ -62,8 +59,9 @@ function readCacheFile(path: string): CacheFile | undefined {
   try {
     const bytes = readFileSync(path)
     const end = bytes.indexOf('\n')
-    const [tag = '', ...commands] = bytes.toString('latin1', 0, end).split(' ')
-    return { tag, commands, code: bytes.subarray(end + 1) }
+    const [checksum, tag = '', ...commands] = bytes.toString('latin1', 0, end).split(' ')
+    const code = bytes.subarray(end + 1)
+    return checksum === String(crc32(code)) ? { tag, commands, code } : undefined
   } catch {
     return undefined
   }

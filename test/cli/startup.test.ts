@@ -50,7 +50,7 @@ function createScript() {
     saveCompiledCode(command)
     return result
   }
-  const commands = () => readFileSync(cache, 'latin1').split('\n')[0]?.split(' ').slice(1)
+  const commands = () => readFileSync(cache, 'latin1').split('\n')[0]?.split(' ').slice(2)
   return { cache, start, commands }
 }
 
@@ -67,6 +67,14 @@ test.each([0, 100])('a code cache that was cut to %i bytes is replaced', (bytes)
   const { cache, start, commands } = createScript()
   start('run')
   truncateSync(cache, bytes)
+  expect(start('wait')).toBe(2)
+  expect(commands()).toEqual(['wait'])
+})
+
+test('a code cache with damaged bytes is replaced', () => {
+  const { cache, start, commands } = createScript()
+  start('run')
+  writeFileSync(cache, readFileSync(cache).fill(0, 100))
   expect(start('wait')).toBe(2)
   expect(commands()).toEqual(['wait'])
 })
