@@ -91,10 +91,11 @@ async function project(files: Record<string, string>, name = `project-${++projec
 }
 
 /** Submits a task, and waits until it has printed `ready`. */
-async function begin(args: readonly string[]) {
+async function begin(args: readonly string[], remark = '') {
   const { out, err } = await populi(['submit', ...args])
   const id = out.trim()
   expect(id, err).toMatch(/^\d+$/)
+  expect(err).toContain(remark)
   await expect.poll(async () => (await populi(['logs', id])).out).toContain('ready')
   return id
 }
@@ -155,18 +156,10 @@ describe('3 real nodes, and two workers with engines', NIGHTLY, () => {
     await theLab().asAccount([engine, 'import', ...changes, join(theLab().folder, 'image.tar'), image])
     const script =
       'echo >>/tmp/starts; [ $(wc -l </tmp/starts) -ge 2 ] && echo ready $(wc -l </tmp/starts) && sleep 600'
-    const id = await begin([
-      '--on',
-      engine,
-      '--restart',
-      'always',
-      '--image',
-      image,
-      '--',
-      'sh',
-      '-c',
-      script,
-    ])
+    const id = await begin(
+      ['--on', engine, '--restart', 'always', '--image', image, '--', 'sh', '-c', script],
+      'deleted when the task is cancelled',
+    )
     await node(engine).end('SIGKILL')
     await node(engine).up()
     await expect.poll(async () => (await populi(['logs', id])).out).toContain('ready 3')

@@ -63,6 +63,11 @@ function needText(task: TaskView, request: RunRequest): string | undefined {
 const NO_INPUT =
   'warning: the command does not get the standard input of `populi submit`; put it into a file, or use `populi run`'
 
+const volumesText = ({ demand }: RunRequest): string | undefined =>
+  restartsAlways(demand?.resources) && demand?.resources?.image !== undefined
+    ? "the image's volumes last through restarts, and are deleted when the task is cancelled or fails; keep lasting data in a `--path`"
+    : undefined
+
 /** Says that the task will never start, because an `--after` dependency has failed or was cancelled. */
 async function failedDependencyText(cli: Cli, { after = [] }: RunRequest): Promise<string | undefined> {
   for (const { taskId: id } of after.filter(({ anyEnd }) => !anyEnd)) {
@@ -165,6 +170,7 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
         ...(sent ? formatUploadWarnings(sent, request) : []),
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
         (await failedDependencyText(cli, request)) ?? keeperText(task, request),
+        volumesText(request),
         await buildNoCheckpointWarning(cli, request, task.taskId),
         // Suggest how to follow the task only on a terminal. Scripts need just the id.
         cli.io.stdout.isTerminal ? watchText(task.taskId, request) : undefined,
