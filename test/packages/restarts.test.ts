@@ -3,15 +3,19 @@
  * desk is that of root, installed from the Debian package. The tests build on each other.
  */
 import { execFileSync } from 'node:child_process'
+import { appendFileSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest'
 import { labBlocker } from '../../bootstrap/testbeds/containers/engine-lab.ts'
 import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
+import { buildRelease, copySources, ROOT } from './support/build.ts'
 import { blocker, Lab } from './support/lab.ts'
 
 const STEP_MS = 900_000
 const SLOWLY = { interval: 1000, timeout: 180_000 }
 const INSTALL = 'sh /srv/release/install.sh'
+const UPGRADE = 'sh /srv/newer/install.sh'
+const NEWER_VERSION = '0.99.0'
 const TOKEN = 'hf_0123456789abcdef'
 const IMAGE = 'localhost/tools'
 const DROP_INS = '~/.config/systemd/user/populi.service.d'
@@ -31,6 +35,17 @@ printf '[Service]\\nEnvironment=POPULI_NVML_LIBRARY=/srv/libnvidia-ml.so.1 FAKE_
 ${INSTALL}`
 
 const gate = (name: string): string => `until [ -e /tmp/${name} ]; do sleep 1; done`
+
+/** The edit changes the hashes in the names of the program's files, so an old process would not find its files in the new build. */
+async function buildNewerRelease(folder: string): Promise<void> {
+  const sources = join(folder, 'sources')
+  copySources(sources)
+  symlinkSync(join(ROOT, 'node_modules'), join(sources, 'node_modules'))
+  const manifest = JSON.parse(readFileSync(join(sources, 'package.json'), 'utf8'))
+  writeFileSync(join(sources, 'package.json'), JSON.stringify({ ...manifest, version: NEWER_VERSION }))
+  appendFileSync(join(sources, 'src/base/limits.ts'), 'Object.assign(globalThis, { isNewerBuild: true })\n')
+  await buildRelease(sources, join(folder, 'newer'), '--for=here')
+}
 
 const canRun = (blocker() ?? labBlocker()) === undefined && compiler !== undefined
 
@@ -60,6 +75,7 @@ describe.runIf(canRun)('2 real nodes under systemd', { timeout: STEP_MS }, () =>
 
   beforeAll(async () => {
     lab = await Lab.boot(inject('release'), ['ada'])
+    await buildNewerRelease(join(lab.folder, 'srv'))
     execFileSync('sh', ['-ec', COPY_PODMAN, 'sh', lab.folder], { stdio: 'pipe' })
     const driver = FakeDriver.buildIn(join(lab.folder, 'srv'))
     driver.keepsCalls = false
@@ -102,9 +118,13 @@ describe.runIf(canRun)('2 real nodes under systemd', { timeout: STEP_MS }, () =>
     await screen().toContain('restarted 0')
 
     // The second installation finds only the guardian in the first folder.
-    await ada(`${INSTALL} && systemctl --user restart populi && ${INSTALL} && populi service restart`)
+    await ada(`${UPGRADE} && systemctl --user restart populi && ${UPGRADE} && populi service restart`)
     expect(await ada('ls .local/lib/populi | wc -l')).toBe('3\n')
-    await root(`${INSTALL} && systemctl restart populi`)
+    const listProgram = () => root('ls /usr/lib/populi/dist/program')
+    const oldFiles = await listProgram()
+    await root(`${UPGRADE} && systemctl restart populi`)
+    expect(await listProgram()).not.toBe(oldFiles)
+    for (const as of [root, ada]) await until('populi status --json', as).toContain(NEWER_VERSION)
 
     await root(`touch /tmp/end && populi exec ${container} -- busybox mkdir -p /tmp/end || true`)
     const ended = await finish(training)
