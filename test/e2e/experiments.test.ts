@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { nightlyIf } from '../nightly.ts'
+import { NIGHTLY, nightlyIf } from '../nightly.ts'
 import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 import { UserShell } from './support/user-shell.ts'
@@ -81,6 +81,22 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
       ls one*; python3 -c 'import sqlite3; print(*sqlite3.connect("one.db").execute("select count(*) from t"))'`)
     expect(out).toBe('one.db\n(20,)')
   })
+
+  it.for(['crash', 'reboot'])(
+    'short members in a shared copy lose no result in a %s of their worker',
+    NIGHTLY,
+    async (fault) => {
+      const attic = mesh.get('attic')
+      const script = `n=$POPULI_ARRAY_INDEX; echo $n > out-$n; touch ${outside}/$n; [ $n -lt 40 ] || ${until('go')}`
+      const id = await user.out(
+        `${S} --shared-folder --retries 2 --array 1-40%2 -- sh -c '${script}'; ${until('10')}`,
+      )
+      await (fault === 'crash' ? attic.crash() : attic.end('SIGKILL'))
+      await attic.up()
+      const out = await user.out(`touch ${outside}/go; populi wait -q ${id} && cat out-* | sort -n`)
+      expect(out).toBe(await user.out('seq 40'))
+    },
+  )
 
   it('E9, E10, E15: the files of a running member and of a cancelled array can be fetched, and `cancel` says how', async () => {
     const id = await user.out(

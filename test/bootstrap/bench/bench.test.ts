@@ -128,7 +128,11 @@ const taskHistory = z.strictObject({
   machine,
 })
 
+const watched = z.looseObject({ heapMiB: z.array(positive), openFiles: z.array(positive) })
+const soak = z.looseObject({ ours: z.looseObject({ tasks: positive, submitter: watched, worker: watched }) })
+
 test.each([
+  ['3 nodes', soak, 'soak --minutes 1'],
   ['1 voter', leases, 'leases --voters 1 --clients 2 --rounds 1 --seconds 1'],
   ['3 voters', tasks, 'tasks --clients 4 --rounds 1 --seconds 0.2'],
   ['3 voters', cancel, 'cancel --rounds 1'],
