@@ -40,6 +40,8 @@ export const FILES_LIMITS = {
   storedAtOnceBytesMax: 8192 * MiB,
   /** The part of the disk that the store of snapshots and results may take, and at most half of the free space. Above it, the oldest content that no task needs is deleted. */
   storeDiskShare: 0.1,
+  /** Files in the store of snapshots and results. Above the limit, the hourly clean-up deletes the oldest that no task needs. */
+  storedFilesMax: 500_000,
   /** Results whose lists a node remembers for `--after`. Above the limit the oldest are forgotten, and `submit` says so. */
   loggedResultsMax: 1_000_000,
   /** The largest text file whose appended lines are merged. Both versions of a larger file are kept. */

@@ -29,6 +29,7 @@ import type {
   FilesClient,
   GitState,
   ResultDownloadRequest,
+  ScanRequest,
   ScanSummary,
   TransferSource,
 } from '../process/index.ts'
@@ -57,6 +58,7 @@ interface HomeFilesInit extends FileTransferNetwork {
   /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
+  readonly listAwaited: () => ScanRequest['awaited']
   /** Fetches the complete checkpoints of the last ended attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
@@ -121,6 +123,7 @@ export class SubmitterFiles implements ResultDownloadService {
       isDryRun,
       reuses: true,
       followsEdits,
+      awaited: this.init.listAwaited(),
       delivered: delivered.map(({ taskId }) => taskId),
       startsAtOnce: request.attached !== false && request.array === undefined,
       alsoIfThere: [

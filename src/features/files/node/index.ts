@@ -17,7 +17,7 @@ import {
 } from '../../../node/index.ts'
 import { spliceToLoopbackPort } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import { type DownloadState, isFinal, mergeDownloadStates } from '../../../task/index.ts'
+import { type DownloadState, isFinal, mergeDownloadStates, uploadedFolderOf } from '../../../task/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
 import { formatPathsByCause } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
@@ -85,13 +85,15 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     ask: async (name) => (await kept.ask({ on: name, deletes: false })).roomBytes,
   }
   const checkpoints = new CheckpointFetcher({ ...parts, unfinished: () => submitter.unfinished() })
+  const keeperFiles = new KeeperFiles(parts)
+  const openTasks = (): TaskId[] => [...tasksWithFiles(submitter.records()), ...keeperFiles.handed()]
   const home = new SubmitterFiles({
     ...parts,
+    listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
     taskIds: unpredictableTaskIds,
     freeSpaces,
     catchUp: checkpoints.catchUp,
   })
-  const keeperFiles = new KeeperFiles(parts)
   const offered = (): readonly TaskId[] => [...keeperFiles.offered().keys()]
   const paths = new ServedPaths(parts)
   const jobs = new CopyJobs(parts)
@@ -111,7 +113,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     ...parts,
     peers: () => registry.list().map(({ peer }) => peer),
     needs: () => taskFiles.needs(),
-    openTasks: () => [...tasksWithFiles(submitter.records()), ...keeperFiles.handed()],
+    openTasks,
     unfinishedTasks: () => [...submitter.unfinished().map(({ task }) => task.taskId), ...offered()],
     foldersInUse: () => [...foldersInUse(submitter.records()), ...keeperFiles.updating],
   })
@@ -241,10 +243,17 @@ async function results(
   return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
 }
 
+function mayDeliverResults({ folder, state, work, earlier = [] }: TaskRecord): boolean {
+  if (folder === undefined) return false
+  if (folder.home?.state !== 'home' || !isFinal(state)) return true
+  // An earlier attempt in a shared copy may hold the results of other array members.
+  return uploadedFolderOf(work)?.shared !== undefined && earlier.some(({ home }) => home === undefined)
+}
+
 /** The ids of the tasks whose folder scan must be kept, because they are unfinished or their results are not downloaded yet. */
 const tasksWithFiles = (records: readonly TaskRecord[]): readonly TaskId[] =>
   records
-    .filter(({ folder, state }) => folder !== undefined && (folder.home?.state !== 'home' || !isFinal(state)))
+    .filter(mayDeliverResults)
     .flatMap(({ taskId, partOf, folder }) => [taskId, partOf ?? folder?.snapshot ?? taskId])
 
 /** Warns about unfetched results that expire soon. */

@@ -163,6 +163,8 @@ export const FILES_PROCESS_OPERATIONS = {
       isDryRun: z.boolean().optional(),
       /** The ids of the `--after` tasks whose results have already been downloaded to the folder. */
       delivered: paths.optional(),
+      /** The tasks whose results could still arrive, and the time of that list. */
+      awaited: z.object({ tasks: paths, atUnixMs: z.number() }).optional(),
       /** The task is expected to start immediately, so large files are not copied into the snapshot. */
       startsAtOnce: z.boolean().optional(),
       followsEdits: z.boolean().optional(),

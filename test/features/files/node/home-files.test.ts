@@ -52,6 +52,7 @@ beforeEach(() => {
     logger: silentLogger,
     taskIds: unpredictableTaskIds,
     recordOf: () => undefined,
+    listAwaited: () => undefined,
     lacksLiveResults: () => false,
     findTask: () => expect.unreachable(),
     catchUp: async () => undefined,

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { mergeAppended, renameCollidingEntries } from '../../../../src/features/files/core/index.ts'
 import { FolderCopyIndex } from '../../../../src/features/files/process/copies/copy-record.ts'
+import { FolderSnapshotStore } from '../../../../src/features/files/process/store/store.ts'
 import { FolderWatch } from '../../../../src/os/native/index.ts'
 import { Household } from './household.ts'
 import { write } from './support.ts'
@@ -280,4 +281,36 @@ test('array members get the right files and results from a full scan when inotif
     expect([read(mesh.folder, 'last'), read(mesh.folder, `out/${task}`)]).toEqual([task, task])
     last = task
   }
+})
+
+test.each([
+  ['has delivered everything', [], 60_000, []],
+  ['may still deliver', ['1'], 60_000, ['script']],
+  ['has ended after the node listed its tasks', [], -60_000, ['script']],
+])(
+  'a snapshot lists only the edits that it needs after an array that %s',
+  async (_, tasks, laterMs, edited) => {
+    const mesh = new Household()
+    await mesh.call('desk', 'forget', { task: (await mesh.submit()).task, only: 'snapshot' })
+    write(mesh.folder, { script: 'new' })
+    const { task } = await mesh.submit({ awaited: { tasks, atUnixMs: Date.now() + laterMs } })
+    const { snapshot } = new FolderSnapshotStore(join(mesh.root, 'desk')).snapshotOf(task)
+    expect(snapshot.edited.map(([path]) => path)).toEqual(edited)
+  },
+)
+
+test('above its limit of files, the store deletes only what no task needs', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { a: 'old', b: 'old' })
+  await mesh.run('attic', () => undefined)
+  write(mesh.folder, { a: 'newer', b: 'newer' })
+  const waiting = await mesh.submit()
+  write(mesh.folder, { a: 'newest' })
+  const store = new FolderSnapshotStore(join(mesh.root, 'desk'))
+  const countAfter = (filesMax: number) => {
+    store.evict(0, filesMax)
+    return store.content.list().length
+  }
+  expect([4, 3, 0].map(countAfter)).toEqual([4, 3, 2])
+  expect(read((await mesh.begin('nas', waiting)).folder, 'a')).toBe('newer')
 })

@@ -16,6 +16,7 @@ import { hashedName } from '../transfer/blocks.ts'
 /** Made-up inode numbers start here, above all real ones. They identify stored content that its real `stat` values cannot, such as merged files. */
 export const SYNTHETIC_INODE_BASE = 2 ** 52
 const PATH_CHARS = 16
+const BLOCK_BYTES = 512
 
 export class ContentStore {
   readonly root: string
@@ -89,7 +90,7 @@ export class ContentStore {
   }
 
   /** Lists all stored files, oldest first. Clears the in-memory index, because the caller may delete some. */
-  list(): { place: string; bytes: number; ageMs: number }[] {
+  list(): { place: string; bytes: number; diskBytes: number; ageMs: number }[] {
     this.similar.clear()
     const places = listFolderIfExists(this.root).flatMap((name) =>
       name.startsWith('part-')
@@ -97,8 +98,9 @@ export class ContentStore {
         : listFolderIfExists(`${this.root}/${name}`).map((one) => `${name}/${one}`),
     )
     const files = places.map((path) => {
-      const { size = 0, nlink = 1, ctimeMs = 0 } = statIfExists(`${this.root}/${path}`) ?? {}
-      return { place: `${this.root}/${path}`, bytes: size / nlink, ageMs: Date.now() - ctimeMs }
+      const { size = 0, blocks = 0, nlink = 1, ctimeMs = 0 } = statIfExists(`${this.root}/${path}`) ?? {}
+      const diskBytes = Math.max(size, blocks * BLOCK_BYTES) / nlink
+      return { place: `${this.root}/${path}`, bytes: size / nlink, diskBytes, ageMs: Date.now() - ctimeMs }
     })
     return files.sort((one, other) => other.ageMs - one.ageMs)
   }

@@ -35,6 +35,7 @@ const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
 const EDITS_NAMED_MAX = 3
 
+type OpenTasks = Snapshot['snapshot']['open']
 type GitAnswer = Awaited<ReturnType<typeof readGitView>>
 
 export class Snapshots {
@@ -109,7 +110,7 @@ export class Snapshots {
     const scanned = encodeManifest(entries)
     const isSame = last !== undefined && Buffer.compare(last.manifest, scanned) === 0
     const order = Math.max(Date.now(), (last?.snapshot.order ?? 0) + 1)
-    const open = (last?.snapshot.open ?? []).filter(([other]) => other !== task && store.has(other))
+    const open = this.filterOpenTasks(last?.snapshot.open ?? [], request)
     const isResult = (path: string, result = placed.get(path)): boolean =>
       result !== undefined &&
       isUneditedResult(
@@ -155,6 +156,15 @@ export class Snapshots {
     writeFileSync(marker, '')
     store.placed.settle(folder, gone)
     return { ...tree, snapshot }
+  }
+
+  /** The snapshots of arrays, pools and kept tasks outlast their results by a day, so a snapshot alone does not show that its task is open. */
+  private filterOpenTasks(open: OpenTasks, { task, awaited }: ScanRequest): OpenTasks {
+    const listed = new Set(awaited?.tasks)
+    // A task that has ended after the list was made may be too new to be in it.
+    const isOver = (id: string): boolean =>
+      awaited !== undefined && !listed.has(id) && this.store.hasEndedBefore(id, awaited.atUnixMs)
+    return open.filter(([id]) => id !== task && this.store.has(id) && !isOver(id))
   }
 
   /** Whether the user has only appended to a text file. @param resultBytes the file's size after the last result was placed. */

@@ -31,6 +31,8 @@ import { Database } from './database.ts'
 import { DownloadedResultIndex, withWorkerFileStamps } from './placed-results.ts'
 import { type LoggedResult, ResultLog } from './result-log.ts'
 
+const COARSEST_FILE_TIME_MS = 2000
+
 export type Snapshot = StoredFileTree & { readonly snapshot: NonNullable<StoredFileTree['snapshot']> }
 
 export class FolderSnapshotStore {
@@ -88,6 +90,11 @@ export class FolderSnapshotStore {
     if (this.has(task)) writeFileSync(join(this.sent.folderOf(task), 'ended'), '')
   }
 
+  hasEndedBefore(task: string, unixMs: number): boolean {
+    const marker = statIfExists(join(this.sent.folderOf(task), 'ended'))
+    return marker !== undefined && marker.mtimeMs + COARSEST_FILE_TIME_MS < unixMs
+  }
+
   /** Stats a user's file. `local` has its real `stat` values; `listed` has those a snapshot would record (the worker's, for a result). */
   current(folder: string, path: string): { local: FileEntry; listed: FileEntry } | undefined {
     const stats = statIfExists(`${folder}/${path}`)
@@ -118,23 +125,25 @@ export class FolderSnapshotStore {
     return granted
   }
 
-  /** Deletes the oldest content that no task needs until `bytes` fit. @returns the number of deleted bytes. */
-  evict(bytes: number): number {
+  /** Deletes the oldest content that no task needs until `bytes` fit and `filesMax` files are left. @returns the number of deleted bytes. */
+  evict(bytes: number, filesMax: number = LIMITS.storedFilesMax): number {
     if (!existsSync(this.content.root)) return 0
     const pending = this.log.trim()
     const files = this.content.list()
-    this.usedBytes = files.reduce((sum, file) => sum + file.bytes, 0)
+    this.usedBytes = files.reduce((sum, file) => sum + file.diskBytes, 0)
     const excess = bytes - this.spaceLeft()
-    if (excess <= 0) return 0
+    let excessFiles = files.length - filesMax
+    if (excess <= 0 && excessFiles <= 0) return 0
     const needed = this.needed(pending)
     for (const id of listFolderIfExists(join(this.root, 'newest')))
       rmSync(join(this.newest.folderOf(id), 'stored'), { force: true })
     let deleted = 0
     for (const file of files) {
       const isWritten = basename(file.place).startsWith('part-') && this.held.size > 0
-      if (deleted >= excess || needed.has(file.place) || isWritten) continue
+      if ((deleted >= excess && excessFiles <= 0) || needed.has(file.place) || isWritten) continue
       rmSync(file.place)
-      deleted += file.bytes
+      deleted += file.diskBytes
+      excessFiles -= 1
     }
     this.usedBytes -= deleted
     this.evictions += 1
