@@ -58,7 +58,7 @@ const message = (method: 'send' | 'dispatch', type: TaskMessage['type'], nth = 1
 })
 
 /** A command to the guardian that was not sent. */
-const guardian = (kind: 'run' | 'end'): Hook => ({
+const guardian = (kind: 'run' | 'interrupt'): Hook => ({
   file: 'src/exec/guardian-process.ts',
   class: 'GuardianProcess',
   method: 'send',
@@ -90,7 +90,8 @@ export const HOOKS = {
   'renewal in flight': asked('lease.renew', 'after'),
   "renewal of the submitter's lease in flight": message('dispatch', 'remote_task_renew'),
   'cancel arrived': message('dispatch', 'remote_task_cancel'),
-  'cancel taken, still running': guardian('end'),
+  // The drill cancels `populi run` with Ctrl-C.
+  'cancel taken, still running': guardian('interrupt'),
   'ended, not noted': attempt('ended'),
   'result noted, not sent': message('send', 'remote_task_result'),
   'result arrived': message('dispatch', 'remote_task_result'),

@@ -69,7 +69,7 @@ export const STEPS: readonly Step[] = [
   attached('result noted, not sent', 'worker', 'reporting'),
   attached('result arrived', 'submitter', 'reporting'),
   attached('final, not acknowledged', 'submitter', 'final'),
-  attached('acknowledged, lease not released', 'worker', 'final'),
+  attached('acknowledged, lease not released', 'submitter', 'final'),
   detached('lease requested', 'submitter', 'leasing'),
   detached('offer taken, not started', 'worker', 'offered'),
   detached('output flowing', 'worker', 'running'),
