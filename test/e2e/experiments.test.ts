@@ -98,6 +98,15 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     },
   )
 
+  it('`wait` names a member that has written twice into a shared copy', NIGHTLY, async () => {
+    const script = `echo $POPULI_ARRAY_INDEX >> rows; [ $POPULI_ARRAY_INDEX = 1 ] || ! mkdir ${outside}/once`
+    const { err } = await user.does(
+      `populi wait $(${S} --shared-folder --name rows-${keeper} --retries 1 --array 1-2 -- sh -c '${script}')`,
+    )
+    expect(await user.out('sort rows | xargs')).toBe('1 2 2')
+    expect(err.match(/\S+ was restarted/g)).toEqual([`rows-${keeper}[2] was restarted`])
+  })
+
   it('E9, E10, E15: the files of a running member and of a cancelled array can be fetched, and `cancel` says how', async () => {
     const id = await user.out(
       `${S} --name tr-${keeper} --array 1-2%2 -- sh -c 'echo made | tee out-$POPULI_ARRAY_INDEX; ${until('never')}'`,

@@ -14,6 +14,7 @@ import {
   isPastPlacement,
   isTaskOnHold,
   type TaskRecord,
+  uploadedFolderOf,
 } from '../../task/index.ts'
 import type { TaskView } from '../control/views/task-view.ts'
 import { sleep } from '../transport/ports.ts'
@@ -154,11 +155,22 @@ export class TaskArrayDriver {
       await member.home()
       this.members.delete(member)
       this.recordDuration(member.task.record)
+      this.warnIfRestartedInSharedCopy(member.task.record)
     }
     this.array.handle({ type: 'member-ended', position, ...endOf(member) })
     if (hasReachedMaxFailures(this.record.array))
       for (const other of this.members) if (!isPastPlacement(other.task.record)) other.cancel()
     await this.fill()
+  }
+
+  /** A shared copy cannot take back what one attempt has written. */
+  private warnIfRestartedInSharedCopy({ work, attempts, starts, earlier = [], name }: TaskRecord): void {
+    // A worker can crash before it reports a start.
+    const wasRestarted = starts > 1 || earlier.some(({ number }) => number < attempts)
+    if (uploadedFolderOf(work)?.shared === undefined || !wasRestarted) return
+    this.array.addFolderWarnings([
+      `${name} was restarted, and the shared folder keeps what it had written before, so appended lines may be there twice`,
+    ])
   }
 
   /** Updates the average duration of array members. Measures from offer to result, since on a busy machine a member holds its core longer than it runs. */

@@ -178,6 +178,12 @@ export class Submission {
     await this.resultDownload.afterEnd()
   }
 
+  addFolderWarnings(more: readonly string[]): void {
+    const known = this.task.record.folder?.warnings ?? []
+    const warnings = [...new Set([...known, ...more])].slice(0, LIMITS.folderWarningsMax)
+    if (warnings.length > known.length) this.handle({ type: 'folder-updated', change: { warnings } })
+  }
+
   /** Records a result download. Also updates the parent array for late downloads and earlier attempts, which `member-ended` does not report. */
   private recordHome(home: DownloadState, attempt: number | undefined): void {
     const { partOf, folder, taskId, attempt: newest, earlier } = this.task.record

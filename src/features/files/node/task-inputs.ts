@@ -70,7 +70,8 @@ export class TaskInputs {
       starts > 0 && shared === undefined
         ? [`${record.name ?? `task ${task}`} was restarted on ${attempt?.nodeId}, ${beginning}`]
         : []
-    for (const id of [task, partOf]) this.addWarnings(id, [...warnings, ...newer, ...restart])
+    for (const id of [task, partOf ?? []].flat())
+      submitter.get(id)?.addFolderWarnings([...warnings, ...newer, ...restart])
     return { ...served, warnings, ...(resumes && { resumes: resultsIdOf(record, last) }) }
   }
 
@@ -117,12 +118,5 @@ export class TaskInputs {
         if (await Promise.race([arrived, sleep(scheduler, POLL_MS)])) break
     }
     return missing.filter(isMissing).map(({ task }) => task.taskId)
-  }
-
-  private addWarnings(id: TaskId | undefined, more: readonly string[]): void {
-    const submission = id && this.init.submitter.get(id)
-    const known = submission?.task.record.folder?.warnings ?? []
-    const warnings = [...new Set([...known, ...more])].slice(0, LIMITS.folderWarningsMax)
-    if (warnings.length > known.length) submission?.handle({ type: 'folder-updated', change: { warnings } })
   }
 }
