@@ -185,7 +185,7 @@ function conflictRemarks({ beside, moreBeside, refused = [], merged = [] }: Down
     )
   if (collisions.length > 0)
     remarks.push(
-      `several commands have written ${formatTruncatedList([...new Set(collisions.map(({ path }) => path))])} in copies of their own, so the other versions lie beside: ${formatTruncatedList(collisions.map(({ as }) => as))}; with \`--shared-folder\`, the members of an array on one machine use one copy`,
+      `several commands have written ${formatTruncatedList([...new Set(collisions.map(({ path }) => path))])} in copies of their own, so the other versions lie beside: ${formatTruncatedList(collisions.map(({ as }) => as))}; with \`--shared-folder\`, the members of an array on one machine use one copy, and \`--after\` lets one task wait for another`,
     )
   if (merged.length > 0)
     remarks.push(`lines that were appended at the same time are merged in ${formatTruncatedList(merged)}`)
@@ -241,10 +241,13 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
     remarks.push(
       `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + LIMITS.cancelledResultsKeptMs)}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,
     )
-  if (state === 'waiting')
-    remarks.push(
-      `${kept} of the task still ${files === 1 ? 'waits' : 'wait'} on ${node}: ${printable(error?.message ?? 'it cannot be reached')}\n  hint: ${printable(error?.hint?.replace('files TASK', `files ${taskId}`) ?? '')}`,
-    )
+  if (state === 'waiting') {
+    const why =
+      error === undefined
+        ? `; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'} now`
+        : `: ${printable(error.message)}\n  hint: ${printable(error.hint?.replace('files TASK', `files ${taskId}`) ?? '')}`
+    remarks.push(`${kept} of the task still ${files === 1 ? 'waits' : 'wait'} on ${node}${why}`)
+  }
   return remarks
 }
 

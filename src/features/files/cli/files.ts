@@ -108,7 +108,7 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   const { state, files = 0, atUnixMs = begunMs } = task.folder?.home ?? {}
   if (get && !cli.json && state === 'home' && files > 0 && atUnixMs < begunMs)
     await cli.say(
-      `populi: that was before this command; ${task.node} keeps results only until they are downloaded\n`,
+      `populi: that was before this command; ${task.node ?? 'a worker'} keeps results only until they are downloaded\n`,
     )
 }
 

@@ -37,6 +37,14 @@ it('says how the files of a cancelled task come home', async () => {
   ])
 })
 
+it('claims no outage while a download has not failed', async () => {
+  const control = new FakeControl()
+  control.detail = { ...DETAIL, ...withHome({ ...KEPT, state: 'waiting' }) }
+  expect((await cli(['files', '81'], { control })).err).toBe(
+    'populi: 4 files (1.9 GB) of the task still wait on attic; `populi files 81 --get` brings them now\n',
+  )
+})
+
 it('brings them, and returns 5 when they still wait', async () => {
   const control = new FakeControl()
   const home: Home = { ...NOTHING, state: 'home', files: 1, bytes: 5, names: ['a.txt'] }
