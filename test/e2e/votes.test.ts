@@ -47,7 +47,7 @@ it('3 real nodes: both laptops vote when one is set to `auto`, and lose their vo
   await rm(join(spare.dataDir, 'populi.toml'))
   await spare.up()
   await expectVoters('desk')
-  await expect.poll(() => desk.cli(['status'])).toMatch(/have\s+batteries\s+and\s+do\s+not\s+vote/)
+  await expect.poll(() => desk.cli(['status'])).toMatch(/laptop,\s+spare\s+do\s+not\s+vote/)
 })
 
 it('3 real nodes: the desktop grants leases while both laptops are off', async () => {
