@@ -107,6 +107,17 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     expect(err.match(/\S+ was restarted/g)).toEqual([`rows-${keeper}[2] was restarted`])
   })
 
+  it('`wait` names the members that a reboot has restarted in a shared copy', NIGHTLY, async () => {
+    const script = `n=$POPULI_ARRAY_INDEX; echo $n >> rows; touch ${outside}/$n; ${until('go')}`
+    const id = await user.out(`${S} --shared-folder --retries 1 --array 1-2%2 -- sh -c '${script}'`)
+    await user.does(`${until('1')}; ${until('2')}`)
+    for (const index of [1, 2]) await user.until(`populi task --json ${Number(id) + index}`, /"starts": ?1/)
+    await mesh.get('attic').end('SIGKILL')
+    await mesh.get('attic').up()
+    const { err } = await user.does(`touch ${outside}/go; populi wait ${id}`)
+    expect(err.match(/was restarted/g)).toHaveLength(2)
+  })
+
   it('E9, E10, E15: the files of a running member and of a cancelled array can be fetched, and `cancel` says how', async () => {
     const id = await user.out(
       `${S} --name tr-${keeper} --array 1-2%2 -- sh -c 'echo made | tee out-$POPULI_ARRAY_INDEX; ${until('never')}'`,
