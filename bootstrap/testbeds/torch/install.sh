@@ -1,9 +1,15 @@
 #!/usr/bin/env bash
 # Installs PyTorch for the tests with real trainings, into node_modules/.cache/torch. Needs micromamba.
 # The build is that of conda-forge, because the Linux wheel on PyPI brings several gigabytes of CUDA libraries.
+# With --examples, it adds the packages of bootstrap/examples, so that their test does not install them in each run.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 prefix=$PWD/node_modules/.cache/torch
 
 [ -x "$prefix/bin/torchrun" ] ||
   micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge pytorch-cpu=2.14.1 python=3.13 numpy=2.5.4
+
+if [ "${1-}" = --examples ]; then
+  "$prefix/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --root-user-action ignore \
+    -r bootstrap/examples/transcribe/requirements.txt -r bootstrap/examples/jupyter/requirements.txt
+fi
