@@ -163,6 +163,21 @@ for more in ({}, {"mayBeRunning": True}):
       expect(out).toBe('True\nFalse\n')
     })
 
+    it('a process whose link breaks before its first call is replaced', async () => {
+      await untilConnected(Object.values(nodes))
+      const { out } = await start(`import populi
+from populi._process import Process
+connect = Process._open_channel
+def break_once(self, *_):
+    Process._open_channel = connect
+    self.task._on_event({"type": "state", "state": "running", "reason": "worker_away"})
+    raise ConnectionResetError
+Process._open_channel = break_once
+with populi.Executor(1, on="attic") as pool:
+    print(pool.submit(abs, -7).result())`).ended()
+      expect(out).toBe('7\n')
+    })
+
     async function restart(
       name: 'laptop' | 'attic',
       signal: 'SIGTERM' | 'SIGKILL',

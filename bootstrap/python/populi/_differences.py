@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import contextlib
 import dis
+import logging
 import operator
 import os
 import re
@@ -16,7 +17,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from ._arrays import is_tensor
-from ._freezer import Call
+from ._freezer import Call, is_singleton, mutable_in
 from ._node import Json
 from ._pickler import Pickler, codes_in, globals_of, is_script, texts_in
 from ._script import namespace
@@ -37,15 +38,18 @@ def _is_own(file: object, roots: list[str]) -> bool:
     return file.endswith(".py") and is_near and not is_installed
 
 
+def _codes_of(names: dict[str, Any]) -> list[CodeType]:
+    """The functions and methods of a module."""
+    values = list(names.values())
+    values += [one for kind in values if isinstance(kind, type) for one in vars(kind).values()]
+    codes = (one.__code__ for one in values if type(one) is FunctionType)
+    return [one for one in codes if one.co_filename == names["__file__"]]
+
+
 def _is_outdated(names: dict[str, Any], tree: ast.Module) -> bool:
     """Whether a function or method differs from its source. pytest rewrites those of tests."""
-    file, values = names["__file__"], list(names.values())
-    values += [one for kind in values if isinstance(kind, type) for one in vars(kind).values()]
-    codes = [one.__code__ for one in values if type(one) is FunctionType]
-    current = set(codes_in(compile(tree, file, "exec", dont_inherit=True)))
-    return "@pytest_ar" not in names and any(
-        one.co_filename == file and one not in current for one in codes
-    )
+    current = set(codes_in(compile(tree, names["__file__"], "exec", dont_inherit=True)))
+    return "@pytest_ar" not in names and any(one not in current for one in _codes_of(names))
 
 
 def _iterates(code: CodeType, name: str) -> bool:
@@ -90,6 +94,8 @@ class Differences:
         self._variables: set[str] = set()
         self._paths: set[str] = set()
         self._literals: dict[str, dict[str, object]] = {}
+        # The sentinels of the project's modules, and the globals that their functions use.
+        self._module_state: list[tuple[str, str]] = []
         self._modules: set[str] = set()
         self._module_count = 0
 
@@ -97,6 +103,8 @@ class Differences:
         for function in pickler.definitions:
             if isinstance(function, FunctionType):
                 self._inspect_function(function)
+        if not pickler.is_call:
+            self._inspect_module_state(pickler)
         if any(kind.__module__ == "optuna.storages._in_memory" for kind in pickler.kinds):
             self._warn(
                 "the call gets a copy of the Optuna study, so what it suggests or reports is "
@@ -118,6 +126,19 @@ class Differences:
             self._warn(
                 f"a call names {self._root}, but its copy has another path; use relative ones"
             )
+
+    def _inspect_module_state(self, pickler: Pickler) -> None:
+        """After `from config import SETTINGS`, one object here becomes two in a process."""
+        self._read_new_modules()
+        copied = mutable_in(pickler) if self._module_state else {}
+        for module, name in self._module_state:
+            value = getattr(sys.modules.get(module), name, None)
+            is_shared = issubclass(type(value), logging.Logger | FunctionType)
+            if id(value) in copied and not is_shared and not is_singleton(value):
+                self._warn(
+                    f"a call gets a copy of `{name}`, apart from the one in {module}; "
+                    f"write `{module}.{name}` in the call"
+                )
 
     def _inspect_function(self, function: FunctionType) -> None:
         code, names = function.__code__, function.__globals__
@@ -166,8 +187,9 @@ class Differences:
             names = {one.__name__ for one in map(module_of, values) if one}
             # The modules of the project pass on what they import.
             for own in names & self._literals.keys():
-                imported = map(module_of, list(vars(sys.modules[own]).values()))
-                names |= {one.__name__ for one in imported if one}
+                values += vars(sys.modules[own]).values()
+            names |= {one.__name__ for one in map(module_of, values) if one}
+            names |= {"logging" for one in values if issubclass(type(one), logging.Logger)}
             return {name.partition(".")[0] for name in names}
 
         for setting, module in settings.copy().items():
@@ -186,6 +208,12 @@ class Differences:
         """Only the process can tell whether these matter: an initializer may have set them."""
         if self._root is not None and os.getcwd() != self._cwd:
             self._warn(f"calls still run in the copy of {self._cwd}; make a new pool after chdir")
+        self._read_new_modules()
+        variables = [name for name in self._variables.copy() if name in os.environ]
+        paths = list(self._paths) if self._runs_in_home else None
+        return variables, list(self._changed_literals()), paths
+
+    def _read_new_modules(self) -> None:
         if len(sys.modules) != self._module_count:
             modules = sys.modules.copy()
             for name in modules.keys() - self._modules:
@@ -193,9 +221,6 @@ class Differences:
                     # This does not make a lazy module load itself.
                     self._read_module(name, object.__getattribute__(modules[name], "__dict__"))
             self._modules, self._module_count = set(modules), len(modules)
-        variables = [name for name in self._variables.copy() if name in os.environ]
-        paths = list(self._paths) if self._runs_in_home else None
-        return variables, list(self._changed_literals()), paths
 
     def _read_module(self, name: str, names: dict[str, Any]) -> None:
         if is_script(names) or not _is_own(names.get("__file__"), self._roots):
@@ -206,6 +231,9 @@ class Differences:
             self._warn(
                 f"the module {name} was edited after its import, and calls get the new version"
             )
+        used = {one for code in _codes_of(names) for one in globals_of(code)}
+        used |= {one for one, value in names.items() if type(value) is object}
+        self._module_state += [(name, one) for one in sorted(used & names.keys())]
         self._literals[name] = _literals_in(tree.body)
         self._variables |= set(
             re.findall(r"""(?:environ(?:\[|\.get\()|getenv\()["'](\w+)""", source)

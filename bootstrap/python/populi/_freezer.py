@@ -69,7 +69,7 @@ class _LinkingPickler(Pickler):
         return place and (place[1].number, place[2])
 
 
-def _mutable_in(pickler: Pickler) -> dict[int, tuple[int, Any]]:
+def mutable_in(pickler: Pickler) -> dict[int, tuple[int, Any]]:
     copied = {id(one) for one in pickler.definitions}
 
     def can_change(kind: type) -> bool:
@@ -88,7 +88,7 @@ def _mutable_in(pickler: Pickler) -> dict[int, tuple[int, Any]]:
     }
 
 
-def _is_singleton(value: object) -> bool:
+def is_singleton(value: object) -> bool:
     """Such as `torch.float32`, which is pickled as its name and ties no variables together."""
     try:
         return not hasattr(value, "__len__") and isinstance(value.__reduce_ex__(5), str)
@@ -147,14 +147,14 @@ class Freezer:
             # Slices of these arrays may have been copied before they were found.
             checked.clear()
             return self._update(needs, checked, is_repeated=True)
-        objects = {key: _mutable_in(checked[key]) for key in changed}
+        objects = {key: mutable_in(checked[key]) for key in changed}
         current = {key: one for key, one in self._newest.items() if changed and key not in changed}
         for key in (key for key in keys if key in changed):
             shared: dict[int, _Place] = {}
             for other, newest in current.items():
                 common = newest.objects.keys() & objects[key].keys()
                 found = {at: newest.objects[at] for at in common}
-                found = {at: one for at, one in found.items() if not _is_singleton(one[0])}
+                found = {at: one for at, one in found.items() if not is_singleton(one[0])}
                 if found and other not in checked:
                     # The call may not use it, but a link brings it along, with its classes.
                     for one in changed:
@@ -217,7 +217,7 @@ class Freezer:
         unlinked = pickler.frozen
         if shared:
             pickler = self._pickle(variable, _LinkingPickler(self._blocks, shared))
-            objects = _mutable_in(pickler)
+            objects = mutable_in(pickler)
         links = {version for _, version, _ in shared.values()}
         version = Version(variable.key, pickler.frozen, links, self._is_same_object(variable))
         self._written.pop(variable.key, None)

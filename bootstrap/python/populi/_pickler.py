@@ -133,7 +133,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         file = SimpleNamespace(write=lambda data: frozen[0].extend(blocks.copy(data)))
         super().__init__(file, 5, lambda buffer: frozen.append(blocks.copy(buffer.raw())))
         self._blocks = blocks
-        self._is_call = is_call
+        self.is_call = is_call
         self.frozen = frozen
         self.needs: list[Variable] = []
         self.filled_caches: list[str] = []
@@ -163,12 +163,12 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if kind is weakref.WeakKeyDictionary:
             # `functools.singledispatch` has one.
             return kind, (), None, None, iter(list(value.items()))
-        if not self._is_call and (array := reduce_array(value, self._blocks.arrays)):
+        if not self.is_call and (array := reduce_array(value, self._blocks.arrays)):
             return array
-        self.has_copied_view |= not self._is_call and is_copied_view(value)
+        self.has_copied_view |= not self.is_call and is_copied_view(value)
         if value is dataclasses.MISSING:
             return _script.imported, ("dataclasses", "MISSING")
-        if kind in _LOCKS and not self._is_call:
+        if kind in _LOCKS and not self.is_call:
             return _script.make_lock, (kind is _LOCKS[1],)
         if kind is io.TextIOWrapper and "+" in getattr(value, "mode", ""):
             raise pickle.PicklingError(f"cannot pickle {value.name}, which is open for writing")
@@ -180,7 +180,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         variable = _variable_of(function)
         if variable is not None:
             self.needs.append(variable)
-            if self._is_call and isinstance(variable.holder, Namespace):
+            if self.is_call and isinstance(variable.holder, Namespace):
                 return _script.global_named, (variable.holder.key, variable.name)
         if not isinstance(function, FunctionType):
             if function.__module__ != "__main__" and "<" not in function.__qualname__:

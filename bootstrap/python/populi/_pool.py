@@ -345,6 +345,9 @@ class Pool:
             with contextlib.suppress(Error):
                 self._folder.replace(snapshot)
                 return True
+        # The link broke before the first call, so nothing has run that could be repeated.
+        if process.task.was_away and not self._processes[process].is_connected:
+            return True
         # A machine that has taken processes before may be restarting.
         if not process.task.was_interrupted and not (self._machines and process.task.has_never_run):
             return False

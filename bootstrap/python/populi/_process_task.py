@@ -76,6 +76,7 @@ class ProcessTask:
         self.has_waited = False
         self.is_placed = False
         self.away_since: float | None = None
+        self.was_away = False
         self.result: Json | None = None
         self.ended = threading.Event()
         # The process sets these.
@@ -145,6 +146,7 @@ class ProcessTask:
     def _note_away(self, is_away: bool) -> None:
         self.away_since = (self.away_since or time.monotonic()) if is_away else None
         if is_away:
+            self.was_away = True
             self._disconnect()
 
     @property

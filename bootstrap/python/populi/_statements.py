@@ -20,7 +20,7 @@ from ._script import namespace
 
 _CACHED_SOURCES_MAX = 64
 _SEEDING = re.compile(r"\bseed|_seed|set_default_dtype|set_grad_enabled|set_config|seterr")
-_SETTER = re.compile(r"\.(set_|use|register|update|enable|disable)\w*$")
+_SETTER = re.compile(r"\.(set_|use|register|update|enable|disable|(basic|dict|file)Config)\w*$")
 SEEDING = "(seeding)"
 """Stands for the generators and settings of libraries."""
 

@@ -894,6 +894,20 @@ import numpy as np
 np.set_printoptions(precision=2)
 call(lambda: str(np.ones(1) / 3))
 
+# %% logging is set up here [says `logging.basicConfig` here does not reach]
+import logging
+
+logging.basicConfig(level=logging.INFO)
+log = logging.getLogger("training")
+call(lambda: log.getEffectiveLevel())
+
+# %% an object is imported from a module that uses it too [says gets a copy of `CONFIG`]
+Path("util.py").write_text("CONFIG = {}\ndef rate():\n return CONFIG.get('rate')")
+from util import CONFIG, rate
+
+pool = Pool(1, files=True)
+call(lambda: CONFIG.update(rate=5) or rate())
+
 # %% a function of a module is replaced [says `random.random` here does not reach]
 random.random = int
 call(lambda: random.random())
