@@ -146,6 +146,13 @@ it.each(['pause', 'remove'])(
 
 it.each([
   ['is back', (scene: Scene) => Promise.resolve(heal(scene))],
+  [
+    'is retired',
+    ({ mesh }: Scene) =>
+      mesh
+        .get('desk')
+        .node.orders.give({ subject: mesh.get('box').peer, field: 'retire', on: true, reason: undefined }),
+  ],
   ['is expelled', (scene: Scene) => expel(scene.mesh, 'desk', 'box')],
 ])('3 voters: a version for another machine begins only when the former one %s', async (_, settle) => {
   const scene = await night(THREE)

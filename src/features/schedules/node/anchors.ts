@@ -1,7 +1,7 @@
 /**
  * The leader's side of schedules that are pinned to a machine with `--on` (ADR 0071). The *anchor* in the log is the machine that may be
  * running a schedule without a leader. It is set before that machine gets its copy, and changes only when the machine has confirmed that
- * it has dropped the copy, or is expelled.
+ * it has dropped the copy, or is retired or expelled.
  */
 
 import { findLastRunDueTime, type LeaderScheduleCommand, type Schedule } from '../../../authority/index.ts'
@@ -69,6 +69,8 @@ export class ScheduleAnchorSync {
     const isLeaving = anchor !== wanted
     const state = `${versions[0].number} ${versions[0].atUnixMs} ${isPaused} ${isLeaving}`
     const isThere = this.isThere(anchor)
+    if (isLeaving && !isThere && node.orders.adminState(anchor).isRetired)
+      return { type: 'schedule.anchor', name }
     if (isThere && this.confirmed.get(name) === state && !isDue && !isLeaving) return undefined
     this.confirmed.delete(name)
     const own = isThere ? await this.sync(row, anchor, !isPaused && !isLeaving) : undefined

@@ -118,7 +118,8 @@ function formerMachine(context: ScheduleContext, row: Schedule): string | undefi
   const former =
     row.anchor === findPinnedMachine(context, row) ? undefined : findUnreachableAnchor(context, row)
   return (
-    former && `${former} may still run the former version; this one begins when ${former} is back or expelled`
+    former &&
+    `${former} may still run the former version; this one begins when ${former} is back, retired or expelled`
   )
 }
 
