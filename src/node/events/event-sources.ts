@@ -260,7 +260,7 @@ export class EventRecorder {
       exitCode,
       signal,
       quiet,
-      name: attempt.work && defaultTaskNameOf(attempt.work),
+      name: attempt.shared?.name ?? (attempt.work && defaultTaskNameOf(attempt.work)),
       arrayIndex: arrayIndexOf(attempt.work),
       ranMs,
       runState,

@@ -159,6 +159,17 @@ describe('composed nodes over a virtual network', () => {
 
   const run = (on: string) => ({ argv: ['sleep', '4000'], on, cwd: undefined, env: {}, timeoutMs: undefined })
 
+  test('3 nodes: the worker calls a task by its name, so that rules match while the submitter is away', async () => {
+    await start()
+    const submission = mesh
+      .get('a')
+      .node.submitter.submit({ ...run('b'), name: 'backup' }, () => Promise.resolve())
+    await mesh.time.until('it ends', () => submission.isEnded, 60_000)
+    expect(mesh.get('b').events.find(({ type }) => type === 'task:ended')?.detail).toMatchObject({
+      name: 'backup',
+    })
+  })
+
   test('3 nodes: a task on another node is told at its submitter, its worker, and by the leases everywhere', async () => {
     await start()
     const submission = mesh.get('a').node.submitter.submit(run('b'), () => Promise.resolve())
