@@ -21,9 +21,11 @@ export function mergeDownloadStates(one: DownloadState, other: DownloadState): D
     (one.moreBeside ?? 0) + (other.moreBeside ?? 0) + Math.max(0, beside.length - LIMITS.namedPathsMax)
   const refused = [...(one.refused ?? []), ...(other.refused ?? [])].slice(0, LIMITS.namedPathsMax)
   const merged = union(one.merged ?? [], other.merged ?? []).slice(0, LIMITS.placedNamesMax)
+  const deduplicated = union(one.deduplicated ?? [], other.deduplicated ?? []).slice(0, LIMITS.placedNamesMax)
   return {
     ...other,
     ...(merged.length > 0 && { merged }),
+    ...(deduplicated.length > 0 && { deduplicated }),
     files: one.files + other.files - other.names.filter((name) => one.names.includes(name)).length,
     bytes: one.bytes + other.bytes,
     names: union(one.names, other.names).slice(0, LIMITS.placedNamesMax),

@@ -95,11 +95,15 @@ const downloadStateSchema = z.object({
         as: z.string(),
         because: z.string().optional(),
         isCollision: z.boolean().optional(),
+        /** The task or array that made the file, in a download from a keeper, which covers several. */
+        task: z.string().optional(),
       }),
     )
     .default([]),
   /** Text files in which lines appended by several writers were merged. */
   merged: z.array(z.string()).optional(),
+  /** Text files in which equal lines from the command and from a local writer were kept only once. */
+  deduplicated: z.array(z.string()).optional(),
   /** The number of further conflicts that did not fit into the `beside` list. */
   moreBeside: z.number().optional(),
   /** Result files that were not allowed to be written to their destination. */

@@ -66,6 +66,99 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     expect(out).toBe('results.csv\n1 2 3 4 5 6')
   })
 
+  it('a report that does not wait for a sweep from its folder is warned', async () => {
+    const sweep = await user.out(`${S} --array 1-2 -- sh -c '${until('go')}'`)
+    const warning = `the array ${sweep} from this folder has not ended`
+    expect((await user.does('populi run --files --on attic -- true')).err).toContain(warning)
+    expect((await user.does(`${S} -- true`)).err).toContain(warning)
+    const { err } =
+      await user.does(`id=$(${S} --after ${sweep} -- true); touch ${outside}/go; populi wait ${sweep} $id
+      populi run --files --on attic -- true`)
+    expect(err).not.toContain(warning)
+  })
+
+  it('a row that was also appended at home, and a deleted result that --after brings back, are named', async () => {
+    const { err } = await user.does(`echo loss > rows.csv
+      id=$(${S} -- sh -c '${until('go')}; echo 0.5 >> rows.csv; touch bad good')
+      echo 0.5 >> rows.csv; touch ${outside}/go; populi wait $id
+      rm bad; populi wait $(${S} --after $id -- true)`)
+    expect(err).toContain('kept only once in rows.csv')
+    expect(err).toMatch(/no longer in the folder: bad$/m)
+  })
+
+  it('a retry warns of the files that a cancelled task has left, and its advice continues from them', async () => {
+    const { err } =
+      await user.does(`id=$(${S} -- sh -c 'echo row >> rows; touch ${outside}/began; ${until('go')}')
+      ${until('began')}; populi cancel $id; populi retry $id`)
+    const advice = /starts without the files .* type `(.*)`/.exec(err)?.[1]
+    expect(advice, err).toBeDefined()
+    const rows = await user.out(
+      `{ ${advice}; } >/dev/null; touch ${outside}/go; populi wait -q last; cat rows`,
+    )
+    expect(rows).toBe('row\nrow')
+  })
+
+  it('a database that was also fetched while it was open has all rows, and a deleted file is named', async () => {
+    write(
+      'serve.py',
+      `import os, sqlite3
+db = sqlite3.connect("db", isolation_level=None)
+db.executescript("pragma journal_mode=wal; create table t (n); insert into t values (1)")
+os.system("touch lock ${outside}/began; ${until('go')}; rm lock")
+db.execute("insert into t values (2)")
+db.close()`,
+    )
+    const { out, err } = await user.does(`id=$(${S} -- python3 serve.py); ${until('began')}
+      until [ -e db-wal ]; do populi files $id --get >&2; done; touch ${outside}/go; populi wait $id >&2
+      python3 -c 'import sqlite3; print(*sqlite3.connect("db").execute("select n from t"))'`)
+    expect(out.trim()).toBe('(1,) (2,)')
+    expect(err).toContain('the command deleted lock; here it is kept')
+  })
+
+  it('a late result does not replace that of a later command, which has the old content', async () => {
+    const out =
+      await user.out(`echo A > out; id=$(${S} -- sh -c 'touch ${outside}/began; ${until('go')}; echo B > out')
+      ${until('began')}; populi run --files --on attic -- sh -c 'echo A > out'
+      touch ${outside}/go; populi wait -q $id; cat out out.from-*`)
+    expect(out).toBe('A\nB')
+  })
+
+  it('a task says that it lacks the files of a task in --after that a reboot has ended', async () => {
+    const id = await user.out(`id=$(${S} -- sh -c 'touch part ${outside}/began; ${until('never')}')
+      ${until('began')}; ${S} --after $id:any -- ls`)
+    await mesh.get('attic').end('SIGKILL')
+    await mesh.get('attic').up()
+    expect((await user.does(`populi wait ${id}`)).err).toMatch(
+      /without the files that task \d+ in --after has left/,
+    )
+  })
+
+  it('a journal stays with its own version of a database that was also opened at home', async () => {
+    write(
+      'serve.py',
+      `import os, sqlite3
+db = sqlite3.connect("db", isolation_level=None)
+db.executescript("pragma journal_mode=wal; create table t (n); insert into t values (1)")
+os.system("touch ${outside}/began; ${until('go')}")
+db.execute("insert into t values (2)")
+os._exit(0)`,
+    )
+    write(
+      'rows.py',
+      'import sqlite3, sys\ndb = sqlite3.connect(sys.argv[1])\nprint(*db.execute("select n from t"))\ndb.close()',
+    )
+    const out = await user.out(`id=$(${S} -- python3 serve.py); ${until('began')}
+      until [ -e db-wal ]; do populi files $id --get >&2 || :; done; python3 rows.py db
+      touch ${outside}/go; populi wait -q $id; python3 rows.py db; python3 rows.py db.from-*[0-9]`)
+    expect(out.split('\n')).toEqual(['(1,)', '(1,)', '(1,) (2,)'])
+  })
+
+  it('a retry names an ignored result that it leaves out after an edit', async () => {
+    const { err } = await user.does(`echo db > .gitignore; id=$(${S} -- sh -c 'echo row >> db')
+      populi wait -q $id; echo edited > db; populi wait -q $(populi retry $id)`)
+    expect(err).toContain('left out: db')
+  })
+
   it('E5: members at the same time have one SQLite file with --shared-folder, which a collision names once', async () => {
     write(
       'add.py',

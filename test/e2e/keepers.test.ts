@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
-import { untilConnected, untilTask } from './support/conditions.ts'
+import { NIGHTLY } from '../nightly.ts'
+import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
 import { TestMesh, typedIn } from './support/mesh.ts'
 
 let mesh: TestMesh
@@ -265,6 +266,62 @@ it('3 real nodes: a conflict is reported by the step that has made the file, alt
   expect((await typed(laptop, 'wait', second)).err).toContain('m.from-keeper-1.txt')
 })
 
+it('3 real nodes: a task does not claim the conflict file of another one that wrote the same path', async () => {
+  await writeFile(join(project, 'm.txt'), 'base\n')
+  const first = await submit(['--files'], `${until('go')}; echo first > m.txt`)
+  await writeFile(join(project, 'm.txt'), 'edited\n')
+  const second = await submit(['--files'], `${until('later')}; echo second > m.txt`)
+  await writeFile(join(outside, 'go'), '')
+  expect((await typed(laptop, 'wait', first)).out).toContain('came home: m.from-keeper-1.txt')
+  await writeFile(join(outside, 'later'), '')
+
+  expect((await typed(laptop, 'wait', second)).out).toContain('came home: m.txt')
+  expect(await read('m.txt')).toBe('second\n')
+})
+
+it(
+  '3 real nodes: a task that is submitted offline waits for the keeper that has results of its folder',
+  NIGHTLY,
+  async () => {
+    await writeFile(join(project, 'model'), 'old\n')
+    const training = await submit(['--files'], `${until('go')}; echo new > model`)
+    const openLid = sleeps(laptop)
+    await writeFile(join(outside, 'go'), '')
+    await nas.cli(['wait', training])
+    const [wakeNas, wakeDesk] = [sleeps(nas), sleeps(desk)]
+    openLid()
+    for (const name of ['nas', 'desk']) await untilAllSee([laptop], name, { status: 'dead' })
+    const offline = async (...args: string[]) =>
+      (await typed(laptop, 'submit', '--on', 'desk', ...args)).out.trim()
+    const evaluation = await offline('--files', '--', 'cat', 'model')
+    const unrelated = await offline('--', 'true')
+
+    wakeDesk()
+    await untilTask(laptop, unrelated, { state: 'completed', submitter: 'desk' })
+    wakeNas()
+
+    await untilTask(laptop, evaluation, { state: 'completed' })
+    expect((await typed(laptop, 'logs', evaluation)).out).toBe('new\n')
+  },
+)
+
+it('3 real nodes: results can be copied from their worker while the keeper is lost', async () => {
+  const id = await submit(
+    ['--files', '--on', 'desk', '--keeper', 'nas'],
+    `echo saved > notes; echo begun; ${until('go')}`,
+  )
+  await expect.poll(async () => (await typed(laptop, 'logs', id)).out).toBe('begun\n')
+  await nas.end('SIGKILL')
+  onTestFinished(() => nas.up())
+  await writeFile(join(outside, 'go'), '')
+  const advice = async () =>
+    /`populi (cp .*)`/.exec((await typed(laptop, 'files', id, '--on', 'desk')).out)?.[1] ?? ''
+  await expect.poll(advice).not.toBe('')
+
+  expect(await typed(laptop, ...(await advice()).split(' '))).toMatchObject({ code: 0 })
+  expect(await read(`results-${id}-1/notes`)).toBe('saved\n')
+})
+
 it('3 real nodes: a hand-over without an answer shows in `status` and `depends`, and can be cancelled', async () => {
   await laptop.cli(['wait', await submit([], 'true')])
   const wake = sleeps(nas)
@@ -280,6 +337,17 @@ it('3 real nodes: a hand-over without an answer shows in `status` and `depends`,
   wake()
 
   expect(await json(laptop, 'wait', taskId)).toMatchObject({ state: 'cancelled' })
+})
+
+it('3 real nodes: the kill switch ends a task that runs on its keeper', async () => {
+  const id = await submit(['--on', 'nas'], until('never'))
+  await untilTask(nas, id, { state: 'running' })
+
+  await nas.cli(['rollout', 'back', '--now'])
+
+  await untilTask(nas, id, { state: 'cancelled' })
+  await nas.cli(['switch', 'remote', 'on'])
+  await untilAllSee(mesh.nodes, 'nas', { remoteExecute: true })
 })
 
 it('3 real nodes: a keeper ends the tasks of a machine that is expelled', async () => {

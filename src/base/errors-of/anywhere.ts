@@ -14,7 +14,7 @@ export const CROSS_MACHINE_TASK_ERRORS = {
     'only {submitter} can do this for task {taskId}, and it cannot be asked now',
     503,
     5,
-    'try again when {submitter} is back; `populi task {taskId}` shows what is known without it',
+    'try again when {submitter} is back; `populi task {taskId}` shows what is known without it, and `populi files {taskId} --on WORKER` finds its results',
   ),
   'task.asker_barred': entry(
     '{node} is {how}, so it may not use the tasks of other machines',

@@ -9,7 +9,7 @@ import { TransferProgressLine } from '../files-line.ts'
 import { checkNodeSupportsOptions, checkNodeSupportsRequest, isOlderNode } from '../older-node.ts'
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
-import { formatSnapshotSpaceWarning, formatUploadSummary } from '../render/files.ts'
+import { findWaitingResults, formatSnapshotSpaceWarning, formatUploadSummary } from '../render/files.ts'
 import { formatUploadWarnings } from '../render/index.ts'
 import { formatTaskEndClause } from '../render/task.ts'
 import { duration } from '../render/time.ts'
@@ -207,10 +207,15 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         if (force === true) await giveUp(cli, task)
         const again = await cli.client.retry(task, { onlyFailed, ...secrets })
         await cli.answer(again, idLine)
-        for (const remark of cli.json
-          ? []
-          : [...formatUploadWarnings(again.folder?.sent ?? {}, undefined), retryText(again)])
-          if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
+        if (cli.json) return
+        const { sent, inside } = again.folder ?? {}
+        const remarks = [
+          sent?.leftOut.length ? formatUploadSummary(sent, inside) : undefined,
+          ...formatUploadWarnings(sent ?? {}, undefined),
+          await unfetchedText(cli, task, again, onlyFailed),
+          retryText(again),
+        ]
+        for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
       },
     },
   )
@@ -221,6 +226,22 @@ export function addRetryCommand(cli: Cli, program: Command): void {
       'first give an unfinished task up, as `populi cancel --force` does; both may then run at once',
     )
   addRetryVariableOptions(command)
+}
+
+/** At home, a command that is started again finds what it had written before it was interrupted. */
+async function unfetchedText(
+  cli: Cli,
+  id: TaskId,
+  again: TaskView,
+  onlyFailed: boolean,
+): Promise<string | undefined> {
+  // The new task exists already, so a failed lookup must not fail the command.
+  const old = again.folder && (await cli.client.task(id).catch(() => undefined))
+  const waiting = old && findWaitingResults(old, cli.io.now())
+  if (waiting === undefined) return undefined
+  const except = old?.folder?.checkpoint?.home === undefined ? '' : ', except its checkpoints'
+  const commands = `populi cancel ${again.taskId}; populi files ${id} --get && populi retry ${onlyFailed ? '--failed ' : ''}${id}`
+  return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}; to continue from them, type \`${commands}\``
 }
 
 function retryText(task: TaskView): string | undefined {

@@ -175,7 +175,13 @@ export function formatPathsKeptOnWorker(
   return `${formatTruncatedList(paths)} ${paths.length === 1 ? 'stays' : 'stay'} on ${node} for the next command; \`populi cp ${taskId}:PATH .\` fetches from there`
 }
 
-function conflictRemarks({ beside, moreBeside, refused = [], merged = [] }: DownloadStateView): string[] {
+function conflictRemarks({
+  beside,
+  moreBeside,
+  refused = [],
+  merged = [],
+  deduplicated = [],
+}: DownloadStateView): string[] {
   const collisions = beside.filter(({ isCollision, because }) => isCollision && because !== 'steers')
   const remarks = beside
     .filter((one) => !collisions.includes(one))
@@ -189,6 +195,10 @@ function conflictRemarks({ beside, moreBeside, refused = [], merged = [] }: Down
     )
   if (merged.length > 0)
     remarks.push(`lines that were appended at the same time are merged in ${formatTruncatedList(merged)}`)
+  if (deduplicated.length > 0)
+    remarks.push(
+      `lines that the command appended were added here as well, and are kept only once in ${formatTruncatedList(deduplicated)}`,
+    )
   if (moreBeside !== undefined)
     remarks.push(`${moreBeside} more results lie beside files of yours, with \`.from-\` in their names`)
   if (refused.length > 0)

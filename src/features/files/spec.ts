@@ -70,7 +70,16 @@ export const storedFilesViewSchema = z.lazy(() =>
       z.object({ name: text, of: optional(nodeIdField), ...size, unusedMs: count, isTaken: z.boolean() }),
     ),
     /** Results that their submitter has not downloaded yet. */
-    results: list(z.object({ taskId: taskIdField, ...size, ageMs: count, leftMs: count })),
+    results: list(
+      z.object({
+        taskId: taskIdField,
+        ...size,
+        ageMs: count,
+        leftMs: count,
+        /** The folder with these results on that machine. Absent before version 0.4. */
+        path: optional(text),
+      }),
+    ),
     /** The file count and size of the content store, which holds snapshots and earlier results. */
     stored: optional(z.object(size)),
     /** The free space for more files. */

@@ -376,7 +376,7 @@ export const SETTINGS = {
     kind: durationMsKind(0, LIMITS.commandTimeoutMsMax),
     default: undefined,
     defaultText: 'never, which means that running tasks may finish',
-    doc: 'How long a task may keep a GPU after the owner has started to use it. After this time the task gets TERM and its `--grace`, and starts again when a GPU is free, without using a retry. Programs in containers count as programs of the owner, even if the task has started them.',
+    doc: 'How long a task may keep a GPU after the owner has started to use it. After this time the task gets TERM and its `--grace`, and starts again when a GPU is free, without using a retry. A container that a task starts with `docker run` instead of `--image` counts as a program of the owner.',
   }),
   gpuQuarantineMs: defineSetting({
     key: 'gpu.quarantineMs',

@@ -31,8 +31,10 @@ export function createSwitchControl(
       worker.endTasksOfOthers()
       for (const tell of hooks.all('onRemoteWorkEnded')) tell()
       for (const submission of submitter.unfinished()) {
-        const { attempt } = submission.task.record
-        if (attempt?.mayExecute === true && attempt.peer !== transport.self) submission.cancel()
+        const { attempt, typedOn } = submission.task.record
+        // A kept task is remote work even if it runs on its keeper.
+        if (attempt?.mayExecute === true && (attempt.peer !== transport.self || typedOn !== undefined))
+          submission.cancel()
       }
     },
   })

@@ -19,7 +19,7 @@ import {
 } from '../../../cli/render/index.ts'
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../spec.ts'
-import { formatKeptFiles } from './kept.ts'
+import { formatKeptFiles, formatKeptResults } from './kept.ts'
 
 const POLL_EVERY_MS = 250
 /** The same exit code as `net.peer_unreachable`. */
@@ -42,11 +42,15 @@ export function addFiles(cli: Cli, program: Command): void {
     run: async (options, [task]) => {
       if (task === undefined)
         await (options.get && options.attempt === undefined ? getAllResults : showKept)(cli, options)
+      else if (options.on !== undefined) await showKeptResults(cli, await cli.task(task), options)
       else await showResults(cli, await cli.task(task, options.delete), options)
     },
   })
     .argument('[task]', 'id or name of a task, or `last`')
-    .option('--on <node>', 'show what this machine keeps, instead of the own one')
+    .option(
+      '--on <node>',
+      'show what this machine keeps, instead of the own one; with a task, how to copy its results from there',
+    )
     .option('--get', 'download the files of the task; without a task, all results that wait for this machine')
     .option(
       '--attempt <n>',
@@ -66,13 +70,31 @@ async function showKept(cli: Cli, { on, attempt, delete: deletes = false }: File
   await cli.answer(kept, (view) => formatKeptFiles(view, cli.io.now(), cli.display))
 }
 
+/** Asks only the worker, so it also works when the task's submitter or keeper is gone for good. */
+async function showKeptResults(
+  cli: Cli,
+  id: TaskId,
+  { on = '', get, attempt, delete: deletes }: FilesOptions,
+): Promise<void> {
+  if (get || deletes || attempt !== undefined)
+    throw refused('--on', on, 'a task only without --get, --delete and --attempt')
+  const { node, results } = await cli.clientOf(FILES_CALLS).kept({ on, deletes: false })
+  await cli.answer({ node, results: results.filter(({ taskId }) => taskId === id) }, (view) =>
+    formatKeptResults(view, id),
+  )
+}
+
 async function getAllResults(cli: Cli, { on, delete: deletes }: FilesOptions): Promise<void> {
   if (deletes || on !== undefined) throw refused(deletes ? '--delete' : '--on', '--get', 'one of the two')
   const [{ nodeId }, tasks] = await Promise.all([cli.client.status(), cli.client.tasks()])
   const waiting = tasks
     .filter((task) => (task.typedOn ?? nodeId) === nodeId && findWaitingResults(task, cli.io.now()))
     .toSorted((one, other) => one.createdUnixMs - other.createdUnixMs)
-  if (waiting.length === 0 && !cli.json) await cli.io.stdout.write('No results wait for this machine.\n')
+  // A task at a keeper that is out of reach also reads as unfinished.
+  const isOpen = tasks.some(({ folder, endedUnixMs }) => folder && endedUnixMs === undefined)
+  const more = isOpen ? ' More may come from the unfinished tasks in `populi tasks`.' : ''
+  if (waiting.length === 0 && !cli.json)
+    await cli.io.stdout.write(`No results wait for this machine.${more}\n`)
   for (const { taskId, folder } of waiting) {
     if (!cli.json) await cli.io.stdout.write(`task ${taskId}, into ${printable(folder?.path ?? '')}:\n`)
     // One machine that is out of reach must not hold back the results on the others.
@@ -83,8 +105,7 @@ async function getAllResults(cli: Cli, { on, delete: deletes }: FilesOptions): P
 }
 
 async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise<void> {
-  const { on, get = false, attempt, delete: deletes = false } = options
-  if (on !== undefined) throw refused('--on', on, 'no value together with a task, whose machine is known')
+  const { get = false, attempt, delete: deletes = false } = options
   if (get && deletes) throw refused('--delete', '--get', 'one of the two')
   await checkNodeSupportsOptions(cli, { '--attempt': attempt }, '0.3')
   const begunMs = cli.io.now()

@@ -1,8 +1,8 @@
 /** Formats the table of folder copies and task results that a node stores. */
 
-import { formatSize } from '../../../base/index.ts'
+import { formatSize, quoteForShell, type TaskId } from '../../../base/index.ts'
 import { formatLocalTime as moment } from '../../../base/values/index.ts'
-import { ago, type Column, renderTable } from '../../../cli/render/index.ts'
+import { ago, type Column, printable, renderTable } from '../../../cli/render/index.ts'
 import type { StoredFilesView } from '../spec.ts'
 
 interface Row {
@@ -52,4 +52,19 @@ export function formatKeptFiles(
     ? `Its store of snapshots and earlier results takes ${formatSize(stored.bytes)}.\n`
     : ''
   return `${gone}${table}${store}There is space for ${formatSize(roomBytes)} more.\n`
+}
+
+export function formatKeptResults(
+  { node, results }: Pick<StoredFilesView, 'node' | 'results'>,
+  id: TaskId,
+): string {
+  const lines = results.map(({ bytes, ageMs, path }, at) => {
+    const command = quoteForShell(['populi', 'cp', `${node}:${path}`, `results-${id}-${at + 1}`])
+    const how =
+      path === undefined
+        ? 'they are in `files/held` of its data directory'
+        : `\`${printable(command)}\` copies them`
+    return `${node} keeps results of task ${id} (${formatSize(bytes)}, ${ago(ageMs)}); ${how}\n`
+  })
+  return lines.join('') || `${node} keeps no results of task ${id}.\n`
 }

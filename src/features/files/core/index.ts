@@ -69,8 +69,10 @@ export {
 export {
   type ContentRelation,
   decideHowToSaveResult,
+  findDatabaseOfJournal,
   isConfigOrGitFileName,
   isHarmlessConfigResult,
+  isJournalOfResult,
   mergeAppended,
 } from './placing.ts'
 export {

@@ -1,5 +1,7 @@
 /** Decides where each downloaded file goes. A file has three versions: the uploaded one, the current local one, and the result. */
 
+import type { Entry } from './entry.ts'
+
 /** How the local content relates to the result. */
 export type ContentRelation =
   | 'same'
@@ -27,6 +29,13 @@ export function decideHowToSaveResult(here: HereNow | undefined): Placing {
   if (relation === 'same') return 'drop'
   return relation === 'beginning_of_result' && here.mayHaveGrown ? 'replace' : 'beside'
 }
+
+/** The database of an SQLite journal. SQLite would apply an outdated journal to a newer database, so the two must change together. */
+export const findDatabaseOfJournal = (path: string): string | undefined =>
+  /^(.+)-(wal|shm|journal)$/s.exec(path)?.[1]
+
+export const isJournalOfResult = (path: string, results: ReadonlyMap<string, Entry>): boolean =>
+  results.get(findDatabaseOfJournal(path) ?? '')?.kind === 'file'
 
 const CONFIG_FILES: ReadonlySet<string> = new Set(['.populiignore', 'populi.project.toml', 'mesh.toml'])
 const GIT_FILES: ReadonlySet<string> = new Set(['.gitignore', '.gitattributes', '.gitmodules'])

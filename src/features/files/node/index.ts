@@ -90,6 +90,14 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const home = new SubmitterFiles({
     ...parts,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
+    listUnfinishedArrays: (path) => [
+      ...submitter
+        .unfinished()
+        .flatMap(({ task: { record } }) =>
+          record.array && record.folder?.path === path ? record.taskId : [],
+        ),
+      ...keeperFiles.handedArrays(path),
+    ],
     taskIds: unpredictableTaskIds,
     freeSpaces,
     catchUp: checkpoints.catchUp,

@@ -41,6 +41,8 @@ export class KeeperFiles {
   offered: () => ReadonlyMap<TaskId, PeerId> = () => new Map()
   /** The tasks whose results may still come from a keeper. */
   handed: () => readonly TaskId[] = () => []
+  /** The unfinished arrays from a folder that keepers have. */
+  handedArrays: (folder: string) => readonly TaskId[] = () => []
   /** Downloads the folder's results from keepers. @returns the tasks whose keeper is unreachable. */
   catchUp: (folder: string) => Promise<readonly string[]> = async () => []
   /** The ids of the folder copies that are receiving an upload. */

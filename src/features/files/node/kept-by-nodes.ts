@@ -134,8 +134,9 @@ export class KeptFilesManager {
         const of = owner && this.nodes.nameOf(owner)
         return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken }
       }),
-      results: results.map(({ execution, files, bytes, sinceUnixMs, untilUnixMs }) => ({
+      results: results.map(({ execution, path, files, bytes, sinceUnixMs, untilUnixMs }) => ({
         taskId: taskIdFromResultsId(execution),
+        path,
         files,
         bytes,
         ageMs: since(sinceUnixMs),

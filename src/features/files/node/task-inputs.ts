@@ -2,6 +2,7 @@
 
 import { type Clock, LIMITS, type PeerId, type TaskId } from '../../../base/index.ts'
 import {
+  buildTaskView,
   type Scheduler,
   type Submission,
   type Submitter,
@@ -11,6 +12,7 @@ import {
 import { readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
 import { formatPathsByCause } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
+import { warnAboutLeftFiles } from './left-files.ts'
 import type { ServeAnswer } from './messages.ts'
 import { resultsIdOf, taskIdFromResultsId } from './results-id.ts'
 
@@ -47,7 +49,14 @@ export class TaskInputs {
       newer = [],
       ...served
     } = await client.serve({ kind: 'sent', task, partOf: partOf ?? folder?.snapshot, round, reader: worker })
+    const before = (folder?.after ?? []).flatMap(
+      ([id]) => submitter.get(`${id}` as TaskId)?.task.record ?? [],
+    )
     warnings.push(
+      ...warnAboutLeftFiles(
+        before.map((one) => buildTaskView(one)),
+        folder?.path,
+      ),
       ...formatPathsByCause({
         'the command starts without the results of these earlier tasks, which are on another machine':
           lacking,

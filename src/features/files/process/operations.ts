@@ -100,12 +100,16 @@ export const downloadSummarySchema = z.strictObject({
       as: z.string(),
       because: z.enum(['unseen', 'kind', 'steers', 'name']).optional(),
       isCollision: z.boolean().optional(),
+      /** The task or array that made the file, in a download from a keeper, which covers several. */
+      task: z.string().optional(),
     }),
   ),
   /** The number of further conflicts that did not fit into `beside`. */
   moreBeside: count.optional(),
   /** Text files in which the lines appended by several writers were merged. */
   merged: paths.optional(),
+  /** Text files in which equal lines from the command and from a local writer were kept only once. */
+  deduplicated: paths.optional(),
   /** Files that the command deleted on the worker, but that were not deleted locally. */
   stayed: paths,
   /** Results that were not written because their destination is forbidden, such as `.git`. */
@@ -136,6 +140,7 @@ const keptSchema = z.strictObject({
     z.strictObject({
       id: z.string(),
       execution: z.string(),
+      path: z.string().optional(),
       ...size,
       sinceUnixMs: count,
       untilUnixMs: count,

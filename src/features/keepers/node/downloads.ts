@@ -92,15 +92,23 @@ export class KeeperResultDownloader {
         const isAffected = (one: HandOverRecord): boolean =>
           one.taskId === taskId ||
           hasNewResults(one) ||
-          (one.state === 'kept' && (home.beside.length > 0 || home.merged !== undefined))
+          (one.state === 'kept' &&
+            (home.beside.length > 0 || (home.merged ?? home.deduplicated) !== undefined))
         for (const entry of entries) {
           if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
           const earlier = entry.folder?.home
           const beside = [...(earlier?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
-          const merged = [...new Set([...(earlier?.merged ?? []), ...(home.merged ?? [])])]
+          const join = (list: 'merged' | 'deduplicated'): string[] =>
+            [...new Set([...(earlier?.[list] ?? []), ...(home[list] ?? [])])].slice(0, LIMITS.placedNamesMax)
           await change(entry.taskId, {
             downloaded: resultsFingerprint(entry.task),
-            home: { ...home, beside, merged: merged.slice(0, LIMITS.placedNamesMax), atUnixMs: clock.wall() },
+            home: {
+              ...home,
+              beside,
+              merged: join('merged'),
+              deduplicated: join('deduplicated'),
+              atUnixMs: clock.wall(),
+            },
           })
         }
       } catch (thrown) {

@@ -91,8 +91,11 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
   const isOwn = ({ path }: { path: string }): boolean =>
     there !== undefined &&
     (there.files > there.names.length || there.names.some((name) => `${name}/`.startsWith(`${path}/`)))
-  const beside = folder.home?.beside.filter(isOwn) ?? []
+  const ids: string[] = [entry, view, ...(view.members ?? [])].map(({ taskId }) => taskId)
+  const beside =
+    folder.home?.beside.filter((one) => isOwn(one) && ids.includes(one.task ?? entry.taskId)) ?? []
   const merged = folder.home?.merged?.filter((path) => isOwn({ path }))
+  const deduplicated = folder.home?.deduplicated?.filter((path) => isOwn({ path }))
   const home: DownloadStateView | undefined =
     there?.state !== 'home'
       ? there
@@ -106,6 +109,7 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
             stayed: request?.folder?.deletes ? (folder.home?.stayed ?? []) : there.stayed,
             refused: refused ?? there.refused,
             ...(merged?.length && { merged }),
+            ...(deduplicated?.length && { deduplicated }),
           }
         : { ...there, state: 'waiting', error }
   return {

@@ -166,5 +166,13 @@ function informFiles(
     )
 
   files.handed = () => handOvers.all().flatMap(({ taskId, state }) => (state === 'over' ? [] : taskId))
+  files.handedArrays = (path) =>
+    handOvers
+      .all()
+      .filter(
+        ({ folder, request, task }) =>
+          folder?.path === path && (task.array ?? request?.array) && task.endedUnixMs === undefined,
+      )
+      .map(({ taskId }) => taskId)
   files.catchUp = (folder) => downloads.catchUp(folder, (peer) => describeKeeperCandidate(host, peer).isThere)
 }

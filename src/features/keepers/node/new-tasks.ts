@@ -263,6 +263,13 @@ export class HandOverStarter {
     const first = request?.after?.[0]?.taskId
     const before = first && handOvers.get(first)
     if (before !== undefined && before.state !== 'over') return before.isUnsent ? undefined : before.keeper
+    // Any other machine would run the task without the results that this keeper has for its folder.
+    const hasResults = (one: HandOverRecord): boolean =>
+      one.state !== 'over' &&
+      !one.isUnsent &&
+      one.keeper.peer === keeper.peer &&
+      one.folder?.path === folder?.path
+    if (folder !== undefined && handOvers.all().some(hasResults)) return undefined
     const next = first === undefined && request ? await this.choose(request) : undefined
     if (typeof next === 'object' && !next.isThere) return undefined
     if (typeof next === 'object' && !(folder?.isSnapshot && host.node.features.lacks(next.peer, 'snapshots')))

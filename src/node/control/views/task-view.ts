@@ -46,10 +46,19 @@ const downloadStateSchema = z.object({
    * command's result.
    */
   beside: list(
-    z.object({ path: text, as: text, because: optional(text), isCollision: optional(z.boolean()) }),
+    z.object({
+      path: text,
+      as: text,
+      because: optional(text),
+      isCollision: optional(z.boolean()),
+      /** The task or array that made the file, in a download from a keeper, which covers several. */
+      task: optional(text),
+    }),
   ),
   /** Text files to which both this command and another writer appended lines. They were merged to keep all the lines. */
   merged: optional(list(text)),
+  /** Text files in which equal lines from the command and from a local writer were kept only once. */
+  deduplicated: optional(list(text)),
   /** How many further conflicting files did not fit into the `beside` list. */
   moreBeside: optional(count),
   /** Result files that were not written, because their paths are inside a repository or a data directory. */

@@ -61,7 +61,7 @@ it('brings them, and returns 5 when they still wait', async () => {
   expect(err).toContain(`still wait on ${ATTIC}: node attic cannot be reached`)
 })
 
-it.each([[['--get', '--delete']], [['81', '--on', 'attic']], [['81', '--get', '--delete']]])(
+it.each([[['--get', '--delete']], [['81', '--on', 'attic', '--get']], [['81', '--get', '--delete']]])(
   '%j is wrong use',
   async (args) => {
     expect((await cli(['files', ...args])).code).toBe(2)

@@ -53,6 +53,7 @@ beforeEach(() => {
     taskIds: unpredictableTaskIds,
     recordOf: () => undefined,
     listAwaited: () => undefined,
+    listUnfinishedArrays: () => [],
     lacksLiveResults: () => false,
     findTask: () => expect.unreachable(),
     catchUp: async () => undefined,

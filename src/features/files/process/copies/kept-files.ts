@@ -43,8 +43,9 @@ export class TaskFileStorage {
       const sinceUnixMs = changedAt(this.at('held', id, 'manifest'))
       if (sinceUnixMs === undefined) continue
       const untilUnixMs = this.untilOf(id) ?? sinceUnixMs + LIMITS.resultsKeptMs
-      const size = await sizeOnDisk(this.at('held', id, 'tree'))
-      results.push({ id, execution: decodeURIComponent(id), sinceUnixMs, untilUnixMs, ...size })
+      const path = this.at('held', id, 'tree')
+      const size = await sizeOnDisk(path)
+      results.push({ id, execution: decodeURIComponent(id), path, sinceUnixMs, untilUnixMs, ...size })
     }
     const disk = readDiskSpace(this.folder)
     return { copies, results, disk, roomBytes: Math.floor(freeBytesForTaskFiles({ copies, results, disk })) }

@@ -6,11 +6,15 @@ import { cp } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
+  decodeManifest,
   type Entry,
   encodeManifest,
   type FileStamps,
+  findDatabaseOfJournal,
   haveSameStamps,
+  indexByPath,
   isFile,
+  isJournalOfResult,
   isMachineSpecificName,
   NO_STAMPS,
   nameOf,
@@ -21,7 +25,7 @@ import type { StoredFileTree } from '../kept-trees.ts'
 import type { DownloadSummary, FilesOpRequest, FilesOpResult, ResultDownloadRequest } from '../operations.ts'
 import type { Checkpoints } from '../store/checkpoints.ts'
 import { isUneditedResult } from '../store/placed-results.ts'
-import { decodeSeenVersions, type TaskResultMetadata } from '../store/result-log.ts'
+import { decodeSeenVersions, type LoggedResult, type TaskResultMetadata } from '../store/result-log.ts'
 import type { FolderSnapshotStore } from '../store/store.ts'
 import type { TaskFolders } from '../store/task-folder.ts'
 import { hashedName } from '../transfer/blocks.ts'
@@ -37,7 +41,10 @@ import { mergeFiles } from './versions.ts'
 
 type Arrived = Pick<StoredFileTree, 'entries' | 'deleted' | 'about'>
 type Target = Pick<ResultDownloadRequest, 'folder' | 'label'>
-type Placing = Target & Pick<TaskResultMetadata, 'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap'>
+type Placing = Target &
+  Pick<TaskResultMetadata, 'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap'> & {
+    readonly order?: number
+  }
 
 export class Downloads {
   private readonly store: FolderSnapshotStore
@@ -103,8 +110,11 @@ export class Downloads {
     const staging = openStagingFolder(request.folder, `pending-${request.node}`)
     const came = await this.download(request, staging, running)
     const { result } = came.about ?? {}
-    if (result !== undefined)
-      return { id: result.id, home: await this.accept(request, result, staging, came, 'relayed') }
+    if (result !== undefined) {
+      const home = await this.accept(request, result, staging, came, 'relayed')
+      const beside = home.beside.map((one) => ({ ...one, task: result.submission }))
+      return { id: result.id, home: { ...home, beside } }
+    }
     staging.remove()
     return null
   }
@@ -175,7 +185,11 @@ export class Downloads {
     const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
     // Version 0.2 wrongly reports everything in a folder like `.git` as deleted.
     const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineSpecificName))
-    const seen = folder?.seen([...entries.map(({ path }) => path), ...gone], about, delivered) ?? {
+    const seen = folder?.seen(
+      [...entries.flatMap(({ path }) => [path, findDatabaseOfJournal(path) ?? []].flat()), ...gone],
+      about,
+      delivered,
+    ) ?? {
       seen: new Uint8Array(encodeManifest([])),
       hashes: [],
     }
@@ -220,11 +234,15 @@ export class Downloads {
         const task = [facts.task, facts.submission].find((id) => store.has(id))
         if (task && !isKept) this.edits.backdate(this.folders.of({ task }).tree, staging.folder, entries)
         const seen = decodeSeenVersions(facts)
-        const stayed = came.deleted.filter((path) => !facts.deletes && seen.get(path)?.kind !== 'folder')
+        const results = indexByPath(entries)
+        const deleted = [...new Set([...came.deleted, ...findVanished(earlier, facts, results)])]
+        const stayed = deleted.filter(
+          (path) => !facts.deletes && seen.get(path)?.kind !== 'folder' && !isJournalOfResult(path, results),
+        )
         home = isKept
           ? { ...summarize(entries), stayed: stayed.slice(0, LIMITS.namedPathsMax) }
-          : this.place({ ...result, folder, label }, staging, came, seen)
-        const lists = { manifest: new Uint8Array(encodeManifest(entries)), deleted: [...came.deleted] }
+          : this.place({ ...result, folder, label }, staging, { ...came, deleted }, seen)
+        const lists = { manifest: new Uint8Array(encodeManifest(entries)), deleted }
         store.log.add(folder, { ...result, ...lists, home }, isKept ? 'pending' : state)
       }
       staging.remove()
@@ -260,10 +278,17 @@ export class Downloads {
   ): DownloadSummary {
     const { task, folder, node, deletes, label, isInterim } = request
     const entries = withLocalEntryNames(staging.folder, came.entries, label)
-    const deleted = came.deleted.filter((path) => sent.has(path))
     const resultAt = (path: string) => this.store.placed.of(folder, [path]).get(path)
     const own = -Number(task)
+    const deleted = came.deleted.filter((path) => sent.has(path) || resultAt(path)?.task === own)
+    const orders = new Map<number, number>()
+    const isSubmittedLater = (id: number): boolean => {
+      const order = orders.get(id) ?? this.store.log.ofTasks(folder, [[id, id]])[0]?.order ?? 0
+      orders.set(id, order)
+      return order > (request.order || order)
+    }
     const merged: string[] = []
+    const deduplicated: string[] = []
     const ofOthers = new Set<string>()
     for (const entry of [...entries.filter(isFile), ...deleted.map((path) => ({ path, size: -1 }))]) {
       const { path } = entry
@@ -275,8 +300,14 @@ export class Downloads {
       // The local file may be replaced if it is this task's own interim result, or an earlier result that the command saw.
       if (result?.task === own || (result && isFile(seen) && haveSameStamps(result.origin, seen)))
         sent.set(path, { ...fileEntry(now, path, 0), isFresh: false })
+      // A later command has written the old content again. That is its result, and not the version that this command saw.
+      else if (result && isFile(seen) && now.size === seen.size && isSubmittedLater(result.task))
+        sent.set(path, { ...seen, sha256: undefined })
       else if (isFile(seen) && now.size > seen.size && statIfExists(staged)?.size === entry.size) {
         const bytes = mergeFiles(here, staged, seen, request.mayOverlap || result === undefined)
+        // Equal lines in an edited file can be a copy of the result, or the rows of a second run. Only the user knows which.
+        if (bytes && !request.mayOverlap && bytes.length < now.size + entry.size - seen.size)
+          deduplicated.push(path)
         if (bytes === undefined || bytes.length === entry.size) continue
         writeFileSync(`${staging.folder}.merged`, bytes, { mode: lstatSync(staged).mode })
         renameSync(`${staging.folder}.merged`, staged)
@@ -311,13 +342,36 @@ export class Downloads {
         ...home.beside.map((one) => (ofOthers.has(one.path) ? { ...one, isCollision: true } : one)),
         ...renamed,
       ].slice(0, LIMITS.namedPathsMax)
-      return { ...home, beside, ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }) }
+      return {
+        ...home,
+        beside,
+        ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }),
+        ...(deduplicated.length > 0 && { deduplicated: deduplicated.slice(0, LIMITS.placedNamesMax) }),
+      }
     } finally {
       this.store.placed.track(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })
       // Track merged files without a worker version: they contain other writers' lines, so no single task's result may replace them.
       if (joint.size > 0) this.store.placed.track(folder, joint, { task: Number(task) || 0, node })
     }
   }
+}
+
+/** The files that a command made and has deleted since `populi files --get` fetched them. The worker lists only deleted uploads. */
+function findVanished(
+  earlier: readonly LoggedResult[],
+  facts: TaskResultMetadata,
+  results: ReadonlyMap<string, Entry>,
+): string[] {
+  const isCheckpoints = ({ isInterim, isLayer }: TaskResultMetadata): boolean => isInterim && isLayer
+  const isEarlierAttempt = !facts.isInterim && !facts.isLayer
+  if (isCheckpoints(facts) || isEarlierAttempt) return []
+  const last = earlier.findLast((one) => one.isInterim && !isCheckpoints(one))
+  if (last === undefined) return []
+  const uploaded = decodeSeenVersions(last)
+  const made = decodeManifest(last.manifest)
+    .filter(isFile)
+    .map(({ path }) => path)
+  return [...made, ...last.deleted].filter((path) => !uploaded.has(path) && !results.has(path))
 }
 
 function summarize(entries: readonly Entry[]): DownloadSummary {

@@ -3,8 +3,10 @@ import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import {
   type Entry,
+  findDatabaseOfJournal,
   indexByPath,
   isConfigOrGitFileName,
+  isJournalOfResult,
   isRepositoryName,
   nameOf,
   parentOf,
@@ -60,13 +62,16 @@ class Placement {
   private readonly landing: DestinationGuard
   /** Maps each result folder to its local path. The two differ if a local file already has the folder's name. */
   private readonly folders = new Map([['', '']])
+  /** The local path of each result that is not a folder. */
+  private readonly savedAs = new Map<string, string>()
   private readonly placed: { readonly name: string; readonly bytes: number }[] = []
-  private results: ReadonlyMap<string, Entry> | undefined
+  private readonly results: ReadonlyMap<string, Entry>
   private failure: { readonly path: string; readonly cause: unknown } | undefined
 
   constructor(request: PlaceResultsRequest, moves: AtomicFileMover) {
     this.request = request
     this.moves = moves
+    this.results = indexByPath(request.entries)
     this.landing = new DestinationGuard(request)
     this.placer = new ResultPlacer(
       { ...request, isHeldBack: (result, path) => this.landing.steers(result, path) },
@@ -76,9 +81,16 @@ class Placement {
 
   run(): DownloadSummary {
     const { deleted, entries, folder } = this.request
-    for (const path of deleted.filter((one) => this.mayBeDeleted(one)))
-      this.attempt(path, () => this.delete(path))
+    const { journals = [], others = [] } = Object.groupBy(
+      deleted.filter((path) => this.mayBeDeleted(path)),
+      (path) => (isJournalOfResult(path, this.results) ? 'journals' : 'others'),
+    )
+    for (const path of others) this.attempt(path, () => this.delete(path, this.request.deletes))
     for (const entry of entries) this.attempt(entry.path, () => this.place(entry))
+    for (const path of journals) {
+      const database = findDatabaseOfJournal(path) ?? ''
+      this.attempt(path, () => this.delete(path, this.savedAs.get(database) === database))
+    }
     this.placer.end()
     if (this.failure === undefined) return { ...this.home, names: this.largest() }
     const { path, cause } = this.failure
@@ -114,7 +126,7 @@ class Placement {
     const path = posix.join(dir, nameOf(entry.path))
     if (!this.landing.accepts(entry, path)) return this.refuse(path)
     if (entry.kind !== 'folder' && this.request.deletes) this.removeIfOnlyFolders(path)
-    const as = this.withAcceptedName(path, (accepted) =>
+    const as = this.withAcceptedName(this.findJournalPath(entry) ?? path, (accepted) =>
       entry.kind === 'folder'
         ? this.placeFolder(accepted, entry.isPrivate ? 0o700 : 0o777)
         : this.placer.place(`${this.request.staging}/${entry.path}`, accepted),
@@ -124,10 +136,24 @@ class Placement {
     if (entry.kind === 'folder') this.folders.set(entry.path, as)
     else {
       const bytes = entry.kind === 'file' ? entry.size : 0
+      this.savedAs.set(entry.path, as)
       this.home.files++
       this.home.bytes += bytes
       this.placed.push({ name: as, bytes })
     }
+  }
+
+  /** A journal must lie next to its own version of the database, and never next to one that was changed here. */
+  private findJournalPath({ kind, path }: Entry): string | undefined {
+    const database = findDatabaseOfJournal(path)
+    if (kind !== 'file' || database === undefined) return undefined
+    const as = this.savedAs.get(database)
+    if (as !== undefined) return as + path.slice(database.length)
+    const isChanged =
+      this.request.sent.has(database) &&
+      this.placer.stat(database)?.isFile() &&
+      !this.placer.isAsSent(database)
+    return isChanged ? this.placer.besideName(path, 1) : undefined
   }
 
   private refuse(path: string): void {
@@ -176,8 +202,8 @@ class Placement {
     }
   }
 
-  private delete(path: string): void {
-    if (!this.request.deletes || isConfigOrGitFileName(nameOf(path)) || !this.placer.delete(path)) {
+  private delete(path: string, isWanted: boolean): void {
+    if (!isWanted || isConfigOrGitFileName(nameOf(path)) || !this.placer.delete(path)) {
       if (this.placer.stat(path)?.isDirectory() === false) this.home.stayed.push(path)
     } else this.removeEmpty(this.request.sent.get(path)?.kind === 'folder' ? path : posix.dirname(path))
   }
@@ -194,7 +220,6 @@ class Placement {
 
   private removeEmpty(path: string): void {
     const folder = this.placer.at(path)
-    this.results ??= indexByPath(this.request.entries)
     if (this.results.get(path)?.kind === 'folder') return
     if (path === '.' || this.placer.stat(path)?.isDirectory() !== true || readdirSync(folder).length > 0)
       return

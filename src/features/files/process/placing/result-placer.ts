@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import {
   chmodSync,
   copyFileSync,
+  existsSync,
   lstatSync,
   readdirSync,
   readlinkSync,
@@ -144,6 +145,8 @@ export class ResultPlacer {
   private placeBeside(result: string, path: string): string {
     for (let count = 1; ; count++) {
       const as = this.besideName(path, count)
+      // An equal database with a journal is another version.
+      if (existsSync(this.at(`${as}-wal`))) continue
       if (this.name(result, as)) return as
       if (compareFileContents(this.at(as), result) !== 'same') continue
       this.moves.remove(result)
@@ -189,7 +192,7 @@ export class ResultPlacer {
     )
   }
 
-  private isAsSent(path: string, moved?: string): boolean {
+  isAsSent(path: string, moved?: string): boolean {
     const options = { roots: this.roots, isMoved: moved !== undefined }
     return isUnchangedSinceUpload(moved ?? this.at(path), path, this.init.sent.get(path), options)
   }

@@ -246,10 +246,14 @@ export class Snapshots {
       whole.set(1, path, entry)
       return here !== undefined
     })
+    const isDeletedHere = (path: string): boolean =>
+      isFile(named.at(path)) && whole.at(path, 0) === undefined && !existsSync(`${folder}/${path}`)
     const own = { ...tree, entries: whole.entries(), snapshot: { ...snapshot, pinned } }
     const kept = store.sent.keep(task, own, whole.revision === 0 ? tree.manifest : undefined)
     return summarize(kept, request, {
       [HIDDEN_EDITS_WARNING]: differing,
+      'the task gets these results of the tasks in --after, although they are no longer in the folder':
+        store.isKept(folder) ? [] : pinned.filter(isDeletedHere),
       [RESULT_COLLISION_WARNING]: [...named.collisions],
       'the task gets the folder as it is, because this machine has no list of the results of': followsEdits
         ? []

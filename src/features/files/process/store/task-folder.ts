@@ -18,6 +18,7 @@ import {
   isAtOrBelow,
   isFile,
   isInIdRanges,
+  isJournalOfResult,
   isOptional,
   isRepositoryName,
   isSameEntry,
@@ -251,7 +252,9 @@ export function buildResultLayer(
     content.add(merged, (place) => writeFileSync(place, bytes))
     return merged
   }
-  const deleted = result.deletes ? result.deleted.filter((path) => isTaken(path) && seen.has(path)) : []
+  const deleted = result.deleted.filter(
+    (path) => isJournalOfResult(path, entries) || (result.deletes && isTaken(path) && seen.has(path)),
+  )
   return { ...result, entries: [...entries.values()], deleted, seen, merge, hasSeen }
 }
 
