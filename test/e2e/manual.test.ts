@@ -44,7 +44,7 @@ type Machine = keyof typeof ANSWERS
 
 function commandsOf(page: string): { machine: Machine; line: string }[] {
   let machine: Machine = 'desk'
-  return [...page.matchAll(/^```(?!python\n)\w+\n(.*?)^```/gms)]
+  return [...page.matchAll(/^```sh\n(.*?)^```/gms)]
     .flatMap(([, block = '']) => block.trimEnd().split(/\n| && /))
     .flatMap((text) => {
       if (text !== '# on desk' && text !== '# on laptop') return { machine, line: text.replace(/ +#.*/, '') }
@@ -171,6 +171,15 @@ test.skipIf(lacksTools)('2 nodes: every command of the README and of the tutoria
   expect(readme['populi logs -f $id']).toContain('tested')
   expect(readFileSync(join(household.folder, 'desk/home/photos/cat.jpg'), 'utf8')).toBe('cat')
   expect(readFileSync(model, 'utf8')).toBe('3.00\n')
+  await rm(model)
+
+  const transcript = []
+  for (const [, line = ''] of README.matchAll(/^\$ (.*)/gm))
+    transcript.push(await household.type('laptop', line))
+  const [, , logs, , result] = transcript
+  expect(logs).toContain('step 100')
+  expect(README).toContain(logs)
+  expect(result).toBe('3.00\n')
   await rm(model)
 
   const tutorial = await household.follow(TUTORIAL)

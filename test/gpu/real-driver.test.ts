@@ -1,6 +1,6 @@
 /**
  * Reads the real driver of this machine, if there is one, through the same path as the fake one. It prints the result,
- * which docs/guides/gpus.md uses. On other machines it reports that there is no driver.
+ * which docs/reference/tested-with.md uses. On other machines it reports that there is no driver.
  */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
