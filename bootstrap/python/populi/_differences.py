@@ -176,21 +176,37 @@ class Differences:
             elif not text.startswith("/"):
                 self._paths.add(text)
 
+    def _modules_of(self, work: Call | None) -> set[str]:
+        """The modules that it uses. Those of the project pass on what they import."""
+        keys = [one.key for one in work.versions] if work else []
+        values = [namespace().get(key.removeprefix("__main__:")) for key in keys]
+        names = {*filter(None, work.modules)} if work else set()
+        followed: set[str] = set()
+        while True:
+            names |= {one.__name__ for one in map(module_of, values) if one}
+            names |= {"logging" for one in values if issubclass(type(one), logging.Logger)}
+            own = {one for one in names - followed if one in self._literals and one in sys.modules}
+            if not own:
+                return names
+            followed |= own
+            values = [one for name in own for one in vars(sys.modules[name]).copy().values()]
+
+    def inspect_seeding(self, call: Call, initializer: Call | None) -> None:
+        """The script has set a seed, which may be that of a generator in a module."""
+        for module, name in self._module_state:
+            kind = type(getattr(sys.modules.get(module), name, None))
+            if kind.__name__ not in ("Random", "RandomState", "Generator"):
+                continue
+            if module in self._modules_of(call) - self._modules_of(initializer):
+                self._warn(f"a seed here does not reach `{module}.{name}`; seed it in the call")
+
     def inspect_settings(
         self, settings: dict[str, ModuleType], call: Call, initializer: Call | None
     ) -> None:
         """An initializer that uses the same package is trusted to make the setting again."""
 
         def packages(work: Call | None) -> set[str]:
-            keys = [one.key for one in work.versions] if work else []
-            values = [namespace().get(key.removeprefix("__main__:")) for key in keys]
-            names = {one.__name__ for one in map(module_of, values) if one}
-            # The modules of the project pass on what they import.
-            for own in names & self._literals.keys():
-                values += vars(sys.modules[own]).values()
-            names |= {one.__name__ for one in map(module_of, values) if one}
-            names |= {"logging" for one in values if issubclass(type(one), logging.Logger)}
-            return {name.partition(".")[0] for name in names}
+            return {name.partition(".")[0] for name in self._modules_of(work)}
 
         for setting, module in settings.copy().items():
             name, package = module.__name__, module.__name__.partition(".")[0]

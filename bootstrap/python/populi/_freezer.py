@@ -40,6 +40,7 @@ class Call:
     """The memory that it shares with no earlier call."""
     touched: list[str]
     """Variables that are unchanged here, although the script may have reset them."""
+    modules: set[str]
 
 
 _Place = tuple[object, Version, int]
@@ -123,7 +124,7 @@ class Freezer:
             own_bytes = self._blocks.copied_bytes - before + small
             classes = [one for one in pickler.definitions if isinstance(one, type)]
             touched = [key for key in keys if self._written.pop(key, None) is not None]
-            return Call(pickler.frozen, versions, classes, own_bytes, touched)
+            return Call(pickler.frozen, versions, classes, own_bytes, touched, pickler.modules)
 
     def note_writes(self, names: dict[str, bool]) -> None:
         """Takes those of `Statements`."""

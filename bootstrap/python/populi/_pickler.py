@@ -138,6 +138,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         self.needs: list[Variable] = []
         self.filled_caches: list[str] = []
         self.has_copied_view = False
+        self.modules: set[str] = set()
+        """The modules that define its functions and classes."""
         self.kinds: set[type] = set()
         """The types of all objects, except the simplest."""
         self.definitions: list[type | FunctionType] = []
@@ -177,6 +179,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         return self._reduce_class(value) if issubclass(kind, type) else NotImplemented
 
     def _reduce_function(self, function: Any) -> Any:
+        self.modules.add(function.__module__)
         variable = _variable_of(function)
         if variable is not None:
             self.needs.append(variable)
@@ -202,6 +205,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         return make, (code, names, name, defaults, function.__closure__), (attributes, slots), *rest
 
     def _reduce_class(self, kind: type) -> Any:
+        self.modules.add(kind.__module__)
         if sys.version_info >= (3, 14) and kind.__module__ == "__main__":
             # They become an attribute when they are first read.
             with contextlib.suppress(Exception):

@@ -149,6 +149,8 @@ class Pool:
             return future
         queued = _Queued(future, call, self._differences.doubts(), self._deliveries)
         self._differences.inspect_settings(self._statements.settings, call, self._initializer)
+        if self._statements.has_seeded:
+            self._differences.inspect_seeding(call, self._initializer)
         with self._lock:
             # A callback that submits runs in the thread that would have to make room.
             while not self._has_room(call) and threading.current_thread() not in self._threads:

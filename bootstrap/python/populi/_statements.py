@@ -141,6 +141,7 @@ class Statements:
         self._line = 0
         self.settings: dict[str, ModuleType] = {}
         """The settings that the script may have made so far, each with its module."""
+        self.has_seeded = False
         self._lines: dict[CodeType, int] = {}
 
     def since_last_call(self) -> dict[str, bool]:
@@ -183,6 +184,7 @@ class Statements:
         running = {(id(namespace()), one.f_code.co_name) for one in stack}
         sources = cells or [_source_of(namespace().get("__file__", ""))]
         writes = list(self._follow(writes, namespace(), sources, running))
+        self.has_seeded |= any(one.name == SEEDING for one in writes)
         writes.sort(key=lambda one: one.is_certain)
         return {} if is_first else {one.name: one.is_certain for one in writes}
 

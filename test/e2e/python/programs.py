@@ -908,6 +908,24 @@ from util import CONFIG, rate
 pool = Pool(1, files=True)
 call(lambda: CONFIG.update(rate=5) or rate())
 
+# %% the generator of a module is seeded [says a seed here does not reach `util.rng`]
+Path("util.py").write_text("import random\nrng = random.Random(0)\ndraw = lambda: rng.random()")
+import util
+
+util.rng.seed(7)
+pool = Pool(1, files=True)
+call(lambda: util.draw())
+
+# %% only a module uses logging [says `logging.basicConfig` here does not reach]
+Path("util.py").write_text("import logging\ndef train():\n logging.info('step')")
+import logging
+
+import util
+
+logging.basicConfig(level=logging.INFO)
+pool = Pool(1, files=True)
+call(util.train)
+
 # %% a function of a module is replaced [says `random.random` here does not reach]
 random.random = int
 call(lambda: random.random())
