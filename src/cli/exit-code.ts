@@ -22,7 +22,9 @@ type End = Pick<TaskView, 'state' | 'reason' | 'exitCode' | 'signal' | 'errorCod
 export function exitCodeOfTask({ state, reason, exitCode, signal, errorCode, folder }: End): number {
   // A completed task whose results were not downloaded exits non-zero, so that a script that needs them stops.
   const ofMembers = folder?.unfetched?.expected ? 'net.peer_unreachable' : undefined
-  const missing = folder?.home?.state === 'waiting' ? folder.home.error?.code : ofMembers
+  // No download is tried, and so none fails, while a keeper is out of reach.
+  const atKeeper = folder?.isCopy ? 'net.peer_unreachable' : undefined
+  const missing = folder?.home?.state === 'waiting' ? (folder.home.error?.code ?? atKeeper) : ofMembers
   if (state === 'completed' && missing !== undefined)
     return isErrorCode(missing) ? new CodedError(missing).exitCode : EXIT_FAILED
   if (state === 'completed') return exitCode ?? 0

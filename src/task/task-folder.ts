@@ -26,6 +26,7 @@ export function mergeDownloadStates(one: DownloadState, other: DownloadState): D
     ...other,
     ...(merged.length > 0 && { merged }),
     ...(deduplicated.length > 0 && { deduplicated }),
+    ...(one.isFolderReplaced && { isFolderReplaced: true }),
     files: one.files + other.files - other.names.filter((name) => one.names.includes(name)).length,
     bytes: one.bytes + other.bytes,
     names: union(one.names, other.names).slice(0, LIMITS.placedNamesMax),

@@ -47,3 +47,11 @@ test.each(ENDS)('%s: run and wait end with the same code, with --json too', asyn
   ])
     expect((await cli(argv, { control })).code, argv.join(' ')).toBe(code)
 })
+
+test('results that wait at a keeper give exit code 5, although no download has failed', () => {
+  const home = { state: 'waiting', files: 1, bytes: 1, names: ['model'], beside: [], stayed: [] } as const
+  const folder = { path: '/project', isCopy: true, home }
+  expect(
+    exitCodeOfTask({ state: 'completed', reason: undefined, exitCode: 0, signal: undefined, folder }),
+  ).toBe(5)
+})

@@ -159,6 +159,13 @@ os._exit(0)`,
     expect(err).toContain('left out: db')
   })
 
+  it('results that go into a replaced folder are announced', async () => {
+    const { err } =
+      await user.does(`mkdir work; cd work; id=$(${S} -- sh -c 'touch ${outside}/began; ${until('go')}; touch out')
+      ${until('began')}; cd ..; mv work old; mkdir work; populi tasks; touch ${outside}/go; populi wait $id`)
+    expect(err).toContain('the folder was replaced after the submission')
+  })
+
   it('E5: members at the same time have one SQLite file with --shared-folder, which a collision names once', async () => {
     write(
       'add.py',

@@ -10,6 +10,8 @@ import { systemArchive } from './support/lab.ts'
 
 test.skipIf(labBlocker() !== undefined)(
   '2 real nodes: a container joins, runs a task with files, and is the same machine after a restart and after it was replaced',
+  // It may have to build the lab's Debian first.
+  { timeout: 1_200_000 },
   async () => {
     const lab = await EngineLab.open()
     onTestFinished(() => lab.close())

@@ -181,6 +181,7 @@ function conflictRemarks({
   refused = [],
   merged = [],
   deduplicated = [],
+  isFolderReplaced,
 }: DownloadStateView): string[] {
   const collisions = beside.filter(({ isCollision, because }) => isCollision && because !== 'steers')
   const remarks = beside
@@ -195,6 +196,10 @@ function conflictRemarks({
     )
   if (merged.length > 0)
     remarks.push(`lines that were appended at the same time are merged in ${formatTruncatedList(merged)}`)
+  if (isFolderReplaced)
+    remarks.push(
+      'the folder was replaced after the submission, and the results are in the new one at that path',
+    )
   if (deduplicated.length > 0)
     remarks.push(
       `lines that the command appended were added here as well, and are kept only once in ${formatTruncatedList(deduplicated)}`,

@@ -130,6 +130,7 @@ export class FilesOperationRunner {
   }
 
   private async scan(request: ScanRequest): Promise<ScanSummary> {
+    if (!request.isDryRun) await this.downloads.finishInterrupted(request.folder)
     const summary = await new Snapshots(this.store).scan(request, this.keeperCopies.gitOf(request.folder))
     this.folders.forget(request.task)
     return summary

@@ -107,6 +107,7 @@ export class KeeperResultDownloader {
               beside,
               merged: join('merged'),
               deduplicated: join('deduplicated'),
+              isFolderReplaced: earlier?.isFolderReplaced ?? home.isFolderReplaced,
               atUnixMs: clock.wall(),
             },
           })

@@ -104,12 +104,13 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
             ...there,
             beside: [...there.beside, ...beside],
             names: there.names.map(
-              (name) => (view.array ? undefined : beside.find(({ path }) => path === name)?.as) ?? name,
+              (name) => (view.array ? undefined : beside.findLast(({ path }) => path === name)?.as) ?? name,
             ),
             stayed: request?.folder?.deletes ? (folder.home?.stayed ?? []) : there.stayed,
             refused: refused ?? there.refused,
             ...(merged?.length && { merged }),
             ...(deduplicated?.length && { deduplicated }),
+            ...(folder.home?.isFolderReplaced && { isFolderReplaced: true }),
           }
         : { ...there, state: 'waiting', error }
   return {

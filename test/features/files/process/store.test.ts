@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { mergeAppended, renameCollidingEntries } from '../../../../src/features/files/core/index.ts'
 import { FolderCopyIndex } from '../../../../src/features/files/process/copies/copy-record.ts'
+import { ResultLog } from '../../../../src/features/files/process/store/result-log.ts'
 import { FolderSnapshotStore } from '../../../../src/features/files/process/store/store.ts'
 import { FolderWatch } from '../../../../src/os/native/index.ts'
 import { Household } from './household.ts'
@@ -88,6 +89,40 @@ test('an edit is newer than what an earlier submission has built later, and its 
   const { folder } = await mesh.begin('nas', second)
   expect(statSync(join(folder, 'rate.py')).mtimeMs).toBeGreaterThan(statSync(join(folder, 'built')).mtimeMs)
   expect(existsSync(join((await mesh.begin('attic', third)).folder, '__pycache__'))).toBe(false)
+})
+
+test('a task that is submitted after a crash in the middle of a download gets its lines once', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { rows: 'header\n' })
+  const first = await mesh.begin('attic', await mesh.submit())
+  appendFileSync(join(first.folder, 'rows'), 'done\n')
+  await mesh.end(first)
+  const crash = vi.spyOn(ResultLog.prototype, 'add').mockImplementationOnce(() => {
+    throw new Error('power cut')
+  })
+  onTestFinished(() => crash.mockRestore())
+  await expect(mesh.fetch(first, { isReleased: false })).rejects.toThrow()
+  appendFileSync(join(mesh.folder, 'rows'), 'mine\n')
+
+  const second = await mesh.submit()
+  await mesh.fetch(first)
+
+  for (const { folder } of [mesh, await mesh.begin('nas', second)])
+    expect(read(folder, 'rows')).toBe('header\ndone\nmine\n')
+})
+
+test('a database whose log alone has changed comes with it, beside the one that was changed at home', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { db: 'uploaded' })
+  const server = await mesh.begin('attic', await mesh.submit())
+  write(server.folder, { 'db-wal': 'new rows' })
+  write(mesh.folder, { db: 'changed at home' })
+  await mesh.end(server)
+
+  const as = (await mesh.fetch(server)).beside[0]?.as
+
+  expect([as, `${as}-wal`].map((path) => read(mesh.folder, `${path}`))).toEqual(['uploaded', 'new rows'])
+  expect(existsSync(join(mesh.folder, 'db-wal'))).toBe(false)
 })
 
 test('a result that comes a second time, as after a crash, adds its lines once', async () => {

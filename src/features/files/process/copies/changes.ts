@@ -83,11 +83,15 @@ export function findCopyChanges(
 /** Which files in a folder can be results. `all`: any. `new`: not the untouched leftovers of earlier commands. `sent`: only uploaded ones. */
 type Takes = 'all' | 'new' | 'sent'
 
+const WAL_SUFFIX = '-wal'
+
 class Scan {
   readonly entries: Entry[] = []
   readonly unchanged = new Set<string>()
   readonly entered = new Set<string>()
   readonly stays: PathLeftOnWorker[] = []
+  /** SQLite databases whose write-ahead log has changed. They count as results, because the log is useless without them. */
+  private readonly changedDatabases = new Set<string>()
   private readonly folder: string
   private readonly placed: CopyBaseline['placed']
   private readonly folders: ReadonlySet<string>
@@ -114,6 +118,8 @@ class Scan {
   /** Scans one folder recursively. @param found its entries, if the caller has already listed them. */
   enter(path: string, takes: Takes, found = this.namesIn(path)): void {
     this.entered.add(path)
+    for (const { name } of found)
+      if (name.endsWith(WAL_SUFFIX)) this.noteJournal(path === '' ? name : `${path}/${name}`)
     for (const one of found) {
       const inside = path === '' ? one.name : `${path}/${one.name}`
       const isSent = this.placed.has(inside) || this.folders.has(inside)
@@ -125,6 +131,12 @@ class Scan {
       else if (one.isDirectory()) this.takeFolder(inside, this.takesIn(inside, takes), because)
       else this.takeLeaf(inside, this.takesIn(inside, takes))
     }
+  }
+
+  private noteJournal(path: string): void {
+    const [before, now] = [this.placed.get(path), statIfExists(`${this.folder}/${path}`)]
+    if (now?.isFile() && now.size > 0 && !(before && haveSameStamps(before, now)))
+      this.changedDatabases.add(path.slice(0, -WAL_SUFFIX.length))
   }
 
   private takesIn(path: string, around: Takes): Takes {
@@ -149,7 +161,8 @@ class Scan {
     const location = `${this.folder}/${path}`
     const [before, now] = [this.placed.get(path), statIfExists(location)]
     if (now === undefined) return
-    if (before !== undefined && haveSameStamps(before, now)) return void this.unchanged.add(path)
+    if (before !== undefined && haveSameStamps(before, now) && !this.changedDatabases.has(path))
+      return void this.unchanged.add(path)
     if (before === undefined && takes === 'new' && now.ctimeMs < this.beganMs) return
     if (now.isFile()) return void this.entries.push(fileEntry(now, path, Date.now()))
     if (!now.isSymbolicLink()) return

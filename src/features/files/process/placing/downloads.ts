@@ -10,12 +10,12 @@ import {
   type Entry,
   encodeManifest,
   type FileStamps,
-  findDatabaseOfJournal,
   haveSameStamps,
   indexByPath,
   isFile,
   isJournalOfResult,
   isMachineSpecificName,
+  KEEPER_CONFLICT_LABEL,
   NO_STAMPS,
   nameOf,
   pickSmallestWithinBudget,
@@ -46,7 +46,11 @@ type Placing = Target &
     readonly order?: number
   }
 
+const FROM_KEEPER = 'pending-'
+
 export class Downloads {
+  /** The staging folders whose results are being placed, or wait for their turn. */
+  private readonly accepting = new Set<string>()
   private readonly store: FolderSnapshotStore
   private readonly folders: TaskFolders
   private readonly checkpoints: Checkpoints
@@ -69,9 +73,33 @@ export class Downloads {
       request.folder,
       [task, isInterim ? 'interim' : earlierAttempt].filter(Boolean).join('-'),
     )
-    const came = await this.download(request, staging, running)
     const id = isInterim ? randomUUID() : hashedName(request.execution)
-    return this.accept(request, this.describe({ ...request, isLayer }, id, came), staging, came, 'placed')
+    let facts: TaskResultMetadata | undefined
+    const came = await this.download(request, staging, running, (told) => {
+      facts = this.describe({ ...request, isLayer }, id, { ...told, entries: told.placed.entries })
+      return { ...told, about: told.about && { ...told.about, result: facts } }
+    })
+    return this.accept(
+      request,
+      facts ?? this.describe({ ...request, isLayer }, id, came),
+      staging,
+      came,
+      'placed',
+    )
+  }
+
+  /** Places the rest of the results that a crash has interrupted. A snapshot of half a result would get its appended lines twice. */
+  async finishInterrupted(folder: string): Promise<void> {
+    for (const staging of tryOrUndefined(() => DownloadStagingArea.listComplete(folder)) ?? []) {
+      const came = staging.complete
+      const result = came?.about?.result
+      if (came === undefined || result === undefined || this.accepting.has(staging.folder)) continue
+      const [label, state] = staging.id.startsWith(FROM_KEEPER)
+        ? ([KEEPER_CONFLICT_LABEL, 'relayed'] as const)
+        : ([result.node, 'placed'] as const)
+      // The download reports its own error when it is repeated.
+      await this.accept({ folder, label }, result, staging, came, state).catch(() => undefined)
+    }
   }
 
   /** Downloads the changes in a pool's folder copy that have not been downloaded yet. */
@@ -107,7 +135,7 @@ export class Downloads {
     request: FilesOpRequest<'bringPending'>,
     running: FilesOperationContext,
   ): Promise<FilesOpResult<'bringPending'>> {
-    const staging = openStagingFolder(request.folder, `pending-${request.node}`)
+    const staging = openStagingFolder(request.folder, FROM_KEEPER + request.node)
     const came = await this.download(request, staging, running)
     const { result } = came.about ?? {}
     if (result !== undefined) {
@@ -163,15 +191,16 @@ export class Downloads {
     { from, label }: Pick<ResultDownloadRequest, 'from' | 'label'>,
     staging: DownloadStagingArea,
     running: FilesOperationContext,
+    annotate = (told: SourceTreeInfo): SourceTreeInfo => told,
   ): Promise<Arrived> {
     try {
-      return staging.complete ?? staging.finish(await downloadTree(from, staging, label, running))
+      return staging.complete ?? staging.finish(annotate(await downloadTree(from, staging, label, running)))
     } catch (thrown) {
       const mayHelp =
         systemErrorCode(thrown) === 'files.no_room_here' &&
         statIfExists(this.store.root)?.dev === lstatSync(staging.folder).dev
       if (!mayHelp || this.store.evict(Number.POSITIVE_INFINITY) === 0) throw thrown
-      return this.download({ from, label }, staging, running)
+      return this.download({ from, label }, staging, running, annotate)
     }
   }
 
@@ -185,11 +214,7 @@ export class Downloads {
     const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
     // Version 0.2 wrongly reports everything in a folder like `.git` as deleted.
     const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineSpecificName))
-    const seen = folder?.seen(
-      [...entries.flatMap(({ path }) => [path, findDatabaseOfJournal(path) ?? []].flat()), ...gone],
-      about,
-      delivered,
-    ) ?? {
+    const seen = folder?.seen([...entries.map(({ path }) => path), ...gone], about, delivered) ?? {
       seen: new Uint8Array(encodeManifest([])),
       hashes: [],
     }
@@ -217,7 +242,8 @@ export class Downloads {
     state: 'placed' | 'relayed',
   ): Promise<DownloadSummary> {
     const { store } = this
-    return store.turns.run(folder, async () => {
+    this.accepting.add(staging.folder)
+    const accepted = store.turns.run(folder, async () => {
       const earlier = facts.poolCopy
         ? []
         : store.log.ofTasks(folder, [[Number(facts.task), Number(facts.task)]])
@@ -248,6 +274,7 @@ export class Downloads {
       staging.remove()
       return home
     })
+    return accepted.finally(() => this.accepting.delete(staging.folder))
   }
 
   /** Adds downloaded files to the content store. A file that does not fit is later read from the user's folder, if unchanged. */
@@ -345,6 +372,7 @@ export class Downloads {
       return {
         ...home,
         beside,
+        ...(request.order && wasMadeAfter(folder, request.order) && { isFolderReplaced: true }),
         ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }),
         ...(deduplicated.length > 0 && { deduplicated: deduplicated.slice(0, LIMITS.placedNamesMax) }),
       }
@@ -371,7 +399,16 @@ function findVanished(
   const made = decodeManifest(last.manifest)
     .filter(isFile)
     .map(({ path }) => path)
-  return [...made, ...last.deleted].filter((path) => !uploaded.has(path) && !results.has(path))
+  const missing = [...made, ...last.deleted].filter((path) => !uploaded.has(path) && !results.has(path))
+  // An attempt on another machine never had those files, and the fetched ones may be all that is left of them.
+  return last.node === facts.node ? missing : missing.filter((path) => isJournalOfResult(path, results))
+}
+
+/** @param order of a submission, which is no less than its time. */
+function wasMadeAfter(folder: string, order: number): boolean {
+  const { birthtimeMs, ctimeMs } = lstatSync(folder)
+  // Without a birth time, Node.js reports 0 or the time of the last change.
+  return birthtimeMs !== ctimeMs && Math.floor(birthtimeMs) > order
 }
 
 function summarize(entries: readonly Entry[]): DownloadSummary {

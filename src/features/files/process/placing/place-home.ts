@@ -143,17 +143,11 @@ class Placement {
     }
   }
 
-  /** A journal must lie next to its own version of the database, and never next to one that was changed here. */
+  /** A journal must lie next to its own version of the database, which may have got another name. */
   private findJournalPath({ kind, path }: Entry): string | undefined {
     const database = findDatabaseOfJournal(path)
     if (kind !== 'file' || database === undefined) return undefined
-    const as = this.savedAs.get(database)
-    if (as !== undefined) return as + path.slice(database.length)
-    const isChanged =
-      this.request.sent.has(database) &&
-      this.placer.stat(database)?.isFile() &&
-      !this.placer.isAsSent(database)
-    return isChanged ? this.placer.besideName(path, 1) : undefined
+    return this.savedAs.get(database)?.concat(path.slice(database.length))
   }
 
   private refuse(path: string): void {

@@ -192,7 +192,7 @@ export class ResultPlacer {
     )
   }
 
-  isAsSent(path: string, moved?: string): boolean {
+  private isAsSent(path: string, moved?: string): boolean {
     const options = { roots: this.roots, isMoved: moved !== undefined }
     return isUnchangedSinceUpload(moved ?? this.at(path), path, this.init.sent.get(path), options)
   }

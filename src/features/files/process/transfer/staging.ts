@@ -1,7 +1,7 @@
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { STATE_FOLDER_NAME } from '../../core/index.ts'
-import { readNonEmptyText, wrapWriteErrors } from '../disk.ts'
+import { listFolderIfExists, readNonEmptyText, wrapWriteErrors } from '../disk.ts'
 import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
 import type { SourceTreeInfo } from './transfer.ts'
 
@@ -15,7 +15,7 @@ export class DownloadStagingArea {
   /** The path of the `TransferredTreeRecord` record for `folder`. */
   readonly record: string
   private readonly root: string
-  private readonly id: string
+  readonly id: string
   private readonly trees: TreeManifestStore
 
   constructor(parent: string, id: string) {
@@ -28,6 +28,18 @@ export class DownloadStagingArea {
       mkdirSync(this.folder, { recursive: true })
       if (!readNonEmptyText(join(this.root, IGNORE))) writeFileSync(join(this.root, IGNORE), '*\n')
     })
+  }
+
+  /** The downloads into `parent` that have arrived, but are not in place yet. */
+  static listComplete(parent: string): DownloadStagingArea[] {
+    const root = join(parent, STATE_FOLDER_NAME)
+    return (
+      listFolderIfExists(root)
+        .filter((name) => existsSync(join(root, name, 'manifest')) && existsSync(join(root, name, 'tree')))
+        .map((name) => new DownloadStagingArea(parent, decodeURIComponent(name)))
+        // A copy of the folder also contains the downloads of the original.
+        .filter((one) => one.complete?.folder === one.folder)
+    )
   }
 
   /** The downloaded tree, once it is complete. */
@@ -47,6 +59,7 @@ export class DownloadStagingArea {
 
   remove(): void {
     this.trees.forget(this.id)
-    if (readdirSync(this.root).every((name) => name === IGNORE)) rmSync(this.root, { recursive: true })
+    if (listFolderIfExists(this.root).every((name) => name === IGNORE))
+      rmSync(this.root, { recursive: true, force: true })
   }
 }
