@@ -305,6 +305,35 @@ it(
   },
 )
 
+it('3 real nodes: a step can be added to a pipeline after a reboot away from home', async () => {
+  const training = await submit(['--files'], `${until('go')}; echo new > model`)
+  const wakers = [sleeps(nas), sleeps(desk)]
+  await laptop.end('SIGKILL')
+  await laptop.up()
+
+  const { code, out, err } = await typed(
+    laptop,
+    'submit',
+    '--files',
+    '--after',
+    training,
+    '--array',
+    '1-2',
+    '--retries',
+    '1',
+    '--',
+    'cp',
+    'model',
+    'copy',
+  )
+  expect([code, err]).toEqual([0, expect.not.stringContaining('warning')])
+  await writeFile(join(outside, 'go'), '')
+  for (const wake of wakers) wake()
+
+  expect((await typed(laptop, 'wait', out.trim())).code).toBe(0)
+  expect(await read('copy')).toBe('new\n')
+})
+
 it('3 real nodes: results can be copied from their worker while the keeper is lost', async () => {
   const id = await submit(
     ['--files', '--on', 'desk', '--keeper', 'nas'],

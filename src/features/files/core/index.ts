@@ -74,6 +74,7 @@ export {
   isHarmlessConfigResult,
   isJournalOfResult,
   mergeAppended,
+  WAL_SUFFIX,
 } from './placing.ts'
 export {
   FolderUploadRules,

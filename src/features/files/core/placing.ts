@@ -30,6 +30,8 @@ export function decideHowToSaveResult(here: HereNow | undefined): Placing {
   return relation === 'beginning_of_result' && here.mayHaveGrown ? 'replace' : 'beside'
 }
 
+export const WAL_SUFFIX = '-wal'
+
 /** The database of an SQLite journal. SQLite would apply an outdated journal to a newer database, so the two must change together. */
 export const findDatabaseOfJournal = (path: string): string | undefined =>
   /^(.+)-(wal|shm|journal)$/s.exec(path)?.[1]

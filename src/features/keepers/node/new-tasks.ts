@@ -139,11 +139,22 @@ export class HandOverStarter {
     const { host } = this.init
     if (peer === host.identity.peerId) return undefined
     const machine = describeKeeperCandidate(host, peer)
+    const needs = this.requiredFeatures(request)
+    const isProven = this.listAcceptedTasks(machine).some((one) => {
+      const known = one.request ? this.requiredFeatures(one.request) : []
+      return needs.every((feature) => known.includes(feature))
+    })
     const why =
       this.blockerHere(request) ??
-      findKeeperBlocker({ ...machine, isThere: true }, this.requiredFeatures(request))
+      (isProven ? undefined : findKeeperBlocker({ ...machine, isThere: true }, needs))
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: machine.name, why })
     return machine
+  }
+
+  /** After a restart away from home, this node has no record of a keeper. The tasks that it keeps show what it can do. */
+  private listAcceptedTasks({ peer, record }: KeeperCandidate): readonly HandOverRecord[] {
+    if (record !== undefined) return []
+    return this.init.handOvers.all().filter(({ keeper, state }) => keeper.peer === peer && state === 'kept')
   }
 
   private requiredFeatures(request: RunRequest): readonly string[] {
@@ -340,16 +351,18 @@ export class HandOverStarter {
 
   /** Whether the keeper will store the folder as a snapshot, and warnings about what the task will not see. */
   private planFolder(
-    { peer, name, record }: KeeperCandidate,
+    keeper: KeeperCandidate,
     { folder, after }: RunRequest,
   ): { isSnapshot: boolean; warnings: string[] } {
     const { host, handOvers } = this.init
+    const { peer, name, record } = keeper
+    const hasSnapshots =
+      supportsProtocolFeature(record, 'snapshots') ||
+      this.listAcceptedTasks(keeper).some((one) => one.folder?.isSnapshot)
     const unfinished = handOvers.all().filter(({ state }) => state !== 'over')
     const open = unfinished.filter((one) => folder && one.folder?.path === folder.path)
     // Tasks from before an upgrade collect their results in the keeper's copy of the folder, so later tasks must use that copy too.
-    const isSnapshot =
-      supportsProtocolFeature(record, 'snapshots') &&
-      open.every((one) => one.keeper.peer !== peer || one.folder?.isSnapshot)
+    const isSnapshot = hasSnapshots && open.every((one) => one.keeper.peer !== peer || one.folder?.isSnapshot)
     const elsewhere = [
       ...host.node.submitter
         .unfinished()
@@ -365,7 +378,7 @@ export class HandOverStarter {
       folder?.followsEdits
         ? `${name} keeps the task, and learns of your edits only with your next submission from this folder; with \`--keeper here\` it follows every edit`
         : [],
-      supportsProtocolFeature(record, 'snapshots')
+      hasSnapshots
         ? []
         : `${name} needs an update: members, retries and later steps there take the folder of your newest submission, and cannot share a copy; \`--keeper here\` keeps the folder as it is now`,
       elsewhere

@@ -125,6 +125,28 @@ test('a database whose log alone has changed comes with it, beside the one that 
   expect(existsSync(join(mesh.folder, 'db-wal'))).toBe(false)
 })
 
+test.each<Record<string, string>>([{ db: 'closed' }, { 'db-wal': 'other rows' }])(
+  'the result %j is not paired with the log of another task',
+  async (files) => {
+    const mesh = new Household()
+    write(mesh.folder, { db: 'uploaded' })
+    const [first, second] = [
+      await mesh.begin('attic', await mesh.submit()),
+      await mesh.begin('nas', await mesh.submit()),
+    ]
+    write(first.folder, { 'db-wal': 'rows' })
+    write(second.folder, files)
+    await Promise.all([mesh.end(first), mesh.end(second)])
+    await mesh.fetch(first)
+
+    const as = `${(await mesh.fetch(second)).beside[0]?.as}`
+
+    expect([read(mesh.folder, 'db'), read(mesh.folder, 'db-wal')]).toEqual(['uploaded', 'rows'])
+    for (const [name, text] of Object.entries({ db: 'uploaded', ...files }))
+      expect(read(mesh.folder, name.replace('db', as))).toBe(text)
+  },
+)
+
 test('a result that comes a second time, as after a crash, adds its lines once', async () => {
   const mesh = new Household()
   write(mesh.folder, { rows: 'header\n' })

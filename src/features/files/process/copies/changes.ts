@@ -26,6 +26,7 @@ import {
   isRepositoryName,
   nameOf,
   parentOf,
+  WAL_SUFFIX,
 } from '../../core/index.ts'
 import { makeWritable, statIfExists, staysInsideFolder } from '../disk.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
@@ -82,8 +83,6 @@ export function findCopyChanges(
 
 /** Which files in a folder can be results. `all`: any. `new`: not the untouched leftovers of earlier commands. `sent`: only uploaded ones. */
 type Takes = 'all' | 'new' | 'sent'
-
-const WAL_SUFFIX = '-wal'
 
 class Scan {
   readonly entries: Entry[] = []

@@ -16,7 +16,7 @@ import {
 } from 'node:fs'
 import { posix } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
-import { conflictName, decideHowToSaveResult } from '../../core/index.ts'
+import { conflictName, decideHowToSaveResult, WAL_SUFFIX } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import { chooseFileMode } from '../transfer/file-placer.ts'
 import { isPrivate } from '../walk.ts'
@@ -119,6 +119,7 @@ export class ResultPlacer {
     for (let attempts = 0; attempts < LIMITS.placeAttemptsMax; attempts++) {
       const statAtMs = Date.now()
       const here = this.stat(path)
+      if (here && this.hasUnseenJournal(path)) break
       const placing = decideHowToSaveResult(
         here && {
           isAsSent: () => this.isAsSent(path),
@@ -137,6 +138,13 @@ export class ResultPlacer {
     return this.placeBeside(result, path)
   }
 
+  /** Rows in the write-ahead log are changes of an SQLite database, although its own file is unchanged. */
+  private hasUnseenJournal(path: string): boolean {
+    const journal = path + WAL_SUFFIX
+    const stats = existsSync(this.at(journal)) ? this.stat(journal) : undefined
+    return stats?.isFile() === true && stats.size > 0 && !this.isAsSent(journal)
+  }
+
   private mayHaveGrown(path: string, { size }: Stats): boolean {
     const sent = this.init.sent.get(path)
     return sent?.kind === 'file' && size >= sent.size
@@ -146,7 +154,7 @@ export class ResultPlacer {
     for (let count = 1; ; count++) {
       const as = this.besideName(path, count)
       // An equal database with a journal is another version.
-      if (existsSync(this.at(`${as}-wal`))) continue
+      if (existsSync(this.at(as + WAL_SUFFIX))) continue
       if (this.name(result, as)) return as
       if (compareFileContents(this.at(as), result) !== 'same') continue
       this.moves.remove(result)
