@@ -91,7 +91,7 @@ class Work {
   async outcome(kind: string): Promise<string> {
     if (kind.startsWith('submit')) {
       const { state, endedUnixMs } = JSON.parse(await laptop.cli(['task', this.starts[0] ?? '', '--json']))
-      return endedUnixMs === undefined ? 'open' : state
+      return endedUnixMs === null ? 'open' : state
     }
     if (this.window === undefined)
       return /desk +(completed|failed)/.exec(await laptop.cli(['schedule', 'show', this.name]))?.[1] ?? 'open'
