@@ -96,6 +96,8 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
       `{ ${advice}; } >/dev/null; touch ${outside}/go; populi wait -q last; cat rows`,
     )
     expect(rows).toBe('row\nrow')
+    // The cancelled retry may have left files, which `doctor` would name in later tests.
+    await user.type(`populi files ${advice?.match(/\d+/)} --delete`)
   })
 
   it('a database that was also fetched while it was open has all rows, and a deleted file is named', async () => {
