@@ -81,9 +81,13 @@ it('4 real nodes: an admin without a vote saves all rows, and a worker may not',
   for (const name of ['desk', 'laptop', 'rented']) await meet(nas, name)
   await meet(machine('laptop'), 'rented')
   await nas.cli(['schedule', 'add', 'photos', '--cron', '0 0 29 2 *', '--', 'echo', 'saved'])
-  await nas.cli(['admin', 'quarantine', 'laptop'])
+  await admit('stolen', 'worker')
+  await machine('stolen').end('SIGKILL')
+  await desk.cli(['expel', 'stolen', '--yes'])
+  await desk.cli(['admin', 'quarantine', 'laptop'])
+  await expect.poll(() => nas.cli(['admin', 'orders'])).toMatch(/laptop +quarantine/)
   saved = await sealed(nas, ['backup'])
-  expect(saved.rows).toMatchObject({ once: ROWS, roster: 4, schedule: 2, order: 1 })
+  expect(saved.rows).toMatchObject({ once: ROWS, roster: 5, schedule: 2, order: 3 })
   await expect(
     controlOf(machine('rented')).backup({}, async () => undefined, new AbortController().signal),
   ).rejects.toMatchObject({ code: 'role.not_allowed' })
@@ -119,6 +123,9 @@ it('2 real nodes: the restore has the same counts and digest, and the surviving 
   expect(await tokenOnWorker(nas)).toBeGreaterThan(lastToken)
   const known = async () => (await controlOf(machine('rented')).nodes()).map(({ nodeId }) => nodeId)
   await expect.poll(known).not.toContain('desk')
+  // Both orders came from desk, which the restore has expelled.
+  expect((await controlOf(nas).nodes()).map(({ nodeId }) => nodeId)).not.toContain('stolen')
+  expect(await nas.cli(['admin', 'orders'])).toMatch(/laptop +quarantine +on.* nas/)
   // Schedules wait for leases that the backup may lack.
   const waits = (await controlOf(nas).leases()).filter(({ scopeKey }) => scopeKey === 'takeover')
   expect(waits).toHaveLength(1)
@@ -132,5 +139,5 @@ it('3 real nodes: an admin that was off follows the restored log, and has its ro
   await expect
     .poll(async () => (await laptop.status()).authority)
     .toMatchObject({ leader: 'nas', voters: ['nas'] })
-  expect((await sealed(laptop, ['backup'], 'second.backup')).rows).toMatchObject({ once: ROWS, roster: 4 })
+  expect((await sealed(laptop, ['backup'], 'second.backup')).rows).toMatchObject({ once: ROWS, roster: 5 })
 })

@@ -107,10 +107,7 @@ function planText(plan: RestorePlan, tense: 'will be' | 'were'): string {
     ['Machines that answer', plan.answering],
     ['Machines that do not answer, and may obey the old voters until they meet this one', plan.silent],
     ['Machines that joined after the backup, and have to join again with `populi up --new-key`', plan.newer],
-    [
-      'Schedules of lost voters, which stop until `populi schedule add NAME --replace …`',
-      plan.stoppedSchedules,
-    ],
+    ['Schedules of lost voters, which stop until `populi schedule adopt NAME`', plan.stoppedSchedules],
   ] as const
   return groups
     .map(([title, names]) => (names.length === 0 ? '' : `${title}: ${printable(joinWithAnd(names))}.\n`))

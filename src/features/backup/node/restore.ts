@@ -187,7 +187,7 @@ async function fillStores(
       saveGuestShares(meta, []),
       saveGeneration(meta, generationAfterLoss(clock)),
       saveAddresses(meta, new Map(mesh.others.map(({ peer, addresses }) => [peer, addresses]))),
-      saveOrders(meta, [...mesh.orders, ...expulsions(identity, mesh, now)]),
+      saveOrders(meta, [...mesh.orders, ...buildRestoreOrders(identity, mesh, now)]),
       // Invalidate all invites, because they may have been used since the backup.
       saveInvalidatedInvites(
         meta,
@@ -207,30 +207,31 @@ async function withStores<Result>(
   return work(stores).finally(() => stores.close())
 }
 
-/** Builds signed orders that expel and retire all other voters, as `populi expel` would. */
-function expulsions(
+/**
+ * Builds signed orders that expel and retire all other voters, as `populi expel` would. That voids the orders which those voters gave,
+ * so they are given again: a machine that one of them had expelled would otherwise be a member.
+ */
+function buildRestoreOrders(
   { key, peerId: issuer, scopeId }: Identity,
   mesh: BackupMeshState,
   now: UnixMs,
 ): SignedOrder[] {
-  const registry = new AdminOrderTable()
-  for (const signed of mesh.orders) registry.merge(decodeAdminOrder(signed))
-  return mesh.others
-    .filter(({ isVoter }) => isVoter)
-    .flatMap(({ peer: subject }) =>
-      (['expel', 'retire'] as const).map((field) => {
-        const statement = encodeOrderStatement({
-          version: 1,
-          scopeId,
-          issuer,
-          subject,
-          field,
-          on: true,
-          ...registry.nextTime(now),
-        })
-        return { statement, signature: createOrderSigner(key).sign(statement) }
-      }),
-    )
+  const table = new AdminOrderTable(undefined, issuer)
+  for (const signed of mesh.orders) table.merge(decodeAdminOrder(signed))
+  const voters = mesh.others.filter(({ isVoter }) => isVoter).map(({ peer }) => peer)
+  const repeated = table
+    .list()
+    .map(({ says }) => says)
+    .filter((says) => says.on && voters.includes(says.issuer))
+    .filter(({ subject }) => subject !== issuer && !voters.includes(subject))
+    .filter(({ field, subject }) => field !== 'expel' || table.isOut(subject))
+  const expulsions = voters.flatMap((subject) =>
+    (['expel', 'retire'] as const).map((field) => ({ subject, field, on: true as const })),
+  )
+  return [...repeated, ...expulsions].map((order) => {
+    const statement = encodeOrderStatement({ ...order, version: 1, scopeId, issuer, ...table.nextTime(now) })
+    return { statement, signature: createOrderSigner(key).sign(statement) }
+  })
 }
 
 async function recordRestore(draft: string, { mesh, summary }: Backup): Promise<void> {
