@@ -1,11 +1,12 @@
 import type { Command } from 'commander'
 import type { TaskId } from '../../base/index.ts'
+import type { TaskView } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
 import { formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
 import { formatTruncatedList } from '../render/index.ts'
-import { formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
+import { formatLeftoverProcesses, formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
 import { printable } from '../render/text.ts'
 import {
   addEndedTaskSelection,
@@ -87,9 +88,7 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
         await progress.clear()
         if (error !== '') await cli.say(error)
         if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
-        const remarks =
-          quiet || cli.json ? [] : [formatPathsKeptOnWorker(task) ?? [], formatDownloadRemarks(task)].flat()
-        for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
+        for (const remark of quiet || cli.json ? [] : listRemarks(task)) await cli.say(`populi: ${remark}\n`)
         return exitCodeOfTask(task)
       }),
     )
@@ -99,4 +98,13 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
     leave.abort()
     await progress.end()
   }
+}
+
+function listRemarks(task: TaskView): readonly string[] {
+  const left = formatLeftoverProcesses(task)
+  return [
+    formatPathsKeptOnWorker(task) ?? [],
+    formatDownloadRemarks(task),
+    left === undefined ? [] : `ended what the command had left running: ${printable(left)}`,
+  ].flat()
 }

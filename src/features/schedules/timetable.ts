@@ -27,6 +27,8 @@ const SYNTAX = { mode: '5-or-6-parts', sloppyRanges: true } as const
 export const CRON_PATTERN_KIND = wordKind(
   "minute, hour, day, month and weekday in quotes, such as '30 2 * * *', or @hourly, @daily, @weekly, @monthly or @yearly",
   (text) => {
+    if (text === '@reboot')
+      return new Refused('`populi submit --restart always` starts a server after each reboot')
     const fields = text.split(' ').length
     if (!text.startsWith('@') && fields !== 5 && fields !== 6) return new Refused()
     try {

@@ -181,3 +181,9 @@ it('as many schedules as a mesh can have are due at once, and each runs once', a
   expect((await scene.type('desk', 'list')).out.match(/completed/g)).toHaveLength(LIMITS.schedulesMax)
   expect(scene.starts).toHaveLength(LIMITS.schedulesMax)
 })
+
+it('the escaped percent sign of a crontab gets a warning', async () => {
+  const scene = await Scene.start(TWO)
+  const { code, err } = await scene.type('desk', "add job --cron @daily -- date '+\\%F'")
+  expect([code, err]).toEqual([0, expect.stringContaining('write a plain %')])
+})

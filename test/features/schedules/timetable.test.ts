@@ -27,7 +27,7 @@ it.each([
   ['30 2', 'UTC', "such as '30 2 * * *'"],
   ['61 * * * *', 'UTC', 'minute: 61'],
   ['0 0 30 2 *', 'UTC', 'no such day'],
-  ['@reboot', 'UTC', '@reboot'],
+  ['@reboot', 'UTC', '--restart always'],
   ['Fri Jan 1 2027 02:30', 'UTC', '--cron'],
   ['@daily', 'New York', 'did you mean America/New_York?'],
 ])('%j in %s is refused', (cron, zone, text) => {

@@ -18,3 +18,13 @@ test.each([
   expect(buildTaskView(record)).toMatchObject({ state, endedUnixMs: script.now - NIGHT_MS })
   expect(buildHostRunResponse(record)).toMatchObject({ result: { tookMs: 5000 } })
 })
+
+test('a completed run of a schedule names the programs that it had left running, without their arguments', () => {
+  const script = new SubmitterScript()
+  script.run()
+  script.say(WORKER, result(L1, { ...exited(0), left: [{ pid: 7, command: 'server --token abc' }] }))
+
+  expect(buildHostRunResponse(script.task.record)).toMatchObject({
+    result: { state: 'completed', why: 'ended what the command had left running: server' },
+  })
+})

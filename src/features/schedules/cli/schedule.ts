@@ -83,6 +83,10 @@ function addAdd(cli: Cli, group: Command): void {
       const replaces = options.replace === true
       await ask(cli, { does: 'add', name, settings, replaces }, formatNextRuns)
       await warnAboutUnreplacedPaths(cli, settings)
+      if (settings.argv.some((word) => word.includes('\\%')))
+        await cli.say(
+          'populi: warning: cron turns \\% into %, and a schedule does not; if this line is from a crontab, write a plain %\n',
+        )
     },
   })
     .argument('<name>', 'name of the schedule')

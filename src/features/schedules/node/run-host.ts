@@ -177,13 +177,17 @@ export function buildHostRunResponse({
   const { exitCode, signal, errorCode } = outcome ?? {}
   const start = runs.findLast((run) => run.state === 'start')
   const tookMs = start && Math.max(0, Math.round((runs.at(-1) ?? start).atUnixMs - start.atUnixMs))
+  // Cron would let these go on. Only programs are named, because every admin stores this text and arguments can be secret.
+  const left = outcome?.left?.map(({ command }) => command.split(' ')[0]).join(', ')
+  const why =
+    error ?? (state === 'completed' && left ? `ended what the command had left running: ${left}` : undefined)
   const facts = {
     state,
     exitCode,
     signal,
     errorCode,
     tookMs,
-    why: error && truncateRunReason(error),
+    why: why && truncateRunReason(why),
     reason: outcome?.cause === 'exited' && !outcome.outOfMemory ? undefined : reason,
   }
   const given = Object.entries(facts).filter(([, value]) => value !== undefined)
