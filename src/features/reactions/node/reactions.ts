@@ -27,6 +27,7 @@ import { RuleActionRunner } from './deeds.ts'
 import { deliverMessage, type NotificationMessage } from './deliver.ts'
 import { type RuleEvaluation, RuleEvaluator } from './judge.ts'
 import { OutcomeTally } from './memory.ts'
+import { MissingMachines } from './missing-machines.ts'
 import { MESSAGE_OUTCOMES, type MessageOutcome, type Notification, Outbox } from './outbox.ts'
 import { listEventSubscriptions, RuleEventRelay } from './relay.ts'
 import { NO_RULES, type NotificationChannel, type RuleSet } from './rule.ts'
@@ -44,7 +45,7 @@ export interface ReactionEngineInit {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly meta: MetaStore
-  readonly events: Pick<EventLog, 'listen' | 'query'>
+  readonly events: Pick<EventLog, 'listen' | 'query' | 'record'>
   readonly audit: Pick<AuditRecorder, 'record'>
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly registry: Pick<MemberRegistry, 'isAdmin' | 'nodeIdOf' | 'roleOf'>
@@ -66,6 +67,7 @@ export class ReactionEngine {
   private readonly scheduler: CancellableScheduler
   private readonly judge: RuleEvaluator
   private readonly claims: EventClaims
+  private readonly missing: MissingMachines
   private readonly state: RuleStateStore
   private readonly sinceUnixMs: UnixMs
   private readonly stopping = new AbortController()
@@ -86,6 +88,7 @@ export class ReactionEngine {
         grants: [...this.claims.grants],
       }),
     })
+    this.missing = new MissingMachines({ ...parts, isLaptop: this.isLaptop })
     const saved = this.state.load()
     this.judge = new RuleEvaluator(
       { self: parts.self, isLaptop: this.isLaptop, isAlone: () => this.alive().length === 0 },
@@ -150,7 +153,9 @@ export class ReactionEngine {
     this.set = set
     this.subscriptions = listEventSubscriptions(set.rules)
     this.judge.use(set.rules)
-    if (this.isRunning) this.outbox.use(set.channels)
+    if (!this.isRunning) return
+    this.outbox.use(set.channels)
+    if (set.rules.length > 0) this.missing.update()
   }
 
   /** Starts evaluating rules, beginning with the events recorded during startup. Call it once the node can carry out actions. */
@@ -160,7 +165,10 @@ export class ReactionEngine {
     if (this.set === NO_RULES) return
     const during = { kinds: [], node: undefined, sinceUnixMs: this.sinceUnixMs, limit: LIMITS.eventsKept }
     this.outbox.use(this.set.channels)
-    if (this.set.rules.length > 0) for (const event of this.init.events.query(during)) this.hear(event)
+    if (this.set.rules.length > 0) {
+      this.missing.start()
+      for (const event of this.init.events.query(during)) this.hear(event)
+    }
     this.setTimer()
   }
 
@@ -213,6 +221,7 @@ export class ReactionEngine {
     if (this.set.rules.length === 0 || !this.isRunning) return
     const { type } = event
     this.init.noticeSleep()
+    if (type.startsWith('member:')) this.missing.update()
     if (type === 'node:slept' || type === 'node:started' || (type === 'link:up' && this.alive().length === 0))
       this.claims.cameBack()
     const verdicts = this.judge.hear(event, this.init.clock.wall())
