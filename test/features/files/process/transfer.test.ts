@@ -222,6 +222,20 @@ describe('a copy to a path of the user', () => {
     expect(existsSync(join(to, '../.populi'))).toBe(false)
   })
 
+  test('opens nothing to other accounts that only a group could read', async () => {
+    const pair = new Pair()
+    const to = temporaryFolder()
+    write(pair.folder, { 'etc/key': 'key', open: 'open' })
+    const modes = { etc: 0o750, 'etc/key': 0o640, open: 0o644 }
+    for (const [path, mode] of Object.entries(modes)) chmodSync(join(pair.folder, path), mode)
+    await pair.copy(await pair.offer({ kind: 'path', path: pair.folder }), to)
+    expect(Object.keys(modes).map((path) => lstatSync(join(to, path)).mode & 0o007)).toEqual([
+      0,
+      0,
+      0o4 & ~process.umask(),
+    ])
+  })
+
   test('of a folder keeps the other files that are there', async () => {
     const pair = new Pair()
     const to = temporaryFolder()

@@ -3,7 +3,7 @@ import { basename, dirname, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../../core/index.ts'
 import { staysInsideFolder, toReadError, wrapReadErrors } from '../disk.ts'
-import { fileEntry, folderEntry, isPrivate, walk } from '../walk.ts'
+import { fileEntry, folderEntry, walk } from '../walk.ts'
 import { ServedTree } from './served-tree.ts'
 
 /**
@@ -16,13 +16,22 @@ export function buildTreeFromPath(path: string, deleted: readonly string[] = [])
   const how = { isFollowed: true, tolerates: 'growth' } as const
   if (stats.isDirectory()) {
     const skipped: string[] = []
-    const entries = listed(path, [path], (one) => skipped.push(one))
-    const about = { skipped: skipped.slice(0, LIMITS.namedPathsMax), isPrivate: isPrivate(stats.mode) }
+    const entries = listed(path, [path], (one) => skipped.push(one)).map((one) => withPrivacy(path, one))
+    const about = { skipped: skipped.slice(0, LIMITS.namedPathsMax), isPrivate: isClosedToOthers(stats.mode) }
     return new ServedTree({ ...how, folder: path, entries, deleted, about })
   }
   if (!stats.isFile()) throw toReadError('it is no file and no folder', path)
-  const entries = [fileEntry(stats, basename(path), Date.now())]
+  const entries = [withPrivacy(dirname(path), fileEntry(stats, basename(path), Date.now()))]
   return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
+}
+
+const isClosedToOthers = (mode: number): boolean => (mode & 0o007) === 0
+
+/** A transfer carries no group, so a copy of what only a group may read becomes private. Otherwise every account could read it. */
+function withPrivacy(folder: string, entry: Entry): Entry {
+  if (entry.kind === 'link' || entry.isPrivate) return entry
+  const stats = tryOrUndefined(() => statSync(`${folder}/${entry.path}`))
+  return stats && isClosedToOthers(stats.mode) ? { ...entry, isPrivate: true } : entry
 }
 
 /** Builds the tree for a path inside a running command's folder copy (`within`). Symbolic links are not followed. */
