@@ -335,7 +335,8 @@ function runStateOf({ cause, exitCode }: Outcome): RunState {
 
 function withWarning(outcome: Outcome): Outcome {
   const { cause, exitCode, signal, unproven } = outcome
-  const warning = unproven ?? 'nothing proves that all of it is gone, so its lease has to run out'
+  const warning =
+    unproven ?? 'a process or container that it started may still be running, so its lease has to run out'
   const end = outcome.error ?? (exitCode === undefined ? `ended by ${signal}` : `exit code ${exitCode}`)
   const error = end === cause ? warning : `${end}; ${warning}`
   return { ...outcome, error: error.slice(0, LIMITS.errorTextBytesMax) }

@@ -226,7 +226,11 @@ export class RunSession {
       // No error is shown for a terminal, because forwarding of keys resumes when the node is back.
       if (this.options.terminal !== undefined && !isOldNode) return
       const why = isOldNode ? 'the running node has an older version: start it again' : error.message
-      this.remark(`standard input was not passed on: ${printable(why)}`, 'red', true)
+      const hint =
+        this.request?.folder !== undefined
+          ? `\n  hint: the command may wait for the rest of it; \`populi cancel ${this.task}\` ends it`
+          : ''
+      this.remark(`standard input was not passed on: ${printable(why)}${hint}`, 'red', true)
     }
   }
 

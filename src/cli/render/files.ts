@@ -257,9 +257,13 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
       `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + LIMITS.cancelledResultsKeptMs)}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,
     )
   if (state === 'waiting') {
+    const how =
+      task.source === 'worker'
+        ? ` until ${task.submitter} is back; \`populi cp ${taskId}:PATH .\` copies a file now`
+        : `; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'} now`
     const why =
       error === undefined
-        ? `; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'} now`
+        ? how
         : `: ${printable(error.message)}\n  hint: ${printable(error.hint?.replace('files TASK', `files ${taskId}`) ?? '')}`
     remarks.push(`${kept} of the task still ${files === 1 ? 'waits' : 'wait'} on ${node}${why}`)
   }

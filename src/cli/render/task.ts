@@ -66,6 +66,8 @@ export function findTaskFailureHint(task: TaskView): string | undefined {
     isLimitBlocker(reason)
   )
     return REASONS[reason].hint
+  if (reason === 'machine_slept' && task.state === 'failed')
+    return `the command may have finished meanwhile; check \`populi task ${taskId}\` before you repeat it`
   if (reason !== 'cannot_start') return undefined
   if (!mayNeedShell(argv)) return hintForMissing(task, argv[0] ?? '')
   return `this command needs a shell: \`populi run ${task.folder === undefined ? '' : '--files '}-- ${wrapInShell(argv)}\``

@@ -22,8 +22,10 @@ export async function printSetupSummary(
   isInteractive: boolean,
 ): Promise<void> {
   const { nodeId, isFounder } = machine
-  const { remoteExecute } = await cli.client.status()
-  const next = isFounder ? await buildJoinInstructions(cli, isInteractive) : ''
+  const { remoteExecute, facadeUrls } = await cli.client.status()
+  // A laptop that listens nowhere either could never give this machine a task.
+  const isUnreachableWorker = remoteExecute.enabled && facadeUrls.every(isLoopbackUrl)
+  const next = isFounder || isUnreachableWorker ? await buildJoinInstructions(cli, isInteractive) : ''
   await printPermissionAdvice(cli, remoteExecute.enabled)
   await cli.answer({ event: 'installed', ...machine, service }, () =>
     [

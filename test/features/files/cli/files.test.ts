@@ -45,6 +45,17 @@ it('claims no outage while a download has not failed', async () => {
   )
 })
 
+it('offers `cp` while only the worker answers', async () => {
+  const control = new FakeControl()
+  control.detail = {
+    ...DETAIL,
+    ...withHome({ ...KEPT, state: 'waiting' }),
+    source: 'worker',
+    submitter: 'nas' as never,
+  }
+  expect((await cli(['files', '81'], { control })).err).toContain('until nas is back; `populi cp 81:PATH .`')
+})
+
 it('brings them, and returns 5 when they still wait', async () => {
   const control = new FakeControl()
   const home: Home = { ...NOTHING, state: 'home', files: 1, bytes: 5, names: ['a.txt'] }
