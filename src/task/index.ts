@@ -91,7 +91,12 @@ export {
   isArrayRunning,
   listIncompleteIndices,
 } from './task-array.ts'
-export { addMemberDownload, mergeDownloadStates } from './task-folder.ts'
+export {
+  addInterruptedMember,
+  addMemberDownload,
+  findInterruptedFiles,
+  mergeDownloadStates,
+} from './task-folder.ts'
 export { findRankBlocker, formatGroupMachines, hasActiveGroupRound, listGroupRanks } from './task-group.ts'
 export {
   type Attempt,

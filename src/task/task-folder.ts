@@ -1,6 +1,6 @@
 /** Updates the folder state in a task's record. */
 import { LIMITS, type NodeId } from '../base/index.ts'
-import type { DownloadState, TaskRecord } from './task-record.ts'
+import { type DownloadState, isFinal, type TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
 type Folder = NonNullable<TaskRecord['folder']>
@@ -62,5 +62,39 @@ export function addMemberDownload(
     ...(home.state === 'home' && {
       home: folder.home === undefined ? home : mergeDownloadStates(folder.home, home),
     }),
+  }
+}
+
+/** The files that the last interrupted attempt of an ended task has left on its worker, as after a reboot. */
+export function findInterruptedFiles({ state, outcome, earlier = [] }: TaskRecord): Folder['unfetched'] {
+  if (!isFinal(state) || outcome?.files !== undefined) return undefined
+  const last = earlier.findLast((one) => one.outcome?.files !== undefined)
+  const { files = 0, bytes = 0 } = last?.outcome?.files ?? {}
+  if (last === undefined || files === 0 || last.home?.state === 'home') return undefined
+  return { node: last.nodeId, files, bytes, expected: 0 }
+}
+
+/**
+ * Adds the downloaded checkpoints of a member, and the files of its interrupted attempt, to its array's folder state.
+ * @returns `undefined` if neither has changed from `before` to `member`.
+ */
+export function addInterruptedMember(
+  { unfetched, checkpoint }: Folder,
+  before: TaskRecord,
+  member: TaskRecord,
+): Pick<Folder, 'unfetched' | 'checkpoint'> | undefined {
+  const [was, is] = [findInterruptedFiles(before), findInterruptedFiles(member)]
+  const own = member.folder?.checkpoint
+  const placed = before.folder?.checkpoint?.home === undefined ? own?.home : undefined
+  if (placed === undefined && was?.files === is?.files && was?.bytes === is?.bytes) return undefined
+  const sum = (what: 'files' | 'bytes'): number =>
+    Math.max(0, (unfetched?.[what] ?? 0) + (is?.[what] ?? 0) - (was?.[what] ?? 0))
+  const known = sum('files') === 0 ? undefined : (unfetched ?? is)
+  return {
+    unfetched: known && { ...known, files: sum('files'), bytes: sum('bytes') },
+    checkpoint:
+      own && placed
+        ? { ...own, home: checkpoint?.home ? mergeDownloadStates(checkpoint.home, placed) : placed }
+        : checkpoint,
   }
 }

@@ -408,6 +408,24 @@ test.each([
   expect([code, err]).toEqual([127, `populi: task 81 failed on attic: ${error}\n  hint: ${hint}\n`])
 })
 
+test('`retry` names the checkpoints that are only on a lost keeper', async () => {
+  const control = new FakeControl()
+  const checkpoint = { path: 'ck/last', atUnixMs: 1, attempt: 1 }
+  control.detail = {
+    ...control.detail,
+    submitter: 'desk',
+    folder: { path: '/work', home: undefined, checkpoint },
+  } as never
+  expect((await cli(['retry', '81'], { control })).err).toContain(
+    'without the checkpoints of task 81, which are only on desk',
+  )
+})
+
+test('a command that was given up during a sleep may have finished', async () => {
+  const control = controlOf(result({ ...FAILED, reason: 'machine_slept', error: 'this machine slept' }))
+  expect((await cli(['run', 'x'], { control })).err).toContain('check `populi task 81` before you repeat it')
+})
+
 test('what the command had left running is named, with what keeps it; not with -q', async () => {
   const left = [1, 2, 3, 4].map((pid) => ({ pid, command: `serve\u001b[2J ${pid}` }))
   const ended = (names: string): string => `populi: ended what the command had left running: ${names}

@@ -60,6 +60,12 @@ function sleeps(node: DemoNode): () => void {
   return () => node.signal('SIGCONT')
 }
 
+/** Nobody confirms the suspicions of a node that reaches no other one, so it can take minutes to declare them dead. */
+async function untilLaptopIsAlone(): Promise<void> {
+  for (const name of ['nas', 'desk'])
+    await untilAllSee([laptop], name, { status: expect.stringMatching(/suspect|dead/) })
+}
+
 it('3 real nodes: a pipeline with files ends while the laptop sleeps, and its results are there when it wakes', async () => {
   await writeFile(join(project, '.gitignore'), 'data/\nruns/\n')
   await submit(
@@ -288,17 +294,18 @@ it(
     const openLid = sleeps(laptop)
     await writeFile(join(outside, 'go'), '')
     await nas.cli(['wait', training])
-    const [wakeNas, wakeDesk] = [sleeps(nas), sleeps(desk)]
+    // A frozen keeper still has its connection, and would be sent both tasks.
+    for (const node of [nas, desk]) await node.end('SIGKILL')
     openLid()
-    for (const name of ['nas', 'desk']) await untilAllSee([laptop], name, { status: 'dead' })
+    await untilLaptopIsAlone()
     const offline = async (...args: string[]) =>
       (await typed(laptop, 'submit', '--on', 'desk', ...args)).out.trim()
     const evaluation = await offline('--files', '--', 'cat', 'model')
     const unrelated = await offline('--', 'true')
 
-    wakeDesk()
+    await desk.up()
     await untilTask(laptop, unrelated, { state: 'completed', submitter: 'desk' })
-    wakeNas()
+    await nas.up()
 
     await untilTask(laptop, evaluation, { state: 'completed' })
     expect((await typed(laptop, 'logs', evaluation)).out).toBe('new\n')
@@ -332,6 +339,136 @@ it('3 real nodes: a step can be added to a pipeline after a reboot away from hom
 
   expect((await typed(laptop, 'wait', out.trim())).code).toBe(0)
   expect(await read('copy')).toBe('new\n')
+})
+
+it('3 real nodes: a task that is submitted after a reboot away from home goes to the last keeper', async () => {
+  expect((await typed(laptop, 'wait', await submit(['--files'], 'true'))).code).toBe(0)
+  const wakers = [sleeps(nas), sleeps(desk)]
+  await laptop.end('SIGKILL')
+  await laptop.up()
+
+  const { out } = await typed(laptop, 'submit', '--files', '--on', 'desk', '--', 'touch', 'made')
+  for (const wake of wakers) wake()
+
+  await untilTask(laptop, out.trim(), { state: 'completed' })
+  expect((await json(laptop, 'task', out.trim())).submitter).toMatch(/nas|desk/)
+  await expect.poll(() => readdir(project)).toEqual(['made'])
+})
+
+/** Adds the letter in `cfg` to its checkpoint, and ends when `go` exists. */
+const RESUMING = `trap 'exit 1' TERM; mkdir -p ck; cat cfg >> ck/$POPULI_ARRAY_INDEX.last; cp ck/$POPULI_ARRAY_INDEX.last model$POPULI_ARRAY_INDEX
+  echo >> "$0/starts"; ${until('go')}`
+const untilStarts = (count: number) =>
+  expect.poll(() => readFile(join(outside, 'starts'), 'utf8').catch(() => '')).toHaveLength(count)
+
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: a sweep starts afresh when the checkpoints of a cancelled one are deleted',
+  async (keeper) => {
+    const options = ['--keeper', keeper, '--on', 'desk', '--array', '1-2%2', '--checkpoint', 'ck']
+    const sweep = () => typed(laptop, 'submit', ...options, '--', 'sh', '-c', RESUMING, outside)
+    await writeFile(join(project, 'cfg'), 'a')
+    const old = (await sweep()).out.trim()
+    await untilStarts(2)
+
+    expect((await typed(laptop, 'cancel', old)).code).toBe(0)
+
+    expect(await readdir(join(project, 'ck'))).toEqual(['1.last', '2.last'])
+    await rm(join(project, 'ck'), { recursive: true })
+    await writeFile(join(project, 'cfg'), 'b')
+    await writeFile(join(outside, 'go'), '')
+    const fresh = await sweep()
+    expect(fresh.err).not.toContain('warning')
+    expect((await typed(laptop, 'wait', fresh.out.trim())).code).toBe(0)
+    expect([await read('model1'), await read('model2')]).toEqual(['b', 'b'])
+  },
+)
+
+it('3 real nodes: a task that is submitted offline is warned of the files that have not arrived', async () => {
+  await writeFile(join(project, 'cfg'), 'a')
+  const old = await submit(['--checkpoint', 'ck'], RESUMING)
+  await untilStarts(1)
+  const wakers = [sleeps(nas), sleeps(desk)]
+  await untilLaptopIsAlone()
+  const offline = (...options: string[]) => typed(laptop, 'submit', ...options, '--', 'true')
+
+  const [resuming, other] = [await offline('--checkpoint', 'ck'), await offline('--files')]
+
+  expect(resuming.err).toContain(
+    `task ${old} also saves into ck, so this task may resume from its checkpoints`,
+  )
+  expect(other.err).toContain(`task ${old} from this folder is out of reach`)
+  await writeFile(join(outside, 'go'), '')
+  for (const wake of wakers) wake()
+  expect((await typed(laptop, 'wait', old, resuming.out.trim(), other.out.trim())).code).toBe(0)
+})
+
+it.each(['SIGTERM', 'SIGKILL'] as const)(
+  '3 real nodes: the files of an array can be fetched after %s of its worker',
+  async (signal) => {
+    await writeFile(join(project, 'cfg'), 'a')
+    const sweep = await submit(['--files', '--keeper', 'nas', '--on', 'desk', '--array', '1-2%2'], RESUMING)
+    await untilStarts(2)
+    await desk.end(signal)
+    await desk.up()
+    await untilConnected(mesh.nodes)
+
+    expect((await typed(laptop, 'wait', sweep)).code).toBe(1)
+    await expect.poll(async () => (await typed(laptop, 'wait', sweep)).err).toContain('desk keeps 4 files')
+
+    expect((await typed(laptop, 'files', sweep, '--get')).code).toBe(0)
+    expect([await read('model1'), await read('model2')]).toEqual(['a', 'a'])
+    expect((await json(laptop, 'task', sweep)).folder).not.toHaveProperty('unfetched')
+  },
+)
+
+it('3 real nodes: results that arrive after the lid is opened are named, until the user has waited for them', async () => {
+  const old = await submit(['--files'], `${until('go')}; touch model`)
+  const openLid = sleeps(laptop)
+  await writeFile(join(outside, 'go'), '')
+  const { endedUnixMs } = await json(nas, 'wait', old)
+  await expect.poll(() => Date.now() - endedUnixMs).toBeGreaterThan(6000)
+  openLid()
+  await expect.poll(() => readdir(project)).toContain('model')
+
+  const next = () => typed(laptop, 'submit', '--files', '--', 'true')
+  const warned = await next()
+  expect(warned.err).toContain(`the results of task ${old} arrive late`)
+  await typed(laptop, 'wait', old, warned.out.trim())
+  expect((await next()).err).not.toContain('arrive late')
+})
+
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: a retried server has its data, and a new one is warned',
+  async (keeper) => {
+    const options = ['--files', '--keeper', keeper, '--on', 'desk', '--restart', 'always']
+    const script = `printf x >> rows; cp rows "$0/starts"; ${until('never')}`
+    const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
+    await untilStarts(1)
+    await typed(laptop, 'cancel', server)
+
+    const again = await typed(laptop, 'retry', server)
+
+    expect(again.err).toContain('came home: rows')
+    expect(again.err).not.toContain('warning')
+    await untilStarts(2)
+
+    await typed(laptop, 'cancel', again.out.trim())
+    const other = await typed(laptop, 'submit', ...options, '--', 'sleep', '600')
+    await typed(laptop, 'cancel', other.out.trim())
+    expect(other.err).toContain(`starts without the data that task ${again.out.trim()} has left`)
+  },
+)
+
+it('3 real nodes: the retry of a step says that it does not wait for the step that had failed', async () => {
+  const first = await submit(['--files'], `${until('go')}; false`)
+  const second = await submit(['--files', '--after', first], 'true')
+  await writeFile(join(outside, 'go'), '')
+  await typed(laptop, 'wait', second)
+
+  const { out, err } = await typed(laptop, 'retry', second)
+
+  expect(err).toContain('does not wait for the tasks in --after')
+  await typed(laptop, 'wait', out.trim())
 })
 
 it('3 real nodes: results can be copied from their worker while the keeper is lost', async () => {

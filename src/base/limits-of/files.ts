@@ -50,6 +50,8 @@ export const FILES_LIMITS = {
   resultsAwaitedMsMax: 300_000,
   /** How long an array member waits for large results of its own array. Members seldom read them, and a GPU is idle meanwhile. */
   memberResultsAwaitedMsMax: 30_000,
+  /** How long `populi cancel` waits for the checkpoints of the task, at its submitter and again behind a keeper. Larger ones arrive afterwards. */
+  cancelledCheckpointsMsMax: 30_000,
   /** Snapshots, and copies of folders, whose lists the files process keeps in memory. The others are read again. */
   cachedFoldersMax: 32,
   /** Folders that are watched in one copy, and changed paths in it. Above the limit, the whole copy is scanned for each array member. */

@@ -9,7 +9,13 @@ import { TransferProgressLine } from '../files-line.ts'
 import { checkNodeSupportsOptions, checkNodeSupportsRequest, isOlderNode } from '../older-node.ts'
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
-import { findWaitingResults, formatSnapshotSpaceWarning, formatUploadSummary } from '../render/files.ts'
+import {
+  findWaitingResults,
+  formatDownloadRemarks,
+  formatDownloadSummary,
+  formatSnapshotSpaceWarning,
+  formatUploadSummary,
+} from '../render/files.ts'
 import { formatUploadWarnings } from '../render/index.ts'
 import { formatTaskEndClause } from '../render/task.ts'
 import { duration } from '../render/time.ts'
@@ -205,14 +211,26 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         const task = await cli.task(id, force)
         const secrets = await collectRetrySecrets(cli, task, options)
         if (force === true) await giveUp(cli, task)
+        const begunUnixMs = cli.io.now()
         const again = await cli.client.retry(task, { onlyFailed, ...secrets })
         await cli.answer(again, idLine)
         if (cli.json) return
         const { sent, inside } = again.folder ?? {}
+        // The new task exists already, so a failed lookup must not fail the command.
+        const old = await cli.client.task(task).catch(() => undefined)
+        const isJustFetched =
+          old?.restartsAlways &&
+          old.folder?.home?.state === 'home' &&
+          (old.folder.home.atUnixMs ?? 0) >= begunUnixMs
         const remarks = [
+          ...(isJustFetched ? [formatDownloadSummary(old), ...formatDownloadRemarks(old)] : []),
           sent?.leftOut.length ? formatUploadSummary(sent, inside) : undefined,
           ...formatUploadWarnings(sent ?? {}, undefined),
-          await unfetchedText(cli, task, again, onlyFailed),
+          old && unfetchedText(old, again, onlyFailed, cli.io.now()),
+          old && lostCheckpointText(old),
+          old?.reason === 'dependency_failed'
+            ? `warning: the new task does not wait for the tasks in --after, or for their retries; to wait, cancel it and submit its command with --after`
+            : undefined,
           retryText(again),
         ]
         for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
@@ -229,19 +247,27 @@ export function addRetryCommand(cli: Cli, program: Command): void {
 }
 
 /** At home, a command that is started again finds what it had written before it was interrupted. */
-async function unfetchedText(
-  cli: Cli,
-  id: TaskId,
+function unfetchedText(
+  old: TaskView,
   again: TaskView,
   onlyFailed: boolean,
-): Promise<string | undefined> {
-  // The new task exists already, so a failed lookup must not fail the command.
-  const old = again.folder && (await cli.client.task(id).catch(() => undefined))
-  const waiting = old && findWaitingResults(old, cli.io.now())
-  if (waiting === undefined) return undefined
-  const except = old?.folder?.checkpoint?.home === undefined ? '' : ', except its checkpoints'
+  nowUnixMs: number,
+): string | undefined {
+  const id = old.taskId
+  const waiting = findWaitingResults(old, nowUnixMs)
+  const checkpoints = old.folder?.checkpoint?.home
+  if (waiting === undefined || (waiting.files === checkpoints?.files && waiting.bytes === checkpoints.bytes))
+    return undefined
+  const except = checkpoints === undefined ? '' : ', except the checkpoints that are in this folder'
   const commands = `populi cancel ${again.taskId}; populi files ${id} --get && populi retry ${onlyFailed ? '--failed ' : ''}${id}`
   return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}; to continue from them, type \`${commands}\``
+}
+
+function lostCheckpointText({ taskId, folder, submitter }: TaskView): string | undefined {
+  const { checkpoint, home } = folder ?? {}
+  if (submitter === undefined || checkpoint === undefined || checkpoint.home || home?.state === 'home')
+    return undefined
+  return `warning: the new task starts without the checkpoints of task ${taskId}, which are only on ${submitter}`
 }
 
 function retryText(task: TaskView): string | undefined {

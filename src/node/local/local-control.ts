@@ -568,6 +568,7 @@ export class CoreControlHandlers implements CoreHandlers {
   readonly retry: CoreHandlers['retry'] = async (id, request) => {
     const { task, resultDownload } = this.submission(id)
     const repeated = buildRetryRequest(task.record, request)
+    await resultDownload.getServerFiles()
     await resultDownload.checkpoints(true)
     return this.submit(repeated)
   }

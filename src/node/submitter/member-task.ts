@@ -48,6 +48,7 @@ export function buildArrayMemberTask(
       ...whole.folder,
       git,
       home: undefined,
+      checkpoint: undefined,
       unfetched: undefined,
       warnings: undefined,
     },

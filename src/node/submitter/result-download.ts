@@ -133,6 +133,20 @@ export class ResultDownload {
     return undefined
   }
 
+  /** Downloads from the last attempt of a task that has ended without a report from its worker, if that worker answers now. */
+  async getIfWorkerWasLost(): Promise<void> {
+    const { state, outcome, earlier } = this.init.record()
+    const last = earlier?.at(-1)
+    if (isFinal(state) && outcome?.files === undefined && last !== undefined)
+      await this.getSilent(last.number)
+  }
+
+  /** Downloads the files of a task with `--restart always`, which are its data. A failure is stored in the task's record. */
+  async getServerFiles(): Promise<void> {
+    const record = this.init.record()
+    if (hasEndlessAttempts(record) && record.folder?.home?.state !== 'home') await this.try(true)
+  }
+
   /** Deletes the files at the worker. @throws CodedError `task.files_absent`, `net.*` */
   async drop(attempt?: number): Promise<undefined> {
     const { context, record, told } = this.init

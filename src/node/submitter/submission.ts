@@ -18,6 +18,7 @@ import {
 import type { ImagePullProgress, PlaceholderTerms, SecretValues } from '../../task/index.ts'
 import {
   type Attempt,
+  addInterruptedMember,
   addMemberDownload,
   arrayMemberPosition,
   buildAttemptIdFields,
@@ -237,6 +238,7 @@ export class Submission {
     this.events.push(event.type === 'placed' ? (this.missingSecret() ?? event) : event)
     if (this.isHandling || this.context.isStopped()) return
     this.isHandling = true
+    const before = this.task.record
     try {
       for (let next = this.events.shift(); next !== undefined; next = this.events.shift()) {
         const { clock, sleptMs } = this.context
@@ -248,6 +250,17 @@ export class Submission {
     } finally {
       this.isHandling = false
     }
+    this.reportFilesToArray(before)
+  }
+
+  /** The files of an interrupted member can be reported and fetched long after `member-ended`. */
+  private reportFilesToArray(before: TaskRecord): void {
+    const { record } = this.task
+    if (record.partOf === undefined || record.folder === undefined || !this.isEnded) return
+    const whole = this.context.find(record.partOf)
+    const { array, folder } = whole?.task.record ?? {}
+    const change = array && folder && addInterruptedMember(folder, before, record)
+    if (change) whole?.handle({ type: 'folder-updated', change })
   }
 
   /** Forwards the user's keystrokes to the command's terminal until the task ends. */

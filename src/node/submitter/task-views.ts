@@ -6,10 +6,9 @@ import {
   countArrayMembersByState,
   describeTaskHold,
   type EarlierAttempt,
+  findInterruptedFiles,
   hasTerminal,
-  isFinal,
   isPastPlacement,
-  listAttemptsWithUnfetchedFiles,
   mayBeRunning,
   type OutputLog,
   readTaskPriority,
@@ -90,9 +89,7 @@ function folderView(
   record: TaskRecord,
 ): NonNullable<TaskView['folder']> {
   const { files } = record.outcome ?? {}
-  const last =
-    isFinal(record.state) && files === undefined ? listAttemptsWithUnfetchedFiles(record).at(-1) : undefined
-  const left = last?.outcome?.files
+  const left = findInterruptedFiles(record)
   const { inside, owner } = uploadedFolderOf(record.work) ?? {}
   return {
     ...(owner && { isCopy: true }),
@@ -106,7 +103,7 @@ function folderView(
     ...(warnings && { warnings }),
     ...(after && { after }),
     ...(files?.stays && { stays: files.stays }),
-    ...(last && left && { unfetched: { node: last.nodeId, files: left.files, bytes: left.bytes } }),
+    ...(left && { unfetched: { node: left.node, files: left.files, bytes: left.bytes } }),
   }
 }
 

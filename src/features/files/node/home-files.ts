@@ -33,6 +33,7 @@ import type {
   ScanSummary,
   TransferSource,
 } from '../process/index.ts'
+import { type OpenTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-tasks.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,
@@ -41,7 +42,6 @@ import {
   releaseFilesAndWait,
   requestFileTree,
 } from './file-links.ts'
-import { warnAboutLeftFiles } from './left-files.ts'
 import { resultsIdOf } from './results-id.ts'
 
 /** How often to try asking a worker to release downloaded results. This adds up to ten minutes. */
@@ -60,7 +60,8 @@ interface HomeFilesInit extends FileTransferNetwork {
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
   readonly listAwaited: () => ScanRequest['awaited']
-  readonly listUnfinishedArrays: (folder: string) => readonly TaskId[]
+  readonly listOpenTasks: (folder: string) => readonly OpenTask[]
+  readonly onScanned?: (folder: string) => void
   /** Fetches the complete checkpoints of the last ended attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
@@ -139,17 +140,14 @@ export class SubmitterFiles implements ResultDownloadService {
       const folderBytes = await this.sizeFor(on, seen.bytes)
       // Do not report an excluded path that was created only on the target machine: that machine already has it.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
-      // A single command after a sweep is often its report. Another sweep or a pool's worker is not.
-      const isSingle = request.array === undefined && folder.snapshot === undefined
-      const sweeps = isSingle
-        ? this.init.listUnfinishedArrays(path).filter((id) => !isInIdRanges(id, after))
-        : []
+      const open = this.init.listOpenTasks(path).filter(({ taskId }) => !isInIdRanges(taskId, after))
       const warnings = [
         ...warnAboutLeftFiles(before, path),
-        ...sweeps.slice(-1).map(unfinishedArrayWarning),
+        ...warnAboutOpenTasks(request, open),
         ...(seen.warnings ?? []),
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
       ]
+      if (!isDryRun) this.init.onScanned?.(path)
       const { files, bytes, unsaved } = seen
       const folderSeen = { git: seen.git, after: seen.after }
       return {
@@ -333,9 +331,6 @@ const writesInto = ({ folder, state, outcome }: TaskRecord, path: string): boole
 
 const nestedWarning = ({ taskId, folder }: TaskRecord): string =>
   `task ${taskId} in --after runs in ${folder?.path}, so this one takes its folder as it is when its turn comes, with your edits; a populi.project.toml in the outer folder gives both the same one`
-
-const unfinishedArrayWarning = (id: TaskId): string =>
-  `the array ${id} from this folder has not ended, so this task may see only a part of its results; \`populi submit --after ${id}\` waits for all`
 
 function unlessForgotten(thrown: unknown): undefined {
   if (toCodedError(thrown).code !== 'files.forgotten') throw thrown

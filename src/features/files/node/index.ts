@@ -17,7 +17,14 @@ import {
 } from '../../../node/index.ts'
 import { spliceToLoopbackPort } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import { type DownloadState, isFinal, mergeDownloadStates, uploadedFolderOf } from '../../../task/index.ts'
+import {
+  type DownloadState,
+  findInterruptedFiles,
+  hasEndlessAttempts,
+  isFinal,
+  mergeDownloadStates,
+  uploadedFolderOf,
+} from '../../../task/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
 import { formatPathsByCause } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
@@ -27,6 +34,7 @@ import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
 import { CopyCoordinator } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATH_RESOLVER } from './copy-paths.ts'
+import type { OpenTask } from './earlier-tasks.ts'
 import { type FileTransferNetwork, isTransientTransferError, resolveTransferSource } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { type NodeFreeSpaceLookup, SubmitterFiles } from './home-files.ts'
@@ -90,14 +98,8 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const home = new SubmitterFiles({
     ...parts,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
-    listUnfinishedArrays: (path) => [
-      ...submitter
-        .unfinished()
-        .flatMap(({ task: { record } }) =>
-          record.array && record.folder?.path === path ? record.taskId : [],
-        ),
-      ...keeperFiles.handedArrays(path),
-    ],
+    listOpenTasks: (path) => [...listOwnOpenTasks(host, parts, path), ...keeperFiles.handedFrom(path)],
+    onScanned: (path) => keeperFiles.onScanned(path),
     taskIds: unpredictableTaskIds,
     freeSpaces,
     catchUp: checkpoints.catchUp,
@@ -237,18 +239,37 @@ async function results(
   { does, attempt }: ResultsRequest,
 ): Promise<TaskView> {
   const { task } = whole
+  const isArray = task.record.array !== undefined && task.record.folder !== undefined
   const hasFiles = ({ task: { record } }: Submission): boolean =>
     (record.folder?.home?.state ?? (record.state === 'running' && does === 'get' ? 'kept' : 'home')) !==
-    'home'
-  const isArray = task.record.array !== undefined && task.record.folder !== undefined
+      'home' || findInterruptedFiles(record) !== undefined
   const homes: DownloadState[] = []
   for (const { resultDownload } of isArray ? members.filter(hasFiles) : [whole]) {
     const state = await (does === 'get' ? resultDownload.get(attempt) : resultDownload.drop(attempt))
     homes.push(...[state ?? []].flat())
   }
+  if (isArray && does === 'get')
+    for (const { resultDownload } of members) await resultDownload.getIfWorkerWasLost()
   const home = homes.length === 0 ? undefined : homes.reduce(mergeDownloadStates)
   const view = buildTaskView(task.record)
   return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
+}
+
+function listOwnOpenTasks({ node }: Host, { transport }: FileTransferNetwork, path: string): OpenTask[] {
+  return node.submitter.all().flatMap(({ task: { record }, isEnded, resultDownload }) => {
+    const { taskId, partOf, folder, array, attempt, work } = record
+    if (partOf !== undefined || folder?.path !== path) return []
+    if (hasEndlessAttempts(record) && folder.home?.state === 'kept')
+      return { taskId, isUnfetchedServer: true }
+    if (isEnded && !resultDownload.isExpected && !folder.unfetched?.expected) return []
+    const peer = attempt?.started ? attempt.peer : transport.self
+    return {
+      taskId,
+      isUnfinishedArray: array !== undefined && !isEnded,
+      checkpoint: uploadedFolderOf(work)?.checkpoint,
+      isOutOfReach: peer !== transport.self && !transport.isConnected(peer),
+    }
+  })
 }
 
 function mayDeliverResults({ folder, state, work, earlier = [] }: TaskRecord): boolean {

@@ -12,6 +12,7 @@ import { workspaceIdOf } from '../../../node/index.ts'
 import { type DownloadState, mergeDownloadStates } from '../../../task/index.ts'
 import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
+import type { OpenTask } from './earlier-tasks.ts'
 import {
   type FileTransferNetwork,
   type ReportProgress,
@@ -41,8 +42,10 @@ export class KeeperFiles {
   offered: () => ReadonlyMap<TaskId, PeerId> = () => new Map()
   /** The tasks whose results may still come from a keeper. */
   handed: () => readonly TaskId[] = () => []
-  /** The unfinished arrays from a folder that keepers have. */
-  handedArrays: (folder: string) => readonly TaskId[] = () => []
+  /** The open tasks from a folder that were handed to keepers. */
+  handedFrom: (folder: string) => readonly OpenTask[] = () => []
+  /** Called when a new task from the folder has got its warnings. */
+  onScanned: (folder: string) => void = () => undefined
   /** Downloads the folder's results from keepers. @returns the tasks whose keeper is unreachable. */
   catchUp: (folder: string) => Promise<readonly string[]> = async () => []
   /** The ids of the folder copies that are receiving an upload. */

@@ -12,7 +12,7 @@ import {
 import { readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
 import { formatPathsByCause } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import { warnAboutLeftFiles } from './left-files.ts'
+import { warnAboutLeftFiles } from './earlier-tasks.ts'
 import type { ServeAnswer } from './messages.ts'
 import { resultsIdOf, taskIdFromResultsId } from './results-id.ts'
 

@@ -31,7 +31,7 @@ export function findKeeperBlocker(
   return order && `it is ${order === 'maintenance' ? 'in maintenance' : order}`
 }
 
-interface Wishes {
+export interface Wishes {
   /** The machines that the task is to run on. */
   readonly on: readonly string[]
   /** The keepers of unfinished tasks with the same folder. */

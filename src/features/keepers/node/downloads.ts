@@ -17,6 +17,8 @@ import {
 import type { KeeperHandOverSender } from './hand-overs.ts'
 
 const RETRY_MS = 30_000
+/** Results that are downloaded this long after their task has ended were missing when the user last looked at the folder. */
+const LATE_MS = 5000
 
 interface DownloadsInit {
   readonly files: Pick<KeeperFiles, 'download'>
@@ -30,9 +32,35 @@ export class KeeperResultDownloader {
   /** Serializes the work on each folder. */
   private readonly turns = new KeyedSerialQueue()
   private readonly failedAt = new Map<string, number>()
+  /** The tasks whose results came late, and of which no command has told the user since. */
+  private readonly lateArrivals = new Set<TaskId>()
 
   constructor(init: DownloadsInit) {
     this.init = init
+  }
+
+  /** Whether late results of the task are on their way, or were downloaded in the background. */
+  arrivesLate(entry: HandOverRecord): boolean {
+    return this.isLate(entry) || this.lateArrivals.has(entry.taskId)
+  }
+
+  /** Call this when a command has told the user about the results in the folder. */
+  markSeen(path: string | undefined): void {
+    for (const id of this.lateArrivals) {
+      const entry = this.init.handOvers.get(id)
+      if (entry === undefined || entry.folder?.path === path) this.lateArrivals.delete(id)
+    }
+  }
+
+  private isLate(entry: HandOverRecord): boolean {
+    const { folder, endedUnixMs } = entry.task
+    const hasFiles = Boolean(folder?.home?.files || folder?.checkpoint?.home?.files)
+    return (
+      hasFiles &&
+      hasNewResults(entry) &&
+      endedUnixMs !== undefined &&
+      this.init.clock.wall() - endedUnixMs > LATE_MS
+    )
   }
 
   /** Queues `work` to run after all earlier work on the same folder. */
@@ -97,6 +125,7 @@ export class KeeperResultDownloader {
         for (const entry of entries) {
           if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
           const earlier = entry.folder?.home
+          if (this.isLate(entry)) this.lateArrivals.add(entry.taskId)
           const beside = [...(earlier?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
           const join = (list: 'merged' | 'deduplicated'): string[] =>
             [...new Set([...(earlier?.[list] ?? []), ...(home[list] ?? [])])].slice(0, LIMITS.placedNamesMax)
@@ -108,7 +137,7 @@ export class KeeperResultDownloader {
               merged: join('merged'),
               deduplicated: join('deduplicated'),
               isFolderReplaced: earlier?.isFolderReplaced ?? home.isFolderReplaced,
-              atUnixMs: clock.wall(),
+              atUnixMs: hasNewResults(entry) || home.files > 0 ? clock.wall() : earlier?.atUnixMs,
             },
           })
         }

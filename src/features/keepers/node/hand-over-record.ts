@@ -102,6 +102,7 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
       : isHere || there.files === 0
         ? {
             ...there,
+            atUnixMs: folder.home?.atUnixMs ?? there.atUnixMs,
             beside: [...there.beside, ...beside],
             names: there.names.map(
               (name) => (view.array ? undefined : beside.findLast(({ path }) => path === name)?.as) ?? name,

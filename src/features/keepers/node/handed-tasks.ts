@@ -1,7 +1,7 @@
 /** Answers calls about tasks that this machine has handed over. Most are forwarded to the keeper, and this machine adds the state of its local folder. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
+import { CodedError, LIMITS, restartsAlways, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { RetryRequest } from '../../../node/control/index.ts'
 import {
   type Call,
@@ -44,7 +44,7 @@ interface HandedTasksInit {
   readonly host: Host
   readonly anywhere: Pick<TaskLookupService, 'forwarding' | 'mesh'>
   readonly handOvers: KeeperHandOverSender
-  readonly downloads: Pick<KeeperResultDownloader, 'now'>
+  readonly downloads: Pick<KeeperResultDownloader, 'now' | 'markSeen'>
   readonly outputs: Pick<KeeperOutputCache, 'read'>
 }
 
@@ -143,6 +143,7 @@ export class KeeperTaskCallProxy {
     await handOvers.sync(keeper)
     const entry = this.findHandOver(id)
     if (entry === undefined) return view
+    downloads.markSeen(entry.folder?.path)
     const hasFailed = entry.folder?.home?.state === 'waiting'
     // The record does not show downloads from a task that still runs, so the fingerprint is taken from the keeper's answer.
     const downloaded = hasFailed ? undefined : resultsFingerprint(id === entry.taskId ? view : entry.task)
@@ -154,7 +155,10 @@ export class KeeperTaskCallProxy {
     const { handOvers } = this.init
     for (; ; await this.pause(signal)) {
       const entry = handOvers.get(id)
-      if (entry?.state === 'over') return handOvers.viewOf(entry)
+      if (entry?.state === 'over') {
+        this.init.downloads.markSeen(entry.folder?.path)
+        return handOvers.viewOf(entry)
+      }
       if (entry !== undefined && isAwaitingKeeperReply(entry)) continue
       try {
         return await this.withResults(id, await this.forward(CORE_CALLS.wait, [id, signal]), signal)
@@ -181,8 +185,10 @@ export class KeeperTaskCallProxy {
         throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
       if (wasUnanswered) return await this.wait(id, AbortSignal.timeout(LIMITS.taskLostMsMax))
       const view = await this.forward(CORE_CALLS.cancel, args)
-      if (view.source === undefined) await handOvers.sync(keeper.peer)
-      else {
+      if (view.source === undefined) {
+        await handOvers.sync(keeper.peer)
+        await this.downloadCheckpoints(id)
+      } else {
         const { state, endedUnixMs, error, node } = view
         await handOvers.change(id, (now) => ({
           ...now,
@@ -208,6 +214,18 @@ export class KeeperTaskCallProxy {
     }
   }
 
+  /** Checkpoints that arrived after the cancel had returned would undo a deletion of their folder. */
+  private async downloadCheckpoints(id: TaskId): Promise<void> {
+    const { downloads, handOvers, host } = this.init
+    const entry = this.findHandOver(id)
+    if (entry?.task.folder?.checkpoint?.home === undefined) return
+    await Promise.race([
+      downloads.now(entry).then(() => handOvers.sync(entry.keeper.peer)),
+      sleep(host.scheduler, LIMITS.cancelledCheckpointsMsMax),
+    ])
+    downloads.markSeen(entry.folder?.path)
+  }
+
   /** A retry uploads the folder's current contents, so the new task is submitted from this machine. */
   private async retry(
     id: TaskId,
@@ -218,6 +236,11 @@ export class KeeperTaskCallProxy {
     const { keeper, folder } = entry
     const isThere = describeKeeperCandidate(host, keeper.peer).isThere
     const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
+    // If a server's files cannot be fetched, the command line says that the new task lacks them.
+    if (isThere && folder !== undefined && restartsAlways(repeated.demand?.resources))
+      await this.forward(FILES_CALLS.results, [id, { does: 'get' }])
+        .then((view) => this.withResults(id, view))
+        .catch(() => undefined)
     // Download the old task's results and checkpoints first, so that the retry starts with them.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {

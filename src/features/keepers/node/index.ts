@@ -166,13 +166,22 @@ function informFiles(
     )
 
   files.handed = () => handOvers.all().flatMap(({ taskId, state }) => (state === 'over' ? [] : taskId))
-  files.handedArrays = (path) =>
-    handOvers
-      .all()
-      .filter(
-        ({ folder, request, task }) =>
-          folder?.path === path && (task.array ?? request?.array) && task.endedUnixMs === undefined,
-      )
-      .map(({ taskId }) => taskId)
+  files.handedFrom = (path) =>
+    handOvers.all().flatMap((entry) => {
+      const { taskId, keeper, request, task, folder, state, isUnsent } = entry
+      if (folder?.path !== path) return []
+      const arrivesLate = downloads.arrivesLate(entry)
+      if (task.restartsAlways && task.folder?.home?.state === 'kept')
+        return { taskId, isUnfetchedServer: true }
+      if (state === 'over') return arrivesLate ? { taskId, arrivesLate } : []
+      return {
+        taskId,
+        arrivesLate,
+        isUnfinishedArray: (task.array ?? request?.array) !== undefined && task.endedUnixMs === undefined,
+        checkpoint: request?.folder?.checkpoint,
+        isOutOfReach: !isUnsent && !describeKeeperCandidate(host, keeper.peer).isThere,
+      }
+    })
+  files.onScanned = (path) => downloads.markSeen(path)
   files.catchUp = (folder) => downloads.catchUp(folder, (peer) => describeKeeperCandidate(host, peer).isThere)
 }

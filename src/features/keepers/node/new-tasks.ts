@@ -31,7 +31,13 @@ import { isTransientReason } from '../../../placement/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { abridgeTaskView } from '../../anywhere/spec.ts'
 import { areNested } from '../../files/index.ts'
-import { chooseKeeper, findKeeperBlocker, isExpectedToSleep, type KeeperCandidate } from './choice.ts'
+import {
+  chooseKeeper,
+  findKeeperBlocker,
+  isExpectedToSleep,
+  type KeeperCandidate,
+  type Wishes,
+} from './choice.ts'
 import type { KeeperResultDownloader } from './downloads.ts'
 import type { HandOverRecord } from './hand-over-record.ts'
 import type { KeeperHandOverSender } from './hand-overs.ts'
@@ -140,10 +146,7 @@ export class HandOverStarter {
     if (peer === host.identity.peerId) return undefined
     const machine = describeKeeperCandidate(host, peer)
     const needs = this.requiredFeatures(request)
-    const isProven = this.listAcceptedTasks(machine).some((one) => {
-      const known = one.request ? this.requiredFeatures(one.request) : []
-      return needs.every((feature) => known.includes(feature))
-    })
+    const isProven = this.listAcceptedTasks(machine, needs).length > 0
     const why =
       this.blockerHere(request) ??
       (isProven ? undefined : findKeeperBlocker({ ...machine, isThere: true }, needs))
@@ -151,10 +154,38 @@ export class HandOverStarter {
     return machine
   }
 
-  /** After a restart away from home, this node has no record of a keeper. The tasks that it keeps show what it can do. */
-  private listAcceptedTasks({ peer, record }: KeeperCandidate): readonly HandOverRecord[] {
+  /** After a restart away from home, this node has no record of a keeper. The tasks that it has taken show what it can do. */
+  private listAcceptedTasks(
+    { peer, record }: KeeperCandidate,
+    needs: readonly string[] = [],
+  ): readonly HandOverRecord[] {
     if (record !== undefined) return []
-    return this.init.handOvers.all().filter(({ keeper, state }) => keeper.peer === peer && state === 'kept')
+    return this.init.handOvers.all().filter(({ keeper, state, task, request }) => {
+      if (keeper.peer !== peer || (state !== 'kept' && task.state !== 'completed')) return false
+      const known = request ? this.requiredFeatures(request) : []
+      return needs.every((feature) => known.includes(feature))
+    })
+  }
+
+  /** The keeper of an unfinished task from the same folder, or else the one that was last chosen for a similar task. */
+  private recallKeeper(
+    machines: readonly KeeperCandidate[],
+    { on, related, needs }: Wishes,
+  ): KeeperCandidate | undefined {
+    const chosen = machines.flatMap((machine) =>
+      this.listAcceptedTasks(machine, needs)
+        // A machine that has kept a task only because the user named it may be rented, or sleep.
+        .filter(
+          ({ request }) =>
+            on.includes(machine.name) ||
+            (request && !request.keeper && !request.on?.toLowerCase().includes(machine.name)),
+        )
+        .map(({ atUnixMs }) => ({ machine, atUnixMs })),
+    )
+    const newestFirst = chosen
+      .sort((one, other) => other.atUnixMs - one.atUnixMs)
+      .map(({ machine }) => machine)
+    return newestFirst.find(({ peer }) => related.includes(peer)) ?? newestFirst[0]
   }
 
   private requiredFeatures(request: RunRequest): readonly string[] {
@@ -252,16 +283,13 @@ export class HandOverStarter {
       .map(({ keeper }) => keeper.peer)
     const wishes = { on, related, queues, needs: this.requiredFeatures(request) }
     // All other machines are offline and the task cannot start here. Pick an offline keeper anyway, to take over the task when it returns.
-    const later =
-      isAlone &&
-      !startsHere &&
-      !request.demand?.noWait &&
-      chooseKeeper(
-        machines.map((one) => ({ ...one, isThere: true })),
-        wishes,
-      )
+    if (!isAlone || startsHere || request.demand?.noWait) return chooseKeeper(machines, wishes)
+    const later = chooseKeeper(
+      machines.map((one) => ({ ...one, isThere: true })),
+      wishes,
+    )
     if (typeof later === 'object') return describeKeeperCandidate(host, later.peer)
-    return chooseKeeper(machines, wishes)
+    return this.recallKeeper(machines, wishes) ?? chooseKeeper(machines, wishes)
   }
 
   /** Re-evaluates the keeper of an unsent task (see `HandOversInit.reconsider`). A task with `--after` follows its dependency's keeper. */

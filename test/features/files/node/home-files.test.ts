@@ -53,7 +53,7 @@ beforeEach(() => {
     taskIds: unpredictableTaskIds,
     recordOf: () => undefined,
     listAwaited: () => undefined,
-    listUnfinishedArrays: () => [],
+    listOpenTasks: () => [],
     lacksLiveResults: () => false,
     findTask: () => expect.unreachable(),
     catchUp: async () => undefined,

@@ -1,0 +1,54 @@
+/** Warnings about what a task gets, or lacks, from earlier tasks of its folder. */
+
+import { restartsAlways, type TaskId } from '../../../base/index.ts'
+import type { RunRequest, TaskView } from '../../../node/control/index.ts'
+
+/** A task whose results the user cannot have seen in its folder yet. */
+export interface OpenTask {
+  readonly taskId: TaskId
+  readonly isUnfinishedArray?: boolean
+  readonly checkpoint?: string | undefined
+  /** Its keeper or worker cannot be asked, so it may have ended long ago. */
+  readonly isOutOfReach?: boolean
+  /** It ended while this machine was away, and its results are on their way or were downloaded unnoticed. */
+  readonly arrivesLate?: boolean
+  /** It had `--restart always`, and its data is still on its worker. */
+  readonly isUnfetchedServer?: boolean
+}
+
+/** At home, deleting the files of an earlier run starts afresh. That has no effect on files which have not arrived yet. */
+export function warnAboutOpenTasks(
+  { array, folder, demand }: RunRequest,
+  open: readonly OpenTask[],
+): string[] {
+  const { checkpoint, snapshot } = folder ?? {}
+  // A single command after a sweep is often its report. Another sweep or a pool's worker is not.
+  const isSingle = array === undefined && snapshot === undefined
+  const sweep = open.findLast((one) => isSingle && one.isUnfinishedArray)?.taskId
+  const sharing = open.findLast((one) => checkpoint !== undefined && one.checkpoint === checkpoint)?.taskId
+  const away = open.findLast((one) => sharing === undefined && one.isOutOfReach)?.taskId
+  const arrived = open.findLast((one) => one.arrivesLate)?.taskId
+  const server = open.findLast((one) => one.isUnfetchedServer && restartsAlways(demand?.resources))?.taskId
+  return [
+    arrived &&
+      `the results of task ${arrived} arrive late, and this task gets them, even if you have cleaned the folder before they came`,
+    server &&
+      `this server starts without the data that task ${server} has left on its worker; to keep that data, cancel this one, type \`populi files ${server} --get\`, and submit it again`,
+    sweep &&
+      `the array ${sweep} from this folder has not ended, so this task may see only a part of its results; \`populi submit --after ${sweep}\` waits for all`,
+    sharing &&
+      `task ${sharing} also saves into ${checkpoint}, so this task may resume from its checkpoints, even if you have cancelled it and deleted ${checkpoint} here; to start from the beginning, use another folder for the checkpoints`,
+    away &&
+      `task ${away} from this folder is out of reach; if it has ended, this task can get its results, even if you have cancelled it or cleaned the folder since`,
+  ].flatMap((warning) => warning ?? [])
+}
+
+/** Warns of the tasks in `--after` whose files are still on their worker, as after a cancel or a reboot. */
+export const warnAboutLeftFiles = (before: readonly TaskView[], path: string | undefined): string[] =>
+  before
+    .filter(({ state }) => state === 'failed' || state === 'cancelled')
+    .filter(({ folder }) => folder?.path === path && (folder?.unfetched || folder?.home?.state === 'kept'))
+    .map(
+      ({ taskId }) =>
+        `the command starts without the files that task ${taskId} in --after has left on its worker; \`populi files ${taskId} --get\` fetches them`,
+    )
