@@ -99,6 +99,12 @@ export const FILE_TRANSFER_ERRORS = {
     2,
     'name {path}/ with the slash to copy into that folder, or {parent}/ to write over its files',
   ),
+  'files.target_is_link': entry(
+    '{path} is a symbolic link to {target}, and a copy does not write through links',
+    409,
+    2,
+    'name the file that it leads to, or delete the link',
+  ),
   'files.no_room_there': entry(
     '{node} has {room} of free space for files, and this folder needs {needed}',
     507,

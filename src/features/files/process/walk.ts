@@ -86,6 +86,12 @@ export const folderEntry = ({ mode }: Stats, path: string): Entry & { kind: 'fol
 
 export const isPrivate = (mode: number): boolean => (mode & 0o077) === 0
 
+export const isClosedToOthers = (mode: number): boolean => (mode & 0o007) === 0
+
+/** A transfer carries no group, so a copy of what only a group may read becomes private. Otherwise every account could read it. */
+export const privateIfClosedToOthers = (entry: Entry, { mode }: Stats): Entry =>
+  entry.kind !== 'link' && isClosedToOthers(mode) ? { ...entry, isPrivate: true } : entry
+
 export function sizeOf(entries: readonly Entry[]): { files: number; bytes: number } {
   const files = entries.filter((entry) => entry.kind === 'file')
   return { files: files.length, bytes: files.reduce((sum, { size }) => sum + size, 0) }

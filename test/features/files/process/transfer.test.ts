@@ -236,6 +236,22 @@ describe('a copy to a path of the user', () => {
     ])
   })
 
+  test('keeps a script executable, and refuses to replace a link to another file', async () => {
+    const pair = new Pair()
+    const to = temporaryFolder()
+    write(pair.folder, { job: 'new job' })
+    write(to, { job: 'old' })
+    chmodSync(join(to, 'job'), 0o755)
+    symlinkSync('job', join(to, 'link'))
+    const from = await pair.offer({ kind: 'path', path: join(pair.folder, 'job') })
+    await expect(pair.copy(from, join(to, 'link'))).rejects.toMatchObject({ code: 'files.target_is_link' })
+    await pair.copy(from, join(to, 'job'))
+    expect([readFileSync(join(to, 'link'), 'utf8'), lstatSync(join(to, 'job')).mode & 0o777]).toEqual([
+      'new job',
+      0o755,
+    ])
+  })
+
   test('of a folder keeps the other files that are there', async () => {
     const pair = new Pair()
     const to = temporaryFolder()

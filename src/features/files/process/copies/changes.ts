@@ -30,7 +30,7 @@ import {
 } from '../../core/index.ts'
 import { makeWritable, statIfExists, staysInsideFolder } from '../disk.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
-import { fileEntry, folderEntry, toPortableLinkTarget, walk } from '../walk.ts'
+import { fileEntry, folderEntry, privateIfClosedToOthers, toPortableLinkTarget, walk } from '../walk.ts'
 import type { PartialScanScope } from './copy-record.ts'
 
 /** The state of the folder copy when the command started, against which changes are detected. */
@@ -150,7 +150,7 @@ class Scan {
     const isSent = this.folders.has(path)
     if (because !== undefined) this.recordIfWritten(path, because)
     if (because !== undefined && !isSent) return
-    const count = this.entries.push(folderEntry(stats, path))
+    const count = this.entries.push(privateIfClosedToOthers(folderEntry(stats, path), stats))
     this.enter(path, because === undefined ? takes : 'sent', found)
     const isNewAndEmpty = !isSent && found.length === 0 && (takes === 'all' || stats.ctimeMs >= this.beganMs)
     if (this.entries.length === count && !isNewAndEmpty) this.entries.pop()
@@ -163,7 +163,8 @@ class Scan {
     if (before !== undefined && haveSameStamps(before, now) && !this.changedDatabases.has(path))
       return void this.unchanged.add(path)
     if (before === undefined && takes === 'new' && now.ctimeMs < this.beganMs) return
-    if (now.isFile()) return void this.entries.push(fileEntry(now, path, Date.now()))
+    if (now.isFile())
+      return void this.entries.push(privateIfClosedToOthers(fileEntry(now, path, Date.now()), now))
     if (!now.isSymbolicLink()) return
     const target = toPortableLinkTarget(path, readlinkSync(location), this.roots)
     if (target === undefined) this.stays.push({ path, because: 'leads_out' })

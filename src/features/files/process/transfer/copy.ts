@@ -110,7 +110,8 @@ class Copy {
   /** The transfer record, which this class fills with each file's `stat` values at the target. */
   private readonly placed: TransferredTreeRecord
   private readonly isNew: boolean
-
+  /** The links that the last copy has made. */
+  private copiedLinks: ReadonlySet<string> | undefined
   private readonly merge: CopyMergeHooks | undefined
 
   constructor(
@@ -167,6 +168,7 @@ class Copy {
       const location = this.at(entry)
       const here = this.isNew ? undefined : statIfExists(location)
       if (this.merge?.leaves(entry, here) === true) continue
+      if (entry.kind === 'file' && here?.isSymbolicLink() === true) this.requireCopiedLink(entry)
       if (entry.kind === 'folder' && here !== undefined) requireFolder(location, here)
       else if (
         entry.kind === 'link' &&
@@ -182,6 +184,14 @@ class Copy {
       else placed.set(index, here, true)
     }
     return found
+  }
+
+  /** `cp` writes through a link. That would let a command's link lead a copy anywhere, and replacing the link would leave its file old. */
+  private requireCopiedLink(entry: Entry): void {
+    this.copiedLinks ??= new Set(this.old?.entries.flatMap(({ kind, path }) => (kind === 'link' ? path : [])))
+    if (this.merge !== undefined || this.copiedLinks.has(entry.path)) return
+    const path = this.at(entry)
+    throw new CodedError('files.target_is_link', { path, target: readlinkSync(path) })
   }
 
   private stage(
@@ -213,8 +223,11 @@ class Copy {
       this.merge?.beforePut(entry, isSame)
       if (entry.kind === 'folder')
         return void mkdirSync(location, { recursive: true, mode: entry.isPrivate ? 0o700 : 0o777 })
-      if (entry.kind === 'file' && here?.isFile() === true)
-        chmodSync(isSame ? location : staged, chooseFileMode(entry, here.mode))
+      if (entry.kind === 'file' && here?.isFile() === true) {
+        // As with `cp`, a script stays executable when it is overwritten.
+        const isExecutable = entry.isExecutable || (this.merge === undefined && (here.mode & 0o100) !== 0)
+        chmodSync(isSame ? location : staged, chooseFileMode({ ...entry, isExecutable }, here.mode))
+      }
       if (entry.kind === 'file' && isSame)
         utimesSync(location, new Date(), Math.min(entry.mtimeMs, Date.now()) / 1000)
       else renameSync(staged, location)

@@ -3,7 +3,7 @@ import { basename, dirname, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../../core/index.ts'
 import { staysInsideFolder, toReadError, wrapReadErrors } from '../disk.ts'
-import { fileEntry, folderEntry, walk } from '../walk.ts'
+import { fileEntry, folderEntry, isClosedToOthers, privateIfClosedToOthers, walk } from '../walk.ts'
 import { ServedTree } from './served-tree.ts'
 
 /**
@@ -25,13 +25,9 @@ export function buildTreeFromPath(path: string, deleted: readonly string[] = [])
   return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
 }
 
-const isClosedToOthers = (mode: number): boolean => (mode & 0o007) === 0
-
-/** A transfer carries no group, so a copy of what only a group may read becomes private. Otherwise every account could read it. */
 function withPrivacy(folder: string, entry: Entry): Entry {
-  if (entry.kind === 'link' || entry.isPrivate) return entry
-  const stats = tryOrUndefined(() => statSync(`${folder}/${entry.path}`))
-  return stats && isClosedToOthers(stats.mode) ? { ...entry, isPrivate: true } : entry
+  const stats = entry.kind === 'link' ? undefined : tryOrUndefined(() => statSync(`${folder}/${entry.path}`))
+  return stats ? privateIfClosedToOthers(entry, stats) : entry
 }
 
 /** Builds the tree for a path inside a running command's folder copy (`within`). Symbolic links are not followed. */
