@@ -1,7 +1,7 @@
 /** Tasks that are typed on a laptop, and go on at their keeper while it sleeps. */
 
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -380,6 +380,9 @@ it.each(['nas', 'here'])(
     expect(fresh.err).not.toContain('warning')
     expect((await typed(laptop, 'wait', fresh.out.trim())).code).toBe(0)
     expect([await read('model1'), await read('model2')]).toEqual(['b', 'b'])
+    const resumed = await sweep()
+    expect(resumed.err).toContain('may resume from them: ck/1.last, ck/2.last')
+    await typed(laptop, 'wait', resumed.out.trim())
   },
 )
 
@@ -418,6 +421,10 @@ it.each(['SIGTERM', 'SIGKILL'] as const)(
     expect((await typed(laptop, 'files', sweep, '--get')).code).toBe(0)
     expect([await read('model1'), await read('model2')]).toEqual(['a', 'a'])
     expect((await json(laptop, 'task', sweep)).folder).not.toHaveProperty('unfetched')
+    await writeFile(join(outside, 'go'), '')
+    const again = await typed(laptop, 'retry', sweep)
+    expect(again.err).toContain('the new array has 2 members')
+    await typed(laptop, 'wait', again.out.trim())
   },
 )
 
@@ -441,7 +448,7 @@ it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: a retried server has its data, and a new one is warned',
   async (keeper) => {
     const options = ['--files', '--keeper', keeper, '--on', 'desk', '--restart', 'always']
-    const script = `printf x >> rows; cp rows "$0/starts"; ${until('never')}`
+    const script = `mkdir -p wiki/.git; touch wiki/.git/HEAD; (umask 027; printf x >> rows); cp rows "$0/starts"; ${until('never')}`
     const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
     await untilStarts(1)
     await typed(laptop, 'cancel', server)
@@ -449,7 +456,9 @@ it.each(['nas', 'here'])(
     const again = await typed(laptop, 'retry', server)
 
     expect(again.err).toContain('came home: rows')
-    expect(again.err).not.toContain('warning')
+    expect(again.err).toContain('wiki/.git is never downloaded')
+    expect(again.err).not.toContain('starts without')
+    expect((await stat(join(project, 'rows'))).mode & 0o777).toBe(0o600)
     await untilStarts(2)
 
     await typed(laptop, 'cancel', again.out.trim())

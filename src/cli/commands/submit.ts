@@ -218,12 +218,11 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         const { sent, inside } = again.folder ?? {}
         // The new task exists already, so a failed lookup must not fail the command.
         const old = await cli.client.task(task).catch(() => undefined)
-        const isJustFetched =
-          old?.restartsAlways &&
-          old.folder?.home?.state === 'home' &&
-          (old.folder.home.atUnixMs ?? 0) >= begunUnixMs
+        const size = again.array?.size
         const remarks = [
-          ...(isJustFetched ? [formatDownloadSummary(old), ...formatDownloadRemarks(old)] : []),
+          // A name can mean the small array that `retry --failed` has made.
+          size === undefined ? undefined : `the new array has ${size} ${size === 1 ? 'member' : 'members'}`,
+          ...(old ? listServerRemarks(old, begunUnixMs) : []),
           sent?.leftOut.length ? formatUploadSummary(sent, inside) : undefined,
           ...formatUploadWarnings(sent ?? {}, undefined),
           old && unfetchedText(old, again, onlyFailed, cli.io.now()),
@@ -261,6 +260,20 @@ function unfetchedText(
   const except = checkpoints === undefined ? '' : ', except the checkpoints that are in this folder'
   const commands = `populi cancel ${again.taskId}; populi files ${id} --get && populi retry ${onlyFailed ? '--failed ' : ''}${id}`
   return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}; to continue from them, type \`${commands}\``
+}
+
+/** What the download of a server's files has brought, and where the new start does not get them. */
+function listServerRemarks(old: TaskView, begunUnixMs: number): readonly (string | undefined)[] {
+  const home = old.folder?.home
+  if (old.restartsAlways !== true || home?.state !== 'home') return []
+  const hasConflicts = home.beside.length > 0
+  return [
+    (home.atUnixMs ?? 0) >= begunUnixMs ? formatDownloadSummary(old) : undefined,
+    ...formatDownloadRemarks(old),
+    hasConflicts
+      ? 'warning: the server starts without the files that lie beside yours; to use them, cancel it, rename them, and retry it'
+      : undefined,
+  ]
 }
 
 function lostCheckpointText({ taskId, folder, submitter }: TaskView): string | undefined {

@@ -218,6 +218,10 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
   const { taskId, node = 'the worker', folder } = task
   const { home, checkpoint, stays = [], unfetched } = folder ?? {}
   const remarks = stays.flatMap(({ path, because }) => {
+    if (task.restartsAlways && /(^|\/)\.git$/.test(path))
+      return [
+        `warning: ${printable(path)} is never downloaded, and a later task may start without it; keep a server's repository in a named path (\`--path\`)`,
+      ]
     if (!Object.hasOwn(STAYS, because)) return []
     const source = quoteForShell([`${taskId}:${relative(`/copy/${folder?.inside ?? ''}`, `/copy/${path}`)}`])
     const hint = because === 'outside' ? `; \`populi cp ${printable(source)} .\` fetches it` : ''

@@ -33,7 +33,7 @@ export function warnAboutOpenTasks(
     arrived &&
       `the results of task ${arrived} arrive late, and this task gets them, even if you have cleaned the folder before they came`,
     server &&
-      `this server starts without the data that task ${server} has left on its worker; to keep that data, cancel this one, type \`populi files ${server} --get\`, and submit it again`,
+      `this server starts without the data that task ${server} has left on its worker; to keep that data, cancel this one, type \`populi files ${server} --get\`, and submit it again; \`--delete\` instead discards the data`,
     sweep &&
       `the array ${sweep} from this folder has not ended, so this task may see only a part of its results; \`populi submit --after ${sweep}\` waits for all`,
     sharing &&

@@ -61,7 +61,7 @@ interface HomeFilesInit extends FileTransferNetwork {
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
   readonly listAwaited: () => ScanRequest['awaited']
   readonly listOpenTasks: (folder: string) => readonly OpenTask[]
-  readonly onScanned?: (folder: string) => void
+  readonly onSubmitted?: (folder: string) => void
   /** Fetches the complete checkpoints of the last ended attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
@@ -123,6 +123,7 @@ export class SubmitterFiles implements ResultDownloadService {
       keep,
       after,
       start,
+      checkpoint,
       isDryRun,
       reuses: true,
       followsEdits,
@@ -147,7 +148,8 @@ export class SubmitterFiles implements ResultDownloadService {
         ...(seen.warnings ?? []),
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
       ]
-      if (!isDryRun) this.init.onScanned?.(path)
+      // A quick check with `run` must not use up the warning that is meant for the next submission.
+      if (!isDryRun && request.attached === false) this.init.onSubmitted?.(path)
       const { files, bytes, unsaved } = seen
       const folderSeen = { git: seen.git, after: seen.after }
       return {

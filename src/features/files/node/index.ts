@@ -99,7 +99,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     ...parts,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
     listOpenTasks: (path) => [...listOwnOpenTasks(host, parts, path), ...keeperFiles.handedFrom(path)],
-    onScanned: (path) => keeperFiles.onScanned(path),
+    onSubmitted: (path) => keeperFiles.onSubmitted(path),
     taskIds: unpredictableTaskIds,
     freeSpaces,
     catchUp: checkpoints.catchUp,

@@ -174,6 +174,8 @@ export const FILES_PROCESS_OPERATIONS = {
       awaited: z.object({ tasks: paths, atUnixMs: z.number() }).optional(),
       /** The task is expected to start immediately, so large files are not copied into the snapshot. */
       startsAtOnce: z.boolean().optional(),
+      /** The folder of `--checkpoint`. */
+      checkpoint: z.string().optional(),
       followsEdits: z.boolean().optional(),
       /** Skips the scan if the task already has a snapshot, as it does on a keeper after a hand-over. */
       reuses: z.boolean().optional(),

@@ -182,6 +182,6 @@ function informFiles(
         isOutOfReach: !isUnsent && !describeKeeperCandidate(host, keeper.peer).isThere,
       }
     })
-  files.onScanned = (path) => downloads.markSeen(path)
+  files.onSubmitted = (path) => downloads.markSeen(path)
   files.catchUp = (folder) => downloads.catchUp(folder, (peer) => describeKeeperCandidate(host, peer).isThere)
 }

@@ -8,6 +8,7 @@ import {
   formatPathsByCause,
   haveSameStamps,
   indexByPath,
+  isAtOrBelow,
   isFile,
   isOptional,
   isSameEntry,
@@ -285,13 +286,19 @@ function differences(folder: string, before: ReadonlyMap<string, Entry>, now: re
 
 function summarize(
   { entries, about, snapshot }: Pick<StoredFileTree, 'entries' | 'about' | 'snapshot'>,
-  { start }: ScanRequest,
+  { start, checkpoint }: ScanRequest,
   causes: Record<string, readonly string[]> = {},
 ): ScanSummary {
   const live = new Set(snapshot?.live)
   const decomposed = entries.filter(({ path }) => DECOMPOSED.test(path) && path !== path.normalize('NFC'))
   const warnings = formatPathsByCause({
     ...causes,
+    // They may have arrived in the background, after the user has deleted their folder.
+    'the command finds these checkpoints, and may resume from them': entries
+      .filter(
+        ({ kind, path }) => kind === 'file' && checkpoint !== undefined && isAtOrBelow(path, checkpoint),
+      )
+      .map(({ path }) => path),
     'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern':
       decomposed.map(({ path }) => path),
   })
