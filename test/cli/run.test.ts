@@ -416,8 +416,14 @@ test('`retry` names the checkpoints that are only on a lost keeper', async () =>
     submitter: 'desk',
     folder: { path: '/work', home: undefined, checkpoint },
   } as never
+  expect((await cli(['retry', '81'], { control })).err).toContain('its checkpoints are only on desk')
+})
+
+test('`retry` says that it lacks the files of a task that was given up', async () => {
+  const control = new FakeControl()
+  control.detail = { ...control.detail, node: 'desk', mayBeRunning: true, folder: { path: '/work' } } as never
   expect((await cli(['retry', '81'], { control })).err).toContain(
-    'without the checkpoints of task 81, which are only on desk',
+    'without the files that task 81 has made on desk',
   )
 })
 

@@ -226,7 +226,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
           sent?.leftOut.length ? formatUploadSummary(sent, inside) : undefined,
           ...formatUploadWarnings(sent ?? {}, undefined),
           old && unfetchedText(old, again, onlyFailed, cli.io.now()),
-          old && lostCheckpointText(old),
+          old && unreachableFilesText(old),
           old?.reason === 'dependency_failed'
             ? `warning: the new task does not wait for the tasks in --after, or for their retries; to wait, cancel it and submit its command with --after`
             : undefined,
@@ -276,11 +276,16 @@ function listServerRemarks(old: TaskView, begunUnixMs: number): readonly (string
   ]
 }
 
-function lostCheckpointText({ taskId, folder, submitter }: TaskView): string | undefined {
-  const { checkpoint, home } = folder ?? {}
-  if (submitter === undefined || checkpoint === undefined || checkpoint.home || home?.state === 'home')
-    return undefined
-  return `warning: the new task starts without the checkpoints of task ${taskId}, which are only on ${submitter}`
+/** Names what a task has left on a worker or keeper that is out of reach, and has therefore reported no files. */
+function unreachableFilesText(old: TaskView): string | undefined {
+  const { taskId, folder, submitter, node = 'its worker', mayBeRunning } = old
+  if (folder === undefined || folder.home?.state === 'home') return undefined
+  const { checkpoint, home, unfetched } = folder
+  if (submitter !== undefined && checkpoint !== undefined && checkpoint.home === undefined)
+    return `warning: the new task starts without the checkpoints and other files of task ${taskId}; its checkpoints are only on ${submitter}`
+  if (mayBeRunning !== true || (home ?? unfetched) !== undefined) return undefined
+  const except = checkpoint?.home === undefined ? '' : ', except its checkpoints'
+  return `warning: the new task starts without the files that task ${taskId} has made on ${node}${except}; \`populi files ${taskId} --get\` fetches them when that machine is back`
 }
 
 function retryText(task: TaskView): string | undefined {
