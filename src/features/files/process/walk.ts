@@ -1,6 +1,6 @@
-import { constants, lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs'
+import { constants, lstatSync, readdirSync, readlinkSync, type Stats, statSync } from 'node:fs'
 import { posix } from 'node:path'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { type Entry, type FileEntry, linkStaysInside } from '../core/index.ts'
 import { wrapReadErrors } from './disk.ts'
 
@@ -91,6 +91,11 @@ export const isClosedToOthers = (mode: number): boolean => (mode & 0o007) === 0
 /** A transfer carries no group, so a copy of what only a group may read becomes private. Otherwise every account could read it. */
 export const privateIfClosedToOthers = (entry: Entry, { mode }: Stats): Entry =>
   entry.kind !== 'link' && isClosedToOthers(mode) ? { ...entry, isPrivate: true } : entry
+
+export function withPrivacy(folder: string, entry: Entry): Entry {
+  const stats = entry.kind === 'link' ? undefined : tryOrUndefined(() => statSync(`${folder}/${entry.path}`))
+  return stats ? privateIfClosedToOthers(entry, stats) : entry
+}
 
 export function sizeOf(entries: readonly Entry[]): { files: number; bytes: number } {
   const files = entries.filter((entry) => entry.kind === 'file')

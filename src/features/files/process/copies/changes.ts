@@ -30,7 +30,14 @@ import {
 } from '../../core/index.ts'
 import { makeWritable, statIfExists, staysInsideFolder } from '../disk.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
-import { fileEntry, folderEntry, privateIfClosedToOthers, toPortableLinkTarget, walk } from '../walk.ts'
+import {
+  fileEntry,
+  folderEntry,
+  privateIfClosedToOthers,
+  toPortableLinkTarget,
+  walk,
+  withPrivacy,
+} from '../walk.ts'
 import type { PartialScanScope } from './copy-record.ts'
 
 /** The state of the folder copy when the command started, against which changes are detected. */
@@ -249,7 +256,7 @@ export function collectResults(
   // Add folders that still exist to the results. Otherwise the submitter would remove a folder along with its last deleted file.
   for (const path of ancestorFoldersOf(gone))
     if (isFolder(path)) mkdirSync(`${into}/${path}`, { recursive: true })
-  const entries = walk(into)
+  const entries = walk(into).map((entry) => withPrivacy(into, entry))
   for (const { kind, path } of entries) if (kind !== 'folder') gone.delete(path)
   for (const { path } of stays) gone.delete(path)
   return { entries, deleted: [...gone], stays }

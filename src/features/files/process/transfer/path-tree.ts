@@ -3,7 +3,7 @@ import { basename, dirname, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../../core/index.ts'
 import { staysInsideFolder, toReadError, wrapReadErrors } from '../disk.ts'
-import { fileEntry, folderEntry, isClosedToOthers, privateIfClosedToOthers, walk } from '../walk.ts'
+import { fileEntry, folderEntry, isClosedToOthers, walk, withPrivacy } from '../walk.ts'
 import { ServedTree } from './served-tree.ts'
 
 /**
@@ -23,11 +23,6 @@ export function buildTreeFromPath(path: string, deleted: readonly string[] = [])
   if (!stats.isFile()) throw toReadError('it is no file and no folder', path)
   const entries = [withPrivacy(dirname(path), fileEntry(stats, basename(path), Date.now()))]
   return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
-}
-
-function withPrivacy(folder: string, entry: Entry): Entry {
-  const stats = entry.kind === 'link' ? undefined : tryOrUndefined(() => statSync(`${folder}/${entry.path}`))
-  return stats ? privateIfClosedToOthers(entry, stats) : entry
 }
 
 /** Builds the tree for a path inside a running command's folder copy (`within`). Symbolic links are not followed. */
