@@ -96,6 +96,7 @@ export {
   addMemberDownload,
   findInterruptedFiles,
   mergeDownloadStates,
+  refuseServerConflict,
 } from './task-folder.ts'
 export { findRankBlocker, formatGroupMachines, hasActiveGroupRound, listGroupRanks } from './task-group.ts'
 export {

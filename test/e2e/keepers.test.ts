@@ -1,7 +1,7 @@
 /** Tasks that are typed on a laptop, and go on at their keeper while it sleeps. */
 
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -444,6 +444,21 @@ it('3 real nodes: results that arrive after the lid is opened are named, until t
   expect((await next()).err).not.toContain('arrive late')
 })
 
+it('3 real nodes: the files of a sweep that was cancelled offline are named at the next submission', async () => {
+  const script = `touch made$POPULI_ARRAY_INDEX; echo >> "$0/starts"; [ $POPULI_ARRAY_INDEX = 1 ] || { ${until('never')}; }`
+  const sweep = await submit(['--files', '--on', 'desk', '--keeper', 'nas', '--array', '1-2%1'], script)
+  await untilStarts(2)
+  for (const node of [nas, desk]) await node.end('SIGTERM')
+  await typed(laptop, 'cancel', sweep)
+  for (const node of [nas, desk]) await node.up()
+  await untilTask(laptop, sweep, { state: 'cancelled' })
+
+  const next = await typed(laptop, 'submit', '--files', '--', 'true')
+
+  expect(next.err).toContain(`the results of task ${sweep} arrive late`)
+  await typed(laptop, 'wait', next.out.trim())
+})
+
 it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: a retried server has its data, and a new one is warned',
   async (keeper) => {
@@ -467,6 +482,40 @@ it.each(['nas', 'here'])(
     expect(other.err).toContain(`starts without the data that task ${again.out.trim()} has left`)
   },
 )
+
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: a server is not retried beside its own data',
+  async (keeper) => {
+    const options = ['--files', '--keeper', keeper, '--on', 'desk', '--restart', 'always']
+    const script = `printf x >> rows; cp rows "$0/starts"; ${until('never')}`
+    const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
+    await untilStarts(1)
+    await writeFile(join(project, 'rows'), 'stale')
+    await typed(laptop, 'cancel', server)
+
+    const refused = await typed(laptop, 'retry', server)
+
+    expect([refused.code, refused.out]).toEqual([4, ''])
+    const [, conflict = ''] = /came home as (\S+)/.exec(refused.err) ?? []
+    await rename(join(project, conflict), join(project, 'rows'))
+    const again = await typed(laptop, 'retry', server)
+    expect(again.err).not.toContain('beside')
+    await untilStarts(2)
+    await typed(laptop, 'cancel', again.out.trim())
+  },
+)
+
+it('3 real nodes: a step says that it gets a file which the step before has deleted', async () => {
+  await writeFile(join(project, 'raw'), '')
+  const first = await submit(['--files'], `${until('go')}; rm raw`)
+  const queued = await submit(['--files', '--after', first], 'true')
+  await writeFile(join(outside, 'go'), '')
+
+  expect((await typed(laptop, 'wait', queued)).err).toContain('had no --delete: raw')
+  const later = await typed(laptop, 'submit', '--files', '--after', first, '--', 'true')
+  expect(later.err).toContain('had no --delete: raw')
+  await typed(laptop, 'wait', later.out.trim())
+})
 
 it('3 real nodes: the retry of a step says that it does not wait for the step that had failed', async () => {
   const first = await submit(['--files'], `${until('go')}; false`)

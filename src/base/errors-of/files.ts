@@ -99,6 +99,12 @@ export const FILE_TRANSFER_ERRORS = {
     2,
     'name {path}/ with the slash to copy into that folder, or {parent}/ to write over its files',
   ),
+  'files.server_conflict': entry(
+    'the server was not started, because {path} has changed here too, and its own version came home as {as}',
+    409,
+    4,
+    '`populi files {taskId}` lists all such files; give the versions that you want the original names, and repeat `populi retry {taskId}`',
+  ),
   'files.target_is_link': entry(
     '{path} is a symbolic link to {target}, and a copy does not write through links',
     409,

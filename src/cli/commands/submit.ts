@@ -262,18 +262,13 @@ function unfetchedText(
   return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}; to continue from them, type \`${commands}\``
 }
 
-/** What the download of a server's files has brought, and where the new start does not get them. */
+/** What the download of a server's files has just brought, and what no download brings. */
 function listServerRemarks(old: TaskView, begunUnixMs: number): readonly (string | undefined)[] {
-  const home = old.folder?.home
-  if (old.restartsAlways !== true || home?.state !== 'home') return []
-  const hasConflicts = home.beside.length > 0
-  return [
-    (home.atUnixMs ?? 0) >= begunUnixMs ? formatDownloadSummary(old) : undefined,
-    ...formatDownloadRemarks(old),
-    hasConflicts
-      ? 'warning: the server starts without the files that lie beside yours; to use them, cancel it, rename them, and retry it'
-      : undefined,
-  ]
+  const { folder, restartsAlways } = old
+  if (restartsAlways !== true || folder?.home?.state !== 'home') return []
+  if ((folder.home.atUnixMs ?? 0) >= begunUnixMs)
+    return [formatDownloadSummary(old), ...formatDownloadRemarks(old)]
+  return formatDownloadRemarks({ ...old, folder: { ...folder, home: undefined } })
 }
 
 /** Names what a task has left on a worker or keeper that is out of reach, and has therefore reported no files. */

@@ -11,6 +11,7 @@ import {
   hasEndlessAttempts,
   isFinal,
   listAttemptsWithUnfetchedFiles,
+  refuseServerConflict,
   type TaskRecord,
   uploadedFolderOf,
 } from '../../task/index.ts'
@@ -141,10 +142,12 @@ export class ResultDownload {
       await this.getSilent(last.number)
   }
 
-  /** Downloads the files of a task with `--restart always`, which are its data. A failure is stored in the task's record. */
+  /** Downloads the files of a task with `--restart always`, which are its data. A failure is stored in the task's record. @throws CodedError `files.server_conflict` */
   async getServerFiles(): Promise<void> {
     const record = this.init.record()
-    if (hasEndlessAttempts(record) && record.folder?.home?.state !== 'home') await this.try(true)
+    if (!hasEndlessAttempts(record) || record.folder?.home?.state === 'home') return
+    await this.try(true)
+    refuseServerConflict(record.taskId, this.init.record().folder?.home?.beside)
   }
 
   /** Deletes the files at the worker. @throws CodedError `task.files_absent`, `net.*` */

@@ -29,6 +29,8 @@ interface Layer {
   readonly order: number
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
+  /** The paths that the command deleted, and that stay because it had no `--delete`. */
+  readonly spared?: readonly string[]
   /** Merges two versions of a file if both only had lines appended. Otherwise returns `undefined`. */
   merge(current: FileEntry, result: FileEntry): FileEntry | undefined
   hasSeen(current: Entry): boolean
@@ -42,6 +44,8 @@ export class LayeredFolder {
   readonly collisions = new Set<string>()
   /** Paths where the result of an `--after` task overrides an edit that the user made later. */
   readonly hiddenEdits = new Set<string>()
+  /** Paths that an `--after` task deleted without `--delete`, and that none has written since. */
+  readonly spared = new Set<string>()
   /** Keyed by `order`: the revision of each earlier submission's newest layer, and the modification time of its newest file. */
   private readonly earlier = new Map<number, { revision: number; mtimeMs: number }>()
   private readonly snapshot: readonly Entry[]
@@ -67,7 +71,7 @@ export class LayeredFolder {
   }
 
   /** Layers must be added in the order in which their commands ended. */
-  add({ revision, task, submission, order, entries, deleted, merge, hasSeen }: Layer): void {
+  add({ revision, task, submission, order, entries, deleted, spared = [], merge, hasSeen }: Layer): void {
     const isAfter = isInIdRanges(task, this.submitted.after)
     const isNamed = isAfter || submission === this.submitted.task
     if (!isNamed && order >= this.submitted.order) return
@@ -90,6 +94,8 @@ export class LayeredFolder {
     for (const path of deleted) if (!folders.has(path)) put(path, undefined)
     if (folders.size > 0) this.removeEmpty(revision, folders)
     for (const entry of entries) put(entry.path, entry)
+    if (isAfter) for (const path of spared) this.spared.add(path)
+    if (this.spared.size > 0) for (const { path } of entries) this.spared.delete(path)
     const mtimeMs = entries
       .filter(isFile)
       .reduce((ms, one) => Math.max(ms, one.mtimeMs), this.earlier.get(order)?.mtimeMs ?? 0)

@@ -44,6 +44,11 @@ export class KeeperResultDownloader {
     return this.isLate(entry) || this.lateArrivals.has(entry.taskId)
   }
 
+  /** Call this when the user cancels a task whose keeper is out of reach. What it has made so far will still arrive. */
+  markLate(task: TaskId): void {
+    this.lateArrivals.add(task)
+  }
+
   /** Call this when a command has told the user about the results in the folder. */
   markSeen(path: string | undefined): void {
     for (const id of this.lateArrivals) {
@@ -53,14 +58,11 @@ export class KeeperResultDownloader {
   }
 
   private isLate(entry: HandOverRecord): boolean {
-    const { folder, endedUnixMs } = entry.task
+    const { folder, endedUnixMs, state } = entry.task
     const hasFiles = Boolean(folder?.home?.files || folder?.checkpoint?.home?.files)
-    return (
-      hasFiles &&
-      hasNewResults(entry) &&
-      endedUnixMs !== undefined &&
-      this.init.clock.wall() - endedUnixMs > LATE_MS
-    )
+    if (!hasFiles || !hasNewResults(entry) || endedUnixMs === undefined) return false
+    // The cancel may have been typed offline before a reboot, which `lateArrivals` does not survive.
+    return state === 'cancelled' || this.init.clock.wall() - endedUnixMs > LATE_MS
   }
 
   /** Queues `work` to run after all earlier work on the same folder. */

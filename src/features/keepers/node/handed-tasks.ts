@@ -11,6 +11,7 @@ import {
   type TaskView,
 } from '../../../node/control/index.ts'
 import { type Host, sleep } from '../../../node/index.ts'
+import { refuseServerConflict } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import type { KeeperResultDownloader } from './downloads.ts'
@@ -44,7 +45,7 @@ interface HandedTasksInit {
   readonly host: Host
   readonly anywhere: Pick<TaskLookupService, 'forwarding' | 'mesh'>
   readonly handOvers: KeeperHandOverSender
-  readonly downloads: Pick<KeeperResultDownloader, 'now' | 'markSeen'>
+  readonly downloads: Pick<KeeperResultDownloader, 'now' | 'markSeen' | 'markLate'>
   readonly outputs: Pick<KeeperOutputCache, 'read'>
 }
 
@@ -201,6 +202,7 @@ export class KeeperTaskCallProxy {
       const isPendingAtKeeper = !wasUnanswered && toCodedError(thrown).code === 'task.cancel_pending'
       if (!isAway || isPendingAtKeeper || handOvers.get(id) === undefined) throw thrown
       if (!force) {
+        this.init.downloads.markLate(id)
         if (!wasUnanswered) await handOvers.change(id, (now) => ({ ...now, isCancelPending: true }))
         throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
       }
@@ -236,11 +238,8 @@ export class KeeperTaskCallProxy {
     const { keeper, folder } = entry
     const isThere = describeKeeperCandidate(host, keeper.peer).isThere
     const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
-    // If a server's files cannot be fetched, the command line says that the new task lacks them.
     if (isThere && folder !== undefined && restartsAlways(repeated.demand?.resources))
-      await this.forward(FILES_CALLS.results, [id, { does: 'get' }])
-        .then((view) => this.withResults(id, view))
-        .catch(() => undefined)
+      await this.downloadServerFiles(id, entry)
     // Download the old task's results and checkpoints first, so that the retry starts with them.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
@@ -253,6 +252,15 @@ export class KeeperTaskCallProxy {
       keeper: isThere ? entry.request?.keeper : undefined,
     }
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView
+  }
+
+  /** If the files cannot be fetched, the command line says that the new task lacks them. @throws CodedError `files.server_conflict` */
+  private async downloadServerFiles(id: TaskId, entry: HandOverRecord): Promise<void> {
+    if (toLocalTaskView(entry, entry.task).folder?.home?.state === 'home') return
+    const view = await this.forward(FILES_CALLS.results, [id, { does: 'get' }])
+      .then((fetched) => this.withResults(id, fetched))
+      .catch(() => undefined)
+    refuseServerConflict(id, view?.folder?.home?.beside)
   }
 
   /** Finds the locally stored request that matches the keeper's retry request. The retry may run here, so the keeper must not supply its command. */

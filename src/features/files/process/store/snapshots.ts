@@ -27,7 +27,12 @@ import { hashedName } from '../transfer/blocks.ts'
 import { sizeOf } from '../walk.ts'
 import { isUneditedResult, type PlacedResultsByPath } from './placed-results.ts'
 import type { FolderSnapshotStore, Snapshot } from './store.ts'
-import { buildResultLayer, HIDDEN_EDITS_WARNING, RESULT_COLLISION_WARNING } from './task-folder.ts'
+import {
+  buildResultLayer,
+  HIDDEN_EDITS_WARNING,
+  RESULT_COLLISION_WARNING,
+  SPARED_WARNING,
+} from './task-folder.ts'
 
 /** Characters that suggest a decomposed (NFD) name: combining marks, including Japanese ones, and Korean jamo. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
@@ -256,6 +261,7 @@ export class Snapshots {
       'the task gets these results of the tasks in --after, although they are no longer in the folder':
         store.isKept(folder) ? [] : pinned.filter(isDeletedHere),
       [RESULT_COLLISION_WARNING]: [...named.collisions],
+      [SPARED_WARNING]: [...named.spared].filter((path) => isFile(whole.at(path))),
       'the task gets the folder as it is, because this machine has no list of the results of': followsEdits
         ? []
         : delivered.filter((id) => !results.some((one) => id === one.task || id === one.submission)),

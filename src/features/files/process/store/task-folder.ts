@@ -41,6 +41,8 @@ export const RESULT_COLLISION_WARNING =
   'commands that ran at the same time have written the same file, and this one gets only the version of the one that ended last'
 export const HIDDEN_EDITS_WARNING =
   'the task gets the versions that the tasks in --after have made, and not those in the folder'
+export const SPARED_WARNING =
+  'the task still gets these files, because the task in --after that deleted them had no --delete'
 export const NOT_IN_SNAPSHOT_WARNING = 'not in the snapshot of the task, and taken as it is now'
 /** The offset in a tree's hash at which its revision number is embedded. Workers of every version return that hash with their results. */
 const REVISION_AT = 52
@@ -85,6 +87,7 @@ class TaskFolder {
     return formatPathsByCause({
       [RESULT_COLLISION_WARNING]: [...layers.collisions],
       [HIDDEN_EDITS_WARNING]: [...layers.hiddenEdits],
+      [SPARED_WARNING]: [...layers.spared].filter((path) => isFile(layers.at(path))),
     })
   }
 
@@ -255,7 +258,8 @@ export function buildResultLayer(
   const deleted = result.deleted.filter(
     (path) => isJournalOfResult(path, entries) || (result.deletes && isTaken(path) && seen.has(path)),
   )
-  return { ...result, entries: [...entries.values()], deleted, seen, merge, hasSeen }
+  const spared = result.deletes ? [] : result.deleted.filter((path) => !isJournalOfResult(path, entries))
+  return { ...result, entries: [...entries.values()], deleted, spared, seen, merge, hasSeen }
 }
 
 /** Caches recently used task folders, so that only the changes are processed for the next array member. */
