@@ -32,7 +32,7 @@ interface WallClocksInit {
 export class ClockSkewTracker {
   private readonly init: WallClocksInit
   /** The peer's wall clock minus this machine's monotonic boot clock. At most one entry for each machine in the roster. */
-  private readonly offsets = new Map<PeerId, number>()
+  private readonly offsets = new Map<PeerId, { readonly offsetMs: number; readonly roundTripMs: number }>()
   private cancelAsking: StopTimer | undefined
 
   constructor(init: WallClocksInit) {
@@ -60,10 +60,11 @@ export class ClockSkewTracker {
   /** How far the peer's wall clock is ahead of this machine's; negative if behind. 0 if the skew is negligible or unknown. */
   aheadMs(peer: PeerId): number {
     const { clock } = this.init
-    const offset = this.offsets.get(peer)
-    if (offset === undefined) return 0
-    const aheadMs = Math.round(offset + clock.now() - clock.wall())
-    return Math.abs(aheadMs) < APART_MS_MIN ? 0 : aheadMs
+    const sample = this.offsets.get(peer)
+    if (sample === undefined) return 0
+    const aheadMs = Math.round(sample.offsetMs + clock.now() - clock.wall())
+    // A request that was delayed in one direction looks like a skew.
+    return Math.abs(aheadMs) < Math.max(APART_MS_MIN, sample.roundTripMs) ? 0 : aheadMs
   }
 
   /** Converts a timestamp from the peer's wall clock to this machine's wall clock. */
@@ -81,7 +82,11 @@ export class ClockSkewTracker {
     try {
       const { life, clockMs, wallMs } = await rpc.request(peer, READ_CLOCK, undefined, TIMEOUT_MS)
       const answeredAt = clock.now()
-      if (wallMs !== undefined) this.offsets.set(peer, wallMs - (sentAt + answeredAt) / 2)
+      if (wallMs !== undefined)
+        this.offsets.set(peer, {
+          offsetMs: wallMs - (sentAt + answeredAt) / 2,
+          roundTripMs: answeredAt - sentAt,
+        })
       onSample(peer, { life, clockMs, wallMs, sentAt, answeredAt, ownWallMs: clock.wall() })
     } catch (thrown) {
       // The peer has disconnected or runs an older version. The next poll tries again.
