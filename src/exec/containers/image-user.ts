@@ -24,10 +24,11 @@ interface ImageUser {
 /** `name` is that of the task's container. The temporary containers take it, so that they are removed after a failure or crash. */
 type UserContext = EngineContext & { readonly name: string; readonly signal: AbortSignal }
 
-/** Takes the old uid, the new uid, a line for /etc/passwd and the home. Root owns the whole image, so only its home and working folder change hands. */
+/** Takes the old uid, the new uid, a line for /etc/passwd and the home. Root owns the whole image, so only its home, its working folder and what others cannot read change hands. */
 const ADAPT_SCRIPT = `
 users=$(cat /etc/passwd); printf '%s\\n' "$3" "$users" > /etc/passwd
-if [ "$1" != 0 ]; then find / -xdev -user "$1" -exec chown -h "$2" {} +; fi
+if [ "$1" != 0 ]; then find / -xdev -user "$1" -exec chown -h "$2" {} +
+else find / -xdev -user 0 ! -type l ! -perm -004 -exec chown -h "$2" {} +; fi
 for folder in "$4" "$PWD"; do [ "$folder" = / ] || chown -hR "$2" "$folder"; done
 echo adapted
 `
