@@ -262,7 +262,7 @@ function unfetchedText(
   return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}; to continue from them, type \`${commands}\``
 }
 
-/** What the download of a server's files has just brought, and what no download brings. */
+/** Lists the files that the retry of a server has downloaded, and warns of those that are never downloaded. */
 function listServerRemarks(old: TaskView, begunUnixMs: number): readonly (string | undefined)[] {
   const { folder, restartsAlways } = old
   if (restartsAlways !== true || folder?.home?.state !== 'home') return []
@@ -271,7 +271,7 @@ function listServerRemarks(old: TaskView, begunUnixMs: number): readonly (string
   return formatDownloadRemarks({ ...old, folder: { ...folder, home: undefined } })
 }
 
-/** Names what a task has left on a worker or keeper that is out of reach, and has therefore reported no files. */
+/** Warns of files on an unreachable worker or keeper, which has not reported them. */
 function unreachableFilesText(old: TaskView): string | undefined {
   const { taskId, folder, submitter, node = 'its worker', mayBeRunning } = old
   if (folder === undefined || folder.home?.state === 'home') return undefined

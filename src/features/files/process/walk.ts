@@ -88,7 +88,7 @@ export const isPrivate = (mode: number): boolean => (mode & 0o077) === 0
 
 export const isClosedToOthers = (mode: number): boolean => (mode & 0o007) === 0
 
-/** A transfer carries no group, so a copy of what only a group may read becomes private. Otherwise every account could read it. */
+/** A transfer carries no group, so a file that only a group may read becomes private. Otherwise every account could read it. */
 export const privateIfClosedToOthers = (entry: Entry, { mode }: Stats): Entry =>
   entry.kind !== 'link' && isClosedToOthers(mode) ? { ...entry, isPrivate: true } : entry
 

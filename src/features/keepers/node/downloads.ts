@@ -44,7 +44,7 @@ export class KeeperResultDownloader {
     return this.isLate(entry) || this.lateArrivals.has(entry.taskId)
   }
 
-  /** Call this when the user cancels a task whose keeper is out of reach. What it has made so far will still arrive. */
+  /** Call this when the user cancels a task whose keeper is unreachable. Its earlier results will still be downloaded. */
   markLate(task: TaskId): void {
     this.lateArrivals.add(task)
   }
