@@ -46,6 +46,7 @@ const copyNoticeSchema = z.lazy(() =>
       unchanged: optional(count),
       /** The paths that could not be copied: dangling links, sockets and devices. */
       skipped: optional(list(text)),
+      warnings: optional(list(text)),
     }),
   ]),
 )
@@ -84,7 +85,7 @@ export const storedFilesViewSchema = z.lazy(() =>
     stored: optional(z.object(size)),
     /** The free space for more files. */
     roomBytes: count,
-    deleted: optional(z.object({ copies: count, bytes: count })),
+    deleted: optional(z.object({ copies: count, bytes: count, repositories: optional(list(text)) })),
   }),
 )
 export type StoredFilesView = z.infer<typeof storedFilesViewSchema>

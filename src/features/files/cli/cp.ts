@@ -116,6 +116,7 @@ async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
             `skipped what is neither a file, a folder nor a link to one: ${formatTruncatedList(notice.skipped)}`,
             'yellow',
           )
+        for (const warning of notice.warnings ?? []) await say(`warning: ${printable(warning)}`, 'yellow')
         return say(formatCopySummary(notice, here, cli.io.now() - begunMs), 'green')
       default:
         return unreachable(notice)

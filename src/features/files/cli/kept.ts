@@ -2,7 +2,7 @@
 
 import { formatSize, quoteForShell, type TaskId } from '../../../base/index.ts'
 import { formatLocalTime as moment } from '../../../base/values/index.ts'
-import { ago, type Column, printable, renderTable } from '../../../cli/render/index.ts'
+import { ago, type Column, formatTruncatedList, printable, renderTable } from '../../../cli/render/index.ts'
 import type { StoredFilesView } from '../spec.ts'
 
 interface Row {
@@ -47,11 +47,14 @@ export function formatKeptFiles(
     deleted === undefined
       ? ''
       : `${node} has deleted ${deleted.copies === 1 ? '1 folder' : `${deleted.copies} folders`}, and freed ${formatSize(deleted.bytes)} in all.\n`
+  const repositories = deleted?.repositories
+    ? `That includes repositories, whose commits are never downloaded: ${formatTruncatedList(deleted.repositories)}\n`
+    : ''
   const table = rows.length === 0 ? `${node} keeps no files of tasks.\n` : renderTable(COLUMNS, rows, display)
   const store = stored
     ? `Its store of snapshots and earlier results takes ${formatSize(stored.bytes)}.\n`
     : ''
-  return `${gone}${table}${store}There is space for ${formatSize(roomBytes)} more.\n`
+  return `${gone}${repositories}${table}${store}There is space for ${formatSize(roomBytes)} more.\n`
 }
 
 export function formatKeptResults(

@@ -86,8 +86,12 @@ export class CopyCoordinator {
       place = answer?.place ?? place
       if (answer?.copied !== undefined) {
         const [from, to] = [this.nodes.nameOf(source), this.nodes.nameOf(target)]
-        const { unchanged, skipped } = answer
-        const rest = { ...(unchanged && { unchanged }), ...(skipped && { skipped }) }
+        const { unchanged, skipped, warnings } = answer
+        const rest = {
+          ...(unchanged && { unchanged }),
+          ...(skipped && { skipped }),
+          ...(warnings && { warnings }),
+        }
         return report({ type: 'copied', ...answer.copied, ...rest, from, to, path: place ?? '' })
       }
       const missing = answer === undefined ? target : answer.isWaiting ? source : undefined

@@ -65,7 +65,7 @@ export class KeptFilesManager {
   }
 
   /** Deletes expired files, and at least `copiesMin` unused copies. @returns the number and size of the deleted copies. */
-  async cleanUp(copiesMin: number): Promise<{ copies: number; bytes: number }> {
+  async cleanUp(copiesMin: number): Promise<NonNullable<StoredFilesView['deleted']>> {
     const { client, events, needs, openTasks, unfinishedTasks } = this.init
     const done = await client.cleanUp({
       ...needs(),
@@ -80,7 +80,8 @@ export class KeptFilesManager {
         type: 'task:files_deleted',
         detail: { taskId: taskIdFromResultsId(execution), at: 'worker' },
       })
-    return { copies: done?.copies ?? 0, bytes: done?.bytes ?? 0 }
+    const { copies = 0, bytes = 0, repositories = [] } = done ?? {}
+    return { copies, bytes, ...(repositories.length > 0 && { repositories }) }
   }
 
   /** Schedules a new measurement of free space after a task with files has ended on this node. */

@@ -99,6 +99,7 @@ const copyAnswer = z.object({
   /** Set on success: `unchanged` counts the files that were already up to date, and `skipped` lists the paths that cannot be copied. */
   unchanged: z.int().min(0).optional(),
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
+  warnings: z.array(z.string()).max(LIMITS.folderWarningsMax).optional(),
   error: peerErrorSchema.optional(),
 })
 export type CopyAnswer = z.output<typeof copyAnswer>

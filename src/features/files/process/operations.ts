@@ -334,7 +334,12 @@ export const FILES_PROCESS_OPERATIONS = {
       mustRenew: z.boolean().optional(),
     }),
     /** The changed files and their bytes, excluding bytes that the target already had. */
-    result: z.strictObject({ ...size, unchanged: count.optional(), skipped: paths.optional() }),
+    result: z.strictObject({
+      ...size,
+      unchanged: count.optional(),
+      skipped: paths.optional(),
+      warnings: paths.optional(),
+    }),
   },
   /** Posts a served file to a local server. Until `endRelay`, another call with the same `id` resumes the relay. */
   relay: {
@@ -388,8 +393,8 @@ export const FILES_PROCESS_OPERATIONS = {
       /** The number of copies to delete even if there is enough free space. */
       copiesMin: count,
     }),
-    /** The number and size of the deleted copies, and the executions whose results expired unfetched. */
-    result: z.strictObject({ copies: count, bytes: count, results: paths }),
+    /** The number and size of the deleted copies, the repositories in them, and the executions whose results expired unfetched. */
+    result: z.strictObject({ copies: count, bytes: count, results: paths, repositories: paths }),
   },
 } as const
 

@@ -48,6 +48,14 @@ it('lists copies and results with their sizes', async () => {
   expect(roomBytes).toBeGreaterThanOrEqual(0)
 })
 
+it('names the repositories in the copies that it deletes', async () => {
+  for (const id of ['desk-1', 'desk-2']) writeCopy(id)
+  write('workspaces/desk-1/thesis/wiki/.git/HEAD')
+  write('workspaces/desk-2/thesis/used/.git/HEAD')
+  const { repositories } = await kept.cleanUp({ ...NOTHING, workspaces: ['desk-2'], copiesMin: 2 })
+  expect(repositories).toEqual(['thesis/wiki/.git'])
+})
+
 it('a node that never had files keeps nothing', async () => {
   rmSync(folder, { recursive: true })
   expect(await kept.list()).toMatchObject({ copies: [], results: [] })

@@ -252,6 +252,20 @@ describe('a copy to a path of the user', () => {
     ])
   })
 
+  test('names the replaced files that had other hard links or were read-only', async () => {
+    const pair = new Pair()
+    const to = temporaryFolder()
+    write(pair.folder, { linked: 'new text', locked: 'new text', plain: 'new text' })
+    write(to, { linked: 'old', locked: 'old', plain: 'old' })
+    linkSync(join(to, 'linked'), join(to, 'other'))
+    chmodSync(join(to, 'locked'), 0o444)
+    const { warnings } = await pair.copy(await pair.offer({ kind: 'path', path: pair.folder }), to)
+    expect(warnings).toEqual([
+      `these files were replaced, and their other hard links keep the old content: ${to}/linked`,
+      `these files were replaced although they are read-only: ${to}/locked`,
+    ])
+  })
+
   test('of a folder keeps the other files that are there', async () => {
     const pair = new Pair()
     const to = temporaryFolder()

@@ -1,10 +1,10 @@
 /** Lists and cleans up what the files process stores: folder copies, results that await download, and manifests of uploaded folders. */
 
 import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { chooseDeletions, freeBytesForTaskFiles } from '../../core/index.ts'
+import { chooseDeletions, freeBytesForTaskFiles, isRepositoryName } from '../../core/index.ts'
 import {
   escapeIdAsFolderName,
   listFolderIfExists,
@@ -28,7 +28,8 @@ export class TaskFileStorage {
     this.folder = folder
   }
 
-  async list(): Promise<StoredFilesListing> {
+  /** @param onRepository is called with the id of a copy and the path of each repository in it. */
+  async list(onRepository?: (id: string, path: string) => void): Promise<StoredFilesListing> {
     mkdirSync(this.folder, { recursive: true })
     const copies: StoredFilesListing['copies'] = []
     for (const id of listFolderIfExists(this.at('workspaces'))) {
@@ -36,7 +37,11 @@ export class TaskFileStorage {
       const usedUnixMs = changedAt(this.at('workspaces', id, STATE_FOLDER))
       if (name === undefined || usedUnixMs === undefined) continue
       const isTaken = this.holderOf(id) !== undefined
-      copies.push({ id, name, usedUnixMs, isTaken, ...(await sizeOnDisk(this.at('workspaces', id))) })
+      const root = this.at('workspaces', id)
+      const size = await sizeOnDisk(root, (path) => {
+        if (isRepositoryName(basename(path))) onRepository?.(id, relative(root, path))
+      })
+      copies.push({ id, name, usedUnixMs, isTaken, ...size })
     }
     const results: StoredFilesListing['results'] = []
     for (const id of listFolderIfExists(this.at('held'))) {
@@ -66,7 +71,8 @@ export class TaskFileStorage {
       for (const id of listFolderIfExists(this.at(kind)))
         if (!sent.has(id) && (changedAt(this.at(kind, id)) ?? 0) < Date.now() - LIMITS.sentFolderUnknownMsMax)
           this.discard(kind, id)
-    const kept = await this.list()
+    const repositories: { id: string; path: string }[] = []
+    const kept = await this.list((id, path) => repositories.push({ id, path }))
     // After a lost connection, no execution holds a partly uploaded copy, but the retry still needs it.
     const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
     const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
@@ -79,6 +85,9 @@ export class TaskFileStorage {
     return {
       copies: gone.length,
       bytes: gone.reduce((sum, { bytes }) => sum + bytes, 0),
+      repositories: repositories
+        .flatMap(({ id, path }) => (gone.some((copy) => copy.id === id) ? path : []))
+        .slice(0, LIMITS.namedPathsMax),
       results: kept.results.filter(({ id }) => chosen.results.includes(id)).map(({ execution }) => execution),
     }
   }
@@ -119,7 +128,10 @@ const BLOCK_BYTES = 512
 const STATS_PER_TURN = 500
 
 /** Counts the files in a folder and their disk usage. The folder may change meanwhile. */
-export async function sizeOnDisk(folder: string): Promise<{ files: number; bytes: number }> {
+export async function sizeOnDisk(
+  folder: string,
+  onFolder?: (path: string) => void,
+): Promise<{ files: number; bytes: number }> {
   const folders = [folder]
   const size = { files: 0, bytes: 0 }
   // Treat unreadable folders as empty: a command can leave folders without permissions, and overlong paths.
@@ -131,6 +143,7 @@ export async function sizeOnDisk(folder: string): Promise<{ files: number; bytes
       const found = tryOrUndefined(() => lstatSync(path, { throwIfNoEntry: false }))
       if (found?.isDirectory() === true) folders.push(path)
       else if (found !== undefined) size.files += 1
+      if (found?.isDirectory() === true) onFolder?.(path)
       size.bytes += (found?.blocks ?? 0) * BLOCK_BYTES
       examined += 1
       if (examined % STATS_PER_TURN === 0) await setImmediate()

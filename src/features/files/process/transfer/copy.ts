@@ -18,6 +18,7 @@ import {
   compareFolder,
   type Entry,
   type FileEntry,
+  formatPathsByCause,
   isSameVersion,
   isUnchanged,
   type WantedFile,
@@ -76,11 +77,16 @@ export async function copyTree(
   }
   const unchanged = sizeOf(told.placed.entries).files - changed.length
   const { skipped = [] } = told.about ?? {}
+  const warnings = formatPathsByCause({
+    'these files were replaced, and their other hard links keep the old content': copy.unlinked,
+    'these files were replaced although they are read-only': copy.readOnly,
+  })
   const copied = {
     files: changed.length,
     bytes,
     ...(unchanged > 0 && { unchanged }),
     ...(skipped.length > 0 && { skipped }),
+    ...(warnings.length > 0 && { warnings }),
   }
   return { copied, changed, told }
 }
@@ -104,6 +110,9 @@ function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonl
 
 class Copy {
   hasWritten = false
+  /** The replaced files that `cp` would have written through, or refused. */
+  readonly unlinked: string[] = []
+  readonly readOnly: string[] = []
   private readonly transfer: IncomingTreeTransfer
   private readonly to: string
   private readonly old: TransferredTreeRecord | undefined
@@ -227,6 +236,8 @@ class Copy {
         // As with `cp`, a script stays executable when it is overwritten.
         const isExecutable = entry.isExecutable || (this.merge === undefined && (here.mode & 0o100) !== 0)
         chmodSync(isSame ? location : staged, chooseFileMode({ ...entry, isExecutable }, here.mode))
+        if (!isSame && here.nlink > 1) this.unlinked.push(location)
+        if (!isSame && (here.mode & 0o222) === 0) this.readOnly.push(location)
       }
       if (entry.kind === 'file' && isSame)
         utimesSync(location, new Date(), Math.min(entry.mtimeMs, Date.now()) / 1000)
@@ -241,6 +252,9 @@ class Copy {
 
 /** Throws unless the path is a real directory. A symbolic link to one would let files be written anywhere. */
 function requireFolder(path: string, found = lstatSync(path)): void {
-  if (!found.isDirectory())
-    throw new CodedError('files.unwritable', { path, reason: 'there is something else with this name' })
+  if (found.isDirectory()) return
+  const reason = found.isSymbolicLink()
+    ? `it is a symbolic link to ${readlinkSync(path)}, and a copy does not write through links`
+    : 'there is something else with this name'
+  throw new CodedError('files.unwritable', { path, reason })
 }
