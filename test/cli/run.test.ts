@@ -422,9 +422,10 @@ test('`retry` names the checkpoints that are only on a lost keeper', async () =>
 test('`retry` says that it lacks the files of a task that was given up', async () => {
   const control = new FakeControl()
   control.detail = { ...control.detail, node: 'desk', mayBeRunning: true, folder: { path: '/work' } } as never
-  expect((await cli(['retry', '81'], { control })).err).toContain(
-    'without the files that task 81 has made on desk',
-  )
+  for (const json of [[], ['--json']])
+    expect((await cli(['retry', '81', ...json], { control })).err).toContain(
+      'without the files that task 81 has made on desk',
+    )
 })
 
 test('a command that was given up during a sleep may have finished', async () => {

@@ -134,3 +134,10 @@ export function formatTimeSinceCreation(task: TaskView, atUnixMs: number): strin
   const ms = Math.max(0, atUnixMs - task.createdUnixMs)
   return ms < 60_000 ? `+${(ms / 1000).toFixed(1)} s` : `+${duration(ms)}`
 }
+
+/** Says which machine keeps a task that was handed over, and whether this one may sleep. */
+export function formatKeeperNote({ taskId, submitter, needsThisNode }: TaskView): string | undefined {
+  if (submitter === undefined) return undefined
+  if (needsThisNode === undefined) return `${submitter} keeps this task; this machine may sleep`
+  return `this machine has to stay on until ${submitter} has the task; \`populi task ${taskId}\` shows that`
+}

@@ -1,0 +1,130 @@
+import type { Command } from 'commander'
+import { type TaskId, toCodedError } from '../../base/index.ts'
+import type { TaskView } from '../../node/control/index.ts'
+import { addCommand, type Cli } from '../command.ts'
+import { checkNodeSupportsOptions } from '../older-node.ts'
+import {
+  findWaitingResults,
+  formatDownloadRemarks,
+  formatDownloadSummary,
+  formatUploadSummary,
+  formatUploadWarnings,
+} from '../render/files.ts'
+import { formatKeeperNote } from '../render/task.ts'
+import {
+  addRetryVariableOptions,
+  collectRetrySecrets,
+  type EnvAndSecretOptions,
+} from '../variable-options.ts'
+
+export function addRetryCommand(cli: Cli, program: Command): void {
+  const command = addCommand<EnvAndSecretOptions & { failed?: boolean; force?: boolean }>(
+    cli,
+    program,
+    'retry',
+    {
+      group: 'tasks',
+      summary: 'submit a task again, or the failed members of an array',
+      description:
+        'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. Secrets are read again from this shell, their env file or the store.',
+      examples: ['populi retry 4711', 'populi retry --failed 4711'],
+      run: async (options, [id = '']) => {
+        const { failed: onlyFailed = false, force } = options
+        await checkNodeSupportsOptions(
+          cli,
+          { '--force': force, '--env': options.env, '--env-file': options.envFile },
+          '0.3',
+        )
+        const task = await cli.task(id, force)
+        const secrets = await collectRetrySecrets(cli, task, options)
+        if (force === true) await giveUp(cli, task)
+        const begunUnixMs = cli.io.now()
+        const again = await cli.client.retry(task, { onlyFailed, ...secrets })
+        await cli.answer(again, ({ taskId }) => `${taskId}\n`)
+        const { sent, inside } = again.folder ?? {}
+        // The new task exists already, so a failed lookup must not fail the command.
+        const old = await cli.client.task(task).catch(() => undefined)
+        const size = again.array?.size
+        const remarks = [
+          // A name can mean the small array that `retry --failed` has made.
+          size === undefined ? undefined : `the new array has ${size} ${size === 1 ? 'member' : 'members'}`,
+          ...(old ? listServerRemarks(old, begunUnixMs) : []),
+          sent?.leftOut.length ? formatUploadSummary(sent, inside) : undefined,
+          ...formatUploadWarnings(sent ?? {}, undefined),
+          old && unfetchedText(old, again, onlyFailed, cli.io.now()),
+          old && unreachableFilesText(old),
+          old?.reason === 'dependency_failed'
+            ? `warning: the new task does not wait for the tasks in --after, or for their retries; to wait, cancel it and submit its command with --after`
+            : undefined,
+          retryText(again),
+        ]
+        // The JSON of the new task does not show what it lacks from the old one.
+        for (const remark of remarks)
+          if (remark !== undefined && (!cli.json || remark.startsWith('warning: ')))
+            await cli.say(`populi: ${remark}\n`)
+      },
+    },
+  )
+    .argument('<id>', 'id or name of a task or array that has ended, or `last`')
+    .option('--failed', 'repeat only what failed, was cancelled or never started')
+    .option(
+      '--force',
+      'first give an unfinished task up, as `populi cancel --force` does; both may then run at once',
+    )
+  addRetryVariableOptions(command)
+}
+
+/** At home, a command that is started again finds what it had written before it was interrupted. */
+function unfetchedText(
+  old: TaskView,
+  again: TaskView,
+  onlyFailed: boolean,
+  nowUnixMs: number,
+): string | undefined {
+  const id = old.taskId
+  const waiting = findWaitingResults(old, nowUnixMs)
+  const checkpoints = old.folder?.checkpoint?.home
+  if (waiting === undefined || (waiting.files === checkpoints?.files && waiting.bytes === checkpoints.bytes))
+    return undefined
+  const except = checkpoints === undefined ? '' : ', except the checkpoints that are in this folder'
+  const commands = `populi cancel ${again.taskId}; populi files ${id} --get && populi retry ${onlyFailed ? '--failed ' : ''}${id}`
+  return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}; to continue from them, type \`${commands}\``
+}
+
+/** Lists the files that the retry of a server has downloaded, and warns of those that are never downloaded. */
+function listServerRemarks(old: TaskView, begunUnixMs: number): readonly (string | undefined)[] {
+  const { folder, restartsAlways } = old
+  if (restartsAlways !== true || folder?.home?.state !== 'home') return []
+  if ((folder.home.atUnixMs ?? 0) >= begunUnixMs)
+    return [formatDownloadSummary(old), ...formatDownloadRemarks(old)]
+  return formatDownloadRemarks({ ...old, folder: { ...folder, home: undefined } })
+}
+
+/** Warns of files on an unreachable worker or keeper, which has not reported them. */
+function unreachableFilesText(old: TaskView): string | undefined {
+  const { taskId, folder, submitter, node = 'its worker', mayBeRunning } = old
+  if (folder === undefined || folder.home?.state === 'home') return undefined
+  const { checkpoint, home, unfetched } = folder
+  if (submitter !== undefined && checkpoint !== undefined && checkpoint.home === undefined)
+    return `warning: the new task starts without the checkpoints and other files of task ${taskId}; its checkpoints are only on ${submitter}`
+  if (mayBeRunning !== true || (home ?? unfetched) !== undefined) return undefined
+  const except = checkpoint?.home === undefined ? '' : ', except its checkpoints'
+  return `warning: the new task starts without the files that task ${taskId} has made on ${node}${except}; \`populi files ${taskId} --get\` fetches them when that machine is back`
+}
+
+function retryText(task: TaskView): string | undefined {
+  const { typedOn, folder, noKeeper } = task
+  if (folder?.isCopy === true)
+    return `the task has the files that ${typedOn} uploaded last; \`populi retry\` on ${typedOn} would upload its edits`
+  if (noKeeper !== undefined)
+    return `this machine has to stay on, because no other machine keeps the task (${noKeeper})`
+  return typedOn && formatKeeperNote(task)
+}
+
+async function giveUp(cli: Cli, id: TaskId): Promise<void> {
+  try {
+    await cli.client.cancel(id, { force: true })
+  } catch (thrown) {
+    if (toCodedError(thrown).code !== 'task.ended') throw thrown
+  }
+}
