@@ -95,6 +95,8 @@ export {
   addInterruptedMember,
   addMemberDownload,
   findInterruptedFiles,
+  hasLateResults,
+  LATE_RESULTS_MS,
   mergeDownloadStates,
   refuseServerConflict,
 } from './task-folder.ts'

@@ -12,6 +12,16 @@ export function updateTaskFolderState(recorder: TaskRecorder, change: Partial<Fo
   recorder.mustWrite()
 }
 
+/** Results that are downloaded this long after their command has ended were missing when the user last looked at the folder. */
+export const LATE_RESULTS_MS = 5000
+
+/** Whether the download of an ended task begins late, because this node could not reach the worker. */
+export function hasLateResults({ folder, endedUnixMs, runs }: TaskRecord): boolean {
+  if (folder === undefined || folder.snapshot !== undefined || endedUnixMs === undefined) return false
+  if (folder.home !== undefined) return folder.home.state === 'waiting'
+  return endedUnixMs - (runs.at(-1)?.atUnixMs ?? endedUnixMs) > LATE_RESULTS_MS
+}
+
 const union = (one: readonly string[], other: readonly string[]): string[] => [...new Set([...one, ...other])]
 
 /** Combines the download states of two group ranks or array members. */

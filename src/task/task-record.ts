@@ -157,6 +157,8 @@ const folderSchema = z.object({
   followsEdits: z.boolean().optional(),
   /** If true, the folder is rescanned for each attempt and array member. Versions up to 0.3 set this for all tasks with retries, members or `--after`. */
   followsChanges: z.boolean().optional(),
+  /** Results were downloaded long after their command had ended, and no command has told the user since. */
+  isLate: z.boolean().optional(),
   /** The download state of the result files. Absent until the download is first requested. */
   home: downloadStateSchema.optional(),
 })

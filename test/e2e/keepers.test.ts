@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { LATE_RESULTS_MS } from '../../src/task/index.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
 import { TestMesh, typedIn } from './support/mesh.ts'
@@ -428,20 +429,59 @@ it.each(['SIGTERM', 'SIGKILL'] as const)(
   },
 )
 
-it('3 real nodes: results that arrive after the lid is opened are named, until the user has waited for them', async () => {
-  const old = await submit(['--files'], `${until('go')}; touch model`)
-  const openLid = sleeps(laptop)
-  await writeFile(join(outside, 'go'), '')
-  const { endedUnixMs } = await json(nas, 'wait', old)
-  await expect.poll(() => Date.now() - endedUnixMs).toBeGreaterThan(6000)
-  openLid()
-  await expect.poll(() => readdir(project)).toContain('model')
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: results that arrive after the lid is opened are named once, also after a restart',
+  async (keeper) => {
+    const script = `echo >> "$0/starts"; ${until('go')}; touch model "$0/ended"`
+    const options = ['--files', '--keeper', keeper, '--on', 'desk']
+    const old = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
+    await untilStarts(1)
+    await untilTask(laptop, old, { state: 'running' })
+    const openLid = sleeps(laptop)
+    await writeFile(join(outside, 'go'), '')
+    await expect.poll(() => readdir(outside)).toContain('ended')
+    const { mtimeMs } = await stat(join(outside, 'ended'))
+    await expect.poll(() => Date.now() - mtimeMs).toBeGreaterThan(2 * LATE_RESULTS_MS)
+    openLid()
+    await untilTask(laptop, old, { folder: { home: { state: 'home' } } })
+    await laptop.end('SIGTERM')
+    await laptop.up()
 
-  const next = () => typed(laptop, 'submit', '--files', '--', 'true')
-  const warned = await next()
-  expect(warned.err).toContain(`the results of task ${old} arrive late`)
-  await typed(laptop, 'wait', old, warned.out.trim())
-  expect((await next()).err).not.toContain('arrive late')
+    const next = () => typed(laptop, 'submit', '--files', '--', 'true')
+    const warned = await next()
+    expect(warned.err).toContain(`the results of task ${old} arrive late`)
+    const quiet = await next()
+    expect(quiet.err).not.toContain('arrive late')
+    await typed(laptop, 'wait', warned.out.trim(), quiet.out.trim())
+  },
+)
+
+it('3 real nodes: a step is cancelled with the step before it, if neither has reached the keeper', async () => {
+  for (const node of [nas, desk]) await node.end('SIGTERM')
+  for (const name of ['nas', 'desk']) await untilAllSee([laptop], name, { status: 'left' })
+  const queue = async (...options: string[]) =>
+    (await typed(laptop, 'submit', '--files', '--on', 'desk', ...options, '--', 'true')).out.trim()
+  const first = await queue()
+  const second = await queue('--after', first)
+  await typed(laptop, 'cancel', first)
+  for (const node of [nas, desk]) await node.up()
+
+  await typed(laptop, 'wait', second)
+  expect(await json(laptop, 'task', second)).toMatchObject({
+    state: 'cancelled',
+    reason: 'dependency_failed',
+  })
+})
+
+it('3 real nodes: the wait for the last step names the conflicts of the step before', async () => {
+  const first = await submit(['--files'], `${until('go')}; echo theirs > table`)
+  const last = await submit(['--files', '--after', first], 'touch report')
+  await writeFile(join(project, 'table'), 'mine')
+  await writeFile(join(outside, 'go'), '')
+
+  expect((await typed(laptop, 'wait', last)).err).toMatch(
+    new RegExp(`results of the earlier task ${first} .* beside them: table\\.from-`),
+  )
 })
 
 it('3 real nodes: the files of a sweep that was cancelled offline are named at the next submission', async () => {

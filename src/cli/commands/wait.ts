@@ -88,7 +88,9 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
         await progress.clear()
         if (error !== '') await cli.say(error)
         if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
-        for (const remark of quiet || cli.json ? [] : listRemarks(task)) await cli.say(`populi: ${remark}\n`)
+        const remarks =
+          quiet || cli.json ? [] : [...listRemarks(task), ...(await listEarlierConflicts(cli, task, found))]
+        for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
         return exitCodeOfTask(task)
       }),
     )
@@ -98,6 +100,17 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
     leave.abort()
     await progress.end()
   }
+}
+
+/** Whoever waits only for the last step of a pipeline would not learn that the results of earlier steps have other names. */
+async function listEarlierConflicts(cli: Cli, last: TaskView, told: readonly TaskId[]): Promise<string[]> {
+  const ids = (last.folder?.after ?? []).map(([id]) => `${id}` as TaskId).filter((id) => !told.includes(id))
+  const steps = await Promise.all(ids.map((id) => cli.client.task(id).catch(() => undefined)))
+  return steps.flatMap((step) => {
+    const { beside = [], atUnixMs = 0 } = step?.folder?.home ?? {}
+    if (step?.partOf !== undefined || beside.length === 0 || atUnixMs < last.createdUnixMs) return []
+    return `warning: results of the earlier task ${step?.taskId} have not replaced your files, and lie beside them: ${formatTruncatedList(beside.map(({ as }) => as))}; \`populi wait ${step?.taskId}\` says why`
+  })
 }
 
 function listRemarks(task: TaskView): readonly string[] {

@@ -349,14 +349,15 @@ export class CoreControlHandlers implements CoreHandlers {
   }
 
   async wait(id: TaskId, signal: AbortSignal): Promise<TaskView> {
-    const { home, task } = this.submission(id)
+    const submission = this.submission(id)
     const aborted = new Promise<never>((_, reject) => {
       const stop = (): void => reject(new CodedError('node.stopping'))
       if (signal.aborted) stop()
       signal.addEventListener('abort', stop, { once: true })
     })
-    await Promise.race([home(), aborted])
-    return buildTaskView(task.record)
+    await Promise.race([submission.home(), aborted])
+    submission.markResultsSeen()
+    return buildTaskView(submission.task.record)
   }
 
   async logs(
@@ -500,6 +501,7 @@ export class CoreControlHandlers implements CoreHandlers {
     })
     const stopWatching = this.readers.watchReader(submission, signal)
     await submission.done
+    if (!signal.aborted) submission.markResultsSeen()
     stopWatching()
   }
 
@@ -528,6 +530,7 @@ export class CoreControlHandlers implements CoreHandlers {
     await submission.accepted
     await submitter.memberOutput.read(submission, { follow: true }, pass, signal)
     await submission.done
+    if (!signal.aborted) submission.markResultsSeen()
     stopWatching()
     await report({ type: 'result', task: buildTaskView(submission.task.record) })
   }

@@ -61,7 +61,7 @@ interface HomeFilesInit extends FileTransferNetwork {
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
   readonly listAwaited: () => ScanRequest['awaited']
   readonly listOpenTasks: (folder: string) => readonly OpenTask[]
-  readonly onSubmitted?: (folder: string) => void
+  readonly onSubmitted?: (folder: string) => Promise<void>
   /** Fetches the complete checkpoints of the last ended attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
@@ -149,7 +149,7 @@ export class SubmitterFiles implements ResultDownloadService {
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
       ]
       // A quick check with `run` must not use up the warning that is meant for the next submission.
-      if (!isDryRun && request.attached === false) this.init.onSubmitted?.(path)
+      if (!isDryRun && request.attached === false) await this.init.onSubmitted?.(path)
       const { files, bytes, unsaved } = seen
       const folderSeen = { git: seen.git, after: seen.after }
       return {

@@ -21,6 +21,7 @@ import {
   type DownloadState,
   findInterruptedFiles,
   hasEndlessAttempts,
+  hasLateResults,
   isFinal,
   mergeDownloadStates,
   uploadedFolderOf,
@@ -99,7 +100,10 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     ...parts,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
     listOpenTasks: (path) => [...listOwnOpenTasks(host, parts, path), ...keeperFiles.handedFrom(path)],
-    onSubmitted: (path) => keeperFiles.onSubmitted(path),
+    onSubmitted: (path) => {
+      for (const one of submitter.all()) if (one.task.record.folder?.path === path) one.markResultsSeen()
+      return keeperFiles.onSubmitted(path)
+    },
     taskIds: unpredictableTaskIds,
     freeSpaces,
     catchUp: checkpoints.catchUp,
@@ -261,10 +265,13 @@ function listOwnOpenTasks({ node }: Host, { transport }: FileTransferNetwork, pa
     if (partOf !== undefined || folder?.path !== path) return []
     if (hasEndlessAttempts(record) && folder.home?.state === 'kept')
       return { taskId, isUnfetchedServer: true }
-    if (isEnded && !resultDownload.isExpected && !folder.unfetched?.expected) return []
+    const arrivesLate = folder.isLate === true || (resultDownload.isExpected && hasLateResults(record))
+    if (isEnded && !resultDownload.isExpected && !folder.unfetched?.expected)
+      return arrivesLate ? { taskId, arrivesLate } : []
     const peer = attempt?.started ? attempt.peer : transport.self
     return {
       taskId,
+      arrivesLate,
       isUnfinishedArray: array !== undefined && !isEnded,
       checkpoint: uploadedFolderOf(work)?.checkpoint,
       isOutOfReach: peer !== transport.self && !transport.isConnected(peer),

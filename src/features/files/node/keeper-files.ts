@@ -45,7 +45,7 @@ export class KeeperFiles {
   /** The open tasks from a folder that were handed to keepers. */
   handedFrom: (folder: string) => readonly OpenTask[] = () => []
   /** Called when a new task from the folder has got its warnings. */
-  onSubmitted: (folder: string) => void = () => undefined
+  onSubmitted: (folder: string) => Promise<void> = async () => undefined
   /** Downloads the folder's results from keepers. @returns the tasks whose keeper is unreachable. */
   catchUp: (folder: string) => Promise<readonly string[]> = async () => []
   /** The ids of the folder copies that are receiving an upload. */

@@ -6,6 +6,7 @@
 import { type Clock, LIMITS, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { Scheduler } from '../../../node/index.ts'
 import { sleep } from '../../../node/index.ts'
+import { LATE_RESULTS_MS } from '../../../task/index.ts'
 import type { KeeperFiles } from '../../files/index.ts'
 import { KeyedSerialQueue } from '../../files/process/index.ts'
 import {
@@ -13,12 +14,11 @@ import {
   hasNewResults,
   isAwaitingKeeperReply,
   resultsFingerprint,
+  withLateResults,
 } from './hand-over-record.ts'
 import type { KeeperHandOverSender } from './hand-overs.ts'
 
 const RETRY_MS = 30_000
-/** Results that are downloaded this long after their task has ended were missing when the user last looked at the folder. */
-const LATE_MS = 5000
 
 interface DownloadsInit {
   readonly files: Pick<KeeperFiles, 'download'>
@@ -32,8 +32,6 @@ export class KeeperResultDownloader {
   /** Serializes the work on each folder. */
   private readonly turns = new KeyedSerialQueue()
   private readonly failedAt = new Map<string, number>()
-  /** The tasks whose results came late, and of which no command has told the user since. */
-  private readonly lateArrivals = new Set<TaskId>()
 
   constructor(init: DownloadsInit) {
     this.init = init
@@ -41,28 +39,19 @@ export class KeeperResultDownloader {
 
   /** Whether late results of the task are on their way, or were downloaded in the background. */
   arrivesLate(entry: HandOverRecord): boolean {
-    return this.isLate(entry) || this.lateArrivals.has(entry.taskId)
-  }
-
-  /** Call this when the user cancels a task whose keeper is unreachable. Its earlier results will still be downloaded. */
-  markLate(task: TaskId): void {
-    this.lateArrivals.add(task)
+    const { folder, endedUnixMs } = entry.task
+    if (entry.folder?.isLate === true) return true
+    const hasFiles = Boolean(folder?.home?.files || folder?.checkpoint?.home?.files)
+    if (!hasFiles || !hasNewResults(entry) || endedUnixMs === undefined) return false
+    return this.init.clock.wall() - endedUnixMs > LATE_RESULTS_MS
   }
 
   /** Call this when a command has told the user about the results in the folder. */
-  markSeen(path: string | undefined): void {
-    for (const id of this.lateArrivals) {
-      const entry = this.init.handOvers.get(id)
-      if (entry === undefined || entry.folder?.path === path) this.lateArrivals.delete(id)
-    }
-  }
-
-  private isLate(entry: HandOverRecord): boolean {
-    const { folder, endedUnixMs, state } = entry.task
-    const hasFiles = Boolean(folder?.home?.files || folder?.checkpoint?.home?.files)
-    if (!hasFiles || !hasNewResults(entry) || endedUnixMs === undefined) return false
-    // The cancel may have been typed offline before a reboot, which `lateArrivals` does not survive.
-    return state === 'cancelled' || this.init.clock.wall() - endedUnixMs > LATE_MS
+  async markSeen(path: string | undefined): Promise<void> {
+    const { handOvers } = this.init
+    for (const { taskId, folder } of handOvers.all())
+      if (folder?.isLate === true && folder.path === path)
+        await handOvers.change(taskId, (entry) => withLateResults(entry, undefined))
   }
 
   /** Queues `work` to run after all earlier work on the same folder. */
@@ -127,12 +116,12 @@ export class KeeperResultDownloader {
         for (const entry of entries) {
           if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
           const earlier = entry.folder?.home
-          if (this.isLate(entry)) this.lateArrivals.add(entry.taskId)
           const beside = [...(earlier?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
           const join = (list: 'merged' | 'deduplicated'): string[] =>
             [...new Set([...(earlier?.[list] ?? []), ...(home[list] ?? [])])].slice(0, LIMITS.placedNamesMax)
           await change(entry.taskId, {
             downloaded: resultsFingerprint(entry.task),
+            ...(entry.folder?.isLate !== true && this.arrivesLate(entry) && { isLate: true }),
             home: {
               ...home,
               beside,

@@ -50,6 +50,8 @@ export const handOverSchema = z.object({
       isSnapshot: optional(z.boolean()),
       /** The `resultsFingerprint` of the task when the last download began. `home` has the outcome of the downloads. */
       downloaded: optional(text),
+      /** Results have come late, or will, and no command has told the user since. */
+      isLate: optional(z.boolean()),
       home: homeSchema,
     }),
   ),
@@ -73,6 +75,11 @@ const NO_RESULTS = resultsFingerprint({} as TaskView)
 
 export const hasNewResults = ({ folder, task }: HandOverRecord): boolean =>
   folder !== undefined && resultsFingerprint(task) !== (folder.downloaded ?? NO_RESULTS)
+
+export const withLateResults = (entry: HandOverRecord, isLate: true | undefined): HandOverRecord => ({
+  ...entry,
+  folder: entry.folder && { ...entry.folder, isLate },
+})
 
 /** Adapts the keeper's view of a task for this machine: the folder is the local one, and results count only once downloaded. */
 export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, reported: View): View {

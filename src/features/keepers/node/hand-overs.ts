@@ -355,8 +355,18 @@ export class KeeperHandOverSender {
     const entry = this.entries.get(taskId)
     if (entry?.offer === undefined) return
     const { request, offer } = entry
+    // The keeper does not know a task that has ended before it got there.
+    const cancelled = request?.after?.find(
+      ({ taskId, anyEnd }) => !anyEnd && this.entries.get(taskId)?.task.state === 'cancelled',
+    )
     if (entry.state === 'withdrawn')
       await this.change(taskId, (now) => markEndedLocally(now, 'cancelled', 'cancelled', clock.wall()))
+    else if (cancelled !== undefined)
+      await this.change(taskId, (now) => {
+        const why = `task ${cancelled.taskId} in --after was cancelled`
+        const ended = markEndedLocally(now, 'cancelled', why, clock.wall())
+        return { ...ended, task: { ...ended.task, reason: 'dependency_failed' } }
+      })
     else if (request === undefined || request.keeper !== undefined) await this.fail(entry, refusal.message)
     else
       await submit({

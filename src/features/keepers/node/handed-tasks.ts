@@ -21,6 +21,7 @@ import {
   markEndedLocally,
   resultsFingerprint,
   toLocalTaskView,
+  withLateResults,
 } from './hand-over-record.ts'
 import type { KeeperHandOverSender } from './hand-overs.ts'
 import { GET_KEEPER_RETRY_REQUEST } from './messages.ts'
@@ -45,7 +46,7 @@ interface HandedTasksInit {
   readonly host: Host
   readonly anywhere: Pick<TaskLookupService, 'forwarding' | 'mesh'>
   readonly handOvers: KeeperHandOverSender
-  readonly downloads: Pick<KeeperResultDownloader, 'now' | 'markSeen' | 'markLate'>
+  readonly downloads: Pick<KeeperResultDownloader, 'now' | 'markSeen'>
   readonly outputs: Pick<KeeperOutputCache, 'read'>
 }
 
@@ -144,7 +145,7 @@ export class KeeperTaskCallProxy {
     await handOvers.sync(keeper)
     const entry = this.findHandOver(id)
     if (entry === undefined) return view
-    downloads.markSeen(entry.folder?.path)
+    await downloads.markSeen(entry.folder?.path)
     const hasFailed = entry.folder?.home?.state === 'waiting'
     // The record does not show downloads from a task that still runs, so the fingerprint is taken from the keeper's answer.
     const downloaded = hasFailed ? undefined : resultsFingerprint(id === entry.taskId ? view : entry.task)
@@ -157,7 +158,7 @@ export class KeeperTaskCallProxy {
     for (; ; await this.pause(signal)) {
       const entry = handOvers.get(id)
       if (entry?.state === 'over') {
-        this.init.downloads.markSeen(entry.folder?.path)
+        await this.init.downloads.markSeen(entry.folder?.path)
         return handOvers.viewOf(entry)
       }
       if (entry !== undefined && isAwaitingKeeperReply(entry)) continue
@@ -202,7 +203,8 @@ export class KeeperTaskCallProxy {
       const isPendingAtKeeper = !wasUnanswered && toCodedError(thrown).code === 'task.cancel_pending'
       if (!isAway || isPendingAtKeeper || handOvers.get(id) === undefined) throw thrown
       if (!force) {
-        this.init.downloads.markLate(id)
+        // The results that the task has made so far will still be downloaded.
+        await handOvers.change(id, (now) => withLateResults(now, true))
         if (!wasUnanswered) await handOvers.change(id, (now) => ({ ...now, isCancelPending: true }))
         throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
       }
@@ -225,7 +227,7 @@ export class KeeperTaskCallProxy {
       downloads.now(entry).then(() => handOvers.sync(entry.keeper.peer)),
       sleep(host.scheduler, LIMITS.cancelledCheckpointsMsMax),
     ])
-    downloads.markSeen(entry.folder?.path)
+    await downloads.markSeen(entry.folder?.path)
   }
 
   /** A retry uploads the folder's current contents, so the new task is submitted from this machine. */
