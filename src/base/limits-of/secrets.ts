@@ -10,6 +10,10 @@ export const SECRETS_LIMITS = {
   storedSecretsMax: 1000,
   /** An env file with its comments. A larger one is refused. */
   envFileBytesMax: 256 * KiB,
+  /** The words of a command, and the modules beside its script, that are searched for variables which the command does not get. */
+  inspectedScriptsMax: 64,
+  /** A larger file is not searched for such variables. */
+  inspectedScriptBytesMax: 256 * KiB,
   /** The shortest value that is masked in output. Env files also have values such as `1` and `true`, and masking these would make output unreadable. */
   maskedSecretCharsMin: 8,
   /**

@@ -10,6 +10,7 @@ import { printable } from '../render/text.ts'
 import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import { runWithRemoteTerminal } from '../terminal-session.ts'
 import { addTaskVariables } from '../variable-options.ts'
+import { warnAboutMissingVariables } from '../variable-warnings.ts'
 import { RunSession } from './run-session.ts'
 
 interface RunOptions extends TaskFlags {
@@ -49,7 +50,10 @@ export function addRunCommand(cli: Cli, program: Command): void {
           )
       }
       await checkNodeSupportsRequest(cli, request)
-      if (options.quiet !== true) await warnAboutUnreplacedPaths(cli, request)
+      if (options.quiet !== true) {
+        await warnAboutUnreplacedPaths(cli, request)
+        await warnAboutMissingVariables(cli, request)
+      }
       if (options.dryRun === true) return dryRun(cli, request)
       if (options.tty === true) {
         cli.exitCode = await runWithRemoteTerminal(cli, request, options.quiet)

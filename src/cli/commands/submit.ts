@@ -15,6 +15,7 @@ import { formatKeeperNote, formatTaskEndClause } from '../render/task.ts'
 import { duration } from '../render/time.ts'
 import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import { addTaskVariables } from '../variable-options.ts'
+import { warnAboutMissingVariables } from '../variable-warnings.ts'
 import { buildNoCheckpointWarning } from './run-session.ts'
 
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
@@ -148,6 +149,7 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
       }
       await checkNodeSupportsRequest(cli, request)
       await warnAboutUnreplacedPaths(cli, request)
+      await warnAboutMissingVariables(cli, request)
       const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
       const isUnplaced = task.state === 'failed' && task.node === undefined && task.error !== undefined
