@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { chmod, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -57,6 +57,24 @@ it('2 nodes: a file comes from the home folder of the other machine, and its nex
   await write('attic/models/llama.gguf', model)
   expect((await cp('attic:~/models/llama.gguf', at('desk'))).code).toBe(0)
   expect(await readFile(at('desk/llama.gguf'))).toEqual(model)
+})
+
+it('2 nodes: a source that ends with a dot copies what is in the folder, and a plain dot says that it does not', async () => {
+  await write('desk/src/f', 'new')
+  await write('desk/outside', 'linked')
+  await symlink(at('desk/outside'), at('desk/src/link'))
+  await write('attic/dst/f', 'older')
+  const sent = await cp(`${at('desk/src')}/.`, 'attic:dst')
+  expect(sent.err).toMatch(/^populi: warning: these links lead out of the folder.*: link\npopuli: 2 files/)
+  await mkdir(at('desk/back'))
+  await cp('attic:dst/.', at('desk/back'))
+  expect((await readdir(at('desk/back'))).sort()).toEqual(['f', 'link'])
+  expect(await readFile(at('desk/back/f'), 'utf8')).toBe('new')
+
+  await mkdir(at('attic/dst/inner'))
+  expect((await cp('attic:dst/inner/..', at('desk/back'))).err).toContain(
+    `the folder itself was copied, to ${at('desk/back/dst')}`,
+  )
 })
 
 it('2 nodes: a folder goes into the home folder of the other machine, and keeps what else is there', async () => {

@@ -28,6 +28,9 @@ const end = z.object({
 const copyRequestSchema = z.object({ from: end, to: end })
 export type CopyRequestView = z.infer<typeof copyRequestSchema>
 
+/** As with `cp -r`, a source such as `data/.` means what is in the folder. */
+export const namesFolderContents = (path: string): boolean => /\/\.\/*$/.test(path)
+
 const size = { files: count, bytes: count }
 
 const copyNoticeSchema = z.lazy(() =>

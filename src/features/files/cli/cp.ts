@@ -16,7 +16,7 @@ import {
   printable,
 } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
-import { type CopyNotice, type CopyRequestView, FILES_CALLS } from '../spec.ts'
+import { type CopyNotice, type CopyRequestView, FILES_CALLS, namesFolderContents } from '../spec.ts'
 
 type End = CopyRequestView['from']
 
@@ -26,7 +26,7 @@ export function addCp(cli: Cli, program: Command): void {
     summary: 'copy files and folders between machines and tasks',
     values: { source: 'files', target: 'files' },
     description:
-      'Relative paths on another machine begin in its home folder, and those of a task where its command runs. A target that is a folder gets the copy into it. Only what differs from the target is sent. If the connection breaks, the copy continues when it is back; after Ctrl-C, the same command continues it. The other machine must lend itself (`populi lend on`).',
+      'Relative paths on another machine begin in its home folder, and those of a task where its command runs. A target that is a folder gets the copy into it, and with a source such as `data/.` only what is in that. Only what differs from the target is sent. If the connection breaks, the copy continues when it is back; after Ctrl-C, the same command continues it. The other machine must lend itself (`populi lend on`).',
     examples: [
       'populi cp attic:models/llama.gguf .',
       'populi cp data nas:',
@@ -57,21 +57,26 @@ export function addCp(cli: Cli, program: Command): void {
 const refused = (field: string, got: string, accepts: string): CodedError =>
   new CodedError('input.invalid', { field, got, accepts })
 
-function sourceOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
-  const from = endOf(io, typed)
-  if (from.path !== '') return from
+/** `isDot`: typed as `.` or `..`, which mean the folder itself, although `cp -r` copies what is in it. */
+type Source = End & { readonly isDot: boolean }
+
+function sourceOf(io: Pick<CliIo, 'cwd'>, typed: string): Source {
+  const { node, path } = endOf(io, typed)
+  const isDot = /^(\.|(.*\/)?\.\.)\/*$/.test(node === undefined ? typed : path)
+  const dot = node === undefined && namesFolderContents(typed) ? '.' : ''
+  if (path !== '') return { node, path: path + dot, isDot }
   throw refused('source', typed, 'a file or folder, such as attic:notes.txt; attic:~ is the home folder')
 }
 
 /** Copies each source in turn. As with `cp`, a missing source is reported but the remaining ones are still copied. */
-async function copyAll(cli: Cli, sources: readonly End[], to: End): Promise<void> {
+async function copyAll(cli: Cli, sources: readonly Source[], to: End): Promise<void> {
   for (const [name, same] of Map.groupBy(sources, ({ path }) => posix.basename(path)))
-    if (same.length > 1)
+    if (same.length > 1 && name !== '.')
       throw refused('source', name, 'different names, because one copy would replace the other')
   let missing: CodedError | undefined
   for (const from of sources) {
     try {
-      await copy(cli, { from, to })
+      await copy(cli, from, to)
     } catch (thrown) {
       const error = toCodedError(thrown)
       if (error.code !== 'files.absent') throw thrown
@@ -92,8 +97,18 @@ function endOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
   return { node: undefined, path: `${absolutePath(io, typed)}${isContainer ? '/' : ''}` }
 }
 
-async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
-  const { from, to } = request
+/** Whether the copy has become a folder in the target where `cp -r` would not make one. A target before 0.4 does that for `data/.` too. */
+function isNested({ path, isDot }: Source, to: End, place: string): boolean {
+  const name = posix.basename(place)
+  if (isDot) return to.path.endsWith('/') || name !== posix.basename(to.path)
+  return (
+    namesFolderContents(path) &&
+    name === posix.basename(posix.dirname(path)) &&
+    name !== posix.basename(to.path)
+  )
+}
+
+async function copy(cli: Cli, from: Source, to: End): Promise<void> {
   const line = new TransferProgressLine(cli.io)
   const begunMs = cli.io.now()
   const here = to.node === undefined ? 'receives' : from.node === undefined ? 'sends' : undefined
@@ -117,13 +132,20 @@ async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
             'yellow',
           )
         for (const warning of notice.warnings ?? []) await say(`warning: ${printable(warning)}`, 'yellow')
+        if (isNested(from, to, notice.path))
+          await say(
+            `warning: the folder itself was copied, to ${printable(notice.path)}; ${from.isDot ? 'end the source with `/.`' : `update ${notice.to}`} to copy only what is in it`,
+            'yellow',
+          )
         return say(formatCopySummary(notice, here, cli.io.now() - begunMs), 'green')
       default:
         return unreachable(notice)
     }
   }
   try {
-    await cli.clientOf(FILES_CALLS).copy(request, tell, cli.untilEnd)
+    await cli
+      .clientOf(FILES_CALLS)
+      .copy({ from: { node: from.node, path: from.path }, to }, tell, cli.untilEnd)
   } finally {
     await line.clear()
   }

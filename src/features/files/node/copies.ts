@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/index.ts'
 import { KEEP_CONNECTED_MS, type Scheduler, sleep } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
-import type { CopyNotice, CopyRequestView } from '../spec.ts'
+import { type CopyNotice, type CopyRequestView, namesFolderContents } from '../spec.ts'
 import { isTransientTransferError } from './file-links.ts'
 import { type CopyAnswer, END_COPY, START_OR_POLL_COPY } from './messages.ts'
 import { FilePeers, type FilePeersInit } from './other-nodes.ts'
@@ -70,7 +70,9 @@ export class CopyCoordinator {
   /** Resolves a `TASK:PATH` endpoint to a node and path. If the prefix is also a machine name, the machine wins. */
   private async resolved(end: CopyEndpoint, use: 'source' | 'target'): Promise<CopyEndpoint> {
     if (end.node === undefined || this.init.peerOf(end.node) !== undefined) return end
-    return (await this.init.inTask(end.node, end.path, use)) ?? end
+    const found = await this.init.inTask(end.node, end.path, use)
+    if (found === undefined) return end
+    return use === 'source' && namesFolderContents(end.path) ? { ...found, path: `${found.path}/.` } : found
   }
 
   /** Polls the target. If the target has restarted, the poll restarts the copy with the same destination path. */

@@ -22,6 +22,7 @@ import {
   sleep,
 } from '../../../node/index.ts'
 import type { CopySummary, FilesClient, Progress } from '../process/index.ts'
+import { namesFolderContents } from '../spec.ts'
 import { type CopyPathResolver, requireMatchingSourceName, updatesTargetInPlace } from './copy-paths.ts'
 import {
   type FileTransferNetwork,
@@ -192,12 +193,13 @@ class IncomingCopy {
       } = await requestTreeWithMetadata(this.init, this.source, this.tree)
       const { path, to } = this.job
       requireMatchingSourceName(path, name)
-      const place =
-        this.state.place ?? (await disk.placeOfCopy(to, { name, isFolder }, nameOf(transport.self)))
+      const isContents = isFolder && namesFolderContents(path)
+      const found = { name: isContents ? undefined : name, isFolder }
+      const place = this.state.place ?? (await disk.placeOfCopy(to, found, nameOf(transport.self)))
       this.state = { ...this.state, place }
       signal.throwIfAborted()
-      const source = `${this.source} ${path.replace(/^~\/|\/+$/g, '')}`
-      const mustRenew = isFolder && updatesTargetInPlace(to, place, name)
+      const source = `${this.source} ${path.replace(/^~\/|(\/\.?)+$/g, '')}`
+      const mustRenew = isFolder && !isContents && updatesTargetInPlace(to, place, name)
       const request = { from, to: place, source, mustRenew }
       return await client.copy(request, (progress) => this.hear(progress), signal)
     } catch (thrown) {

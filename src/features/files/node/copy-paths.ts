@@ -32,18 +32,19 @@ async function findSource(typed: string, node: string): Promise<Found> {
 /**
  * Chooses the destination. As with `cp -r`, the source is copied into a folder that exists. A folder with the same name
  * as the source counts as an earlier copy and is updated, so that a command can be repeated.
+ * @param source without a `name`, the target itself gets what is in the source.
  * @throws CodedError `files.no_target`
  */
 async function placeOfCopy(
   typed: string,
-  { name, isFolder }: Omit<Found, 'path'>,
+  { name, isFolder }: { readonly name: string | undefined; readonly isFolder: boolean },
   node: string,
 ): Promise<string> {
   const path = pathHere(typed)
   const isContainer = typed === '~' || /(^|\/)\.{0,2}$/.test(typed)
   const isThere = await isDirectory(path)
   const isCopy = !isContainer && (!isThere || (isFolder && basename(path) === name))
-  const place = isCopy ? path : join(path, name)
+  const place = isCopy ? path : join(path, name ?? '')
   if (await isDirectory(dirname(place))) return place
   throw new CodedError('files.no_target', { node, path: dirname(place) })
 }

@@ -20,6 +20,7 @@ it.each([
   [['attic:/srv', 'nas:backup/'], { node: 'attic', path: '/srv' }, { node: 'nas', path: 'backup/' }],
   [['./a:b', '../x'], here('/home/anna/dir/a:b'), here('/home/anna/x')],
   [['C:\\notes', 'c:notes'], here('/home/anna/dir/C:\\notes'), { node: 'c', path: 'notes' }],
+  [['data/.', 'nas:x'], here('/home/anna/dir/data/.'), { node: 'nas', path: 'x' }],
   [['-r', 'data', 'nas:..'], here('/home/anna/dir/data'), { node: 'nas', path: '..' }],
 ])('%j is understood', async (args, from, to) => {
   const control = new FakeControl()

@@ -134,7 +134,7 @@ export class CopyScene {
           if (path === 'missing') throw new CodedError('files.absent', { node: name, path })
           return { path: `/home/${path}`, name: path, isFolder: false }
         },
-        placeOfCopy: async (typed: string, found: { name: string }) => {
+        placeOfCopy: async (typed: string, found: { name: string | undefined }) => {
           const place = `/home/${typed}${found.name}`
           // A folder that exists gets the copy into it.
           if (this.places.has(place)) return `${place}/${found.name}`

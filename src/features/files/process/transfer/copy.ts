@@ -1,24 +1,28 @@
 /** The receiving side of `populi cp`. */
 
 import {
+  accessSync,
   chmodSync,
+  constants,
   lstatSync,
   mkdirSync,
   readdirSync,
   readlinkSync,
   renameSync,
   type Stats,
+  statSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { CodedError } from '../../../../base/index.ts'
+import { CodedError, tryOrUndefined } from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
   compareFolder,
   type Entry,
   type FileEntry,
   formatPathsByCause,
+  isAtOrBelow,
   isSameVersion,
   isUnchanged,
   type WantedFile,
@@ -78,6 +82,9 @@ export async function copyTree(
   const unchanged = sizeOf(told.placed.entries).files - changed.length
   const { skipped = [] } = told.about ?? {}
   const warnings = formatPathsByCause({
+    'these links lead out of the folder, so they were copied with their content': (
+      told.about?.followed ?? []
+    ).filter((path) => changed.some((one) => isAtOrBelow(one.path, path))),
     'these files were replaced, and their other hard links keep the old content': copy.unlinked,
     'these files were replaced although they are read-only': copy.readOnly,
   })
@@ -143,7 +150,7 @@ class Copy {
     if (differing.size === 0 && !this.isNew) return { changed: [], bytes: 0 }
     this.hasWritten = true
     const staging = new DownloadStagingArea(
-      dirname(this.to),
+      this.stagingParent(),
       `copy-${hashedName(basename(this.to)).slice(0, 16)}`,
     )
     const { basisBytes, asBasis } = await this.stage(staging, differing)
@@ -167,6 +174,14 @@ class Copy {
     const changed = entries.filter((entry) => entry.kind === 'file').filter(({ path }) => !same.has(path))
     const sameBytes = sizeOf(entries).bytes - sizeOf(changed).bytes
     return { changed, bytes: sizeOf(changed).bytes - (basisBytes - sameBytes) }
+  }
+
+  /** Files are staged beside the target, unless they could not be moved from there, as into a home folder or a mount point. */
+  private stagingParent(): string {
+    const parent = dirname(this.to)
+    if (this.isNew || this.transfer.told.isFile) return parent
+    const isWritable = tryOrUndefined(() => accessSync(parent, constants.W_OK) ?? true)
+    return isWritable && statSync(parent).dev === statSync(this.to).dev ? parent : this.to
   }
 
   /** Finds the paths where the target may differ from the source, each with the target's current `stat` result. */

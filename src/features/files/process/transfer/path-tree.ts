@@ -16,8 +16,15 @@ export function buildTreeFromPath(path: string, deleted: readonly string[] = [])
   const how = { isFollowed: true, tolerates: 'growth' } as const
   if (stats.isDirectory()) {
     const skipped: string[] = []
-    const entries = listed(path, [path], (one) => skipped.push(one)).map((one) => withPrivacy(path, one))
-    const about = { skipped: skipped.slice(0, LIMITS.namedPathsMax), isPrivate: isClosedToOthers(stats.mode) }
+    const followed: string[] = []
+    const entries = listed(path, [path], (one) => skipped.push(one), followed).map((one) =>
+      withPrivacy(path, one),
+    )
+    const about = {
+      skipped: skipped.slice(0, LIMITS.namedPathsMax),
+      followed: followed.slice(0, LIMITS.namedPathsMax),
+      isPrivate: isClosedToOthers(stats.mode),
+    }
     return new ServedTree({ ...how, folder: path, entries, deleted, about })
   }
   if (!stats.isFile()) throw toReadError('it is no file and no folder', path)
@@ -40,10 +47,16 @@ export function confinedPathTree(within: string, path: string): ServedTree {
 }
 
 /** Lists a folder, replacing links that leave it with their targets. @param around the folders being listed, to detect link cycles. */
-function listed(folder: string, around: readonly string[], skip: (path: string) => void): Entry[] {
+function listed(
+  folder: string,
+  around: readonly string[],
+  skip: (path: string) => void,
+  followed: string[] = [],
+): Entry[] {
   return walk(folder, undefined, skip).flatMap((entry) => {
     if (entry.kind !== 'link' || linkStaysInside(entry.path, entry.target)) return entry
     const location = `${folder}/${entry.path}`
+    followed.push(entry.path)
     // The link may dangle, form a loop, or lead to a folder that this account may not enter.
     const stats = tryOrUndefined(() => statSync(location))
     if (stats?.isFile() === true) return fileEntry(stats, entry.path, Date.now())

@@ -149,6 +149,8 @@ export const treeMetadataSchema = z.object({
   /** For a copied folder: whether only its owner has permissions, and the paths that cannot be copied. */
   isPrivate: z.boolean().optional(),
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
+  /** The links that are served with the content of their targets. */
+  followed: z.array(path).max(LIMITS.namedPathsMax).optional(),
 })
 export type TreeMetadata = z.infer<typeof treeMetadataSchema>
 
