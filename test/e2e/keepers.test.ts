@@ -473,6 +473,49 @@ it('3 real nodes: a step is cancelled with the step before it, if neither has re
   })
 })
 
+it('3 real nodes: a task says that it gets the results of one that was given up offline', async () => {
+  const old = await submit(['--files', '--on', 'desk', '--keeper', 'nas'], `${until('go')}; echo old > out`)
+  const openLid = sleeps(laptop)
+  await writeFile(join(outside, 'go'), '')
+  await typed(nas, 'wait', old)
+  for (const node of [nas, desk]) await node.end('SIGKILL')
+  openLid()
+  await untilLaptopIsAlone()
+  await typed(laptop, 'cancel', '--force', old)
+  const next = await typed(laptop, 'submit', '--files', '--on', 'desk', '--', 'cat', 'out')
+  for (const node of [nas, desk]) await node.up()
+
+  expect(next.err).toContain(`task ${old} from this folder is out of reach`)
+  await typed(laptop, 'wait', next.out.trim())
+})
+
+it('3 real nodes: a task names the results that it got although they came after its submission', async () => {
+  const first = await submit(['--files'], `${until('go')}; touch out`)
+  const gate = await submit([], until('open'))
+  const second = await submit(['--files', '--after', gate], 'cat out')
+  await writeFile(join(outside, 'go'), '')
+  await typed(laptop, 'wait', first)
+  await writeFile(join(outside, 'open'), '')
+
+  expect((await typed(laptop, 'wait', second)).err).toContain(`such as out of task ${first}`)
+})
+
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: a task that resumes names the files that a cancelled one has left',
+  async (keeper) => {
+    const options = ['--files', '--keeper', keeper, '--on', 'desk', '--checkpoint', 'ck']
+    const script = `mkdir ck; touch ck/last; echo 1 > loss; trap 'exit 0' TERM; echo >> "$0/starts"; ${until('never')}`
+    const old = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
+    await untilStarts(1)
+    await typed(laptop, 'cancel', old)
+
+    const next = await typed(laptop, 'submit', ...options, '--', 'true')
+
+    expect(next.err).toContain(`starts without the files that task ${old} has left on its worker`)
+    await typed(laptop, 'wait', next.out.trim())
+  },
+)
+
 it('3 real nodes: the wait for the last step names the conflicts of the step before', async () => {
   const first = await submit(['--files'], `${until('go')}; echo theirs > table`)
   const last = await submit(['--files', '--after', first], 'touch report')

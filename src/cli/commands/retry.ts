@@ -109,7 +109,7 @@ function unreachableFilesText(old: TaskView): string | undefined {
     return `warning: the new task starts without the checkpoints and other files of task ${taskId}; its checkpoints are only on ${submitter}`
   if (mayBeRunning !== true || (home ?? unfetched) !== undefined) return undefined
   const except = checkpoint?.home === undefined ? '' : ', except its checkpoints'
-  return `warning: the new task starts without the files that task ${taskId} has made on ${node}${except}; \`populi files ${taskId} --get\` fetches them when that machine is back`
+  return `warning: the new task may start without the files that task ${taskId} has made on ${node}${except}; \`populi files ${taskId} --get\` fetches them when that machine is back`
 }
 
 function retryText(task: TaskView): string | undefined {

@@ -41,7 +41,7 @@ export function buildRetryRequest(
     ...(record.typedOn && { typedOn: record.typedOn }),
     ...(files?.owner && { copyOf: { owner: files.owner, workspace: files.workspace } }),
     retries: retries?.max,
-    folderSeen: folder?.after && { after: folder.after },
+    folderSeen: folder && { after: folder.after },
     array: array && {
       indices: collapseToRanges(onlyFailed ? listIncompleteIndices(array) : expandRanges(array.indices)),
       atOnce: array.atOnce,

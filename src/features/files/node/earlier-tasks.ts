@@ -3,7 +3,7 @@
 import { restartsAlways, type TaskId } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 
-/** A task whose results the user cannot have seen in its folder yet. */
+/** An earlier task of a folder, and why the user may not have seen all its results there. */
 export interface OpenTask {
   readonly taskId: TaskId
   readonly isUnfinishedArray?: boolean
@@ -14,12 +14,31 @@ export interface OpenTask {
   readonly arrivesLate?: boolean
   /** It had `--restart always`, and its data is still on its worker. */
   readonly isUnfetchedServer?: boolean
+  /** It was cancelled, so its worker may keep more files than the checkpoints that came home. */
+  readonly cancelled?:
+    | {
+        readonly checkpoint: string | undefined
+        readonly folder:
+          | Partial<Pick<NonNullable<TaskView['folder']>, 'home' | 'unfetched' | 'checkpoint'>>
+          | undefined
+      }
+    | undefined
 }
 
-/** At home, deleting the files of an earlier run starts afresh. That has no effect on files which have not arrived yet. */
+function hasLeftFiles({ cancelled }: OpenTask): boolean {
+  const { unfetched, home, checkpoint } = cancelled?.folder ?? {}
+  const left = unfetched ?? (home?.state === 'kept' ? home : undefined)
+  return (left?.files ?? 0) > (checkpoint?.home?.files ?? 0)
+}
+
+/**
+ * At home, deleting the files of an earlier run starts afresh. That has no effect on files which have not arrived yet.
+ * @param resumes whether the new task finds checkpoints.
+ */
 export function warnAboutOpenTasks(
   { array, folder, demand }: RunRequest,
   open: readonly OpenTask[],
+  resumes: boolean,
 ): string[] {
   const { checkpoint, snapshot } = folder ?? {}
   // A single command after a sweep is often its report. Another sweep or a pool's worker is not.
@@ -29,7 +48,12 @@ export function warnAboutOpenTasks(
   const away = open.findLast((one) => sharing === undefined && one.isOutOfReach)?.taskId
   const arrived = open.findLast((one) => one.arrivesLate)?.taskId
   const server = open.findLast((one) => one.isUnfetchedServer && restartsAlways(demand?.resources))?.taskId
+  const resumed = open.findLast(
+    (one) => resumes && one.cancelled?.checkpoint === checkpoint && hasLeftFiles(one),
+  )?.taskId
   return [
+    resumed &&
+      `the task starts without the files that task ${resumed} has left on its worker, except the checkpoints in this folder; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`--delete\` instead discards them`,
     arrived &&
       `the results of task ${arrived} arrive late, and this task gets them, even if you have cleaned the folder before they came`,
     server &&

@@ -144,7 +144,12 @@ export class SubmitterFiles implements ResultDownloadService {
       const open = this.init.listOpenTasks(path).filter(({ taskId }) => !isInIdRanges(taskId, after))
       const warnings = [
         ...warnAboutLeftFiles(before, path),
-        ...warnAboutOpenTasks(request, open),
+        // A retry, which has `folderSeen`, has a warning of its own.
+        ...warnAboutOpenTasks(
+          request,
+          open,
+          seen.hasCheckpoints === true && request.folderSeen === undefined,
+        ),
         ...(seen.warnings ?? []),
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
       ]

@@ -266,14 +266,16 @@ function listOwnOpenTasks({ node }: Host, { transport }: FileTransferNetwork, pa
     if (hasEndlessAttempts(record) && folder.home?.state === 'kept')
       return { taskId, isUnfetchedServer: true }
     const arrivesLate = folder.isLate === true || (resultDownload.isExpected && hasLateResults(record))
+    const checkpoint = uploadedFolderOf(work)?.checkpoint
+    const cancelled = record.state === 'cancelled' ? { checkpoint, folder } : undefined
     if (isEnded && !resultDownload.isExpected && !folder.unfetched?.expected)
-      return arrivesLate ? { taskId, arrivesLate } : []
+      return { taskId, arrivesLate, cancelled }
     const peer = attempt?.started ? attempt.peer : transport.self
     return {
       taskId,
       arrivesLate,
       isUnfinishedArray: array !== undefined && !isEnded,
-      checkpoint: uploadedFolderOf(work)?.checkpoint,
+      checkpoint,
       isOutOfReach: peer !== transport.self && !transport.isConnected(peer),
     }
   })

@@ -140,10 +140,15 @@ export class FilesOperationRunner {
     tree: Extract<FileTreeDescriptor, { kind: 'sent' }>,
   ): Pick<FilesOpResult<'serve'>, 'warnings' | 'newer'> {
     const folder = this.folders.of(tree)
-    return {
-      warnings: folder.update(tree.round),
-      newer: formatPathsByCause({ [NOT_IN_SNAPSHOT_WARNING]: folder.tree.about?.newer ?? [] }),
-    }
+    const warnings = folder.update(tree.round)
+    const { unasked } = folder
+    const newer = formatPathsByCause({ [NOT_IN_SNAPSHOT_WARNING]: folder.tree.about?.newer ?? [] })
+    // The user may have cleaned the folder for this task, which cannot remove what had not arrived.
+    if (unasked !== undefined)
+      newer.push(
+        `the task began with results of earlier tasks that came after its submission, such as ${unasked.path} of task ${unasked.task}`,
+      )
+    return { warnings, newer }
   }
 
   private serve(tree: FileTreeDescriptor): Promise<ServedTreeAccess> {

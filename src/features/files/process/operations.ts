@@ -189,6 +189,7 @@ export const FILES_PROCESS_OPERATIONS = {
       /** The count and size of the files whose content was not saved in the snapshot. */
       unsaved: z.strictObject(size).optional(),
       hasStart: z.boolean().optional(),
+      hasCheckpoints: z.boolean().optional(),
       warnings: paths.optional(),
       after: idRanges.optional(),
     }),
@@ -199,7 +200,7 @@ export const FILES_PROCESS_OPERATIONS = {
   listenOn: { request: z.strictObject({ hosts: z.array(z.string()).readonly() }), result: z.null() },
   /** Shortens the idle timeout of transfers from a peer address that the node has stopped using. */
   doubtHost: { request: z.strictObject({ host: z.string() }), result: z.null() },
-  /** Starts serving a tree. `warnings` go to the worker and the task record. `newer` is only for the record; the worker reads it from the tree. */
+  /** Starts serving a tree. `warnings` go to the worker and the task record. `newer`, about files that are newer than the snapshot, is only for the record. */
   serve: {
     request: treeSchema,
     result: servedTreeAccessSchema.extend({ warnings: paths.optional(), newer: paths.optional() }),

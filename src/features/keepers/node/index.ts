@@ -6,7 +6,7 @@ import { anywhereFeature } from '../../anywhere/index.ts'
 import { filesFeature, type KeeperFiles } from '../../files/index.ts'
 import { findKeeperBlocker } from './choice.ts'
 import { KeeperResultDownloader } from './downloads.ts'
-import { type HandOverRecord, isAwaitingKeeperReply } from './hand-over-record.ts'
+import { type HandOverRecord, isAwaitingKeeperReply, isHandOverAbandoned } from './hand-over-record.ts'
 import { KeeperHandOverSender } from './hand-overs.ts'
 import { KeeperTaskCallProxy } from './handed-tasks.ts'
 import { Keeper } from './keeper.ts'
@@ -173,12 +173,15 @@ function informFiles(
       const arrivesLate = downloads.arrivesLate(entry)
       if (task.restartsAlways && task.folder?.home?.state === 'kept')
         return { taskId, isUnfetchedServer: true }
-      if (state === 'over') return arrivesLate ? { taskId, arrivesLate } : []
+      if (isHandOverAbandoned(entry)) return { taskId, isOutOfReach: true }
+      const checkpoint = request?.folder?.checkpoint
+      const cancelled = task.state === 'cancelled' ? { checkpoint, folder: task.folder } : undefined
+      if (state === 'over') return { taskId, arrivesLate, cancelled }
       return {
         taskId,
         arrivesLate,
         isUnfinishedArray: (task.array ?? request?.array) !== undefined && task.endedUnixMs === undefined,
-        checkpoint: request?.folder?.checkpoint,
+        checkpoint,
         isOutOfReach: !isUnsent && !describeKeeperCandidate(host, keeper.peer).isThere,
       }
     })

@@ -297,14 +297,13 @@ function summarize(
 ): ScanSummary {
   const live = new Set(snapshot?.live)
   const decomposed = entries.filter(({ path }) => DECOMPOSED.test(path) && path !== path.normalize('NFC'))
+  const checkpoints = entries.flatMap(({ kind, path }) =>
+    kind === 'file' && checkpoint !== undefined && isAtOrBelow(path, checkpoint) ? path : [],
+  )
   const warnings = formatPathsByCause({
     ...causes,
     // They may have arrived in the background, after the user has deleted their folder.
-    'the command finds these checkpoints, and may resume from them': entries
-      .filter(
-        ({ kind, path }) => kind === 'file' && checkpoint !== undefined && isAtOrBelow(path, checkpoint),
-      )
-      .map(({ path }) => path),
+    'the command finds these checkpoints, and may resume from them': checkpoints,
     'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern':
       decomposed.map(({ path }) => path),
   })
@@ -315,6 +314,7 @@ function summarize(
     ...(snapshot?.after.length && { after: snapshot.after as [number, number][] }),
     ...(warnings.length > 0 && { warnings }),
     ...(live.size > 0 && { unsaved: sizeOf(entries.filter(({ path }) => live.has(path))) }),
+    ...(checkpoints.length > 0 && { hasCheckpoints: true }),
     ...(start !== undefined && { hasStart: entries.some(({ path }) => path === start) }),
   }
 }

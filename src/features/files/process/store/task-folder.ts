@@ -51,6 +51,8 @@ class TaskFolder {
   readonly tree: Snapshot
   /** Set when a transfer could not find a file's snapshot version. The snapshot is then refreshed before its next use. */
   isDoubted = false
+  /** The first result that the task gets from an earlier one although it is neither in the snapshot nor asked for with `--after`. */
+  unasked: { readonly task: string; readonly path: string } | undefined
   private readonly store: FolderSnapshotStore
   private readonly task: string
   private readonly layers: LayeredFolder
@@ -82,6 +84,8 @@ class TaskFolder {
       const isNeeded = isInIdRanges(result.task, tree.snapshot.after)
       if (!result.isLayer || (!isNeeded && result.order > tree.snapshot.order)) continue
       const layer = buildResultLayer(store, result, tree)
+      const file = isNeeded || result.order === tree.snapshot.order ? undefined : layer.entries.find(isFile)
+      this.unasked ??= file && { task: result.submission, path: file.path }
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
     }
     return formatPathsByCause({
