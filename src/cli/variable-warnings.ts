@@ -1,8 +1,8 @@
 /** Warns when a command reads a variable of this shell that it does not get, as in `SEED=7 populi run -- python3 train.py`. */
 
-import { readdir, readFile, stat } from 'node:fs/promises'
-import { dirname, join, resolve } from 'node:path'
-import { LIMITS } from '../base/index.ts'
+import { readFileSync, statSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import { LIMITS, tryOrUndefined } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 import { formatTruncatedList } from './render/files.ts'
@@ -11,14 +11,19 @@ import { formatTruncatedList } from './render/files.ts'
 const READ = /(?:\$[{(]?|process\.env\.|(?:environ(?:\[|\.get\()|getenv\(|ENV\[)\s*["'])([A-Za-z_]\w*)/g
 /** An assignment that does not default to the variable itself, as `SEED=${SEED:-0}` does. */
 const ASSIGNED = /(?:^|[\s;&(])(?:([A-Za-z_]\w*)=(?!"?\$\{?\1\b)|(?:for|read) (\w+))/g
+/** Interpreters and libraries read these, and they change a result. */
+const OF_LIBRARIES = /SEED$|^(?:CUBLAS_WORKSPACE_CONFIG|NVIDIA_TF32_OVERRIDE|JAX_ENABLE_X64|PYTHONOPTIMIZE)$/
 /** These describe the machine, the login or the task, so the worker has values of its own. */
 const OF_THE_MACHINE =
   /^(?:_|HOME|USER|LOGNAME|SHELL|SHLVL|LANG|PATH|PWD|OLDPWD|TERM|TMPDIR|HOSTNAME|DISPLAY|VIRTUAL_ENV|(?:XDG|SSH|LC|DBUS|CONDA|POPULI)_\w+|\w+_VISIBLE_DEVICES)$/
 
 export async function warnAboutMissingVariables(cli: Cli, request: RunRequest): Promise<void> {
   const { argv, env, secrets = {}, folder } = request
-  const scripts = folder === undefined ? [] : await readScripts(cli.io.cwd, argv)
-  const missing = [...new Set([argv.join(' '), ...scripts].flatMap(listReadVariables))].filter(
+  const scripts = folder === undefined ? [] : readScripts(cli.io.cwd, argv.join(' '))
+  const read = [argv.join(' '), ...scripts].flatMap(listReadVariables)
+  const missing = [
+    ...new Set([...read, ...Object.keys(cli.io.env).filter((name) => OF_LIBRARIES.test(name))]),
+  ].filter(
     (name) =>
       Object.hasOwn(cli.io.env, name) &&
       !Object.hasOwn({ ...env, ...secrets }, name) &&
@@ -37,18 +42,53 @@ function listReadVariables(text: string): string[] {
   ).flat()
 }
 
-/** Reads the files that the command names, and the modules beside a Python script. */
-async function readScripts(cwd: string, argv: readonly string[]): Promise<string[]> {
-  const words = argv.flatMap((word) => word.split(/[\s;&|]+/)).slice(0, LIMITS.inspectedScriptsMax)
-  const named = words.map((word) => resolve(cwd, word === 'make' ? 'Makefile' : word))
-  const script = named.find((path) => path.endsWith('.py'))
-  const beside = script === undefined ? [] : await readdir(dirname(script)).catch(() => [])
-  const modules = beside.flatMap((name) => (name.endsWith('.py') ? join(dirname(script ?? ''), name) : []))
-  const paths = new Set([...named, ...modules.slice(0, LIMITS.inspectedScriptsMax)])
-  return Promise.all(Array.from(paths, (path) => readIfSmall(path).catch(() => '')))
+/** Reads the files that the command names, and those that they name or import in turn. */
+function readScripts(cwd: string, command: string): string[] {
+  const texts: string[] = []
+  const paths = new Set(listNamedPaths(command, [cwd]))
+  let tried = 0
+  // A set's iterator also visits what is added meanwhile.
+  for (const path of paths) {
+    if (++tried > LIMITS.inspectedPathsMax) break
+    const text = tryOrUndefined(() => readIfSmall(path)) ?? ''
+    if (text === '') continue
+    texts.push(text)
+    const isPython = path.endsWith('.py')
+    if (!isPython && !text.startsWith('#!') && !/(\.sh|\.mk|file)$/.test(path)) continue
+    const folders = [dirname(path), cwd]
+    for (const one of isPython ? listImportedPaths(text, folders) : listNamedPaths(text, folders))
+      paths.add(one)
+  }
+  return texts
 }
 
-async function readIfSmall(path: string): Promise<string> {
-  const found = await stat(path)
-  return found.isFile() && found.size <= LIMITS.inspectedScriptBytesMax ? readFile(path, 'latin1') : ''
+function listNamedPaths(commands: string, folders: readonly string[]): string[] {
+  const modules = Array.from(commands.matchAll(/ -m ([\w.]+)/g), ([, name = '']) =>
+    pathsOfModule(name),
+  ).flat()
+  const words = commands.split(/[\s;&|"'()]+/).flatMap((word) => {
+    if (word === 'make') return 'Makefile'
+    return /^[\w./-]*(\.\w+|\/[\w-]+)$/.test(word) ? word : []
+  })
+  return [...modules, ...words].flatMap((word) => folders.map((folder) => resolve(folder, word)))
+}
+
+function listImportedPaths(source: string, folders: readonly string[]): string[] {
+  const imports = source.matchAll(/(?:^|;)[ \t]*(?:from \.*([\w.]*) )?import \(?([\w., ]+)/gm)
+  const modules = Array.from(imports, ([, from, names = '']) => {
+    const imported = names.split(',').map((name) => name.trim().split(' ')[0] ?? '')
+    return from ? [from, ...imported.map((name) => `${from}.${name}`)] : imported
+  })
+  return modules
+    .flat()
+    .flatMap(pathsOfModule)
+    .flatMap((path) => folders.map((folder) => resolve(folder, path)))
+}
+
+const pathsOfModule = (name: string): string[] =>
+  ['.py', '/__init__.py', '/__main__.py'].map((end) => `./${name.replaceAll('.', '/')}${end}`)
+
+function readIfSmall(path: string): string {
+  const found = statSync(path, { throwIfNoEntry: false })
+  return found?.isFile() && found.size <= LIMITS.inspectedScriptBytesMax ? readFileSync(path, 'latin1') : ''
 }

@@ -10,8 +10,8 @@ export const SECRETS_LIMITS = {
   storedSecretsMax: 1000,
   /** An env file with its comments. A larger one is refused. */
   envFileBytesMax: 256 * KiB,
-  /** The words of a command, and the modules beside its script, that are searched for variables which the command does not get. */
-  inspectedScriptsMax: 64,
+  /** Paths of scripts and modules that are tried in the search for variables which a command reads but does not get. */
+  inspectedPathsMax: 4096,
   /** A larger file is not searched for such variables. */
   inspectedScriptBytesMax: 256 * KiB,
   /** The shortest value that is masked in output. Env files also have values such as `1` and `true`, and masking these would make output unreadable. */
