@@ -86,6 +86,8 @@ export const folderEntry = ({ mode }: Stats, path: string): Entry & { kind: 'fol
 
 export const isPrivate = (mode: number): boolean => (mode & 0o077) === 0
 
+export const isReadOnly = (mode: number): boolean => (mode & 0o222) === 0
+
 export const isClosedToOthers = (mode: number): boolean => (mode & 0o007) === 0
 
 /** A transfer carries no group, so a file that only a group may read becomes private. Otherwise every account could read it. */

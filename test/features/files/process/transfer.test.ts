@@ -266,6 +266,17 @@ describe('a copy to a path of the user', () => {
     ])
   })
 
+  test('keeps a file read-only, and names one that its group can no longer read', async () => {
+    const pair = new Pair()
+    const to = temporaryFolder()
+    write(pair.folder, { locked: 'a', shared: 'b' })
+    chmodSync(join(pair.folder, 'locked'), 0o444)
+    chmodSync(join(pair.folder, 'shared'), 0o640)
+    const { warnings } = await pair.copy(await pair.offer({ kind: 'path', path: pair.folder }), to)
+    expect(['locked', 'shared'].map((name) => lstatSync(join(to, name)).mode & 0o777)).toEqual([0o444, 0o600])
+    expect(warnings).toEqual(['groups are not copied, so only the owner may use these paths: shared'])
+  })
+
   test('of a folder keeps the other files that are there', async () => {
     const pair = new Pair()
     const to = temporaryFolder()

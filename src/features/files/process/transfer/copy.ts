@@ -29,7 +29,7 @@ import {
 } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
 import type { CopyRequest, CopySummary } from '../operations.ts'
-import { fileEntry, sizeOf, walk } from '../walk.ts'
+import { fileEntry, isReadOnly, sizeOf, walk } from '../walk.ts'
 import { hashedName } from './blocks.ts'
 import { chooseFileMode } from './file-placer.ts'
 import { TransferredTreeRecord } from './placed.ts'
@@ -81,10 +81,13 @@ export async function copyTree(
   }
   const unchanged = sizeOf(told.placed.entries).files - changed.length
   const { skipped = [] } = told.about ?? {}
+  const ifChanged = (paths: readonly string[] = []): string[] =>
+    paths.filter((path) => changed.some((one) => isAtOrBelow(one.path, path)))
   const warnings = formatPathsByCause({
-    'these links lead out of the folder, so they were copied with their content': (
-      told.about?.followed ?? []
-    ).filter((path) => changed.some((one) => isAtOrBelow(one.path, path))),
+    'these links lead out of the folder, so they were copied with their content': ifChanged(
+      told.about?.followed,
+    ),
+    'groups are not copied, so only the owner may use these paths': ifChanged(told.about?.ofGroup),
     'these files were replaced, and their other hard links keep the old content': copy.unlinked,
     'these files were replaced although they are read-only': copy.readOnly,
   })
@@ -167,9 +170,15 @@ class Copy {
       wrapWriteErrors(this.to, () => renameSync(staging.folder, this.to))
     } else
       for (const entry of entries) this.put(entry, staging, differing.get(entry.path), same.has(entry.path))
-    for (const [index, entry] of this.placed.entries.entries())
-      if (entry.kind === 'file' && differing.has(entry.path))
-        this.placed.set(index, lstatSync(this.at(entry)), this.transfer.isSettled({ entry }))
+    const readOnly = new Set(this.transfer.told.about?.readOnly)
+    for (const [index, entry] of this.placed.entries.entries()) {
+      if (entry.kind !== 'file' || !differing.has(entry.path)) continue
+      const location = this.at(entry)
+      // As with `cp`, only a new file takes the permissions of its source.
+      if (readOnly.has(entry.path) && differing.get(entry.path) === undefined)
+        chmodSync(location, lstatSync(location).mode & 0o555)
+      this.placed.set(index, lstatSync(location), this.transfer.isSettled({ entry }))
+    }
     staging.remove()
     const changed = entries.filter((entry) => entry.kind === 'file').filter(({ path }) => !same.has(path))
     const sameBytes = sizeOf(entries).bytes - sizeOf(changed).bytes
@@ -252,7 +261,7 @@ class Copy {
         const isExecutable = entry.isExecutable || (this.merge === undefined && (here.mode & 0o100) !== 0)
         chmodSync(isSame ? location : staged, chooseFileMode({ ...entry, isExecutable }, here.mode))
         if (!isSame && here.nlink > 1) this.unlinked.push(location)
-        if (!isSame && (here.mode & 0o222) === 0) this.readOnly.push(location)
+        if (!isSame && isReadOnly(here.mode)) this.readOnly.push(location)
       }
       if (entry.kind === 'file' && isSame)
         utimesSync(location, new Date(), Math.min(entry.mtimeMs, Date.now()) / 1000)

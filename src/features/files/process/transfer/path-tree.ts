@@ -3,7 +3,15 @@ import { basename, dirname, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../../core/index.ts'
 import { staysInsideFolder, toReadError, wrapReadErrors } from '../disk.ts'
-import { fileEntry, folderEntry, isClosedToOthers, walk, withPrivacy } from '../walk.ts'
+import {
+  fileEntry,
+  folderEntry,
+  isClosedToOthers,
+  isPrivate,
+  isReadOnly,
+  privateIfClosedToOthers,
+  walk,
+} from '../walk.ts'
 import { ServedTree } from './served-tree.ts'
 
 /**
@@ -17,10 +25,12 @@ export function buildTreeFromPath(path: string, deleted: readonly string[] = [])
   if (stats.isDirectory()) {
     const skipped: string[] = []
     const followed: string[] = []
-    const entries = listed(path, [path], (one) => skipped.push(one), followed).map((one) =>
-      withPrivacy(path, one),
+    const { entries, ...modes } = readPermissions(
+      path,
+      listed(path, [path], (one) => skipped.push(one), followed),
     )
     const about = {
+      ...modes,
       skipped: skipped.slice(0, LIMITS.namedPathsMax),
       followed: followed.slice(0, LIMITS.namedPathsMax),
       isPrivate: isClosedToOthers(stats.mode),
@@ -28,8 +38,26 @@ export function buildTreeFromPath(path: string, deleted: readonly string[] = [])
     return new ServedTree({ ...how, folder: path, entries, deleted, about })
   }
   if (!stats.isFile()) throw toReadError('it is no file and no folder', path)
-  const entries = [withPrivacy(dirname(path), fileEntry(stats, basename(path), Date.now()))]
-  return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
+  const { entries, ...about } = readPermissions(dirname(path), [fileEntry(stats, basename(path), Date.now())])
+  return new ServedTree({ ...how, folder: dirname(path), entries, about, isFile: true })
+}
+
+/** Marks the private entries, and lists those whose permissions an entry cannot describe. */
+function readPermissions(
+  folder: string,
+  found: readonly Entry[],
+): { entries: Entry[]; readOnly: string[]; ofGroup: string[] } {
+  const readOnly: string[] = []
+  const ofGroup: string[] = []
+  const entries = found.map((entry) => {
+    const stats =
+      entry.kind === 'link' ? undefined : tryOrUndefined(() => statSync(`${folder}/${entry.path}`))
+    if (stats === undefined) return entry
+    if (entry.kind === 'file' && isReadOnly(stats.mode)) readOnly.push(entry.path)
+    if (isClosedToOthers(stats.mode) && !isPrivate(stats.mode)) ofGroup.push(entry.path)
+    return privateIfClosedToOthers(entry, stats)
+  })
+  return { entries, readOnly, ofGroup: ofGroup.slice(0, LIMITS.namedPathsMax) }
 }
 
 /** Builds the tree for a path inside a running command's folder copy (`within`). Symbolic links are not followed. */

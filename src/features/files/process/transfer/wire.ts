@@ -151,6 +151,9 @@ export const treeMetadataSchema = z.object({
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
   /** The links that are served with the content of their targets. */
   followed: z.array(path).max(LIMITS.namedPathsMax).optional(),
+  /** The files that nobody may write, and the paths that become private because only a group may use them. */
+  readOnly: paths.optional(),
+  ofGroup: z.array(path).max(LIMITS.namedPathsMax).optional(),
 })
 export type TreeMetadata = z.infer<typeof treeMetadataSchema>
 
