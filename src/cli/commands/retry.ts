@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Command } from 'commander'
-import { type TaskId, toCodedError } from '../../base/index.ts'
+import { CodedError, type TaskId, toCodedError } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
@@ -37,6 +39,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         )
         const task = await cli.task(id, force)
         const secrets = await collectRetrySecrets(cli, task, options)
+        await refuseOpenConflict(cli, task)
         if (force === true) await giveUp(cli, task)
         const begunUnixMs = cli.io.now()
         const again = await cli.client.retry(task, { onlyFailed, ...secrets })
@@ -72,6 +75,15 @@ export function addRetryCommand(cli: Cli, program: Command): void {
       'first give an unfinished task up, as `populi cancel --force` does; both may then run at once',
     )
   addRetryVariableOptions(command)
+}
+
+/** The node refuses a server whose download makes a conflict. That also holds later, while the user has not chosen a version. */
+async function refuseOpenConflict(cli: Cli, id: TaskId): Promise<void> {
+  const { restartsAlways, folder } = (await cli.client.task(id).catch(() => undefined)) ?? {}
+  if (restartsAlways !== true || folder === undefined || folder.isCopy) return
+  const open = folder.home?.beside.find(({ as }) => existsSync(join(folder.path, as)))
+  if (open !== undefined)
+    throw new CodedError('files.server_conflict', { taskId: id, path: open.path, as: open.as })
 }
 
 /** At home, a command that is started again finds what it had written before it was interrupted. */

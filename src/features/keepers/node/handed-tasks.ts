@@ -10,7 +10,7 @@ import {
   type RunRequest,
   type TaskView,
 } from '../../../node/control/index.ts'
-import { type Host, sleep } from '../../../node/index.ts'
+import { addServerData, type Host, sleep } from '../../../node/index.ts'
 import { refuseServerConflict } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
@@ -245,7 +245,10 @@ export class KeeperTaskCallProxy {
     // Download the old task's results and checkpoints first, so that the retry starts with them.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
-      ...this.matchStoredRequest(repeated, id, folder?.path),
+      ...addServerData(
+        this.matchStoredRequest(repeated, id, folder?.path),
+        this.findHandOver(id)?.folder?.home?.names,
+      ),
       after: undefined,
       deadlineUnixMs: undefined,
       awaitsStart: false,

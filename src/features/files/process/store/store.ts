@@ -163,10 +163,13 @@ export class FolderSnapshotStore {
     for (const entries of this.held) add(entries)
     for (const { manifest } of pending) add(decodeManifest(manifest))
     for (const task of listFolderIfExists(join(this.root, 'sent')).map(decodeURIComponent)) {
-      const tree = existsSync(join(this.sent.folderOf(task), 'ended'))
-        ? undefined
-        : tryOrUndefined(() => this.sent.find(task))
+      const tree = tryOrUndefined(() => this.sent.find(task))
       if (tree?.snapshot === undefined) continue
+      if (existsSync(join(this.sent.folderOf(task), 'ended'))) {
+        // Until the results are downloaded, only its content can show that the user has not changed a fresh file.
+        add(tree.entries.filter((entry) => isFile(entry) && entry.isFresh))
+        continue
+      }
       add(tree.entries)
       for (const { manifest, task: maker } of this.log.since(tree.folder, tree.snapshot.since)) {
         // Protect large results only on a keeper or for `--after`. Otherwise they can be read from the user's folder, so a sweep is not stored twice.
