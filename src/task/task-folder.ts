@@ -30,12 +30,14 @@ export function mergeDownloadStates(one: DownloadState, other: DownloadState): D
   const more =
     (one.moreBeside ?? 0) + (other.moreBeside ?? 0) + Math.max(0, beside.length - LIMITS.namedPathsMax)
   const refused = [...(one.refused ?? []), ...(other.refused ?? [])].slice(0, LIMITS.namedPathsMax)
-  const merged = union(one.merged ?? [], other.merged ?? []).slice(0, LIMITS.placedNamesMax)
-  const deduplicated = union(one.deduplicated ?? [], other.deduplicated ?? []).slice(0, LIMITS.placedNamesMax)
+  const join = (list: 'merged' | 'deduplicated' | 'recreated'): string[] =>
+    union(one[list] ?? [], other[list] ?? []).slice(0, LIMITS.placedNamesMax)
+  const [merged, deduplicated, recreated] = [join('merged'), join('deduplicated'), join('recreated')]
   return {
     ...other,
     ...(merged.length > 0 && { merged }),
     ...(deduplicated.length > 0 && { deduplicated }),
+    ...(recreated.length > 0 && { recreated }),
     ...(one.isFolderReplaced && { isFolderReplaced: true }),
     files: one.files + other.files - other.names.filter((name) => one.names.includes(name)).length,
     bytes: one.bytes + other.bytes,

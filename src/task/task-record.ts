@@ -104,6 +104,8 @@ const downloadStateSchema = z.object({
   merged: z.array(z.string()).optional(),
   /** Text files in which equal lines from the command and from a local writer were kept only once. */
   deduplicated: z.array(z.string()).optional(),
+  /** Files that were deleted or moved here after the submission, and that the results have brought back. */
+  recreated: z.array(z.string()).optional(),
   /** The folder was made after the submission, so it is not the one that the command saw. */
   isFolderReplaced: z.boolean().optional(),
   /** The number of further conflicts that did not fit into the `beside` list. */

@@ -516,6 +516,17 @@ it.each(['nas', 'here'])(
   },
 )
 
+it('3 real nodes: a file that was deleted while a step appended to it is named by that step and the next', async () => {
+  await writeFile(join(project, 'log'), 'old\n')
+  const first = await submit(['--files'], `${until('go')}; echo 1 >> log`)
+  await rm(join(project, 'log'))
+  const second = await submit(['--files', '--after', first], 'true')
+  await writeFile(join(outside, 'go'), '')
+
+  expect((await typed(laptop, 'wait', second)).err).toContain('and not those in the folder: log')
+  expect((await typed(laptop, 'wait', first)).err).toContain('so they are back: log')
+})
+
 it('3 real nodes: the wait for the last step names the conflicts of the step before', async () => {
   const first = await submit(['--files'], `${until('go')}; echo theirs > table`)
   const last = await submit(['--files', '--after', first], 'touch report')
@@ -523,7 +534,7 @@ it('3 real nodes: the wait for the last step names the conflicts of the step bef
   await writeFile(join(outside, 'go'), '')
 
   expect((await typed(laptop, 'wait', last)).err).toMatch(
-    new RegExp(`results of the earlier task ${first} .* beside them: table\\.from-`),
+    new RegExp(`about the earlier task ${first}: .* beside them: table\\.from-`),
   )
 })
 
@@ -579,11 +590,35 @@ it.each(['nas', 'here'])(
     const refused = await typed(laptop, 'retry', server)
 
     expect([refused.code, refused.out]).toEqual([4, ''])
+    expect((await typed(laptop, 'retry', server)).code).toBe(4)
     const [, conflict = ''] = /came home as (\S+)/.exec(refused.err) ?? []
     await rename(join(project, conflict), join(project, 'rows'))
     const again = await typed(laptop, 'retry', server)
     expect(again.err).not.toContain('beside')
     await untilStarts(2)
+    await typed(laptop, 'cancel', again.out.trim())
+    await typed(laptop, 'files', '--on', 'nas', '--delete')
+    const third = await typed(laptop, 'retry', again.out.trim())
+    expect(third.code).toBe(0)
+    await typed(laptop, 'cancel', third.out.trim())
+  },
+)
+
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: a retried server has its ignored data, although the user has opened it',
+  async (keeper) => {
+    await writeFile(join(project, '.gitignore'), 'rows\n')
+    const options = ['--files', '--keeper', keeper, '--on', 'desk', '--restart', 'always']
+    const script = `echo x >> rows; cp rows "$0/starts"; ${until('never')}`
+    const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
+    await expect.poll(starts).toEqual(['x'])
+    await typed(laptop, 'cancel', server)
+    await typed(laptop, 'files', server, '--get')
+    await writeFile(join(project, 'rows'), 'x\nmine\n')
+
+    const again = await typed(laptop, 'retry', server)
+
+    await expect.poll(starts).toEqual(['mine', 'x', 'x'])
     await typed(laptop, 'cancel', again.out.trim())
   },
 )

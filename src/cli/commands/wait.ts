@@ -89,7 +89,7 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
         if (error !== '') await cli.say(error)
         if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
         const remarks =
-          quiet || cli.json ? [] : [...listRemarks(task), ...(await listEarlierConflicts(cli, task, found))]
+          quiet || cli.json ? [] : [...listRemarks(task), ...(await listEarlierRemarks(cli, task, found))]
         for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
         return exitCodeOfTask(task)
       }),
@@ -102,14 +102,21 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
   }
 }
 
-/** Whoever waits only for the last step of a pipeline would not learn that the results of earlier steps have other names. */
-async function listEarlierConflicts(cli: Cli, last: TaskView, told: readonly TaskId[]): Promise<string[]> {
+/** Whoever waits only for the last step of a pipeline would not learn what has happened to the files of earlier steps. */
+async function listEarlierRemarks(cli: Cli, last: TaskView, told: readonly TaskId[]): Promise<string[]> {
   const ids = (last.folder?.after ?? []).map(([id]) => `${id}` as TaskId).filter((id) => !told.includes(id))
   const steps = await Promise.all(ids.map((id) => cli.client.task(id).catch(() => undefined)))
   return steps.flatMap((step) => {
-    const { beside = [], atUnixMs = 0 } = step?.folder?.home ?? {}
-    if (step?.partOf !== undefined || beside.length === 0 || atUnixMs < last.createdUnixMs) return []
-    return `warning: results of the earlier task ${step?.taskId} have not replaced your files, and lie beside them: ${formatTruncatedList(beside.map(({ as }) => as))}; \`populi wait ${step?.taskId}\` says why`
+    if (step === undefined || step.partOf !== undefined) return []
+    const { warnings = [], home } = step.folder ?? {}
+    const { beside = [], atUnixMs = 0 } = home ?? {}
+    const conflict =
+      beside.length === 0 || atUnixMs < last.createdUnixMs
+        ? []
+        : `its results have not replaced your files, and lie beside them: ${formatTruncatedList(beside.map(({ as }) => as))}; \`populi wait ${step.taskId}\` says why`
+    return [conflict, warnings.filter((one) => !last.folder?.warnings?.includes(one)).map(printable)]
+      .flat()
+      .map((remark) => `about the earlier task ${step.taskId}: ${remark}`)
   })
 }
 

@@ -181,6 +181,7 @@ function conflictRemarks({
   refused = [],
   merged = [],
   deduplicated = [],
+  recreated = [],
   isFolderReplaced,
 }: DownloadStateView): string[] {
   const collisions = beside.filter(({ isCollision, because }) => isCollision && because !== 'steers')
@@ -203,6 +204,10 @@ function conflictRemarks({
   if (deduplicated.length > 0)
     remarks.push(
       `lines that the command appended were added here as well, and are kept only once in ${formatTruncatedList(deduplicated)}`,
+    )
+  if (recreated.length > 0)
+    remarks.push(
+      `the command changed files that were deleted or moved here meanwhile, so they are back: ${formatTruncatedList(recreated)}`,
     )
   if (moreBeside !== undefined)
     remarks.push(`${moreBeside} more results lie beside files of yours, with \`.from-\` in their names`)

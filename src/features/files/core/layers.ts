@@ -42,7 +42,7 @@ export const isInIdRanges = (task: string | number, ranges: Submitted['after']):
 export class LayeredFolder {
   /** Paths where one command's result overwrote another's, without the later command having seen the earlier result. */
   readonly collisions = new Set<string>()
-  /** Paths where the result of an `--after` task overrides an edit that the user made later. */
+  /** Paths where the result of an `--after` task overrides an edit or a deletion that the user made later. */
   readonly hiddenEdits = new Set<string>()
   /** Paths that an `--after` task deleted without `--delete`, and that none has written since. */
   readonly spared = new Set<string>()
@@ -86,7 +86,7 @@ export class LayeredFolder {
       if (!isNamed && this.pinned.has(path) && merged === undefined) return
       const hidesResult = current && !merged && (isAfter ? this.pinned : this.versions).has(path)
       if (hidesResult && !hasSeen(current)) this.collisions.add(path)
-      if (isEdited && current && !merged) this.hiddenEdits.add(path)
+      if (isEdited && (current || isFile(entry)) && !merged) this.hiddenEdits.add(path)
       if (isNamed && entry?.kind !== 'folder') this.pinned.add(path)
       this.set(revision, path, merged ?? entry)
     }

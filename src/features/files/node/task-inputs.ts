@@ -75,9 +75,13 @@ export class TaskInputs {
       : checkpoint
         ? 'with its checkpoints, and without the other files of its last attempt'
         : 'without the files of its last attempt'
+    const fetching =
+      resumes || !last?.outcome?.files?.files || last.home !== undefined
+        ? ''
+        : `; \`populi files ${task} --get --attempt ${last.number}\` fetches those`
     const restart =
       starts > 0 && shared === undefined
-        ? [`${record.name ?? `task ${task}`} was restarted on ${attempt?.nodeId}, ${beginning}`]
+        ? [`${record.name ?? `task ${task}`} was restarted on ${attempt?.nodeId}, ${beginning}${fetching}`]
         : []
     for (const id of [task, partOf ?? []].flat())
       submitter.get(id)?.addFolderWarnings([...warnings, ...newer, ...restart])

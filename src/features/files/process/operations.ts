@@ -110,6 +110,7 @@ export const downloadSummarySchema = z.strictObject({
   merged: paths.optional(),
   /** Text files in which equal lines from the command and from a local writer were kept only once. */
   deduplicated: paths.optional(),
+  recreated: paths.optional(),
   /** The folder was made after the submission, so it is not the one that the command saw. */
   isFolderReplaced: z.boolean().optional(),
   /** Files that the command deleted on the worker, but that were not deleted locally. */

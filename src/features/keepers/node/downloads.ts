@@ -112,12 +112,12 @@ export class KeeperResultDownloader {
           one.taskId === taskId ||
           hasNewResults(one) ||
           (one.state === 'kept' &&
-            (home.beside.length > 0 || (home.merged ?? home.deduplicated) !== undefined))
+            (home.beside.length > 0 || (home.merged ?? home.deduplicated ?? home.recreated) !== undefined))
         for (const entry of entries) {
           if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
           const earlier = entry.folder?.home
           const beside = [...(earlier?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
-          const join = (list: 'merged' | 'deduplicated'): string[] =>
+          const join = (list: 'names' | 'merged' | 'deduplicated' | 'recreated'): string[] =>
             [...new Set([...(earlier?.[list] ?? []), ...(home[list] ?? [])])].slice(0, LIMITS.placedNamesMax)
           await change(entry.taskId, {
             downloaded: resultsFingerprint(entry.task),
@@ -125,8 +125,10 @@ export class KeeperResultDownloader {
             home: {
               ...home,
               beside,
+              names: join('names'),
               merged: join('merged'),
               deduplicated: join('deduplicated'),
+              recreated: join('recreated'),
               isFolderReplaced: earlier?.isFolderReplaced ?? home.isFolderReplaced,
               atUnixMs: hasNewResults(entry) || home.files > 0 ? clock.wall() : earlier?.atUnixMs,
             },

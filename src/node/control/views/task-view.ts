@@ -59,6 +59,8 @@ const downloadStateSchema = z.object({
   merged: optional(list(text)),
   /** Text files in which equal lines from the command and from a local writer were kept only once. */
   deduplicated: optional(list(text)),
+  /** Files that were deleted or moved here after the submission, and that the results have brought back. */
+  recreated: optional(list(text)),
   /** The folder was made after the submission, so it is not the one that the command saw. */
   isFolderReplaced: optional(z.boolean()),
   /** How many further conflicting files did not fit into the `beside` list. */

@@ -10,6 +10,7 @@ import {
   type Entry,
   encodeManifest,
   type FileStamps,
+  findDatabaseOfJournal,
   haveSameStamps,
   indexByPath,
   isFile,
@@ -316,11 +317,14 @@ export class Downloads {
     }
     const merged: string[] = []
     const deduplicated: string[] = []
+    const recreated: string[] = []
     const ofOthers = new Set<string>()
     for (const entry of [...entries.filter(isFile), ...deleted.map((path) => ({ path, size: -1 }))]) {
       const { path } = entry
       const [here, staged, seen] = [join(folder, path), join(staging.folder, path), sent.get(path)]
       const now = tryOrUndefined(() => statIfExists(here))
+      const isBack = now === undefined && isFile(seen) && entry.size >= 0
+      if (isBack && findDatabaseOfJournal(path) === undefined) recreated.push(path)
       if (now?.isFile() !== true) continue
       const result = [resultAt(path)].find((one) => one && isUneditedResult(one, now))
       if (result !== undefined && !came.about?.unseen?.includes(path)) ofOthers.add(path)
@@ -375,6 +379,7 @@ export class Downloads {
         ...(request.order && wasMadeAfter(folder, request.order) && { isFolderReplaced: true }),
         ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }),
         ...(deduplicated.length > 0 && { deduplicated: deduplicated.slice(0, LIMITS.placedNamesMax) }),
+        ...(recreated.length > 0 && { recreated: recreated.slice(0, LIMITS.placedNamesMax) }),
       }
     } finally {
       this.store.placed.track(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })

@@ -84,9 +84,11 @@ class TaskFolder {
       const isNeeded = isInIdRanges(result.task, tree.snapshot.after)
       if (!result.isLayer || (!isNeeded && result.order > tree.snapshot.order)) continue
       const layer = buildResultLayer(store, result, tree)
-      const file = isNeeded || result.order === tree.snapshot.order ? undefined : layer.entries.find(isFile)
-      this.unasked ??= file && { task: result.submission, path: file.path }
+      const before = layers.revision
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
+      if (isNeeded || result.order === tree.snapshot.order || this.unasked !== undefined) continue
+      const path = layers.changedSince(before).find((one) => isFile(layers.at(one)))
+      if (path !== undefined) this.unasked = { task: result.submission, path }
     }
     return formatPathsByCause({
       [RESULT_COLLISION_WARNING]: [...layers.collisions],
