@@ -9,10 +9,13 @@ import { formatTruncatedList } from './render/files.ts'
 
 /** How shells, make, Python, Node.js, Ruby, Julia and R read a variable. */
 const READ = /(?:\$[{(]?|process\.env\.|(?:environ(?:\[|\.get\()|getenv\(|ENV\[)\s*["'])([A-Za-z_]\w*)/g
+/** The name of a variable, or a prefix such as `"APP_"`, that a script may pass to a library for settings. */
+const QUOTED = /["']([A-Z][A-Z\d_]+)["']/g
 /** An assignment that does not default to the variable itself, as `SEED=${SEED:-0}` does. */
 const ASSIGNED = /(?:^|[\s;&(])(?:([A-Za-z_]\w*)=(?!"?\$\{?\1\b)|(?:for|read) (\w+))/g
 /** Interpreters and libraries read these, and they change a result. */
-const OF_LIBRARIES = /SEED$|^(?:CUBLAS_WORKSPACE_CONFIG|NVIDIA_TF32_OVERRIDE|JAX_ENABLE_X64|PYTHONOPTIMIZE)$/
+const OF_LIBRARIES =
+  /(?:SEED|_NUM_THREADS)$|^(?:CUBLAS_WORKSPACE_CONFIG|NVIDIA_TF32_OVERRIDE|JAX_ENABLE_X64|PYTHONOPTIMIZE)$/
 /** These describe the machine, the login or the task, so the worker has values of its own. */
 const OF_THE_MACHINE =
   /^(?:_|HOME|USER|LOGNAME|SHELL|SHLVL|LANG|PATH|PWD|OLDPWD|TERM|TMPDIR|HOSTNAME|DISPLAY|VIRTUAL_ENV|(?:XDG|SSH|LC|DBUS|CONDA|POPULI)_\w+|\w+_VISIBLE_DEVICES)$/
@@ -21,9 +24,14 @@ export async function warnAboutMissingVariables(cli: Cli, request: RunRequest): 
   const { argv, env, secrets = {}, folder } = request
   const scripts = folder === undefined ? [] : readScripts(cli.io.cwd, argv.join(' '))
   const read = [argv.join(' '), ...scripts].flatMap(listReadVariables)
-  const missing = [
-    ...new Set([...read, ...Object.keys(cli.io.env).filter((name) => OF_LIBRARIES.test(name))]),
-  ].filter(
+  const quoted = scripts.flatMap((text) => Array.from(text.matchAll(QUOTED), ([, word = '']) => word))
+  const isQuoted = (name: string): boolean =>
+    quoted.some((word) => (word.endsWith('_') ? name.startsWith(word) : name === word))
+  const usesLibraries = scripts.length > 0 || argv.some((word) => word.includes('python'))
+  const likely = Object.keys(cli.io.env).filter(
+    (name) => (usesLibraries && OF_LIBRARIES.test(name)) || isQuoted(name),
+  )
+  const missing = [...new Set([...read, ...likely])].filter(
     (name) =>
       Object.hasOwn(cli.io.env, name) &&
       !Object.hasOwn({ ...env, ...secrets }, name) &&

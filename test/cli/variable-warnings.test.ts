@@ -11,7 +11,7 @@ async function warnedOf(args: readonly string[], files: Record<string, string> =
     mkdirSync(dirname(join(cwd, name)), { recursive: true })
     writeFileSync(join(cwd, name), text)
   }
-  const env = { RATE: 'hunter2', HOME: '/home/anna', CUDA_VISIBLE_DEVICES: '0' }
+  const env = { RATE: 'hunter2', APP_LR: '3', HOME: '/home/anna', CUDA_VISIBLE_DEVICES: '0' }
   const { code, err } = await cli(['submit', '--files', ...args], { cwd, env })
   expect(code).toBe(0)
   expect(err).not.toContain('hunter2')
@@ -25,9 +25,14 @@ it.each([
   [['python3', '-m', 'src.a'], { 'src/a.py': 'from src import b', 'src/b.py': 'getenv("RATE")' }],
   [['make'], { Makefile: 'all:\n\t./run.sh', 'run.sh': 'python3 src/a.py', 'src/a.py': 'getenv("RATE")' }],
   [['make'], { Makefile: 'all:\n\techo $(RATE)' }],
+  [['python3', 'a.py'], { 'a.py': 'click.option(envvar="RATE")' }],
   [['sh', '-c', 'echo $RATE'], {}],
 ])('%j is warned of a variable that only this shell has', async (argv, files) => {
   expect(await warnedOf(['--', ...argv], files)).toBe('RATE')
+})
+
+it('warns of the variables that a script reads by their prefix', async () => {
+  expect(await warnedOf(['--', 'python3', 'a.py'], { 'a.py': 'name.startswith("APP_")' })).toBe('APP_LR')
 })
 
 it('warns of a seed that only an interpreter reads', async () => {
