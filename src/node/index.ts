@@ -105,7 +105,7 @@ export {
   checkRequestedNode,
   resolveFallbackPolicy,
 } from './submitter/placing.ts'
-export { addServerData, buildRetryRequest } from './submitter/repeated-task.ts'
+export { buildRetryRequest } from './submitter/repeated-task.ts'
 export { Submission } from './submitter/submission.ts'
 export { COPIED_LOG_PREFIX, Submitter } from './submitter/submitter.ts'
 export { PEER_CONNECT_GRACE_MS, type ResultDownloadService } from './submitter/submitter-context.ts'

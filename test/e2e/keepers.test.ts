@@ -473,21 +473,25 @@ it('3 real nodes: a step is cancelled with the step before it, if neither has re
   })
 })
 
-it('3 real nodes: a task says that it gets the results of one that was given up offline', async () => {
-  const old = await submit(['--files', '--on', 'desk', '--keeper', 'nas'], `${until('go')}; echo old > out`)
-  const openLid = sleeps(laptop)
-  await writeFile(join(outside, 'go'), '')
-  await typed(nas, 'wait', old)
-  for (const node of [nas, desk]) await node.end('SIGKILL')
-  openLid()
-  await untilLaptopIsAlone()
-  await typed(laptop, 'cancel', '--force', old)
-  const next = await typed(laptop, 'submit', '--files', '--on', 'desk', '--', 'cat', 'out')
-  for (const node of [nas, desk]) await node.up()
+it.each(['was given up', 'is in --after'])(
+  '3 real nodes: offline, a task says that it gets the results of one that %s',
+  async (how) => {
+    const old = await submit(['--files', '--on', 'desk', '--keeper', 'nas'], `${until('go')}; echo old > out`)
+    const openLid = sleeps(laptop)
+    await writeFile(join(outside, 'go'), '')
+    await typed(nas, 'wait', old)
+    for (const node of [nas, desk]) await node.end('SIGKILL')
+    openLid()
+    await untilLaptopIsAlone()
+    if (how === 'was given up') await typed(laptop, 'cancel', '--force', old)
+    const after = how === 'is in --after' ? ['--after', old] : []
+    const next = await typed(laptop, 'submit', '--files', '--on', 'desk', ...after, '--', 'cat', 'out')
+    for (const node of [nas, desk]) await node.up()
 
-  expect(next.err).toContain(`task ${old} from this folder is out of reach`)
-  await typed(laptop, 'wait', next.out.trim())
-})
+    expect(next.err).toContain(`task ${old} from this folder is out of reach`)
+    await typed(laptop, 'wait', next.out.trim())
+  },
+)
 
 it('3 real nodes: a task names the results that it got although they came after its submission', async () => {
   const first = await submit(['--files'], `${until('go')}; touch out`)
@@ -513,6 +517,9 @@ it.each(['nas', 'here'])(
 
     expect(next.err).toContain(`starts without the files that task ${old} has left on its worker`)
     await typed(laptop, 'wait', next.out.trim())
+    const again = await typed(laptop, 'retry', next.out.trim())
+    expect(again.err).toContain(`starts without the files that task ${old} has left on its worker`)
+    await typed(laptop, 'wait', again.out.trim())
   },
 )
 
@@ -620,6 +627,14 @@ it.each(['nas', 'here'])(
 
     await expect.poll(starts).toEqual(['mine', 'x', 'x'])
     await typed(laptop, 'cancel', again.out.trim())
+
+    const old = project
+    project = `${old}-renamed`
+    await rename(old, project)
+    const moved = await typed(laptop, 'submit', ...options, '--', 'sleep', '600')
+    await typed(laptop, 'cancel', moved.out.trim())
+    await rename(project, old)
+    expect(moved.err).toContain(`move the folder back to ${old}`)
   },
 )
 

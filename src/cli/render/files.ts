@@ -237,9 +237,13 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
     remarks.push(
       `${unfetched.node} keeps ${formatFileCountAndSize(unfetched)} that the command has made; \`populi files ${taskId} --get\` brings ${unfetched.files === 1 ? 'it' : 'them'}`,
     )
+  const first =
+    ((unfetched ?? home)?.files ?? 0) > (checkpoint?.home?.files ?? 0)
+      ? ', and only after `--get` with the other files'
+      : ''
   if (checkpoint?.home !== undefined && home?.state !== 'home')
     remarks.push(
-      `its checkpoints came home: ${formatTruncatedList(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them`,
+      `its checkpoints came home: ${formatTruncatedList(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them${first}`,
       ...conflictRemarks(checkpoint.home),
     )
   return home === undefined ? remarks : [...conflictRemarks(home), ...remarks, ...resultRemarks(task, home)]

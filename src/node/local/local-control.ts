@@ -60,7 +60,7 @@ import { buildExplanationView, describeTaskState } from '../submitter/explaining
 import { buildGroupTaskFields, validateGroupRequest } from '../submitter/group-request.ts'
 import { buildBatchTaskFields, checkRestartRequest } from '../submitter/new-task.ts'
 import { checkRequestedNode, resolveFallbackPolicy } from '../submitter/placing.ts'
-import { addServerData, buildRetryRequest } from '../submitter/repeated-task.ts'
+import { buildRetryRequest } from '../submitter/repeated-task.ts'
 import { steerTask } from '../submitter/steering.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { describeSubmitterDependence, waitForTaskStart } from '../submitter/task-dependence.ts'
@@ -573,7 +573,7 @@ export class CoreControlHandlers implements CoreHandlers {
     const repeated = buildRetryRequest(task.record, request)
     await resultDownload.getServerFiles()
     await resultDownload.checkpoints(true)
-    return this.submit(addServerData(repeated, task.record.folder?.home?.names))
+    return this.submit(repeated)
   }
 
   /** Checks a request, stores its secrets and scans its folder, before `submit` makes the task. */

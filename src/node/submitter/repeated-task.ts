@@ -1,5 +1,5 @@
 /** `populi retry`: the request for a new task with the command and options of one that has ended. */
-import { CodedError, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields, restartsAlways } from '../../base/index.ts'
+import { CodedError, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields } from '../../base/index.ts'
 import { collapseToRanges, expandRanges } from '../../base/values/index.ts'
 import { type Command, commandOf, listIncompleteIndices, type TaskRecord } from '../../task/index.ts'
 import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
@@ -41,7 +41,7 @@ export function buildRetryRequest(
     ...(record.typedOn && { typedOn: record.typedOn }),
     ...(files?.owner && { copyOf: { owner: files.owner, workspace: files.workspace } }),
     retries: retries?.max,
-    folderSeen: folder && { after: folder.after },
+    folderSeen: folder && { after: folder.after, retried: taskId },
     array: array && {
       indices: collapseToRanges(onlyFailed ? listIncompleteIndices(array) : expandRanges(array.indices)),
       atOnce: array.atOnce,
@@ -62,14 +62,6 @@ export function buildRetryRequest(
       checkpoint,
     },
   }
-}
-
-/** A server's results are its data. If git ignores them, they would be left out of a retry once the user has opened them. */
-export function addServerData(request: RunRequest, results: readonly string[] = []): RunRequest {
-  const { folder, demand } = request
-  if (folder === undefined || !restartsAlways(demand?.resources)) return request
-  const alsoIfThere = [...new Set([...results, ...(folder.alsoIfThere ?? [])])]
-  return { ...request, folder: { ...folder, alsoIfThere } }
 }
 
 function blockerOf(

@@ -1,6 +1,6 @@
 /** Warnings about what a task gets, or lacks, from earlier tasks of its folder. */
 
-import { restartsAlways, type TaskId } from '../../../base/index.ts'
+import type { TaskId } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 
 /** An earlier task of a folder, and why the user may not have seen all its results there. */
@@ -12,8 +12,6 @@ export interface OpenTask {
   readonly isOutOfReach?: boolean
   /** It ended while this machine was away, and its results are on their way or were downloaded unnoticed. */
   readonly arrivesLate?: boolean
-  /** It had `--restart always`, and its data is still on its worker. */
-  readonly isUnfetchedServer?: boolean
   /** It was cancelled, so its worker may keep more files than the checkpoints that came home. */
   readonly cancelled?:
     | {
@@ -23,6 +21,35 @@ export interface OpenTask {
           | undefined
       }
     | undefined
+}
+
+/** A task with `--restart always`. Its results are its data. */
+export interface EarlierServer {
+  readonly taskId: TaskId
+  readonly path: string
+  /** Whether it has ended, and its data is still on its worker. */
+  readonly isUnfetched: boolean
+  /** Results that this machine has put into its folder. */
+  readonly downloaded: readonly string[]
+}
+
+/** Data that git ignores would be left out once the user has opened it. */
+export const listServerData = (servers: readonly EarlierServer[], path: string): string[] =>
+  servers.flatMap((one) => (one.path === path ? one.downloaded : []))
+
+/** @param isGone whether a folder no longer exists, so that it may be the new server's under an old name. */
+export function warnAboutUnfetchedServers(
+  servers: readonly EarlierServer[],
+  path: string,
+  isGone: (folder: string) => boolean,
+): string[] {
+  const server = servers.findLast((one) => one.isUnfetched && (one.path === path || isGone(one.path)))
+  if (server === undefined) return []
+  const { taskId } = server
+  const moving = server.path === path ? '' : `move the folder back to ${server.path}, `
+  return [
+    `this server starts without the data that task ${taskId} has left on its worker; to keep that data, cancel this one, ${moving}type \`populi files ${taskId} --get\`, and submit it again; \`--delete\` instead discards the data`,
+  ]
 }
 
 function hasLeftFiles({ cancelled }: OpenTask): boolean {
@@ -36,7 +63,7 @@ function hasLeftFiles({ cancelled }: OpenTask): boolean {
  * @param resumes whether the new task finds checkpoints.
  */
 export function warnAboutOpenTasks(
-  { array, folder, demand }: RunRequest,
+  { array, folder, folderSeen }: RunRequest,
   open: readonly OpenTask[],
   resumes: boolean,
 ): string[] {
@@ -47,23 +74,21 @@ export function warnAboutOpenTasks(
   const sharing = open.findLast((one) => checkpoint !== undefined && one.checkpoint === checkpoint)?.taskId
   const away = open.findLast((one) => sharing === undefined && one.isOutOfReach)?.taskId
   const arrived = open.findLast((one) => one.arrivesLate)?.taskId
-  const server = open.findLast((one) => one.isUnfetchedServer && restartsAlways(demand?.resources))?.taskId
-  const resumed = open.findLast(
-    (one) => resumes && one.cancelled?.checkpoint === checkpoint && hasLeftFiles(one),
-  )?.taskId
+  // `populi retry` has a warning of its own for the task that it repeats.
+  const resumed = open
+    .filter(({ taskId }) => taskId !== folderSeen?.retried)
+    .findLast((one) => resumes && one.cancelled?.checkpoint === checkpoint && hasLeftFiles(one))?.taskId
   return [
     resumed &&
       `the task starts without the files that task ${resumed} has left on its worker, except the checkpoints in this folder; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`--delete\` instead discards them`,
     arrived &&
       `the results of task ${arrived} arrive late, and this task gets them, even if you have cleaned the folder before they came`,
-    server &&
-      `this server starts without the data that task ${server} has left on its worker; to keep that data, cancel this one, type \`populi files ${server} --get\`, and submit it again; \`--delete\` instead discards the data`,
     sweep &&
       `the array ${sweep} from this folder has not ended, so this task may see only a part of its results; \`populi submit --after ${sweep}\` waits for all`,
     sharing &&
       `task ${sharing} also saves into ${checkpoint}, so this task may resume from its checkpoints, even if you have cancelled it and deleted ${checkpoint} here; to start from the beginning, use another folder for the checkpoints`,
     away &&
-      `task ${away} from this folder is out of reach; if it has ended, this task can get its results, even if you have cancelled it or cleaned the folder since`,
+      `task ${away} from this folder is out of reach; if it has ended, this task can get and overwrite its results, even if you have cancelled it, cleaned the folder or moved files aside since; to avoid that, \`populi wait ${away}\` first`,
   ].flatMap((warning) => warning ?? [])
 }
 

@@ -1,5 +1,6 @@
 /** The submitter's side: scans the folders of this node's tasks, and downloads their results. */
 
+import { existsSync } from 'node:fs'
 import { isAbsolute, join, relative } from 'node:path'
 import {
   CodedError,
@@ -9,6 +10,7 @@ import {
   type PeerId,
   present,
   quoteForShell,
+  restartsAlways,
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
@@ -33,7 +35,14 @@ import type {
   ScanSummary,
   TransferSource,
 } from '../process/index.ts'
-import { type OpenTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-tasks.ts'
+import {
+  type EarlierServer,
+  listServerData,
+  type OpenTask,
+  warnAboutLeftFiles,
+  warnAboutOpenTasks,
+  warnAboutUnfetchedServers,
+} from './earlier-tasks.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,
@@ -61,6 +70,7 @@ interface HomeFilesInit extends FileTransferNetwork {
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
   readonly listAwaited: () => ScanRequest['awaited']
   readonly listOpenTasks: (folder: string) => readonly OpenTask[]
+  readonly listServers: () => readonly EarlierServer[]
   readonly onSubmitted?: (folder: string) => Promise<void>
   /** Fetches the complete checkpoints of the last ended attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
@@ -95,7 +105,9 @@ export class SubmitterFiles implements ResultDownloadService {
     if (folder === undefined) return { request, sent: undefined }
     const { client, taskIds } = this.init
     const { names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() } } = request
-    const { path, also, alsoIfThere = [], keep, checkpoint } = folder
+    const { path, also, keep, checkpoint } = folder
+    const servers = restartsAlways(request.demand?.resources) ? this.init.listServers() : []
+    const alsoIfThere = [...new Set([...(folder.alsoIfThere ?? []), ...listServerData(servers, path)])]
     const before =
       request.tasksBefore ??
       request.after?.map(({ taskId }) => buildTaskView(this.init.findTask(taskId).task.record)) ??
@@ -141,15 +153,15 @@ export class SubmitterFiles implements ResultDownloadService {
       const folderBytes = await this.sizeFor(on, seen.bytes)
       // Do not report an excluded path that was created only on the target machine: that machine already has it.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
-      const open = this.init.listOpenTasks(path).filter(({ taskId }) => !isInIdRanges(taskId, after))
+      // The user expects the results of `--after`, but may believe that a cleanup has removed some.
+      const open = this.init.listOpenTasks(path).map((one) => {
+        const { taskId, isOutOfReach = false, arrivesLate = false } = one
+        return isInIdRanges(taskId, after) ? { taskId, isOutOfReach, arrivesLate } : one
+      })
       const warnings = [
         ...warnAboutLeftFiles(before, path),
-        // A retry, which has `folderSeen`, has a warning of its own.
-        ...warnAboutOpenTasks(
-          request,
-          open,
-          seen.hasCheckpoints === true && request.folderSeen === undefined,
-        ),
+        ...warnAboutUnfetchedServers(servers, path, (other) => !existsSync(other)),
+        ...warnAboutOpenTasks(request, open, seen.hasCheckpoints === true),
         ...(seen.warnings ?? []),
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
       ]
@@ -158,7 +170,13 @@ export class SubmitterFiles implements ResultDownloadService {
       const { files, bytes, unsaved } = seen
       const folderSeen = { git: seen.git, after: seen.after }
       return {
-        request: { ...request, folder: { ...folder, followsEdits }, names, folderBytes, folderSeen },
+        request: {
+          ...request,
+          folder: { ...folder, followsEdits, ...(servers.length > 0 && { alsoIfThere }) },
+          names,
+          folderBytes,
+          folderSeen,
+        },
         sent: {
           files,
           bytes,

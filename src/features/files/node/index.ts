@@ -35,7 +35,7 @@ import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
 import { CopyCoordinator } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATH_RESOLVER } from './copy-paths.ts'
-import type { OpenTask } from './earlier-tasks.ts'
+import type { EarlierServer, OpenTask } from './earlier-tasks.ts'
 import { type FileTransferNetwork, isTransientTransferError, resolveTransferSource } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { type NodeFreeSpaceLookup, SubmitterFiles } from './home-files.ts'
@@ -100,6 +100,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     ...parts,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
     listOpenTasks: (path) => [...listOwnOpenTasks(host, parts, path), ...keeperFiles.handedFrom(path)],
+    listServers: () => [...listOwnServers(submitter.records()), ...keeperFiles.handedServers()],
     onSubmitted: (path) => {
       for (const one of submitter.all()) if (one.task.record.folder?.path === path) one.markResultsSeen()
       return keeperFiles.onSubmitted(path)
@@ -263,8 +264,6 @@ function listOwnOpenTasks({ node }: Host, { transport }: FileTransferNetwork, pa
   return node.submitter.all().flatMap(({ task: { record }, isEnded, resultDownload }) => {
     const { taskId, partOf, folder, array, attempt, work } = record
     if (partOf !== undefined || folder?.path !== path) return []
-    if (hasEndlessAttempts(record) && folder.home?.state === 'kept')
-      return { taskId, isUnfetchedServer: true }
     const arrivesLate = folder.isLate === true || (resultDownload.isExpected && hasLateResults(record))
     const checkpoint = uploadedFolderOf(work)?.checkpoint
     const cancelled = record.state === 'cancelled' ? { checkpoint, folder } : undefined
@@ -280,6 +279,13 @@ function listOwnOpenTasks({ node }: Host, { transport }: FileTransferNetwork, pa
     }
   })
 }
+
+const listOwnServers = (records: readonly TaskRecord[]): EarlierServer[] =>
+  records.filter(hasEndlessAttempts).flatMap(({ taskId, folder, work }) => {
+    if (folder === undefined || uploadedFolderOf(work)?.owner !== undefined) return []
+    const { path, home } = folder
+    return { taskId, path, isUnfetched: home?.state === 'kept', downloaded: home?.names ?? [] }
+  })
 
 function mayDeliverResults({ folder, state, work, earlier = [] }: TaskRecord): boolean {
   if (folder === undefined) return false

@@ -12,7 +12,7 @@ import { workspaceIdOf } from '../../../node/index.ts'
 import { type DownloadState, mergeDownloadStates } from '../../../task/index.ts'
 import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import type { OpenTask } from './earlier-tasks.ts'
+import type { EarlierServer, OpenTask } from './earlier-tasks.ts'
 import {
   type FileTransferNetwork,
   type ReportProgress,
@@ -44,6 +44,7 @@ export class KeeperFiles {
   handed: () => readonly TaskId[] = () => []
   /** The open tasks from a folder that were handed to keepers. */
   handedFrom: (folder: string) => readonly OpenTask[] = () => []
+  handedServers: () => readonly EarlierServer[] = () => []
   /** Called when a new task from the folder has got its warnings. */
   onSubmitted: (folder: string) => Promise<void> = async () => undefined
   /** Downloads the folder's results from keepers. @returns the tasks whose keeper is unreachable. */

@@ -10,7 +10,7 @@ import {
   type RunRequest,
   type TaskView,
 } from '../../../node/control/index.ts'
-import { addServerData, type Host, sleep } from '../../../node/index.ts'
+import { type Host, sleep } from '../../../node/index.ts'
 import { refuseServerConflict } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
@@ -245,15 +245,12 @@ export class KeeperTaskCallProxy {
     // Download the old task's results and checkpoints first, so that the retry starts with them.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
-      ...addServerData(
-        this.matchStoredRequest(repeated, id, folder?.path),
-        this.findHandOver(id)?.folder?.home?.names,
-      ),
+      ...this.matchStoredRequest(repeated, id, folder?.path),
       after: undefined,
       deadlineUnixMs: undefined,
       awaitsStart: false,
       ...(secretValues && { secretValues }),
-      folderSeen: { after: entry.task.folder?.after },
+      folderSeen: { after: entry.task.folder?.after, retried: id },
       keeper: isThere ? entry.request?.keeper : undefined,
     }
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView

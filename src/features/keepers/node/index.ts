@@ -171,8 +171,6 @@ function informFiles(
       const { taskId, keeper, request, task, folder, state, isUnsent } = entry
       if (folder?.path !== path) return []
       const arrivesLate = downloads.arrivesLate(entry)
-      if (task.restartsAlways && task.folder?.home?.state === 'kept')
-        return { taskId, isUnfetchedServer: true }
       if (isHandOverAbandoned(entry)) return { taskId, isOutOfReach: true }
       const checkpoint = request?.folder?.checkpoint
       const cancelled = task.state === 'cancelled' ? { checkpoint, folder: task.folder } : undefined
@@ -184,6 +182,13 @@ function informFiles(
         checkpoint,
         isOutOfReach: !isUnsent && !describeKeeperCandidate(host, keeper.peer).isThere,
       }
+    })
+  // Only names that this machine has recorded count, or a keeper could ask for any ignored file.
+  files.handedServers = () =>
+    handOvers.all().flatMap(({ taskId, task, folder }) => {
+      if (!task.restartsAlways || folder === undefined) return []
+      const isUnfetched = task.folder?.home?.state === 'kept'
+      return { taskId, path: folder.path, isUnfetched, downloaded: folder.home?.names ?? [] }
     })
   files.onSubmitted = (path) => downloads.markSeen(path)
   files.catchUp = (folder) => downloads.catchUp(folder, (peer) => describeKeeperCandidate(host, peer).isThere)

@@ -478,6 +478,8 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
     | {
         readonly git?: { commit: string; isDirty: boolean } | undefined
         readonly after?: readonly (readonly [number, number])[] | undefined
+        /** The task that this one repeats. Only the scan reads it. */
+        readonly retried?: TaskId | undefined
       }
     | undefined
 }

@@ -45,6 +45,7 @@ beforeEach(() => {
   released = []
   lost = 0
   home = new SubmitterFiles({
+    listServers: () => [],
     client: client as unknown as FilesClient,
     rpc: { request } as unknown as Rpc,
     scheduler: time,

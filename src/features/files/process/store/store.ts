@@ -160,25 +160,19 @@ export class FolderSnapshotStore {
     const add = (entries: readonly Entry[]): void => {
       for (const entry of entries) if (isFile(entry)) needed.add(this.content.placeOf(entry))
     }
+    const isSmall = (entry: Entry): boolean => sizeOf([entry]).bytes <= LIMITS.mergedTextBytesMax
     for (const entries of this.held) add(entries)
     for (const { manifest } of pending) add(decodeManifest(manifest))
     for (const task of listFolderIfExists(join(this.root, 'sent')).map(decodeURIComponent)) {
       const tree = tryOrUndefined(() => this.sent.find(task))
       if (tree?.snapshot === undefined) continue
-      if (existsSync(join(this.sent.folderOf(task), 'ended'))) {
-        // Until the results are downloaded, only its content can show that the user has not changed a fresh file.
-        add(tree.entries.filter((entry) => isFile(entry) && entry.isFresh))
-        continue
-      }
-      add(tree.entries)
+      // Until the results of an ended task are downloaded, its small files are needed to tell whether the user has changed them.
+      const hasEnded = existsSync(join(this.sent.folderOf(task), 'ended'))
+      add(hasEnded ? tree.entries.filter(isSmall) : tree.entries)
       for (const { manifest, task: maker } of this.log.since(tree.folder, tree.snapshot.since)) {
         // Protect large results only on a keeper or for `--after`. Otherwise they can be read from the user's folder, so a sweep is not stored twice.
-        const needsAll = this.isKept(tree.folder) || isInIdRanges(maker, tree.snapshot.after)
-        add(
-          decodeManifest(manifest).filter(
-            (one) => needsAll || sizeOf([one]).bytes <= LIMITS.mergedTextBytesMax,
-          ),
-        )
+        const needsAll = !hasEnded && (this.isKept(tree.folder) || isInIdRanges(maker, tree.snapshot.after))
+        add(decodeManifest(manifest).filter((one) => needsAll || isSmall(one)))
       }
     }
     return needed
