@@ -334,7 +334,8 @@ it('3 real nodes: a step can be added to a pipeline after a reboot away from hom
     'model',
     'copy',
   )
-  expect([code, err]).toEqual([0, expect.not.stringContaining('warning')])
+  expect(code).toBe(0)
+  expect(err.match(/warning: [^;]*/g)).toEqual([`warning: task ${training} from this folder is out of reach`])
   await writeFile(join(outside, 'go'), '')
   for (const wake of wakers) wake()
 

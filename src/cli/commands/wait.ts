@@ -102,7 +102,7 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
   }
 }
 
-/** Whoever waits only for the last step of a pipeline would not learn what has happened to the files of earlier steps. */
+/** A user who waits only for the last step of a pipeline would not learn what has happened to the files of earlier steps. */
 async function listEarlierRemarks(cli: Cli, last: TaskView, told: readonly TaskId[]): Promise<string[]> {
   const ids = (last.folder?.after ?? []).map(([id]) => `${id}` as TaskId).filter((id) => !told.includes(id))
   const steps = await Promise.all(ids.map((id) => cli.client.task(id).catch(() => undefined)))
