@@ -212,12 +212,12 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     const running = failure(laptop, 'tiny', 'attic')
     await holding()
     await node.cli([...words, 'off'])
+    onTestFinished(async () => void (await node.cli([...words, 'on'])))
     // The target notices the end of the source's connection only when it reads on.
     if (on === 'desk') gate.release()
     expect(await running).toContain(says)
     expect(await running).not.toContain('cannot be reached')
     expect(await failure(laptop, 'tiny@desk', 'attic')).toContain(says)
-    await node.cli([...words, 'on'])
   })
 
   it('a model that is deleted during the copy is named, and so is an empty name', async () => {

@@ -53,6 +53,8 @@ export class UploadGate {
     )
     onward.on('error', () => answer.headersSent || answer.destroy())
     const upload = { bytes: 0, isOpen: true }
+    // What is left of an earlier test's upload must not count as held.
+    const { uploads } = this
     if (method === 'POST' && url.startsWith('/api/blobs/')) this.uploads.push(upload)
     answer.on('close', () => {
       upload.isOpen = false
@@ -62,7 +64,7 @@ export class UploadGate {
     asked.on('data', (chunk: Buffer) => {
       upload.bytes += chunk.length
       onward.write(chunk)
-      if (upload.bytes > MiB) this.held?.push(asked.pause())
+      if (upload.bytes > MiB && uploads === this.uploads) this.held?.push(asked.pause())
     })
   }
 }
