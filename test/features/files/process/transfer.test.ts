@@ -266,6 +266,19 @@ describe('a copy to a path of the user', () => {
     ])
   })
 
+  test('names the hard links of the source, which become separate files', async () => {
+    const pair = new Pair()
+    write(pair.folder, { first: 'text', plain: 'text' })
+    linkSync(join(pair.folder, 'first'), join(pair.folder, 'second'))
+    const { warnings } = await pair.copy(
+      await pair.offer({ kind: 'path', path: pair.folder }),
+      temporaryFolder(),
+    )
+    expect(warnings).toEqual([
+      'these files are hard links in the source, and separate files in the copy: first, second',
+    ])
+  })
+
   test('keeps a file read-only, and names one that its group can no longer read', async () => {
     const pair = new Pair()
     const to = temporaryFolder()

@@ -22,7 +22,6 @@ import {
   type Entry,
   type FileEntry,
   formatPathsByCause,
-  isAtOrBelow,
   isSameVersion,
   isUnchanged,
   type WantedFile,
@@ -81,13 +80,17 @@ export async function copyTree(
   }
   const unchanged = sizeOf(told.placed.entries).files - changed.length
   const { skipped = [] } = told.about ?? {}
-  const ifChanged = (paths: readonly string[] = []): string[] =>
-    paths.filter((path) => changed.some((one) => isAtOrBelow(one.path, path)))
+  const changedPaths = changed.map(({ path }) => path)
+  const touched = new Set([...changedPaths, ...ancestorFoldersOf(changedPaths)])
+  const ifChanged = (paths: readonly string[] = []): string[] => paths.filter((path) => touched.has(path))
   const warnings = formatPathsByCause({
     'these links lead out of the folder, so they were copied with their content': ifChanged(
       told.about?.followed,
     ),
     'groups are not copied, so only the owner may use these paths': ifChanged(told.about?.ofGroup),
+    'these files are hard links in the source, and separate files in the copy': ifChanged(
+      listHardLinks(told.placed.entries),
+    ),
     'these files were replaced, and their other hard links keep the old content': copy.unlinked,
     'these files were replaced although they are read-only': copy.readOnly,
   })
@@ -99,6 +102,16 @@ export async function copyTree(
     ...(warnings.length > 0 && { warnings }),
   }
   return { copied, changed, told }
+}
+
+/** The times tell apart files of different disks that have the same inode number. */
+function listHardLinks(entries: readonly Entry[]): string[] {
+  const files = entries.filter((entry) => entry.kind === 'file').filter(({ ino }) => ino !== 0)
+  const byInode = Map.groupBy(
+    files,
+    ({ ino, size, mtimeMs, ctimeMs }) => `${ino} ${size} ${mtimeMs} ${ctimeMs}`,
+  )
+  return [...byInode.values()].flatMap((same) => (same.length > 1 ? same.map(({ path }) => path) : []))
 }
 
 /**
