@@ -15,7 +15,12 @@ const QUOTED = /["']([A-Z][A-Z\d_]+)["']/g
 const ASSIGNED = /(?:^|[\s;&(])(?:([A-Za-z_]\w*)=(?!"?\$\{?\1\b)|(?:for|read) (\w+))/g
 /** Interpreters and libraries read these, and they change a result. */
 const OF_LIBRARIES =
-  /(?:SEED|_NUM_THREADS)$|^(?:CUBLAS_WORKSPACE_CONFIG|NVIDIA_TF32_OVERRIDE|JAX_ENABLE_X64|PYTHONOPTIMIZE)$/
+  /(?:SEED|_NUM_THREADS)$|^(?:CUBLAS_WORKSPACE_CONFIG|NVIDIA_TF32_OVERRIDE|JAX_ENABLE_X64|PYTHONOPTIMIZE|PYTHONPATH)$/
+/** These change how nearly every program sorts or writes a time. Logins set other values, which the worker usually has too. */
+const isOfAllPrograms = (name: string, value = ''): boolean =>
+  name === 'TZ'
+    ? !/^(:|(Etc\/)?UTC$|$)/.test(value)
+    : /^LC_(ALL|COLLATE|NUMERIC)$/.test(name) && /^(C|POSIX)$/.test(value)
 /** These describe the machine, the login or the task, so the worker has values of its own. */
 const OF_THE_MACHINE =
   /^(?:_|HOME|USER|LOGNAME|SHELL|SHLVL|LANG|PATH|PWD|OLDPWD|TERM|TMPDIR|HOSTNAME|DISPLAY|VIRTUAL_ENV|(?:XDG|SSH|LC|DBUS|CONDA|POPULI)_\w+|\w+_VISIBLE_DEVICES)$/
@@ -28,14 +33,15 @@ export async function warnAboutMissingVariables(cli: Cli, request: RunRequest): 
   const isQuoted = (name: string): boolean =>
     quoted.some((word) => (word.endsWith('_') ? name.startsWith(word) : name === word))
   const usesLibraries = scripts.length > 0 || argv.some((word) => word.includes('python'))
+  const isGeneral = (name: string): boolean => isOfAllPrograms(name, cli.io.env[name])
   const likely = Object.keys(cli.io.env).filter(
-    (name) => (usesLibraries && OF_LIBRARIES.test(name)) || isQuoted(name),
+    (name) => (usesLibraries && OF_LIBRARIES.test(name)) || isQuoted(name) || isGeneral(name),
   )
   const missing = [...new Set([...read, ...likely])].filter(
     (name) =>
       Object.hasOwn(cli.io.env, name) &&
       !Object.hasOwn({ ...env, ...secrets }, name) &&
-      !OF_THE_MACHINE.test(name),
+      (isGeneral(name) || !OF_THE_MACHINE.test(name)),
   )
   if (missing.length > 0)
     await cli.say(

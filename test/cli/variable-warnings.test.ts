@@ -41,6 +41,16 @@ it('warns of a seed that only an interpreter reads', async () => {
 })
 
 it.each([
+  ['TZ', 'Asia/Tokyo', true],
+  ['TZ', 'UTC', false],
+  ['LC_ALL', 'C', true],
+  ['LC_ALL', 'en_US.UTF-8', false],
+])('%s=%s, which any program may read, is named: %s', async (name, value, isNamed) => {
+  const { err } = await cli(['submit', '--', 'sort'], { env: { [name]: value } })
+  expect(err.includes(`seems to read ${name}`)).toBe(isNamed)
+})
+
+it.each([
   [['--env', 'RATE=1', '--', 'sh', '-c', 'echo $RATE']],
   [['--env', 'RATE', '--', 'sh', '-c', 'echo $RATE']],
   [['--', 'sh', '-c', 'RATE=1; echo $RATE']],
