@@ -98,7 +98,6 @@ export {
   hasLateResults,
   LATE_RESULTS_MS,
   mergeDownloadStates,
-  refuseServerConflict,
 } from './task-folder.ts'
 export { findRankBlocker, formatGroupMachines, hasActiveGroupRound, listGroupRanks } from './task-group.ts'
 export {

@@ -1,5 +1,5 @@
 /** Updates the folder state in a task's record. */
-import { CodedError, LIMITS, type NodeId, type TaskId } from '../base/index.ts'
+import { LIMITS, type NodeId } from '../base/index.ts'
 import { type DownloadState, isFinal, type TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
@@ -109,14 +109,4 @@ export function addInterruptedMember(
         ? { ...own, home: checkpoint?.home ? mergeDownloadStates(checkpoint.home, placed) : placed }
         : checkpoint,
   }
-}
-
-/** A server that started beside its own data would make a second version of it. @throws CodedError `files.server_conflict` */
-export function refuseServerConflict(
-  taskId: TaskId,
-  beside: readonly { path: string; as: string }[] = [],
-): void {
-  const [first] = beside
-  if (first !== undefined)
-    throw new CodedError('files.server_conflict', { taskId, path: first.path, as: first.as })
 }

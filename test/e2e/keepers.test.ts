@@ -457,6 +457,31 @@ it.each(['nas', 'here'])(
   },
 )
 
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: a step that is typed just as the lid opens is warned of the results before it',
+  async (keeper) => {
+    const script = `echo >> "$0/starts"; ${until('go')}; touch model "$0/ended"`
+    const options = ['--files', '--keeper', keeper, '--on', 'desk']
+    const old = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
+    await untilTask(laptop, old, { state: 'running' })
+    const openLid = sleeps(laptop)
+    await writeFile(join(outside, 'go'), '')
+    await expect.poll(() => readdir(outside)).toContain('ended')
+    const { mtimeMs } = await stat(join(outside, 'ended'))
+    await expect.poll(() => Date.now() - mtimeMs).toBeGreaterThan(2 * LATE_RESULTS_MS)
+    // The report cannot come before the submission.
+    const wakeReporter = sleeps(keeper === 'nas' ? nas : desk)
+    openLid()
+
+    const next = await typed(laptop, 'submit', ...options, '--after', old, '--', 'true')
+
+    wakeReporter()
+    expect(next.err).toContain(`tidy up after \`populi wait ${old}\``)
+    await untilConnected(mesh.nodes)
+    await typed(laptop, 'wait', next.out.trim())
+  },
+)
+
 it('3 real nodes: a step is cancelled with the step before it, if neither has reached the keeper', async () => {
   for (const node of [nas, desk]) await node.end('SIGTERM')
   for (const name of ['nas', 'desk']) await untilAllSee([laptop], name, { status: 'left' })
@@ -562,26 +587,28 @@ it('3 real nodes: the files of a sweep that was cancelled offline are named at t
 })
 
 it.each(['nas', 'here'])(
-  '3 real nodes, keeper %s: a retried server has its data, and a new one is warned',
+  '3 real nodes, keeper %s: a cancel downloads the data of a server, and the next one has it',
   async (keeper) => {
     const options = ['--files', '--keeper', keeper, '--on', 'desk', '--restart', 'always']
     const script = `mkdir -p wiki/.git; touch wiki/.git/HEAD; (umask 027; printf x >> rows); cp rows "$0/starts"; ${until('never')}`
     const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
     await untilStarts(1)
-    await typed(laptop, 'cancel', server)
+    const cancelled = await typed(laptop, 'cancel', server)
+    expect(cancelled.err).toContain('came home: rows')
+    expect(await read('rows')).toBe('x')
 
     const again = await typed(laptop, 'retry', server)
 
-    expect(again.err).toContain('came home: rows')
     expect(again.err).toContain('wiki/.git is never downloaded')
     expect(again.err).not.toContain('starts without')
     expect((await stat(join(project, 'rows'))).mode & 0o777).toBe(0o600)
     await untilStarts(2)
 
     await typed(laptop, 'cancel', again.out.trim())
-    const other = await typed(laptop, 'submit', ...options, '--', 'sleep', '600')
+    const other = await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)
+    await expect.poll(() => readFile(join(outside, 'starts'), 'utf8')).toBe('xxx')
     await typed(laptop, 'cancel', other.out.trim())
-    expect(other.err).toContain(`starts without the data that task ${again.out.trim()} has left`)
+    expect(other.err).not.toContain('starts without')
   },
 )
 
@@ -621,17 +648,16 @@ it.each(['nas', 'here'])(
     const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
     await expect.poll(starts).toEqual(['x'])
     await typed(laptop, 'cancel', server)
-    await typed(laptop, 'files', server, '--get')
     await writeFile(join(project, 'rows'), 'x\nmine\n')
 
     const again = await typed(laptop, 'retry', server)
 
     await expect.poll(starts).toEqual(['mine', 'x', 'x'])
-    await typed(laptop, 'cancel', again.out.trim())
 
     const old = project
     project = `${old}-renamed`
     await rename(old, project)
+    await typed(laptop, 'cancel', again.out.trim())
     const moved = await typed(laptop, 'submit', ...options, '--', 'sleep', '600')
     await typed(laptop, 'cancel', moved.out.trim())
     await rename(project, old)

@@ -103,7 +103,7 @@ export const FILE_TRANSFER_ERRORS = {
     'the server was not started, because {path} has changed here too, and its own version came home as {as}',
     409,
     4,
-    '`populi files {taskId}` lists all such files; rename each to its original name, or delete it to keep yours, and repeat `populi retry {taskId}`',
+    '`populi files {taskId}` lists all such files; rename each to its original name, or delete it to keep yours, and repeat the command',
   ),
   'files.target_is_link': entry(
     '{path} is a symbolic link to {target}, and a copy does not write through links',

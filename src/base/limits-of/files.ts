@@ -50,7 +50,7 @@ export const FILES_LIMITS = {
   resultsAwaitedMsMax: 300_000,
   /** How long an array member waits for large results of its own array. Members seldom read them, and a GPU is idle meanwhile. */
   memberResultsAwaitedMsMax: 30_000,
-  /** How long `populi cancel` waits for the checkpoints of the task, at its submitter and again behind a keeper. Larger ones arrive afterwards. */
+  /** How long `populi cancel` waits for the checkpoints of a task or the data of a server, at its submitter and again behind a keeper. Larger ones arrive afterwards. */
   cancelledCheckpointsMsMax: 30_000,
   /** Snapshots, and copies of folders, whose lists the files process keeps in memory. The others are read again. */
   cachedFoldersMax: 32,
@@ -66,7 +66,7 @@ export const FILES_LIMITS = {
   reusedRecordsKeptMs: 14 * 24 * 3_600_000,
   /** Free space that a download leaves on a disk of more than 20 GiB. Results that would take it wait at their worker. */
   downloadReserveBytesMax: 1024 * MiB,
-  /** Files that a command has saved after Ctrl-C are downloaded at once up to this size. Larger results wait for `populi files --get`. */
+  /** Files that a command has saved after Ctrl-C, and the data of a cancelled server, are downloaded at once up to this size. Larger results wait for `populi files --get`. */
   interruptedResultsBytesMax: 256 * MiB,
   /** Time for each call of git. After it, the folder is uploaded without git's view of it. */
   gitCallMsMax: 30_000,

@@ -1,7 +1,6 @@
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { realpathSync } from 'node:fs'
 import type { Command } from 'commander'
-import { CodedError, type TaskId, toCodedError } from '../../base/index.ts'
+import { type TaskId, toCodedError, tryOrUndefined } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
@@ -13,6 +12,7 @@ import {
   formatUploadWarnings,
 } from '../render/files.ts'
 import { formatKeeperNote } from '../render/task.ts'
+import { printable } from '../render/text.ts'
 import {
   addRetryVariableOptions,
   collectRetrySecrets,
@@ -39,7 +39,6 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         )
         const task = await cli.task(id, force)
         const secrets = await collectRetrySecrets(cli, task, options)
-        await refuseOpenConflict(cli, task)
         if (force === true) await giveUp(cli, task)
         const begunUnixMs = cli.io.now()
         const again = await cli.client.retry(task, { onlyFailed, ...secrets })
@@ -51,6 +50,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         const remarks = [
           // A name can mean the small array that `retry --failed` has made.
           size === undefined ? undefined : `the new array has ${size} ${size === 1 ? 'member' : 'members'}`,
+          id === task ? undefined : otherFolderText(again, cli.io.cwd),
           ...(old ? listServerRemarks(old, begunUnixMs) : []),
           sent?.leftOut.length ? formatUploadSummary(sent, inside) : undefined,
           ...formatUploadWarnings(sent ?? {}, undefined),
@@ -77,13 +77,15 @@ export function addRetryCommand(cli: Cli, program: Command): void {
   addRetryVariableOptions(command)
 }
 
-/** The node refuses a server whose download makes a conflict. That also holds later, while the user has not chosen a version. */
-async function refuseOpenConflict(cli: Cli, id: TaskId): Promise<void> {
-  const { restartsAlways, folder } = (await cli.client.task(id).catch(() => undefined)) ?? {}
-  if (restartsAlways !== true || folder === undefined || folder.isCopy) return
-  const open = folder.home?.beside.find(({ as }) => existsSync(join(folder.path, as)))
-  if (open !== undefined)
-    throw new CodedError('files.server_conflict', { taskId: id, path: open.path, as: open.as })
+/** A name means the newest task, which may come from a copy of the current folder. */
+function otherFolderText({ folder }: TaskView, cwd: string): string | undefined {
+  if (folder === undefined || folder.isCopy) return undefined
+  const isInside = [cwd, tryOrUndefined(() => realpathSync(cwd))].some((one) =>
+    `${one}/`.startsWith(`${folder.path}/`),
+  )
+  return isInside
+    ? undefined
+    : `warning: the task runs the folder ${printable(folder.path)}, not the current one`
 }
 
 /** At home, a command that is started again finds what it had written before it was interrupted. */

@@ -57,6 +57,12 @@ export class SuspendDetector {
     return this.last !== undefined && now - this.last.endedAt <= EXPLAINS_MS ? this.last.ms : undefined
   }
 
+  /** The time since the last suspend or stall has ended. It is infinite if there was none. */
+  awakeMs(): number {
+    this.recentMs()
+    return this.init.clock.now() - (this.last?.endedAt ?? Number.NEGATIVE_INFINITY)
+  }
+
   private cameBack(ms: number, endedAt: BootMs): void {
     this.last = { ms, endedAt }
     this.init.events.record({ kind: 'node', type: 'node:slept', node: this.init.self, detail: { ms } })

@@ -1,6 +1,6 @@
 /** `populi cancel`: cancels a task and waits for it to end, unless its worker is unreachable. */
 import { CodedError, LIMITS } from '../../base/index.ts'
-import { deriveMemberTaskId, isArrayRunning, uploadedFolderOf } from '../../task/index.ts'
+import { deriveMemberTaskId, hasEndlessAttempts, isArrayRunning, uploadedFolderOf } from '../../task/index.ts'
 import type { CancelOptions } from '../control/views/task-view.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { SubmissionTable } from './array-members.ts'
@@ -41,8 +41,10 @@ export async function cancelAndWait(
     stopPause()
   }
   await submission.ended
-  if (uploadedFolderOf(submission.task.record.work)?.checkpoint === undefined || force || interrupt) return
-  // Checkpoints that arrived after the cancel had returned would undo a deletion of their folder.
+  const { record } = submission.task
+  const downloads = uploadedFolderOf(record.work)?.checkpoint !== undefined || hasEndlessAttempts(record)
+  if (!downloads || force || interrupt) return
+  // Checkpoints or a server's data that arrived after the cancel had returned would miss a deletion or a copy of their folder.
   const timeout = Promise.withResolvers<void>()
   const stopTimeout = scheduler.after(LIMITS.cancelledCheckpointsMsMax, timeout.resolve)
   await Promise.race([submission.home(), timeout.promise])

@@ -11,7 +11,6 @@ import {
   hasEndlessAttempts,
   isFinal,
   listAttemptsWithUnfetchedFiles,
-  refuseServerConflict,
   type TaskRecord,
   uploadedFolderOf,
 } from '../../task/index.ts'
@@ -142,12 +141,11 @@ export class ResultDownload {
       await this.getSilent(last.number)
   }
 
-  /** Downloads the files of a task with `--restart always`, which are its data. A failure is stored in the task's record. @throws CodedError `files.server_conflict` */
+  /** Downloads the files of a task with `--restart always`, which are its data. A failure is stored in the task's record. */
   async getServerFiles(): Promise<void> {
     const record = this.init.record()
     if (!hasEndlessAttempts(record) || record.folder?.home?.state === 'home') return
     await this.try(true)
-    refuseServerConflict(record.taskId, this.init.record().folder?.home?.beside)
   }
 
   /** Deletes the files at the worker. @throws CodedError `task.files_absent`, `net.*` */
@@ -269,15 +267,14 @@ export class ResultDownload {
 }
 
 /** @returns `undefined` if the files are to be downloaded now. */
-function chooseStateWithoutDownload(
-  { outcome, isInterrupted, work }: TaskRecord,
-  isAsked: boolean,
-): 'home' | 'kept' | undefined {
+function chooseStateWithoutDownload(record: TaskRecord, isAsked: boolean): 'home' | 'kept' | undefined {
+  const { outcome, isInterrupted, work } = record
   if (outcome?.files === undefined) return isAsked ? undefined : 'kept'
   const { files, bytes, deleted, folders = 0 } = outcome.files
   if (files + deleted + folders === 0) return 'home'
-  // A cancel skips the download, so that the prompt returns at once. After Ctrl-C, small results are downloaded, because the command may have saved its work.
-  const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
+  // A cancel skips the download, so that the prompt returns at once. Small results still come after Ctrl-C, because the command may have saved its work, and from a server, which ends in no other way.
+  const cancelledMax =
+    isInterrupted === true || hasEndlessAttempts(record) ? LIMITS.interruptedResultsBytesMax : -1
   const isKept = bytes > (outcome.cause === 'cancelled' ? cancelledMax : LIMITS.resultDownloadBytesMax)
   return isKept && !isAsked && uploadedFolderOf(work)?.shared === undefined ? 'kept' : undefined
 }

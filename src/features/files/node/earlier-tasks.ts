@@ -8,7 +8,7 @@ export interface OpenTask {
   readonly taskId: TaskId
   readonly isUnfinishedArray?: boolean
   readonly checkpoint?: string | undefined
-  /** Its keeper or worker cannot be asked, so it may have ended long ago. */
+  /** Its keeper or worker has not reported lately, so it may have ended long ago. */
   readonly isOutOfReach?: boolean
   /** It ended while this machine was away, and its results are on their way or were downloaded unnoticed. */
   readonly arrivesLate?: boolean
@@ -21,35 +21,6 @@ export interface OpenTask {
           | undefined
       }
     | undefined
-}
-
-/** A task with `--restart always`. Its results are its data. */
-export interface EarlierServer {
-  readonly taskId: TaskId
-  readonly path: string
-  /** Whether it has ended, and its data is still on its worker. */
-  readonly isUnfetched: boolean
-  /** Results that this machine has put into its folder. */
-  readonly downloaded: readonly string[]
-}
-
-/** Data that git ignores would be left out once the user has opened it. */
-export const listServerData = (servers: readonly EarlierServer[], path: string): string[] =>
-  servers.flatMap((one) => (one.path === path ? one.downloaded : []))
-
-/** @param isGone whether a folder no longer exists, so that it may be the new server's under an old name. */
-export function warnAboutUnfetchedServers(
-  servers: readonly EarlierServer[],
-  path: string,
-  isGone: (folder: string) => boolean,
-): string[] {
-  const server = servers.findLast((one) => one.isUnfetched && (one.path === path || isGone(one.path)))
-  if (server === undefined) return []
-  const { taskId } = server
-  const moving = server.path === path ? '' : `move the folder back to ${server.path}, `
-  return [
-    `this server starts without the data that task ${taskId} has left on its worker; to keep that data, cancel this one, ${moving}type \`populi files ${taskId} --get\`, and submit it again; \`--delete\` instead discards the data`,
-  ]
 }
 
 function hasLeftFiles({ cancelled }: OpenTask): boolean {
@@ -82,13 +53,13 @@ export function warnAboutOpenTasks(
     resumed &&
       `the task starts without the files that task ${resumed} has left on its worker, except the checkpoints in this folder; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`--delete\` instead discards them`,
     arrived &&
-      `the results of task ${arrived} arrive late, and this task gets them, even if you have cleaned the folder before they came`,
+      `the results of task ${arrived} arrive late, so this task gets them and can overwrite them, even if you have cleaned the folder or moved files aside before they came; to avoid that, cancel this task and tidy up after \`populi wait ${arrived}\``,
     sweep &&
       `the array ${sweep} from this folder has not ended, so this task may see only a part of its results; \`populi submit --after ${sweep}\` waits for all`,
     sharing &&
       `task ${sharing} also saves into ${checkpoint}, so this task may resume from its checkpoints, even if you have cancelled it and deleted ${checkpoint} here; to start from the beginning, use another folder for the checkpoints`,
     away &&
-      `task ${away} from this folder is out of reach; if it has ended, this task can get and overwrite its results, even if you have cancelled it, cleaned the folder or moved files aside since; to avoid that, \`populi wait ${away}\` first`,
+      `task ${away} from this folder is or was just out of reach; if it has ended, this task can get and overwrite its results, even if you have cancelled it, cleaned the folder or moved files aside since; to avoid that, cancel this task and tidy up after \`populi wait ${away}\``,
   ].flatMap((warning) => warning ?? [])
 }
 

@@ -1,6 +1,6 @@
 /** The submitter's side: scans the folders of this node's tasks, and downloads their results. */
 
-import { existsSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { isAbsolute, join, relative } from 'node:path'
 import {
   CodedError,
@@ -13,6 +13,7 @@ import {
   restartsAlways,
   type TaskId,
   toCodedError,
+  tryOrUndefined,
 } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 import type { ResultDownloadService, Scheduler, TaskIdGenerator } from '../../../node/index.ts'
@@ -35,14 +36,8 @@ import type {
   ScanSummary,
   TransferSource,
 } from '../process/index.ts'
-import {
-  type EarlierServer,
-  listServerData,
-  type OpenTask,
-  warnAboutLeftFiles,
-  warnAboutOpenTasks,
-  warnAboutUnfetchedServers,
-} from './earlier-tasks.ts'
+import { checkServerData, type EarlierServer, listServerData } from './earlier-servers.ts'
+import { type OpenTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-tasks.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,
@@ -69,7 +64,7 @@ interface HomeFilesInit extends FileTransferNetwork {
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
   readonly listAwaited: () => ScanRequest['awaited']
-  readonly listOpenTasks: (folder: string) => readonly OpenTask[]
+  readonly listOpenTasks: (folder: string) => Promise<readonly OpenTask[]>
   readonly listServers: () => readonly EarlierServer[]
   readonly onSubmitted?: (folder: string) => Promise<void>
   /** Fetches the complete checkpoints of the last ended attempt. */
@@ -106,7 +101,9 @@ export class SubmitterFiles implements ResultDownloadService {
     const { client, taskIds } = this.init
     const { names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() } } = request
     const { path, also, keep, checkpoint } = folder
-    const servers = restartsAlways(request.demand?.resources) ? this.init.listServers() : []
+    const isOwnServer = restartsAlways(request.demand?.resources) && request.typedOn === undefined
+    const servers = isOwnServer ? this.init.listServers() : []
+    const aboutServers = checkServerData({ ...request, path }, servers, sizeAt)
     const alsoIfThere = [...new Set([...(folder.alsoIfThere ?? []), ...listServerData(servers, path)])]
     const before =
       request.tasksBefore ??
@@ -154,13 +151,13 @@ export class SubmitterFiles implements ResultDownloadService {
       // Do not report an excluded path that was created only on the target machine: that machine already has it.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
       // The user expects the results of `--after`, but may believe that a cleanup has removed some.
-      const open = this.init.listOpenTasks(path).map((one) => {
+      const open = (await this.init.listOpenTasks(path)).map((one) => {
         const { taskId, isOutOfReach = false, arrivesLate = false } = one
         return isInIdRanges(taskId, after) ? { taskId, isOutOfReach, arrivesLate } : one
       })
       const warnings = [
         ...warnAboutLeftFiles(before, path),
-        ...warnAboutUnfetchedServers(servers, path, (other) => !existsSync(other)),
+        ...aboutServers,
         ...warnAboutOpenTasks(request, open, seen.hasCheckpoints === true),
         ...(seen.warnings ?? []),
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
@@ -320,6 +317,8 @@ export class SubmitterFiles implements ResultDownloadService {
     )
   }
 }
+
+const sizeAt = (path: string): number | undefined => tryOrUndefined(() => statSync(path).size)
 
 function originOf(
   { taskId: task, folder, partOf = folder?.snapshot, work }: TaskRecord,

@@ -20,8 +20,6 @@ import type { TaskRecord } from '../../../task/index.ts'
 import {
   type DownloadState,
   findInterruptedFiles,
-  hasEndlessAttempts,
-  hasLateResults,
   isFinal,
   mergeDownloadStates,
   uploadedFolderOf,
@@ -35,7 +33,6 @@ import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
 import { CopyCoordinator } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATH_RESOLVER } from './copy-paths.ts'
-import type { EarlierServer, OpenTask } from './earlier-tasks.ts'
 import { type FileTransferNetwork, isTransientTransferError, resolveTransferSource } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { type NodeFreeSpaceLookup, SubmitterFiles } from './home-files.ts'
@@ -43,6 +40,7 @@ import { KeeperFiles } from './keeper-files.ts'
 import { KeptFilesManager } from './kept-by-nodes.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
 import { FILES_STREAM } from './messages.ts'
+import { OwnTasks } from './own-tasks.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
@@ -96,11 +94,12 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const checkpoints = new CheckpointFetcher({ ...parts, unfinished: () => submitter.unfinished() })
   const keeperFiles = new KeeperFiles(parts)
   const openTasks = (): TaskId[] => [...tasksWithFiles(submitter.records()), ...keeperFiles.handed()]
+  const own = new OwnTasks(host, parts.transport)
   const home = new SubmitterFiles({
     ...parts,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
-    listOpenTasks: (path) => [...listOwnOpenTasks(host, parts, path), ...keeperFiles.handedFrom(path)],
-    listServers: () => [...listOwnServers(submitter.records()), ...keeperFiles.handedServers()],
+    listOpenTasks: async (path) => [...own.listOpen(path), ...(await keeperFiles.handedFrom(path))],
+    listServers: () => [...own.listServers(), ...keeperFiles.handedServers()],
     onSubmitted: (path) => {
       for (const one of submitter.all()) if (one.task.record.folder?.path === path) one.markResultsSeen()
       return keeperFiles.onSubmitted(path)
@@ -259,33 +258,6 @@ async function results(
   const view = buildTaskView(task.record)
   return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
 }
-
-function listOwnOpenTasks({ node }: Host, { transport }: FileTransferNetwork, path: string): OpenTask[] {
-  return node.submitter.all().flatMap(({ task: { record }, isEnded, resultDownload }) => {
-    const { taskId, partOf, folder, array, attempt, work } = record
-    if (partOf !== undefined || folder?.path !== path) return []
-    const arrivesLate = folder.isLate === true || (resultDownload.isExpected && hasLateResults(record))
-    const checkpoint = uploadedFolderOf(work)?.checkpoint
-    const cancelled = record.state === 'cancelled' ? { checkpoint, folder } : undefined
-    if (isEnded && !resultDownload.isExpected && !folder.unfetched?.expected)
-      return { taskId, arrivesLate, cancelled }
-    const peer = attempt?.started ? attempt.peer : transport.self
-    return {
-      taskId,
-      arrivesLate,
-      isUnfinishedArray: array !== undefined && !isEnded,
-      checkpoint,
-      isOutOfReach: peer !== transport.self && !transport.isConnected(peer),
-    }
-  })
-}
-
-const listOwnServers = (records: readonly TaskRecord[]): EarlierServer[] =>
-  records.filter(hasEndlessAttempts).flatMap(({ taskId, folder, work }) => {
-    if (folder === undefined || uploadedFolderOf(work)?.owner !== undefined) return []
-    const { path, home } = folder
-    return { taskId, path, isUnfetched: home?.state === 'kept', downloaded: home?.names ?? [] }
-  })
 
 function mayDeliverResults({ folder, state, work, earlier = [] }: TaskRecord): boolean {
   if (folder === undefined) return false

@@ -12,7 +12,8 @@ import { workspaceIdOf } from '../../../node/index.ts'
 import { type DownloadState, mergeDownloadStates } from '../../../task/index.ts'
 import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import type { EarlierServer, OpenTask } from './earlier-tasks.ts'
+import type { EarlierServer } from './earlier-servers.ts'
+import type { OpenTask } from './earlier-tasks.ts'
 import {
   type FileTransferNetwork,
   type ReportProgress,
@@ -43,7 +44,7 @@ export class KeeperFiles {
   /** The tasks whose results may still come from a keeper. */
   handed: () => readonly TaskId[] = () => []
   /** The open tasks from a folder that were handed to keepers. */
-  handedFrom: (folder: string) => readonly OpenTask[] = () => []
+  handedFrom: (folder: string) => Promise<readonly OpenTask[]> = async () => []
   handedServers: () => readonly EarlierServer[] = () => []
   /** Called when a new task from the folder has got its warnings. */
   onSubmitted: (folder: string) => Promise<void> = async () => undefined

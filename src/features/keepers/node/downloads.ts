@@ -42,16 +42,18 @@ export class KeeperResultDownloader {
     const { folder, endedUnixMs } = entry.task
     if (entry.folder?.isLate === true) return true
     const hasFiles = Boolean(folder?.home?.files || folder?.checkpoint?.home?.files)
-    if (!hasFiles || !hasNewResults(entry) || endedUnixMs === undefined) return false
-    return this.init.clock.wall() - endedUnixMs > LATE_RESULTS_MS
+    // An array has results before its end.
+    const madeUnixMs = endedUnixMs ?? folder?.home?.atUnixMs
+    if (!hasFiles || !hasNewResults(entry) || madeUnixMs === undefined) return false
+    return this.init.clock.wall() - madeUnixMs > LATE_RESULTS_MS
   }
 
-  /** Call this when a command has told the user about the results in the folder. */
+  /** Call this when a command has told the user about the results in the folder. If the disk is full, the warning is repeated. */
   async markSeen(path: string | undefined): Promise<void> {
     const { handOvers } = this.init
     for (const { taskId, folder } of handOvers.all())
       if (folder?.isLate === true && folder.path === path)
-        await handOvers.change(taskId, (entry) => withLateResults(entry, undefined))
+        await handOvers.change(taskId, (entry) => withLateResults(entry, undefined)).catch(() => undefined)
   }
 
   /** Queues `work` to run after all earlier work on the same folder. */

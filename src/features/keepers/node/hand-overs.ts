@@ -24,7 +24,7 @@ import {
   workspaceIdOf,
 } from '../../../node/index.ts'
 import type { ListableMetaStore } from '../../../store/index.ts'
-import { redactSecretSources } from '../../../task/index.ts'
+import { LATE_RESULTS_MS, redactSecretSources } from '../../../task/index.ts'
 import {
   type HandOverRecord,
   handOverSchema,
@@ -50,6 +50,8 @@ const POLL_MS = 2000
 const IDLE_POLL_MS = 10_000
 const ANSWER_POLL_MS = 100
 const TIMEOUT_MS = 10_000
+/** How long a new task waits for a fresh report of the earlier tasks from its folder. */
+const RENEWAL_MS = 5000
 /** How long `populi secret` waits for keepers. After that, the update continues in the background. */
 const SECRET_UPDATE_MS = 3000
 
@@ -92,6 +94,8 @@ export class KeeperHandOverSender {
   private lastChange: Promise<unknown> = Promise.resolve()
   /** A cursor per keeper: it has reported all of this machine's tasks that were created up to this time. */
   private readonly listedUntil = new Map<PeerId, number>()
+  /** When this machine asked for each keeper's last report. */
+  private readonly reportedAt = new Map<PeerId, number>()
   /** The progress of each task's upload or download. */
   readonly moved = new Map<TaskId, FileTransferProgress>()
   private stopPoll: StopTimer | undefined
@@ -187,6 +191,22 @@ export class KeeperHandOverSender {
       )
     })
     return round.last
+  }
+
+  /**
+   * Asks the keepers whose last report is old, as just after a sleep: they look reachable before they have reported again.
+   * @returns those that have not answered.
+   */
+  async renewReports(keepers: readonly PeerId[]): Promise<readonly PeerId[]> {
+    const { clock, scheduler, isThere } = this.init
+    const [oldestMs, untilMs] = [clock.wall() - LATE_RESULTS_MS, scheduler.now() + RENEWAL_MS]
+    const stale = (): PeerId[] =>
+      [...new Set(keepers)].filter((peer) => (this.reportedAt.get(peer) ?? 0) < oldestMs)
+    while (this.isRunning && scheduler.now() < untilMs && stale().some(isThere)) {
+      for (const peer of stale()) void this.sync(peer)
+      await sleep(scheduler, ANSWER_POLL_MS)
+    }
+    return stale()
   }
 
   /** Records on disk which tasks have an outdated copy of a stored secret, and updates the keepers that are reachable. */
@@ -404,6 +424,7 @@ export class KeeperHandOverSender {
       known.length === 0
         ? undefined
         : (this.listedUntil.get(keeper) ?? Math.min(...known.map(({ task }) => task.createdUnixMs)))
+    const askedAt = this.init.clock.wall()
     for (let at = 0; at === 0 || at < open.length; at += LIMITS.reportedTasksMax) {
       const asked = open.slice(at, at + LIMITS.reportedTasksMax)
       const question = {
@@ -422,6 +443,7 @@ export class KeeperHandOverSender {
         if (entry.state === 'kept' && !reports.some(({ task }) => task.taskId === entry.taskId))
           await this.fail(entry, `its keeper ${entry.keeper.name} does not know it any more`)
     }
+    this.reportedAt.set(keeper, askedAt)
   }
 
   private async take(

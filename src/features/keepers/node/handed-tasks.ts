@@ -11,12 +11,12 @@ import {
   type TaskView,
 } from '../../../node/control/index.ts'
 import { type Host, sleep } from '../../../node/index.ts'
-import { refuseServerConflict } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import type { KeeperResultDownloader } from './downloads.ts'
 import {
   type HandOverRecord,
+  hasNewResults,
   isAwaitingKeeperReply,
   markEndedLocally,
   resultsFingerprint,
@@ -189,7 +189,7 @@ export class KeeperTaskCallProxy {
       const view = await this.forward(CORE_CALLS.cancel, args)
       if (view.source === undefined) {
         await handOvers.sync(keeper.peer)
-        await this.downloadCheckpoints(id)
+        await this.downloadAfterCancel(id)
       } else {
         const { state, endedUnixMs, error, node } = view
         await handOvers.change(id, (now) => ({
@@ -218,11 +218,13 @@ export class KeeperTaskCallProxy {
     }
   }
 
-  /** Checkpoints that arrived after the cancel had returned would undo a deletion of their folder. */
-  private async downloadCheckpoints(id: TaskId): Promise<void> {
+  /** Checkpoints or a server's data that arrived after the cancel had returned would miss a deletion or a copy of their folder. */
+  private async downloadAfterCancel(id: TaskId): Promise<void> {
     const { downloads, handOvers, host } = this.init
     const entry = this.findHandOver(id)
-    if (entry?.task.folder?.checkpoint?.home === undefined) return
+    if (entry === undefined) return
+    const { folder, restartsAlways: isServer } = entry.task
+    if (folder?.checkpoint?.home === undefined && !(isServer && hasNewResults(entry))) return
     await Promise.race([
       downloads.now(entry).then(() => handOvers.sync(entry.keeper.peer)),
       sleep(host.scheduler, LIMITS.cancelledCheckpointsMsMax),
@@ -256,13 +258,12 @@ export class KeeperTaskCallProxy {
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView
   }
 
-  /** If the files cannot be fetched, the command line says that the new task lacks them. @throws CodedError `files.server_conflict` */
+  /** If the files cannot be fetched, the command line says that the new task lacks them. */
   private async downloadServerFiles(id: TaskId, entry: HandOverRecord): Promise<void> {
     if (toLocalTaskView(entry, entry.task).folder?.home?.state === 'home') return
-    const view = await this.forward(FILES_CALLS.results, [id, { does: 'get' }])
+    await this.forward(FILES_CALLS.results, [id, { does: 'get' }])
       .then((fetched) => this.withResults(id, fetched))
       .catch(() => undefined)
-    refuseServerConflict(id, view?.folder?.home?.beside)
   }
 
   /** Finds the locally stored request that matches the keeper's retry request. The retry may run here, so the keeper must not supply its command. */

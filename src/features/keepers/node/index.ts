@@ -6,7 +6,12 @@ import { anywhereFeature } from '../../anywhere/index.ts'
 import { filesFeature, type KeeperFiles } from '../../files/index.ts'
 import { findKeeperBlocker } from './choice.ts'
 import { KeeperResultDownloader } from './downloads.ts'
-import { type HandOverRecord, isAwaitingKeeperReply, isHandOverAbandoned } from './hand-over-record.ts'
+import {
+  type HandOverRecord,
+  isAwaitingKeeperReply,
+  isHandOverAbandoned,
+  toLocalTaskView,
+} from './hand-over-record.ts'
 import { KeeperHandOverSender } from './hand-overs.ts'
 import { KeeperTaskCallProxy } from './handed-tasks.ts'
 import { Keeper } from './keeper.ts'
@@ -166,8 +171,11 @@ function informFiles(
     )
 
   files.handed = () => handOvers.all().flatMap(({ taskId, state }) => (state === 'over' ? [] : taskId))
-  files.handedFrom = (path) =>
-    handOvers.all().flatMap((entry) => {
+  const isThere = (peer: PeerId): boolean => describeKeeperCandidate(host, peer).isThere
+  files.handedFrom = async (path) => {
+    const kept = handOvers.all().filter(({ state, folder }) => state === 'kept' && folder?.path === path)
+    const stale = await handOvers.renewReports(kept.map(({ keeper }) => keeper.peer))
+    return handOvers.all().flatMap((entry) => {
       const { taskId, keeper, request, task, folder, state, isUnsent } = entry
       if (folder?.path !== path) return []
       const arrivesLate = downloads.arrivesLate(entry)
@@ -180,16 +188,18 @@ function informFiles(
         arrivesLate,
         isUnfinishedArray: (task.array ?? request?.array) !== undefined && task.endedUnixMs === undefined,
         checkpoint,
-        isOutOfReach: !isUnsent && !describeKeeperCandidate(host, keeper.peer).isThere,
+        isOutOfReach: !isUnsent && (stale.includes(keeper.peer) || !isThere(keeper.peer)),
       }
     })
+  }
   // Only names that this machine has recorded count, or a keeper could ask for any ignored file.
   files.handedServers = () =>
-    handOvers.all().flatMap(({ taskId, task, folder }) => {
-      if (!task.restartsAlways || folder === undefined) return []
-      const isUnfetched = task.folder?.home?.state === 'kept'
-      return { taskId, path: folder.path, isUnfetched, downloaded: folder.home?.names ?? [] }
+    handOvers.all().flatMap((entry) => {
+      const { task, folder, request } = entry
+      if (!task.restartsAlways || task.node === undefined || folder === undefined) return []
+      const view = { ...toLocalTaskView(entry, task), argv: request?.argv ?? task.argv }
+      return { task: view, downloaded: folder.home?.names ?? [] }
     })
   files.onSubmitted = (path) => downloads.markSeen(path)
-  files.catchUp = (folder) => downloads.catchUp(folder, (peer) => describeKeeperCandidate(host, peer).isThere)
+  files.catchUp = (folder) => downloads.catchUp(folder, isThere)
 }

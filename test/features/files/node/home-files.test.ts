@@ -54,7 +54,7 @@ beforeEach(() => {
     taskIds: unpredictableTaskIds,
     recordOf: () => undefined,
     listAwaited: () => undefined,
-    listOpenTasks: () => [],
+    listOpenTasks: async () => [],
     lacksLiveResults: () => false,
     findTask: () => expect.unreachable(),
     catchUp: async () => undefined,

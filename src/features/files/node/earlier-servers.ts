@@ -1,0 +1,85 @@
+/** The results of a task with `--restart always` are its data. At home, the next server from that folder or from a copy would find it. */
+
+import { CodedError } from '../../../base/index.ts'
+import type { TaskView } from '../../../node/control/index.ts'
+
+export interface EarlierServer {
+  readonly task: Pick<TaskView, 'taskId' | 'name' | 'argv' | 'createdUnixMs' | 'endedUnixMs' | 'folder'>
+  /** Results that this machine has put into its folder. */
+  readonly downloaded: readonly string[]
+}
+
+interface NewServer {
+  readonly name?: string | undefined
+  readonly argv: readonly string[]
+  readonly path: string
+}
+
+/** The size of a file or folder, or `undefined` if it does not exist. */
+type SizeLookup = (path: string) => number | undefined
+
+/** Data that git ignores would be left out once the user has opened it. */
+export const listServerData = (servers: readonly EarlierServer[], path: string): string[] =>
+  servers.flatMap(({ task, downloaded }) => (task.folder?.path === path ? downloaded : []))
+
+const withoutNumbers = (argv: readonly string[]): string => argv.join(' ').replaceAll(/\d+/g, '0')
+
+/** Whether two servers have the same name, or the same command apart from numbers such as the port. */
+const areAlike = (one: EarlierServer['task'], other: NewServer): boolean =>
+  (one.name !== undefined && one.name === other.name) ||
+  withoutNumbers(one.argv) === withoutNumbers(other.argv)
+
+/**
+ * @returns warnings about data that the new server lacks.
+ * @throws CodedError `files.server_conflict`, because a server that started beside its own data would make a second version of it.
+ */
+export function checkServerData(
+  server: NewServer,
+  earlier: readonly EarlierServer[],
+  sizeAt: SizeLookup,
+): string[] {
+  const { path } = server
+  const servers = earlier.toSorted((one, other) => one.task.createdUnixMs - other.task.createdUnixMs)
+  const here = servers.map(({ task }) => task).filter(({ folder }) => folder?.path === path)
+  for (const { taskId, folder } of here.filter((task) => areAlike(task, server))) {
+    const open = folder?.home?.beside.find(({ as }) => sizeAt(`${path}/${as}`) !== undefined)
+    if (open !== undefined)
+      throw new CodedError('files.server_conflict', { taskId, path: open.path, as: open.as })
+  }
+  const unfetched = here.findLast(({ folder }) => folder?.home?.state === 'kept')?.taskId
+  const running = here.findLast(({ endedUnixMs }) => endedUnixMs === undefined)?.taskId
+  const isMoved = ({ name, folder }: EarlierServer['task']): boolean =>
+    (name === undefined || server.name === undefined) && sizeAt(folder?.path ?? '') === undefined
+  const last = servers.findLast(
+    ({ task }) => task.folder?.path === path || areAlike(task, server) || isMoved(task),
+  )
+  return [
+    unfetched &&
+      `this server starts without the data that task ${unfetched} has left on its worker; to keep that data, cancel this one, type \`populi files ${unfetched} --get\`, and submit it again; \`--delete\` instead discards the data`,
+    running &&
+      `task ${running} runs a server from this folder in another copy, so the two share no data; to replace it, cancel both and submit this one again`,
+    last && warnAboutOtherFolder(last, path, sizeAt),
+  ].flatMap((warning) => warning ?? [])
+}
+
+function warnAboutOtherFolder(
+  { task: { taskId, folder, endedUnixMs }, downloaded }: EarlierServer,
+  path: string,
+  sizeAt: SizeLookup,
+): string | undefined {
+  if (folder === undefined || folder.path === path) return undefined
+  const isGone = sizeAt(folder.path) === undefined
+  const lacks = `if this folder was ${isGone ? 'moved' : 'copied'} from ${folder.path}, the server starts without the data of task ${taskId}`
+  if (folder.home?.state !== 'home') {
+    const fetch = `type \`populi files ${taskId} --get\``
+    const steps = isGone
+      ? `move the folder back to ${folder.path}, ${fetch}, and submit it again`
+      : `${fetch}, and copy the folder again`
+    return `${lacks}; to keep that data, cancel ${endedUnixMs === undefined ? 'both' : 'this one'}, ${steps}`
+  }
+  const differing = downloaded.find((name) => {
+    const size = sizeAt(`${folder.path}/${name}`)
+    return size !== undefined && size !== sizeAt(`${path}/${name}`)
+  })
+  return differing && `${lacks}, which is in that folder: ${differing}`
+}

@@ -1,0 +1,62 @@
+/** Describes the earlier tasks that this node keeps itself, for the warnings of a new task. */
+
+import type { PeerId, UnixMs } from '../../../base/index.ts'
+import { buildTaskView, type Host, type Transport } from '../../../node/index.ts'
+import { hasEndlessAttempts, hasLateResults, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
+import type { EarlierServer } from './earlier-servers.ts'
+import type { OpenTask } from './earlier-tasks.ts'
+
+/** After a sleep or a new connection, a worker has reported the ends of its tasks within this time. */
+const REPORTED_MS = 10_000
+
+export class OwnTasks {
+  private readonly host: Host
+  private readonly transport: Pick<Transport, 'self' | 'isConnected'>
+  private readonly connectedAt = new Map<PeerId, UnixMs>()
+
+  constructor(host: Host, transport: Pick<Transport, 'self' | 'isConnected'>) {
+    this.host = host
+    this.transport = transport
+    host.network.onPeer(({ type, peer }) => {
+      if (type === 'connected') this.connectedAt.set(peer, host.clock.wall())
+      else this.connectedAt.delete(peer)
+    })
+  }
+
+  listOpen(path: string): OpenTask[] {
+    return this.host.node.submitter.all().flatMap(({ task: { record }, isEnded, resultDownload }) => {
+      const { taskId, partOf, folder, array, work } = record
+      if (folder?.path !== path) return []
+      if (partOf !== undefined)
+        return !isEnded && this.isOutOfReach(record) ? { taskId: partOf, isOutOfReach: true } : []
+      const arrivesLate = folder.isLate === true || (resultDownload.isExpected && hasLateResults(record))
+      const checkpoint = uploadedFolderOf(work)?.checkpoint
+      const cancelled = record.state === 'cancelled' ? { checkpoint, folder } : undefined
+      if (isEnded && !resultDownload.isExpected && !folder.unfetched?.expected)
+        return { taskId, arrivesLate, cancelled }
+      return {
+        taskId,
+        arrivesLate,
+        isUnfinishedArray: array !== undefined && !isEnded,
+        checkpoint,
+        isOutOfReach: this.isOutOfReach(record),
+      }
+    })
+  }
+
+  listServers(): EarlierServer[] {
+    return this.host.node.submitter
+      .records()
+      .filter((one) => hasEndlessAttempts(one) && one.folder && !uploadedFolderOf(one.work)?.owner)
+      .map((one) => ({ task: buildTaskView(one), downloaded: one.folder?.home?.names ?? [] }))
+  }
+
+  private isOutOfReach({ attempt, createdUnixMs }: TaskRecord): boolean {
+    const { clock, node } = this.host
+    if (attempt?.started !== true || attempt.peer === this.transport.self) return false
+    if (!this.transport.isConnected(attempt.peer)) return true
+    const now = clock.wall()
+    const backAt = Math.max(this.connectedAt.get(attempt.peer) ?? 0, now - node.absences.awakeMs())
+    return backAt > createdUnixMs && now - backAt < REPORTED_MS
+  }
+}
