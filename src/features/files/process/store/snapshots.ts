@@ -40,6 +40,8 @@ const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 /** Files whose changes are not reported as edits, because notebooks, editors and loggers write them constantly. */
 const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
 const EDITS_NAMED_MAX = 3
+/** A double that holds a time in milliseconds can still represent this fraction. */
+const RETRY_STEP = 2 ** -11
 
 type OpenTasks = Snapshot['snapshot']['open']
 type GitAnswer = Awaited<ReturnType<typeof readGitView>>
@@ -60,7 +62,7 @@ export class Snapshots {
     // A keeper cannot scan the owner's folder. Reuse the latest upload, and order this task between that submission and the next.
     const last = store.isKept(folder) && (store.newest.get(hashedName(folder)) as Snapshot)
     if (last)
-      return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: last.snapshot.order + 0.5 } })
+      return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: this.orderAfter(last) } })
     const { view, state } = known ?? (await readGitView(folder))
     return await store.turns.run(folder, async () => {
       const placed = store.placed.of(folder)
@@ -70,6 +72,13 @@ export class Snapshots {
       const tree = request.isDryRun ? undefined : await this.take(request, entries, placed, state)
       return { ...(tree ? this.keep(request, tree) : summarize({ entries }, request)), leftOut }
     })
+  }
+
+  /** The order of a retry at a keeper, which must see the results of earlier retries. The owner's orders are whole numbers. */
+  private orderAfter({ folder, snapshot: { order, since } }: Snapshot): number {
+    const retried = this.store.log.since(folder, since).filter((one) => one.order < order + 1)
+    const next = retried.reduce((most, one) => Math.max(most, one.order + RETRY_STEP), order + 0.5)
+    return Math.min(next, order + 1 - RETRY_STEP)
   }
 
   async edits({ task, untilUnixMs }: FilesOpRequest<'edits'>): Promise<string[]> {
