@@ -2,6 +2,7 @@
 
 import { CodedError } from '../../../base/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
+import { formatPathsByCause } from '../core/index.ts'
 
 export interface EarlierServer {
   readonly task: Pick<TaskView, 'taskId' | 'name' | 'argv' | 'createdUnixMs' | 'endedUnixMs' | 'folder'>
@@ -24,10 +25,12 @@ export const listServerData = (servers: readonly EarlierServer[], path: string):
 
 const withoutNumbers = (argv: readonly string[]): string => argv.join(' ').replaceAll(/\d+/g, '0')
 
+const haveSameName = (one: EarlierServer['task'], other: NewServer): boolean =>
+  one.name !== undefined && one.name === other.name
+
 /** Whether two servers have the same name, or the same command apart from numbers such as the port. */
 const areAlike = (one: EarlierServer['task'], other: NewServer): boolean =>
-  (one.name !== undefined && one.name === other.name) ||
-  withoutNumbers(one.argv) === withoutNumbers(other.argv)
+  haveSameName(one, other) || withoutNumbers(one.argv) === withoutNumbers(other.argv)
 
 /**
  * @returns warnings about data that the new server lacks.
@@ -48,11 +51,13 @@ export function checkServerData(
   }
   const unfetched = here.findLast(({ folder }) => folder?.home?.state === 'kept')?.taskId
   const running = here.findLast(({ endedUnixMs }) => endedUnixMs === undefined)?.taskId
-  const isMoved = ({ name, folder }: EarlierServer['task']): boolean =>
-    (name === undefined || server.name === undefined) && sizeAt(folder?.path ?? '') === undefined
-  const last = servers.findLast(
-    ({ task }) => task.folder?.path === path || areAlike(task, server) || isMoved(task),
-  )
+  const isMoved = (task: EarlierServer['task']): boolean =>
+    (task.name === undefined || server.name === undefined || areAlike(task, server)) &&
+    sizeAt(task.folder?.path ?? '') === undefined
+  const last =
+    servers.findLast(({ task }) => task.folder?.path === path || haveSameName(task, server)) ??
+    servers.findLast(({ task }) => isMoved(task)) ??
+    servers.findLast(({ task }) => areAlike(task, server))
   return [
     unfetched &&
       `this server starts without the data that task ${unfetched} has left on its worker; to keep that data, cancel this one, type \`populi files ${unfetched} --get\`, and submit it again; \`--delete\` instead discards the data`,
@@ -77,9 +82,9 @@ function warnAboutOtherFolder(
       : `${fetch}, and copy the folder again`
     return `${lacks}; to keep that data, cancel ${endedUnixMs === undefined ? 'both' : 'this one'}, ${steps}`
   }
-  const differing = downloaded.find((name) => {
+  const differing = downloaded.filter((name) => {
     const size = sizeAt(`${folder.path}/${name}`)
     return size !== undefined && size !== sizeAt(`${path}/${name}`)
   })
-  return differing && `${lacks}, which is in that folder: ${differing}`
+  return formatPathsByCause({ [`${lacks}, which is in that folder`]: differing })[0]
 }

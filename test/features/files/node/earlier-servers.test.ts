@@ -46,6 +46,11 @@ it('a folder is not compared with its original once it has had a server of its o
   expect(check(WEB, '/b', [own, ended('kept')], { '/a': 0 })).toBe('')
 })
 
+it('the warning is about the server of that name, not a newer one with the same program', () => {
+  const newer = ended('home', [], { name: 'wiki', createdUnixMs: 3, folder: { path: '/c' } })
+  expect(check(WEB, '/b', [ended('waiting'), newer], { '/c': 0 })).toContain('move the folder back to /a')
+})
+
 it('a server is refused while its data lies under a conflict name', () => {
   const earlier = [ended('home', [{ path: 'app.db', as: 'app.from-nas.db' }])]
   expect(() => check(WEB, '/a', earlier, { '/a/app.from-nas.db': 9 })).toThrow('came home as app.from-nas.db')
