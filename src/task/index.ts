@@ -98,6 +98,7 @@ export {
   hasLateResults,
   LATE_RESULTS_MS,
   mergeDownloadStates,
+  withLateResultsWarning,
 } from './task-folder.ts'
 export { findRankBlocker, formatGroupMachines, hasActiveGroupRound, listGroupRanks } from './task-group.ts'
 export {

@@ -1,5 +1,5 @@
 /** Updates the folder state in a task's record. */
-import { LIMITS, type NodeId } from '../base/index.ts'
+import { LIMITS, type NodeId, type TaskId } from '../base/index.ts'
 import { type DownloadState, isFinal, type TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
@@ -20,6 +20,15 @@ export function hasLateResults({ folder, endedUnixMs, runs }: TaskRecord): boole
   if (folder === undefined || folder.snapshot !== undefined || endedUnixMs === undefined) return false
   if (folder.home !== undefined) return folder.home.state === 'waiting'
   return endedUnixMs - (runs.at(-1)?.atUnixMs ?? endedUnixMs) > LATE_RESULTS_MS
+}
+
+/** Adds a warning to the answer of a command that marks late results as seen, because the next submission will not name them. */
+export function withLateResultsWarning<
+  View extends { folder?: { warnings?: readonly string[] | undefined } | undefined },
+>(view: View, late: readonly TaskId[]): View {
+  if (view.folder === undefined || late.length === 0) return view
+  const warning = `the results of task ${late.slice(-LIMITS.namedPathsMax).join(', ')} arrived late; if you have cleaned the folder or moved files aside meanwhile, repeat that now, or the next task gets them and can overwrite them`
+  return { ...view, folder: { ...view.folder, warnings: [...(view.folder.warnings ?? []), warning] } }
 }
 
 const union = (one: readonly string[], other: readonly string[]): string[] => [...new Set([...one, ...other])]

@@ -61,6 +61,21 @@ function sleeps(node: DemoNode): () => void {
   return () => node.signal('SIGCONT')
 }
 
+/** Submits a task that makes a file and ends long before the lid is opened. */
+async function endWhileLaptopSleeps(options: string[], beforeOpening?: () => void): Promise<string> {
+  const script = `${until('go')}; touch model "$0/ended"`
+  const id = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
+  await untilTask(laptop, id, { state: 'running' })
+  const openLid = sleeps(laptop)
+  await writeFile(join(outside, 'go'), '')
+  await expect.poll(() => readdir(outside)).toContain('ended')
+  const { mtimeMs } = await stat(join(outside, 'ended'))
+  await expect.poll(() => Date.now() - mtimeMs).toBeGreaterThan(2 * LATE_RESULTS_MS)
+  beforeOpening?.()
+  openLid()
+  return id
+}
+
 /** Nobody confirms the suspicions of a node that reaches no other one, so it can take minutes to declare them dead. */
 async function untilLaptopIsAlone(): Promise<void> {
   for (const name of ['nas', 'desk'])
@@ -433,17 +448,7 @@ it.each(['SIGTERM', 'SIGKILL'] as const)(
 it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: results that arrive after the lid is opened are named once, also after a restart',
   async (keeper) => {
-    const script = `echo >> "$0/starts"; ${until('go')}; touch model "$0/ended"`
-    const options = ['--files', '--keeper', keeper, '--on', 'desk']
-    const old = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
-    await untilStarts(1)
-    await untilTask(laptop, old, { state: 'running' })
-    const openLid = sleeps(laptop)
-    await writeFile(join(outside, 'go'), '')
-    await expect.poll(() => readdir(outside)).toContain('ended')
-    const { mtimeMs } = await stat(join(outside, 'ended'))
-    await expect.poll(() => Date.now() - mtimeMs).toBeGreaterThan(2 * LATE_RESULTS_MS)
-    openLid()
+    const old = await endWhileLaptopSleeps(['--files', '--keeper', keeper, '--on', 'desk'])
     await untilTask(laptop, old, { folder: { home: { state: 'home' } } })
     await laptop.end('SIGTERM')
     await laptop.up()
@@ -457,25 +462,27 @@ it.each(['nas', 'here'])(
   },
 )
 
+it.each(['nas', 'here'])('3 real nodes, keeper %s: a wait names late results once', async (keeper) => {
+  const options = ['--files', '--keeper', keeper, '--on', 'desk']
+  const old = await endWhileLaptopSleeps(options)
+
+  expect((await typed(laptop, 'wait', '--quiet', old)).err).toContain(
+    `the results of task ${old} arrived late`,
+  )
+  expect((await typed(laptop, 'wait', old)).err).not.toContain('arrived late')
+})
+
 it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: a step that is typed just as the lid opens is warned of the results before it',
   async (keeper) => {
-    const script = `echo >> "$0/starts"; ${until('go')}; touch model "$0/ended"`
     const options = ['--files', '--keeper', keeper, '--on', 'desk']
-    const old = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
-    await untilTask(laptop, old, { state: 'running' })
-    const openLid = sleeps(laptop)
-    await writeFile(join(outside, 'go'), '')
-    await expect.poll(() => readdir(outside)).toContain('ended')
-    const { mtimeMs } = await stat(join(outside, 'ended'))
-    await expect.poll(() => Date.now() - mtimeMs).toBeGreaterThan(2 * LATE_RESULTS_MS)
+    const reporter = keeper === 'nas' ? nas : desk
     // The report cannot come before the submission.
-    const wakeReporter = sleeps(keeper === 'nas' ? nas : desk)
-    openLid()
+    const old = await endWhileLaptopSleeps(options, () => sleeps(reporter))
 
     const next = await typed(laptop, 'submit', ...options, '--after', old, '--', 'true')
 
-    wakeReporter()
+    reporter.signal('SIGCONT')
     expect(next.err).toContain(`tidy up after \`populi wait ${old}\``)
     await untilConnected(mesh.nodes)
     await typed(laptop, 'wait', next.out.trim())
@@ -611,6 +618,19 @@ it.each(['nas', 'here'])(
     expect(other.err).not.toContain('starts without')
   },
 )
+
+it('3 real nodes: a server that is retried twice on another machine has the data of each run', async () => {
+  const script = `printf x >> rows; cp rows "$0/starts"; ${until('never')}`
+  let server = await submit(['--files', '--keeper', 'nas', '--on', 'desk', '--restart', 'always'], script)
+  const rows = () => readFile(join(outside, 'starts'), 'utf8')
+  for (const before of ['x', 'xx', 'xxx']) {
+    await expect.poll(rows).toBe(before)
+    await typed(desk, 'cancel', server)
+    server = (await typed(desk, 'retry', server)).out.trim()
+  }
+  await expect.poll(rows).toBe('xxxx')
+  await typed(desk, 'cancel', server)
+})
 
 it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: a server is not retried beside its own data',

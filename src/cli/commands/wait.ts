@@ -42,7 +42,7 @@ export function addWaitCommand(cli: Cli, program: Command): void {
       }
     },
   })
-  addEndedTaskSelection(cli, addTaskSelection(command)).option('-q, --quiet', 'print nothing')
+  addEndedTaskSelection(cli, addTaskSelection(command)).option('-q, --quiet', 'print only warnings')
 }
 
 /** A task that fails at once has ended before `wait --all` begins, and exit code 0 would hide it. */
@@ -88,8 +88,12 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
         await progress.clear()
         if (error !== '') await cli.say(error)
         if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
+        // The node names late results only once, so `--quiet` must not hide them.
+        const warnings = cli.json ? [] : (task.folder?.warnings ?? []).map(printable)
         const remarks =
-          quiet || cli.json ? [] : [...listRemarks(task), ...(await listEarlierRemarks(cli, task, found))]
+          quiet || cli.json
+            ? warnings
+            : [...listRemarks(task), ...(await listEarlierRemarks(cli, task, found))]
         for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
         return exitCodeOfTask(task)
       }),

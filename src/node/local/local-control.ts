@@ -14,6 +14,7 @@ import {
 } from '../../base/index.ts'
 import { findMatchingName } from '../../base/values/index.ts'
 import type { GuardianClient } from '../../exec/index.ts'
+import { withLateResultsWarning } from '../../task/index.ts'
 import {
   disableSettingAfterError,
   type FullNodeConfig,
@@ -356,8 +357,9 @@ export class CoreControlHandlers implements CoreHandlers {
       signal.addEventListener('abort', stop, { once: true })
     })
     await Promise.race([submission.home(), aborted])
+    const late = submission.task.record.folder?.isLate ? [id] : []
     submission.markResultsSeen()
-    return buildTaskView(submission.task.record)
+    return withLateResultsWarning(buildTaskView(submission.task.record), late)
   }
 
   async logs(

@@ -48,12 +48,18 @@ export class KeeperResultDownloader {
     return this.init.clock.wall() - madeUnixMs > LATE_RESULTS_MS
   }
 
-  /** Call this when a command has told the user about the results in the folder. If the disk is full, the warning is repeated. */
-  async markSeen(path: string | undefined): Promise<void> {
+  /** Call this when a command has told the user about the results in the folder. If the disk is full, the warning is repeated. @returns the tasks that were late. */
+  async markSeen(path: string | undefined, only?: TaskId): Promise<readonly TaskId[]> {
     const { handOvers } = this.init
-    for (const { taskId, folder } of handOvers.all())
-      if (folder?.isLate === true && folder.path === path)
-        await handOvers.change(taskId, (entry) => withLateResults(entry, undefined)).catch(() => undefined)
+    const late = handOvers
+      .all()
+      .filter(
+        ({ taskId, folder }) =>
+          folder?.isLate === true && folder.path === path && taskId === (only ?? taskId),
+      )
+    for (const { taskId } of late)
+      await handOvers.change(taskId, (entry) => withLateResults(entry, undefined)).catch(() => undefined)
+    return late.map(({ taskId }) => taskId)
   }
 
   /** Queues `work` to run after all earlier work on the same folder. */

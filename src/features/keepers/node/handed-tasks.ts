@@ -11,6 +11,7 @@ import {
   type TaskView,
 } from '../../../node/control/index.ts'
 import { type Host, sleep } from '../../../node/index.ts'
+import { withLateResultsWarning } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import type { KeeperResultDownloader } from './downloads.ts'
@@ -145,11 +146,12 @@ export class KeeperTaskCallProxy {
     await handOvers.sync(keeper)
     const entry = this.findHandOver(id)
     if (entry === undefined) return view
-    await downloads.markSeen(entry.folder?.path)
+    const late = await downloads.markSeen(entry.folder?.path)
     const hasFailed = entry.folder?.home?.state === 'waiting'
     // The record does not show downloads from a task that still runs, so the fingerprint is taken from the keeper's answer.
     const downloaded = hasFailed ? undefined : resultsFingerprint(id === entry.taskId ? view : entry.task)
-    return toLocalTaskView({ ...entry, folder: entry.folder && { ...entry.folder, downloaded } }, view)
+    const local = toLocalTaskView({ ...entry, folder: entry.folder && { ...entry.folder, downloaded } }, view)
+    return withLateResultsWarning(local, late)
   }
 
   /** Waits for the task, no matter how long its keeper is unreachable. */
@@ -158,8 +160,8 @@ export class KeeperTaskCallProxy {
     for (; ; await this.pause(signal)) {
       const entry = handOvers.get(id)
       if (entry?.state === 'over') {
-        await this.init.downloads.markSeen(entry.folder?.path)
-        return handOvers.viewOf(entry)
+        const late = await this.init.downloads.markSeen(entry.folder?.path)
+        return withLateResultsWarning(handOvers.viewOf(entry), late)
       }
       if (entry !== undefined && isAwaitingKeeperReply(entry)) continue
       try {
@@ -229,7 +231,7 @@ export class KeeperTaskCallProxy {
       downloads.now(entry).then(() => handOvers.sync(entry.keeper.peer)),
       sleep(host.scheduler, LIMITS.cancelledCheckpointsMsMax),
     ])
-    await downloads.markSeen(entry.folder?.path)
+    await downloads.markSeen(entry.folder?.path, entry.taskId)
   }
 
   /** A retry uploads the folder's current contents, so the new task is submitted from this machine. */

@@ -200,6 +200,6 @@ function informFiles(
       const view = { ...toLocalTaskView(entry, task), argv: request?.argv ?? task.argv }
       return { task: view, downloaded: folder.home?.names ?? [] }
     })
-  files.onSubmitted = (path) => downloads.markSeen(path)
+  files.onSubmitted = async (path) => void (await downloads.markSeen(path))
   files.catchUp = (folder) => downloads.catchUp(folder, isThere)
 }
