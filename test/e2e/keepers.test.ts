@@ -1,6 +1,7 @@
 /** Tasks that are typed on a laptop, and go on at their keeper while it sleeps. */
 
 import { once } from 'node:events'
+import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -63,7 +64,7 @@ function sleeps(node: DemoNode): () => void {
 
 /** Submits a task that makes a file and ends long before the lid is opened. */
 async function endWhileLaptopSleeps(options: string[], beforeOpening?: () => void): Promise<string> {
-  const script = `${until('go')}; touch model "$0/ended"`
+  const script = `${until('go')}; mkdir -p out; touch out/model "$0/ended"`
   const id = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
   await untilTask(laptop, id, { state: 'running' })
   const openLid = sleeps(laptop)
@@ -462,6 +463,44 @@ it.each(['nas', 'here'])(
   },
 )
 
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: late results stay out of a folder that was renewed, and a task from there is told of them',
+  async (keeper) => {
+    const out = join(project, 'out')
+    await mkdir(out)
+    const options = ['--files', '--keeper', keeper, '--on', 'desk']
+    const old = await endWhileLaptopSleeps(options, () => {
+      renameSync(out, `${out}.1`)
+      mkdirSync(out)
+    })
+    await untilTask(laptop, old, { folder: { home: { state: 'home' } } })
+    const parent = project
+    project = out
+    const next = await typed(laptop, 'submit', ...options, '--', 'true')
+    await typed(laptop, 'wait', next.out.trim())
+    project = parent
+
+    expect(next.err).toContain(`the results of task ${old} arrive late`)
+    expect(await readdir(out)).not.toContain('model')
+    const [, path = ''] =
+      /came home.*: (out\.from-\S+\/model)/.exec((await typed(laptop, 'wait', old)).out) ?? []
+    expect(await read(path)).toBe('')
+  },
+)
+
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: a copy just as the lid opens has the results, or says so',
+  async (keeper) => {
+    const old = await endWhileLaptopSleeps(['--files', '--keeper', keeper, '--on', 'desk'])
+
+    const { code, err } = await typed(laptop, 'cp', '.', `desk:${outside}/backup`)
+
+    const hasResults = existsSync(join(outside, 'backup/out/model'))
+    expect([code, hasResults || err.includes(`may lack results of task ${old}`)]).toEqual([0, true])
+    await typed(laptop, 'wait', old)
+  },
+)
+
 it.each(['nas', 'here'])('3 real nodes, keeper %s: a wait names late results once', async (keeper) => {
   const options = ['--files', '--keeper', keeper, '--on', 'desk']
   const old = await endWhileLaptopSleeps(options)
@@ -601,7 +640,7 @@ it.each(['nas', 'here'])(
     const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
     await untilStarts(1)
     const cancelled = await typed(laptop, 'cancel', server)
-    expect(cancelled.err).toContain('came home: rows')
+    expect(cancelled.out).toContain('came home: rows')
     expect(await read('rows')).toBe('x')
 
     const again = await typed(laptop, 'retry', server)

@@ -12,6 +12,6 @@ export const filesFeature = defineFeature({
   commands: { cp: addCp, files: addFiles },
 })
 
-export { areNested } from './core/index.ts'
+export { areNested, areOverlapping } from './core/index.ts'
 export type { FileTransfers } from './node/index.ts'
 export type { KeeperFiles } from './node/keeper-files.ts'

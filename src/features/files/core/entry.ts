@@ -46,6 +46,8 @@ export const isAtOrBelow = (path: string, root: string): boolean =>
 export const areNested = (one: string, other: string): boolean =>
   one.startsWith(`${other}/`) || other.startsWith(`${one}/`)
 
+export const areOverlapping = (one: string, other: string): boolean => one === other || areNested(one, other)
+
 /** Returns the files and links that match `passes`, plus their ancestor folders. */
 export function filterEntries(entries: readonly Entry[], passes: (entry: Entry) => boolean): Entry[] {
   const chosen = new Set(entries.filter((entry) => entry.kind !== 'folder' && passes(entry)))

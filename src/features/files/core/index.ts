@@ -26,6 +26,7 @@ export type { Entry, FileEntry, FileStamps } from './entry.ts'
 export {
   ancestorFoldersOf,
   areNested,
+  areOverlapping,
   filterEntries,
   formatPathsByCause,
   indexByPath,

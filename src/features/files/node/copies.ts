@@ -1,6 +1,7 @@
 /** `populi cp`. The receiving node does the work, and this node polls it for progress, even when both are the same node. */
 
 import { randomBytes } from 'node:crypto'
+import { resolve } from 'node:path'
 import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/index.ts'
 import { KEEP_CONNECTED_MS, type Scheduler, sleep } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
@@ -20,6 +21,8 @@ interface CopiesInit extends FilePeersInit {
   readonly scheduler: Scheduler
   readonly paths: Pick<ServedPaths, 'allow'>
   readonly inTask: TaskPathResolver
+  /** Downloads the results that keepers hold for a local path. @returns warnings about those that may still be missing. */
+  readonly awaitResults?: (path: string) => Promise<readonly string[]>
 }
 
 type Report = (notice: CopyNotice) => Promise<void>
@@ -51,13 +54,17 @@ export class CopyCoordinator {
     if (source === transport.self && target === transport.self && !isOfTask)
       throw new CodedError('files.all_here')
     for (const peer of [source, target]) this.nodes.require(peer)
+    const isLocal = request.from.node === undefined
+    const missing = (isLocal && (await this.init.awaitResults?.(resolve(from.path)))) || []
     const id = randomBytes(ID_BYTES).toString('hex')
     const withdraw =
       source === transport.self ? paths.allow(target, { copy: id, path: from.path }) : () => undefined
     try {
       const recorded: Report = async (notice) => {
-        if (notice.type === 'copied' && target === transport.self) await from.onCopiedHere?.(notice.path)
-        return report(notice)
+        if (notice.type !== 'copied') return report(notice)
+        if (target === transport.self) await from.onCopiedHere?.(notice.path)
+        const warnings = [...(notice.warnings ?? []), ...missing]
+        return report(missing.length === 0 ? notice : { ...notice, warnings })
       }
       await this.follow({ id, source, target, path: from.path, to: to.path }, recorded, signal)
     } finally {

@@ -1,11 +1,14 @@
 /** Warnings about what a task gets, or lacks, from earlier tasks of its folder. */
 
-import type { TaskId } from '../../../base/index.ts'
+import { restartsAlways, type TaskId } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 
 /** An earlier task of a folder, and why the user may not have seen all its results there. */
 export interface OpenTask {
   readonly taskId: TaskId
+  readonly path: string
+  /** It has ended, and its results are not in its folder yet. */
+  readonly isArriving?: boolean
   readonly isUnfinishedArray?: boolean
   readonly checkpoint?: string | undefined
   /** Its keeper or worker has not reported lately, so it may have ended long ago. */
@@ -34,7 +37,7 @@ function hasLeftFiles({ cancelled }: OpenTask): boolean {
  * @param resumes whether the new task finds checkpoints.
  */
 export function warnAboutOpenTasks(
-  { array, folder, folderSeen }: RunRequest,
+  { array, demand, folder, folderSeen }: RunRequest,
   open: readonly OpenTask[],
   resumes: boolean,
 ): string[] {
@@ -44,7 +47,9 @@ export function warnAboutOpenTasks(
   const sweep = open.findLast((one) => isSingle && one.isUnfinishedArray)?.taskId
   const sharing = open.findLast((one) => checkpoint !== undefined && one.checkpoint === checkpoint)?.taskId
   const away = open.findLast((one) => sharing === undefined && one.isOutOfReach)?.taskId
-  const arrived = open.findLast((one) => one.arrivesLate)?.taskId
+  // The results of a server are the data that its retry is meant to get.
+  const isServerRetry = restartsAlways(demand?.resources) && folderSeen?.retried !== undefined
+  const arrived = open.findLast((one) => !isServerRetry && one.arrivesLate)?.taskId
   // `populi retry` has a warning of its own for the task that it repeats.
   const resumed = open
     .filter(({ taskId }) => taskId !== folderSeen?.retried)
@@ -62,6 +67,15 @@ export function warnAboutOpenTasks(
       `task ${away} from this folder is or was just out of reach; if it has ended, this task can get and overwrite its results, even if you have cancelled it, cleaned the folder or moved files aside since; to avoid that, cancel this task and tidy up after \`populi wait ${away}\``,
   ].flatMap((warning) => warning ?? [])
 }
+
+export const warnAboutMissingResults = (open: readonly OpenTask[]): string[] =>
+  open
+    .filter(({ isArriving, isOutOfReach }) => isArriving || isOutOfReach)
+    .slice(-1)
+    .map(
+      ({ taskId }) =>
+        `the copy may lack results of task ${taskId}, which had not arrived when it began; copy again after \`populi wait ${taskId}\``,
+    )
 
 /** Warns of the tasks in `--after` whose files are still on their worker, as after a cancel or a reboot. */
 export const warnAboutLeftFiles = (before: readonly TaskView[], path: string | undefined): string[] =>

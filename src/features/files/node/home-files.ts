@@ -153,7 +153,8 @@ export class SubmitterFiles implements ResultDownloadService {
       // The user expects the results of `--after`, but may believe that a cleanup has removed some.
       const open = (await this.init.listOpenTasks(path)).map((one) => {
         const { taskId, isOutOfReach = false, arrivesLate = false } = one
-        return isInIdRanges(taskId, after) ? { taskId, isOutOfReach, arrivesLate } : one
+        const isOnlyUnseen = one.path !== path || isInIdRanges(taskId, after)
+        return isOnlyUnseen ? { taskId, path: one.path, isOutOfReach, arrivesLate } : one
       })
       const warnings = [
         ...warnAboutLeftFiles(before, path),

@@ -33,6 +33,7 @@ import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
 import { CopyCoordinator } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATH_RESOLVER } from './copy-paths.ts'
+import { type OpenTask, warnAboutMissingResults } from './earlier-tasks.ts'
 import { type FileTransferNetwork, isTransientTransferError, resolveTransferSource } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { type NodeFreeSpaceLookup, SubmitterFiles } from './home-files.ts'
@@ -95,10 +96,14 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const keeperFiles = new KeeperFiles(parts)
   const openTasks = (): TaskId[] => [...tasksWithFiles(submitter.records()), ...keeperFiles.handed()]
   const own = new OwnTasks(host, parts.transport)
+  const listOpenTasks = async (path: string): Promise<readonly OpenTask[]> => [
+    ...own.listOpen(path),
+    ...(await keeperFiles.handedFrom(path)),
+  ]
   const home = new SubmitterFiles({
     ...parts,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
-    listOpenTasks: async (path) => [...own.listOpen(path), ...(await keeperFiles.handedFrom(path))],
+    listOpenTasks,
     listServers: () => [...own.listServers(), ...keeperFiles.handedServers()],
     onSubmitted: (path) => {
       for (const one of submitter.all()) if (one.task.record.folder?.path === path) one.markResultsSeen()
@@ -138,7 +143,12 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     if (submitter.get(id) !== undefined) return pathIn(id, path, use)
     return host.control.as('node', FILES_CALLS).taskPath(id, { path, use })
   }
-  const copies = new CopyCoordinator({ ...parts, paths, inTask })
+  const awaitResults = async (path: string): Promise<readonly string[]> => {
+    const arriving = (await listOpenTasks(path)).filter(({ isArriving }) => isArriving)
+    await Promise.all(Array.from(new Set(arriving.map((one) => one.path)), (one) => keeperFiles.catchUp(one)))
+    return warnAboutMissingResults(await listOpenTasks(path))
+  }
+  const copies = new CopyCoordinator({ ...parts, paths, inTask, awaitResults })
   serveTaskFiles(
     host,
     { ...parts, paths, lastCheckpoints, catchUp: checkpoints.catchUp },

@@ -43,7 +43,7 @@ export class KeeperFiles {
   offered: () => ReadonlyMap<TaskId, PeerId> = () => new Map()
   /** The tasks whose results may still come from a keeper. */
   handed: () => readonly TaskId[] = () => []
-  /** The open tasks from a folder that were handed to keepers. */
+  /** The open tasks that were handed to keepers, from a folder and from those above or below it. */
   handedFrom: (folder: string) => Promise<readonly OpenTask[]> = async () => []
   handedServers: () => readonly EarlierServer[] = () => []
   /** Called when a new task from the folder has got its warnings. */

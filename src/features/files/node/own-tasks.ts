@@ -3,6 +3,7 @@
 import type { PeerId, UnixMs } from '../../../base/index.ts'
 import { buildTaskView, type Host, type Transport } from '../../../node/index.ts'
 import { hasEndlessAttempts, hasLateResults, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
+import { areOverlapping } from '../core/index.ts'
 import type { EarlierServer } from './earlier-servers.ts'
 import type { OpenTask } from './earlier-tasks.ts'
 
@@ -23,20 +24,24 @@ export class OwnTasks {
     })
   }
 
-  listOpen(path: string): OpenTask[] {
+  /** Lists the tasks of the folder at `place`, and of those above or below it. */
+  listOpen(place: string): OpenTask[] {
     return this.host.node.submitter.all().flatMap(({ task: { record }, isEnded, resultDownload }) => {
       const { taskId, partOf, folder, array, work } = record
-      if (folder?.path !== path) return []
+      if (folder === undefined || !areOverlapping(folder.path, place)) return []
+      const { path } = folder
       if (partOf !== undefined)
-        return !isEnded && this.isOutOfReach(record) ? { taskId: partOf, isOutOfReach: true } : []
+        return !isEnded && this.isOutOfReach(record) ? { taskId: partOf, path, isOutOfReach: true } : []
       const arrivesLate = folder.isLate === true || (resultDownload.isExpected && hasLateResults(record))
       const checkpoint = uploadedFolderOf(work)?.checkpoint
       const cancelled = record.state === 'cancelled' ? { checkpoint, folder } : undefined
       if (isEnded && !resultDownload.isExpected && !folder.unfetched?.expected)
-        return { taskId, arrivesLate, cancelled }
+        return { taskId, path, arrivesLate, cancelled }
       return {
         taskId,
+        path,
         arrivesLate,
+        isArriving: isEnded,
         isUnfinishedArray: array !== undefined && !isEnded,
         checkpoint,
         isOutOfReach: this.isOutOfReach(record),

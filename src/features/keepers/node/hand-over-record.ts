@@ -112,9 +112,12 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
             ...there,
             atUnixMs: folder.home?.atUnixMs ?? there.atUnixMs,
             beside: [...there.beside, ...beside],
-            names: there.names.map(
-              (name) => (view.array ? undefined : beside.findLast(({ path }) => path === name)?.as) ?? name,
-            ),
+            names: there.names.map((name) => {
+              const moved = beside.findLast(
+                ({ path }) => name.startsWith(`${path}/`) || (path === name && !view.array),
+              )
+              return moved ? moved.as + name.slice(moved.path.length) : name
+            }),
             stayed: request?.folder?.deletes ? (folder.home?.stayed ?? []) : there.stayed,
             refused: refused ?? there.refused,
             ...(merged?.length && { merged }),

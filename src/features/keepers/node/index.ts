@@ -3,11 +3,12 @@ import { findNewWorkBlocker } from '../../../membership/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
-import { filesFeature, type KeeperFiles } from '../../files/index.ts'
+import { areOverlapping, filesFeature, type KeeperFiles } from '../../files/index.ts'
 import { findKeeperBlocker } from './choice.ts'
 import { KeeperResultDownloader } from './downloads.ts'
 import {
   type HandOverRecord,
+  hasNewResults,
   isAwaitingKeeperReply,
   isHandOverAbandoned,
   toLocalTaskView,
@@ -172,20 +173,24 @@ function informFiles(
 
   files.handed = () => handOvers.all().flatMap(({ taskId, state }) => (state === 'over' ? [] : taskId))
   const isThere = (peer: PeerId): boolean => describeKeeperCandidate(host, peer).isThere
-  files.handedFrom = async (path) => {
-    const kept = handOvers.all().filter(({ state, folder }) => state === 'kept' && folder?.path === path)
+  files.handedFrom = async (place) => {
+    const listRelated = (): readonly HandOverRecord[] =>
+      handOvers.all().filter(({ folder }) => folder !== undefined && areOverlapping(folder.path, place))
+    const kept = listRelated().filter(({ state }) => state === 'kept')
     const stale = await handOvers.renewReports(kept.map(({ keeper }) => keeper.peer))
-    return handOvers.all().flatMap((entry) => {
+    return listRelated().map((entry) => {
       const { taskId, keeper, request, task, folder, state, isUnsent } = entry
-      if (folder?.path !== path) return []
+      const path = folder?.path ?? place
       const arrivesLate = downloads.arrivesLate(entry)
-      if (isHandOverAbandoned(entry)) return { taskId, isOutOfReach: true }
+      if (isHandOverAbandoned(entry)) return { taskId, path, isOutOfReach: true }
       const checkpoint = request?.folder?.checkpoint
       const cancelled = task.state === 'cancelled' ? { checkpoint, folder: task.folder } : undefined
-      if (state === 'over') return { taskId, arrivesLate, cancelled }
+      if (state === 'over') return { taskId, path, arrivesLate, cancelled }
       return {
         taskId,
+        path,
         arrivesLate,
+        isArriving: hasNewResults(entry) || (task.state === 'completed' && task.folder?.home === undefined),
         isUnfinishedArray: (task.array ?? request?.array) !== undefined && task.endedUnixMs === undefined,
         checkpoint,
         isOutOfReach: !isUnsent && (stale.includes(keeper.peer) || !isThere(keeper.peer)),

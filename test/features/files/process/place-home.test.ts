@@ -367,3 +367,26 @@ describe('a file that comes home', () => {
     expect(read(request.folder)).toEqual({ a: '1', b: '2', c: '3' })
   })
 })
+
+describe('a folder that is empty here', () => {
+  /** The results in `out` are made `agoMs` before now. */
+  function prepareEmpty(agoMs: number, renew: (request: PlaceResultsRequest) => void): PlaceResultsRequest {
+    const versions = { sent: { 'out/old': 'old' }, here: {}, back: { 'out/old': 'old', 'out/new': 'new' } }
+    const request = prepare({ ...versions, deletes: false, isHashed: false })
+    renew(request)
+    return { ...request, entries: request.entries.map((one) => ({ ...one, ctimeMs: Date.now() - agoMs })) }
+  }
+  const byUser = ({ folder }: PlaceResultsRequest) => mkdirSync(join(folder, 'out'))
+  const byEarlierResult = (request: PlaceResultsRequest) =>
+    placeDownloadedResults({ ...request, entries: request.entries.filter(({ kind }) => kind === 'folder') })
+
+  test.each([
+    ['the user made it after the results', 60_000, byUser, 'out.from-attic-98/new'],
+    ['the user made it before the results', -60_000, byUser, 'out/new'],
+    ['an earlier result made it', 60_000, byEarlierResult, 'out/new'],
+  ])('%s', (_, agoMs, renew, path) => {
+    const request = prepareEmpty(agoMs, renew)
+    placeDownloadedResults(request)
+    expect(read(request.folder)).toEqual({ [path]: 'new' })
+  })
+})

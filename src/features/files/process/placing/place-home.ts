@@ -1,11 +1,12 @@
-import { readdirSync, rmdirSync } from 'node:fs'
+import { readdirSync, rmdirSync, utimesSync } from 'node:fs'
 import { posix } from 'node:path'
-import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   type Entry,
   findDatabaseOfJournal,
   indexByPath,
   isConfigOrGitFileName,
+  isFile,
   isJournalOfResult,
   isRepositoryName,
   nameOf,
@@ -41,6 +42,7 @@ export interface PlaceResultsRequest {
 
 /** A file system returns these errors for a name that it rejects. */
 const REFUSED_NAME = ['EINVAL', 'EILSEQ', 'ENAMETOOLONG']
+const BACKDATED_MS = 1000
 
 /**
  * Moves downloaded results into the user's folder without losing any local file. The call is idempotent, so it can be
@@ -180,16 +182,32 @@ class Placement {
   }
 
   private placeFolder(path: string, mode: number): string {
-    for (let count = isConfigOrGitFileName(nameOf(path)) ? 1 : 0; ; count++) {
+    const isTaken = isConfigOrGitFileName(nameOf(path)) || this.wasRenewedAfterResults(path)
+    for (let count = isTaken ? 1 : 0; ; count++) {
       const as = count === 0 ? path : this.placer.besideName(path, count)
       if (this.placer.stat(as) === undefined) this.makeFolder(as, mode)
       if (this.landing.enters(as)) return as
     }
   }
 
+  /**
+   * Whether the user has replaced a folder with an empty one after the results in it were made, as `mv out old; mkdir out` does.
+   * Had the command run here, they would not be in the new folder, where the next command uses or overwrites them.
+   */
+  private wasRenewedAfterResults(path: string): boolean {
+    const here = this.request.sent.get(path)?.kind === 'folder' ? this.placer.stat(path) : undefined
+    if (here?.isDirectory() !== true || here.mtimeMs !== here.birthtimeMs) return false
+    if (readdirSync(this.placer.at(path)).length > 0) return false
+    const inside = this.request.entries.filter(isFile).filter((one) => one.path.startsWith(`${path}/`))
+    return inside.length > 0 && inside.every(({ ctimeMs }) => ctimeMs > 0 && ctimeMs < here.birthtimeMs)
+  }
+
   private makeFolder(path: string, mode: number): void {
     try {
       this.moves.makeFolder(this.placer.at(path), mode)
+      // The earlier time tells this folder from one that the user has just made.
+      const earlier = new Date(Date.now() - BACKDATED_MS)
+      tryOrUndefined(() => utimesSync(this.placer.at(path), earlier, earlier))
     } catch (thrown) {
       // A file with this name was created concurrently.
       if (systemErrorCode(thrown) !== 'EEXIST') throw thrown
