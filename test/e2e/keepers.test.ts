@@ -1,7 +1,7 @@
 /** Tasks that are typed on a laptop, and go on at their keeper while it sleeps. */
 
 import { once } from 'node:events'
-import { existsSync, mkdirSync, renameSync } from 'node:fs'
+import { mkdirSync, renameSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -489,15 +489,26 @@ it.each(['nas', 'here'])(
 )
 
 it.each(['nas', 'here'])(
-  '3 real nodes, keeper %s: a copy just as the lid opens has the results, or says so',
+  '3 real nodes, keeper %s: a copy just as the lid opens says that it lacks results',
   async (keeper) => {
-    const old = await endWhileLaptopSleeps(['--files', '--keeper', keeper, '--on', 'desk'])
+    await mkdir(join(project, 'out'))
+    // The results cannot arrive during the copy.
+    const [holder, target] = keeper === 'nas' ? [nas, 'desk'] : [desk, 'nas']
+    const options = ['--files', '--keeper', keeper, '--on', 'desk']
+    const old = await endWhileLaptopSleeps(options, () => sleeps(holder))
 
-    const { code, err } = await typed(laptop, 'cp', '.', `desk:${outside}/backup`)
+    // A copy is refused until the laptop has reconnected.
+    let copied: { code: number | null; err: string } = { code: null, err: '' }
+    await expect
+      .poll(async () => {
+        copied = await typed(laptop, 'cp', 'out', `${target}:${outside}/backup`)
+        return copied.code
+      })
+      .toBe(0)
 
-    const hasResults = existsSync(join(outside, 'backup/out/model'))
-    const isRefused = code === 4
-    expect(isRefused || hasResults || err.includes(`may lack results of task ${old}`), err).toBe(true)
+    holder.signal('SIGCONT')
+    expect(copied.err).toContain(`may lack results of task ${old}`)
+    await untilConnected(mesh.nodes)
     await typed(laptop, 'wait', old)
   },
 )
