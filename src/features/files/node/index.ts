@@ -144,7 +144,9 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     return host.control.as('node', FILES_CALLS).taskPath(id, { path, use })
   }
   const awaitResults = async (path: string): Promise<readonly string[]> => {
-    const arriving = (await listOpenTasks(path)).filter(({ isArriving }) => isArriving)
+    const open = await listOpenTasks(path)
+    const arriving = open.filter(({ isArriving }) => isArriving)
+    if (arriving.length === 0) return warnAboutMissingResults(open)
     await Promise.all(Array.from(new Set(arriving.map((one) => one.path)), (one) => keeperFiles.catchUp(one)))
     return warnAboutMissingResults(await listOpenTasks(path))
   }
