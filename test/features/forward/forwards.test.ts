@@ -56,7 +56,8 @@ it('2 machines: localhost here is the port there, and events at both say who ope
 })
 
 it('2 machines: a program that listens on ::1 only is reached', async () => {
-  const port = await scene.program(echo, 0, '::1')
+  // Another program may have the same port on 127.0.0.1, which is tried first.
+  const port = await scene.program(echo, await scene.silentPort(), '::1')
   expect(await ask(scene.open({ port }).port, 'hello')).toBe('hello')
 })
 
