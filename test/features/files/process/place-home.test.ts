@@ -389,4 +389,10 @@ describe('a folder that is empty here', () => {
     placeDownloadedResults(request)
     expect(read(request.folder)).toEqual({ [path]: 'new' })
   })
+
+  test('the old one was not uploaded, as when git ignores it', () => {
+    const request = prepareEmpty(60_000, byUser)
+    placeDownloadedResults({ ...request, sent: new Map() })
+    expect(read(request.folder)).toEqual({ 'out.from-attic-98/new': 'new' })
+  })
 })

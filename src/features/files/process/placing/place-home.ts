@@ -195,7 +195,7 @@ class Placement {
    * Had the command run here, they would not be in the new folder, where the next command uses or overwrites them.
    */
   private wasRenewedAfterResults(path: string): boolean {
-    const here = this.request.sent.get(path)?.kind === 'folder' ? this.placer.stat(path) : undefined
+    const here = this.placer.stat(path)
     if (here?.isDirectory() !== true || here.mtimeMs !== here.birthtimeMs) return false
     if (readdirSync(this.placer.at(path)).length > 0) return false
     const inside = this.request.entries.filter(isFile).filter((one) => one.path.startsWith(`${path}/`))
