@@ -129,7 +129,7 @@ function unreachableFilesText(old: TaskView): string | undefined {
 function retryText(task: TaskView): string | undefined {
   const { typedOn, folder, noKeeper } = task
   if (folder?.isCopy === true)
-    return `the task has the files that ${typedOn} uploaded last; \`populi retry\` on ${typedOn} would upload its edits`
+    return `the task has the files that ${typedOn} uploaded last to the keeper; \`populi retry\` on ${typedOn} would upload its edits`
   if (noKeeper !== undefined)
     return `this machine has to stay on, because no other machine keeps the task (${noKeeper})`
   return typedOn && formatKeeperNote(task)
