@@ -513,6 +513,24 @@ it.each(['nas', 'here'])(
   },
 )
 
+it.each(['nas', 'here'])('3 real nodes, keeper %s: overwritten results can be restored', async (keeper) => {
+  const script = `${until('go')}; mkdir -p out; echo $POPULI_ARRAY_INDEX > out/r$POPULI_ARRAY_INDEX; ln -sf out latest`
+  const options = ['--files', '--keeper', keeper, '--on', 'desk', '--array', '1-2']
+  const sweep = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
+  expect(await typed(laptop, 'files', sweep, '--to', 'old')).toMatchObject({ code: 4 })
+  await writeFile(join(outside, 'go'), '')
+  await typed(laptop, 'wait', sweep)
+  await writeFile(join(project, 'out/r1'), 'mine')
+  await rm(join(project, 'out/r2'))
+
+  expect(await typed(laptop, 'files', sweep, '--to', 'old')).toMatchObject({ code: 0, err: '' })
+  const inPlace = await typed(laptop, 'files', sweep, '--to', '.')
+
+  expect(await Promise.all(['old/out/r1', 'old/latest/r2'].map(read))).toEqual(['1\n', '2\n'])
+  const [beside = ''] = /out\/r1\.from-task-\d+/.exec(inPlace.err) ?? []
+  expect(await Promise.all(['out/r1', beside, 'out/r2'].map(read))).toEqual(['mine', '1\n', '2\n'])
+})
+
 it.each(['nas', 'here'])('3 real nodes, keeper %s: a wait names late results once', async (keeper) => {
   const options = ['--files', '--keeper', keeper, '--on', 'desk']
   const old = await endWhileLaptopSleeps(options)

@@ -39,6 +39,24 @@ export const FILE_TRANSFER_ERRORS = {
     5,
     'try again; `populi nodes` shows whether that machine was started again',
   ),
+  'files.not_downloaded': entry(
+    'the results of task {taskId} are not all on this machine',
+    409,
+    4,
+    'when it has ended, `populi files {taskId} --get` downloads them to the machine where it was typed',
+  ),
+  'files.not_stored': entry(
+    'the store of this machine no longer has {paths}',
+    404,
+    3,
+    '`populi retry` makes them again',
+  ),
+  'files.too_many_retries': entry(
+    'the keeper has repeated tasks too often from one upload of the folder',
+    409,
+    4,
+    '`populi retry` on the machine where the task was typed uploads it again',
+  ),
   'files.forgotten': entry(
     'this machine keeps no files of {id}',
     404,

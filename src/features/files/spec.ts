@@ -157,6 +157,15 @@ export const FILES_CALLS = {
     atWorker: true,
     audit: NO_AUDIT,
   }),
+  /** Copies results that this machine has downloaded from its store into a folder. */
+  copyResults: defineCall({
+    route: 'POST /v1/results/copy',
+    roles: ADMIN,
+    input: z.object({ task: taskIdField, to: end.shape.path.startsWith('/') }),
+    output: z.object({ ...size, beside: list(text), missing: list(text) }),
+    isSlow: true,
+    audit: ({ task, to }) => ({ action: 'files.copy', subject: `results of ${task} to ${to}` }),
+  }),
   /** Downloads or deletes the results of a task that wait at its worker. */
   results: defineCall({
     route: 'POST /v1/tasks/:id/files',

@@ -348,6 +348,7 @@ export class FakeControl implements NodeControl {
   artifact: NodeControl['artifact'] = () => notKnown('artifact')
   snapshot: NodeControl['snapshot'] = () => notKnown('snapshot')
   taskPath: NodeControl['taskPath'] = () => notKnown('path')
+  copyResults: NodeControl['copyResults'] = () => notKnown('results')
 
   run: Run = (request, report, signal) => {
     this.runs.push(request)

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { CodedError, type TaskId } from '../../../base/index.ts'
 import {
@@ -14,7 +15,9 @@ import {
   findWaitingResults,
   formatDownloadRemarks,
   formatDownloadSummary,
+  formatFileCountAndSize,
   formatPathsKeptOnWorker,
+  formatTruncatedList,
   printable,
 } from '../../../cli/render/index.ts'
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
@@ -28,6 +31,7 @@ const EXIT_NOT_NOW = 5
 interface FilesOptions {
   readonly on?: string
   readonly get?: boolean
+  readonly to?: string
   readonly attempt?: number
   readonly delete?: boolean
 }
@@ -40,7 +44,8 @@ export function addFiles(cli: Cli, program: Command): void {
       'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when it needs the space. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get downloads them. For a running task, --get fetches what it has made so far.',
     examples: ['populi files --on nas', 'populi files 62290318 --get'],
     run: async (options, [task]) => {
-      if (task === undefined)
+      if (options.to !== undefined) await copyResults(cli, task, options.to, options)
+      else if (task === undefined)
         await (options.get && options.attempt === undefined ? getAllResults : showKept)(cli, options)
       else if (options.on !== undefined) await showKeptResults(cli, await cli.task(task), options)
       else await showResults(cli, await cli.task(task, options.delete), options)
@@ -52,6 +57,10 @@ export function addFiles(cli: Cli, program: Command): void {
       'show what this machine keeps, instead of the own one; with a task, how to copy its results from there',
     )
     .option('--get', 'download the files of the task; without a task, all results that wait for this machine')
+    .option(
+      '--to <folder>',
+      'copy the downloaded results of the task into this folder, as the task has made them',
+    )
     .option(
       '--attempt <n>',
       'the files of this earlier attempt, which `populi task` lists',
@@ -82,6 +91,29 @@ async function showKeptResults(
   await cli.answer({ node, results: results.filter(({ taskId }) => taskId === id) }, (view) =>
     formatKeptResults(view, id),
   )
+}
+
+async function copyResults(
+  cli: Cli,
+  name: string | undefined,
+  to: string,
+  options: FilesOptions,
+): Promise<void> {
+  const { on, get, attempt, delete: deletes } = options
+  if (name === undefined) throw refused('--to', 'no task', 'the id of a task: `populi files 4711 --to old`')
+  if (get || deletes || (on ?? attempt) !== undefined)
+    throw refused('--to', to, 'a task only without --get, --delete, --on and --attempt')
+  await checkNodeSupportsOptions(cli, { '--to': to }, '0.4')
+  const task = await cli.task(name)
+  const copied = await cli.clientOf(FILES_CALLS).copyResults({ task, to: resolve(cli.io.cwd, to) })
+  await cli.answer(
+    copied,
+    () => `${formatFileCountAndSize(copied)} of task ${task} went to ${printable(to)}\n`,
+  )
+  if (copied.beside.length > 0)
+    await cli.say(`populi: names were taken, so some lie beside: ${formatTruncatedList(copied.beside)}\n`)
+  if (copied.missing.length > 0)
+    throw new CodedError('files.not_stored', { paths: formatTruncatedList(copied.missing) })
 }
 
 async function getAllResults(cli: Cli, { on, delete: deletes }: FilesOptions): Promise<void> {
@@ -129,7 +161,7 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   const { state, files = 0, atUnixMs = begunMs } = task.folder?.home ?? {}
   if (get && !cli.json && state === 'home' && files > 0 && atUnixMs < begunMs)
     await cli.say(
-      `populi: that was before this command; ${task.node ?? 'a worker'} keeps results only until they are downloaded\n`,
+      `populi: that was before this command; ${task.node ?? 'a worker'} keeps results only until they are downloaded, but \`populi files ${id} --to FOLDER\` copies them from this machine's store\n`,
     )
 }
 

@@ -16,12 +16,21 @@ interface NewServer {
   readonly path: string
 }
 
-/** The size of a file or folder, or `undefined` if it does not exist. */
-type SizeLookup = (path: string) => number | undefined
+/** `undefined` if the file or folder does not exist. */
+type StatLookup = (path: string) => { readonly size: number; readonly ctimeMs: number } | undefined
 
 /** Data that git ignores would be left out once the user has opened it. */
 export const listServerData = (servers: readonly EarlierServer[], path: string): string[] =>
   servers.flatMap(({ task, downloaded }) => (task.folder?.path === path ? downloaded : []))
+
+export const warnAboutRunningServer = (servers: readonly EarlierServer[], path: string): string[] =>
+  servers
+    .filter(({ task }) => task.folder?.path === path && task.endedUnixMs === undefined)
+    .slice(-1)
+    .map(
+      ({ task: { taskId } }) =>
+        `task ${taskId} runs a server from this folder in another copy, so this command cannot change its data, and sees only what \`populi files ${taskId} --get\` has fetched`,
+    )
 
 const withoutNumbers = (argv: readonly string[]): string => argv.join(' ').replaceAll(/\d+/g, '0')
 
@@ -39,13 +48,13 @@ const areAlike = (one: EarlierServer['task'], other: NewServer): boolean =>
 export function checkServerData(
   server: NewServer,
   earlier: readonly EarlierServer[],
-  sizeAt: SizeLookup,
+  statAt: StatLookup,
 ): string[] {
   const { path } = server
   const servers = earlier.toSorted((one, other) => one.task.createdUnixMs - other.task.createdUnixMs)
   const here = servers.map(({ task }) => task).filter(({ folder }) => folder?.path === path)
   for (const { taskId, folder } of here.filter((task) => areAlike(task, server))) {
-    const open = folder?.home?.beside.find(({ as }) => sizeAt(`${path}/${as}`) !== undefined)
+    const open = folder?.home?.beside.find(({ as }) => statAt(`${path}/${as}`) !== undefined)
     if (open !== undefined)
       throw new CodedError('files.server_conflict', { taskId, path: open.path, as: open.as })
   }
@@ -53,7 +62,7 @@ export function checkServerData(
   const running = here.findLast(({ endedUnixMs }) => endedUnixMs === undefined)?.taskId
   const isMoved = (task: EarlierServer['task']): boolean =>
     (task.name === undefined || server.name === undefined || areAlike(task, server)) &&
-    sizeAt(task.folder?.path ?? '') === undefined
+    statAt(task.folder?.path ?? '') === undefined
   const last =
     servers.findLast(({ task }) => task.folder?.path === path || haveSameName(task, server)) ??
     servers.findLast(({ task }) => isMoved(task)) ??
@@ -63,17 +72,17 @@ export function checkServerData(
       `this server starts without the data that task ${unfetched} has left on its worker; to keep that data, cancel this one, type \`populi files ${unfetched} --get\`, and submit it again; \`--delete\` instead discards the data`,
     running &&
       `task ${running} runs a server from this folder in another copy, so the two share no data; to replace it, cancel both and submit this one again`,
-    last && warnAboutOtherFolder(last, path, sizeAt),
+    last && warnAboutOtherFolder(last, path, statAt),
   ].flatMap((warning) => warning ?? [])
 }
 
 function warnAboutOtherFolder(
   { task: { taskId, folder, endedUnixMs }, downloaded }: EarlierServer,
   path: string,
-  sizeAt: SizeLookup,
+  statAt: StatLookup,
 ): string | undefined {
   if (folder === undefined || folder.path === path) return undefined
-  const isGone = sizeAt(folder.path) === undefined
+  const isGone = statAt(folder.path) === undefined
   const lacks = `if this folder was ${isGone ? 'moved' : 'copied'} from ${folder.path}, the server starts without the data of task ${taskId}`
   if (folder.home?.state !== 'home') {
     const fetch = `type \`populi files ${taskId} --get\``
@@ -83,8 +92,9 @@ function warnAboutOtherFolder(
     return `${lacks}; to keep that data, cancel ${endedUnixMs === undefined ? 'both' : 'this one'}, ${steps}`
   }
   const differing = downloaded.filter((name) => {
-    const size = sizeAt(`${folder.path}/${name}`)
-    return size !== undefined && size !== sizeAt(`${path}/${name}`)
+    const [original, copy] = [statAt(`${folder.path}/${name}`), statAt(`${path}/${name}`)]
+    // A database often keeps its size when it gets new rows.
+    return original !== undefined && (original.size !== copy?.size || original.ctimeMs > copy.ctimeMs)
   })
   return formatPathsByCause({ [`${lacks}, which is in that folder`]: differing })[0]
 }

@@ -1,6 +1,6 @@
 /** The submitter's side: scans the folders of this node's tasks, and downloads their results. */
 
-import { statSync } from 'node:fs'
+import { type Stats, statSync } from 'node:fs'
 import { isAbsolute, join, relative } from 'node:path'
 import {
   CodedError,
@@ -30,13 +30,19 @@ import {
 import { areNested, isAtOrBelow, isInIdRanges } from '../core/index.ts'
 import type {
   FilesClient,
+  FilesOpResult,
   GitState,
   ResultDownloadRequest,
   ScanRequest,
   ScanSummary,
   TransferSource,
 } from '../process/index.ts'
-import { checkServerData, type EarlierServer, listServerData } from './earlier-servers.ts'
+import {
+  checkServerData,
+  type EarlierServer,
+  listServerData,
+  warnAboutRunningServer,
+} from './earlier-servers.ts'
 import { type OpenTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-tasks.ts'
 import {
   type FileTransferNetwork,
@@ -101,9 +107,12 @@ export class SubmitterFiles implements ResultDownloadService {
     const { client, taskIds } = this.init
     const { names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() } } = request
     const { path, also, keep, checkpoint } = folder
-    const isOwnServer = restartsAlways(request.demand?.resources) && request.typedOn === undefined
-    const servers = isOwnServer ? this.init.listServers() : []
-    const aboutServers = checkServerData({ ...request, path }, servers, sizeAt)
+    const isServer = restartsAlways(request.demand?.resources)
+    const known = request.typedOn === undefined ? this.init.listServers() : []
+    const servers = isServer ? known : []
+    const aboutServers = isServer
+      ? checkServerData({ ...request, path }, servers, statAt)
+      : warnAboutRunningServer(known, path)
     const alsoIfThere = [...new Set([...(folder.alsoIfThere ?? []), ...listServerData(servers, path)])]
     const before =
       request.tasksBefore ??
@@ -282,6 +291,22 @@ export class SubmitterFiles implements ResultDownloadService {
     return home && { ...home, state: 'home' }
   }
 
+  /** @throws CodedError `task.files_absent`, `files.not_downloaded`, `files.forgotten` */
+  async copyResults(task: TaskView, to: string): Promise<FilesOpResult<'copyResults'>> {
+    const { taskId, folder, array, members = [], endedUnixMs } = task
+    if (folder === undefined) throw new CodedError('task.files_absent', { taskId })
+    const isComplete = endedUnixMs !== undefined && folder.unfetched === undefined
+    if (!isComplete || folder.isCopy || (folder.home?.state ?? 'home') !== 'home')
+      throw new CodedError('files.not_downloaded', { taskId })
+    const tasks = [
+      [Number(taskId), Number(taskId) + (array?.size ?? 0)],
+      ...members.map((one) => [Number(one.taskId), Number(one.taskId)]),
+    ]
+    const copied = await this.init.client.call('copyResults', { folder: folder.path, tasks, to })
+    if (copied.files + copied.missing.length === 0) throw new CodedError('files.forgotten', { id: taskId })
+    return copied
+  }
+
   async drop(record: TaskRecord, of?: EarlierAttempt): Promise<void> {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     await releaseFilesAndWait(this.init, attempt.peer, {
@@ -319,7 +344,7 @@ export class SubmitterFiles implements ResultDownloadService {
   }
 }
 
-const sizeAt = (path: string): number | undefined => tryOrUndefined(() => statSync(path).size)
+const statAt = (path: string): Stats | undefined => tryOrUndefined(() => statSync(path))
 
 function originOf(
   { taskId: task, folder, partOf = folder?.snapshot, work }: TaskRecord,

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { LIMITS, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
 import { findMatchingName } from '../../../base/values/index.ts'
-import type { TaskView } from '../../../node/control/index.ts'
+import { CORE_CALLS, type TaskView } from '../../../node/control/index.ts'
 import {
   buildPeerContext,
   buildTaskView,
@@ -163,6 +163,8 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
       taskPath: (id, asked) => pathIn(id, asked.path, asked.use).then(({ node, path }) => ({ node, path })),
       kept: (request) => kept.ask(request),
       snapshot: (request) => handleSnapshotRequest(home, client, request),
+      copyResults: async ({ task, to }) =>
+        home.copyResults(await host.control.as('node', CORE_CALLS).task(task), to),
       results: (id, request) => results(submitter.find(taskId(id)), submitter.membersOf(taskId(id)), request),
     },
     taskFiles,

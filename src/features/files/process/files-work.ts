@@ -22,6 +22,7 @@ import {
   type ServedTreeAccess,
 } from './operations.ts'
 import { Downloads } from './placing/downloads.ts'
+import { copyStoredResults } from './placing/stored-results.ts'
 import { Checkpoints, listSettledCheckpoints } from './store/checkpoints.ts'
 import { nextPendingResultTree, receiveSnapshot } from './store/keeping.ts'
 import { Snapshots } from './store/snapshots.ts'
@@ -80,6 +81,7 @@ export class FilesOperationRunner {
     bringHome: (request, running) => this.downloads.bring(request, running),
     restoreRecent: (request) => this.copies.restoreRecent(request),
     placeCheckpoints: (request) => this.downloads.placeCheckpoints(request),
+    copyResults: (request) => copyStoredResults(this.store, request),
     copy: (request, running) => this.copy(request, running),
     recordCopied: (request) =>
       this.downloads.recordCopied(

@@ -12,6 +12,7 @@ export {
   type CopySummary,
   type DownloadSummary,
   type FilesOpRequest,
+  type FilesOpResult,
   type FileTreeDescriptor,
   type Progress,
   progressSchema,

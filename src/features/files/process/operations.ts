@@ -321,6 +321,11 @@ export const FILES_PROCESS_OPERATIONS = {
     request: z.strictObject({ ...homeRequest, below: z.string() }),
     result: downloadSummarySchema,
   },
+  /** Copies the stored results of the tasks in the inclusive id ranges into `to`. `missing` names files that the store no longer has. */
+  copyResults: {
+    request: z.strictObject({ folder: z.string(), tasks: z.array(z.array(count)), to: z.string() }),
+    result: z.strictObject({ files: count, bytes: count, beside: paths, missing: paths }),
+  },
   /** Marks the files that `copy` wrote to `to` as interim results of a running task, so that its later results may overwrite them. */
   recordCopied: {
     request: z.strictObject({ task: z.string(), folder: z.string(), to: z.string() }),

@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest'
-import { checkServerData } from '../../../../src/features/files/node/earlier-servers.ts'
+import {
+  checkServerData,
+  warnAboutRunningServer,
+} from '../../../../src/features/files/node/earlier-servers.ts'
 
 const WEB = { name: 'web', argv: ['python3', 'app.py', '8000'] }
 const OTHER = { name: 'wiki', argv: ['wiki', 'serve'] }
@@ -18,7 +21,9 @@ const ended = (state: string, beside: object[] = [], more = {}) => ({
 const running = ended('', [], { endedUnixMs: undefined, folder: { path: '/a' } })
 
 const check = (server: typeof WEB, path: string, earlier: object[], disk: Record<string, number>) =>
-  checkServerData({ ...server, path }, earlier as never, (one) => disk[one]).join('\n')
+  checkServerData({ ...server, path }, earlier as never, (one) =>
+    disk[one] === undefined ? undefined : { size: disk[one], ctimeMs: disk[`${one} changed`] ?? 0 },
+  ).join('\n')
 
 it.each([
   ['its folder', '/a', ended('kept'), { '/a': 0 }, 'has left on its worker'],
@@ -26,6 +31,13 @@ it.each([
   ['a copy', '/b', ended('kept'), { '/a': 0 }, 'copy the folder again'],
   ['a copy, while it runs', '/b', running, { '/a': 0 }, 'cancel both'],
   ['an older copy', '/b', ended('home'), { '/a': 0, '/a/app.db': 9, '/b/app.db': 4 }, 'that folder: app.db'],
+  [
+    'an older copy of the same size',
+    '/b',
+    ended('home'),
+    { '/a': 0, '/a/app.db': 9, '/a/app.db changed': 1, '/b/app.db': 9 },
+    'that folder: app.db',
+  ],
   ['the renamed folder', '/b', ended('waiting'), {}, 'move the folder back to /a'],
 ])('a server from %s is told of the data that it lacks', (_, path, earlier, disk, says) => {
   expect(check(WEB, path, [earlier], disk)).toContain(says)
@@ -49,6 +61,12 @@ it('a folder is not compared with its original once it has had a server of its o
 it('the warning is about the server of that name, not a newer one with the same program', () => {
   const newer = ended('home', [], { name: 'wiki', createdUnixMs: 3, folder: { path: '/c' } })
   expect(check(WEB, '/b', [ended('waiting'), newer], { '/c': 0 })).toContain('move the folder back to /a')
+})
+
+it('another command is told of a server only while that runs from its folder', () => {
+  expect(warnAboutRunningServer([running] as never, '/a').join()).toContain('`populi files 7 --get`')
+  expect(warnAboutRunningServer([running] as never, '/b')).toEqual([])
+  expect(warnAboutRunningServer([ended('home')] as never, '/a')).toEqual([])
 })
 
 it('a server is refused while its data lies under a conflict name', () => {

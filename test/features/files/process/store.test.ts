@@ -8,6 +8,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { mergeAppended, renameCollidingEntries } from '../../../../src/features/files/core/index.ts'
 import { FolderCopyIndex } from '../../../../src/features/files/process/copies/copy-record.ts'
 import { ResultLog } from '../../../../src/features/files/process/store/result-log.ts'
+import { Snapshots } from '../../../../src/features/files/process/store/snapshots.ts'
 import { FolderSnapshotStore } from '../../../../src/features/files/process/store/store.ts'
 import { FolderWatch } from '../../../../src/os/native/index.ts'
 import { Household } from './household.ts'
@@ -370,4 +371,39 @@ test('above its limit of files, the store deletes only what no task needs', asyn
   }
   expect([4, 3, 0].map(countAfter)).toEqual([4, 3, 2])
   expect(read((await mesh.begin('nas', waiting)).folder, 'a')).toBe('newer')
+})
+
+test('results are copied as they came, and those that the store has lost are named', async () => {
+  const mesh = new Household()
+  const begun = await mesh.begin('attic', await mesh.submit())
+  write(begun.folder, { 'out/model': 'first', notes: 'mine' })
+  await mesh.end(begun)
+  await mesh.fetch(begun)
+  write(mesh.folder, { 'out/model': 'second' })
+  const tasks = [[Number(begun.task), Number(begun.task)]]
+  const copyTo = (name: string) =>
+    mesh.call('desk', 'copyResults', { folder: mesh.folder, tasks, to: join(mesh.root, name) })
+
+  expect(await copyTo('whole')).toMatchObject({ files: 2, missing: [] })
+  expect(read(mesh.root, 'whole/out/model')).toBe('first')
+  await evict(mesh)
+  expect(await copyTo('rest')).toMatchObject({ files: 1, missing: ['out/model'] })
+  expect(read(mesh.root, 'rest/notes')).toBe('mine')
+})
+
+test('a keeper refuses a retry that it could not order after the earlier ones', async () => {
+  const mesh = new Household()
+  const [{ task }, copy] = [await mesh.submit(), 'desk-one']
+  await mesh.served('desk', { kind: 'sent', task, isForKeeper: true }, (from) =>
+    mesh.call('nas', 'receiveSnapshot', { task, copy, name: 'project', from, wanted: [] }),
+  )
+  const store = new FolderSnapshotStore(join(mesh.root, 'nas'))
+  const { folder, snapshot } = store.snapshotOf(task)
+  const since = vi.spyOn(store.log, 'since')
+  const retryAfter = (retries: number) => {
+    since.mockReturnValue([{ order: snapshot.order + 0.5 + (retries - 1) / 2048 }] as never)
+    return new Snapshots(store).scan({ task: `${retries}`, folder, also: [] })
+  }
+  await retryAfter(1023)
+  await expect(retryAfter(1024)).rejects.toMatchObject({ code: 'files.too_many_retries' })
 })

@@ -74,11 +74,12 @@ export class Snapshots {
     })
   }
 
-  /** The order of a retry at a keeper, which must see the results of earlier retries. The owner's orders are whole numbers. */
+  /** The order of a retry at a keeper, which must see the results of earlier retries. The owner's orders are whole numbers, so 1,024 fit in. */
   private orderAfter({ folder, snapshot: { order, since } }: Snapshot): number {
     const retried = this.store.log.since(folder, since).filter((one) => one.order < order + 1)
     const next = retried.reduce((most, one) => Math.max(most, one.order + RETRY_STEP), order + 0.5)
-    return Math.min(next, order + 1 - RETRY_STEP)
+    if (next >= order + 1) throw new CodedError('files.too_many_retries', {})
+    return next
   }
 
   async edits({ task, untilUnixMs }: FilesOpRequest<'edits'>): Promise<string[]> {

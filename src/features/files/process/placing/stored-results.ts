@@ -1,0 +1,80 @@
+/** Copies downloaded results out of the content store, where they outlast later changes of the user's folder. */
+
+import { randomUUID } from 'node:crypto'
+import { chmodSync, constants, mkdirSync, statSync, symlinkSync, utimesSync } from 'node:fs'
+import { copyFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { LIMITS } from '../../../../base/index.ts'
+import { decodeManifest, type Entry } from '../../core/index.ts'
+import { wrapWriteErrors } from '../disk.ts'
+import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
+import type { LoggedResult } from '../store/result-log.ts'
+import type { FolderSnapshotStore } from '../store/store.ts'
+import { chooseFileMode } from '../transfer/file-placer.ts'
+import { withLocalEntryNames } from '../transfer/pull.ts'
+import { DownloadStagingArea } from '../transfer/staging.ts'
+import { placeDownloadedResults } from './place-home.ts'
+
+/** No file in `to` is replaced: a result that differs from it gets a conflict name. */
+export async function copyStoredResults(
+  store: FolderSnapshotStore,
+  { folder, tasks, to }: FilesOpRequest<'copyResults'>,
+): Promise<FilesOpResult<'copyResults'>> {
+  const summary = { files: 0, bytes: 0, beside: [] as string[], missing: [] as string[] }
+  for (const result of withoutReplaced(store.log.ofTasks(folder, tasks))) {
+    const entries = decodeManifest(result.manifest)
+    using _held = store.hold(entries)
+    wrapWriteErrors(to, () => mkdirSync(to, { recursive: true }))
+    const staging = new DownloadStagingArea(to, randomUUID())
+    try {
+      const staged: Entry[] = []
+      const label = `task-${result.task}`
+      for (const [at, local] of withLocalEntryNames(staging.folder, entries, label).entries())
+        if (await stage(store, folder, entries[at] ?? local, `${staging.folder}/${local.path}`))
+          staged.push(local)
+        else summary.missing.push(local.path)
+      const { files, bytes, beside } = placeDownloadedResults({
+        folder: to,
+        staging: staging.folder,
+        entries: staged,
+        sent: new Map(),
+        deleted: [],
+        deletes: false,
+        label,
+      })
+      summary.files += files
+      summary.bytes += bytes
+      summary.beside.push(...beside.map(({ as }) => as))
+    } finally {
+      staging.remove()
+    }
+  }
+  const named = (paths: string[]): string[] => paths.slice(0, LIMITS.namedPathsMax)
+  return { ...summary, beside: named(summary.beside), missing: named(summary.missing) }
+}
+
+/** The final result of a task replaces those that were fetched while it ran, or from an earlier attempt. */
+function withoutReplaced(results: readonly LoggedResult[]): LoggedResult[] {
+  return [...Map.groupBy(results, ({ task }) => task).values()].flatMap((all) => {
+    const final = all.filter(({ isLayer, isInterim }) => isLayer && !isInterim)
+    return final.length > 0 ? final : all.slice(-1)
+  })
+}
+
+/** @returns whether the content is still stored. */
+async function stage(store: FolderSnapshotStore, folder: string, entry: Entry, at: string): Promise<boolean> {
+  if (entry.kind === 'folder') mkdirSync(at, { recursive: true })
+  else if (entry.kind === 'link') symlinkSync(entry.target, at)
+  else {
+    const found = store.locate(folder, entry)
+    if (found === undefined) return false
+    await copyFile(
+      typeof found === 'string' ? found : `${folder}/${found.path}`,
+      at,
+      constants.COPYFILE_FICLONE,
+    )
+    chmodSync(at, chooseFileMode(entry, statSync(dirname(at)).mode))
+    utimesSync(at, new Date(), new Date(entry.mtimeMs))
+  }
+  return true
+}
