@@ -5,13 +5,17 @@ import type { TaskView } from '../../../node/control/index.ts'
 import { formatPathsByCause } from '../core/index.ts'
 
 export interface EarlierServer {
-  readonly task: Pick<TaskView, 'taskId' | 'name' | 'argv' | 'createdUnixMs' | 'endedUnixMs' | 'folder'>
+  readonly task: Pick<
+    TaskView,
+    'taskId' | 'name' | 'node' | 'argv' | 'createdUnixMs' | 'endedUnixMs' | 'folder'
+  >
   /** Results that this machine has put into its folder. */
   readonly downloaded: readonly string[]
 }
 
 interface NewServer {
   readonly name?: string | undefined
+  readonly on?: string | undefined
   readonly argv: readonly string[]
   readonly path: string
 }
@@ -73,7 +77,18 @@ export function checkServerData(
     running &&
       `task ${running} runs a server from this folder in another copy, so the two share no data; to replace it, cancel both and submit this one again`,
     last && warnAboutOtherFolder(last, path, statAt),
+    warnAboutCaches(here.at(-1), server),
   ].flatMap((warning) => warning ?? [])
+}
+
+/** Caches stay on their worker, but a server may keep its state in one. */
+function warnAboutCaches(last: EarlierServer['task'] | undefined, { on }: NewServer): string | undefined {
+  if (last?.node === undefined || last.node === on) return undefined
+  const paths = (last.folder?.stays ?? [])
+    .filter(({ because }) => because === 'machine' || because === 'kept')
+    .map(({ path }) => path)
+  const cause = `on another machine than ${last.node}, this server starts without what task ${last.taskId} has left there; \`populi cp ${last.taskId}:PATH .\` fetches it, and \`--with PATH\` uploads it`
+  return formatPathsByCause({ [cause]: paths })[0]
 }
 
 function warnAboutOtherFolder(

@@ -69,6 +69,14 @@ it('another command is told of a server only while that runs from its folder', (
   expect(warnAboutRunningServer([ended('home')] as never, '/a')).toEqual([])
 })
 
+it('a server that moves is told of the caches that stay', () => {
+  const stays = [{ path: '.cache', because: 'machine' }]
+  const earlier = [ended('home', [], { node: 'nas', folder: { path: '/a', stays } })]
+  const on = (node: string) => check({ ...WEB, on: node } as typeof WEB, '/a', earlier, { '/a': 0 })
+  expect(on('desk')).toMatch(/^on another machine than nas, .*: \.cache$/)
+  expect(on('nas')).toBe('')
+})
+
 it('a server is refused while its data lies under a conflict name', () => {
   const earlier = [ended('home', [{ path: 'app.db', as: 'app.from-nas.db' }])]
   expect(() => check(WEB, '/a', earlier, { '/a/app.from-nas.db': 9 })).toThrow('came home as app.from-nas.db')
