@@ -126,6 +126,8 @@ export class CopyCoordinator {
     } catch (thrown) {
       const error = toCodedError(thrown)
       const isOver = heardAt === undefined || scheduler.now() - heardAt > LIMITS.copySilenceMsMax
+      if (isOver && error.code === 'operation.timeout')
+        throw new CodedError('net.peer_unreachable', { peer: this.nodes.nameOf(target) }, { cause: error })
       if (isOver || !isTransientTransferError(error)) throw error
     }
     await sleep(scheduler, RETRY_MS)

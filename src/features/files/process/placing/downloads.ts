@@ -373,13 +373,14 @@ export class Downloads {
         ...home.beside.map((one) => (ofOthers.has(one.path) ? { ...one, isCollision: true } : one)),
         ...renamed,
       ].slice(0, LIMITS.namedPathsMax)
+      const back = recreated.filter((path) => placed.has(path))
       return {
         ...home,
         beside,
         ...(request.order && wasMadeAfter(folder, request.order) && { isFolderReplaced: true }),
         ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }),
         ...(deduplicated.length > 0 && { deduplicated: deduplicated.slice(0, LIMITS.placedNamesMax) }),
-        ...(recreated.length > 0 && { recreated: recreated.slice(0, LIMITS.placedNamesMax) }),
+        ...(back.length > 0 && { recreated: back.slice(0, LIMITS.placedNamesMax) }),
       }
     } finally {
       this.store.placed.track(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })
