@@ -407,3 +407,25 @@ test('a keeper refuses a retry that it could not order after the earlier ones', 
   await retryAfter(1023)
   await expect(retryAfter(1024)).rejects.toMatchObject({ code: 'files.too_many_retries' })
 })
+
+test.each([true, false])(
+  'an ignored result that the user has changed is named (--after: %s)',
+  async (isAfter) => {
+    const mesh = new Household()
+    write(mesh.folder, { '.gitignore': '*.csv' })
+    const first = await mesh.begin('attic', await mesh.submit())
+    write(first.folder, { 'a.csv': 'old', 'b.csv': 'old' })
+    await mesh.end(first)
+    await mesh.fetch(first)
+    write(mesh.folder, { 'a.csv': 'fixed' })
+
+    const { warnings } = await mesh.submit({
+      after: isAfter ? [[Number(first.task), Number(first.task)]] : [],
+    })
+
+    expect(warnings).toEqual([
+      ...(isAfter ? [expect.stringMatching(/and not those in the folder: a\.csv$/)] : []),
+      expect.stringMatching(/only with `--with PATH`: a\.csv$/),
+    ])
+  },
+)

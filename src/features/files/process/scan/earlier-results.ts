@@ -25,6 +25,8 @@ interface Candidate {
 }
 
 export class EarlierResults {
+  /** Results that git ignores, and that are left out because the user has changed them. */
+  readonly edited: string[] = []
   private readonly results: PlacedResultsByPath
   private readonly needed: readonly TaskRange[]
   private readonly candidates: Candidate[] = []
@@ -49,7 +51,11 @@ export class EarlierResults {
   /** Registers an ignored file for upload if it is an unmodified earlier result. @returns whether it is one. */
   take(path: string, root: string, { by }: UploadExclusionReason, stats: Stats): boolean {
     const result = this.results.get(path)
-    if (result === undefined || !isUneditedResult(result, stats)) return false
+    if (result === undefined) return false
+    if (!isUneditedResult(result, stats)) {
+      if (by?.endsWith('.populiignore') === false) this.edited.push(path)
+      return false
+    }
     if (stats.isFile() && !isInIdRanges(result.task, this.needed))
       this.candidates.push({ size: stats.size, path, root, by, node: result.node })
     return true

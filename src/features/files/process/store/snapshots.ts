@@ -70,7 +70,10 @@ export class Snapshots {
       const { entries, leftOut } = scanFolder(folder, also, { alsoIfThere, keep, results, git: view })
       using _held = store.hold(entries)
       const tree = request.isDryRun ? undefined : await this.take(request, entries, placed, state)
-      return { ...(tree ? this.keep(request, tree) : summarize({ entries }, request)), leftOut }
+      return {
+        ...(tree ? this.keep(request, tree, results.edited) : summarize({ entries }, request)),
+        leftOut,
+      }
     })
   }
 
@@ -236,7 +239,7 @@ export class Snapshots {
   }
 
   /** Saves a task's snapshot. The downloaded results of its `--after` tasks override any later local changes to those files. */
-  private keep(request: ScanRequest, tree: Snapshot): ScanSummary {
+  private keep(request: ScanRequest, tree: Snapshot, ignoredEdits: readonly string[] = []): ScanSummary {
     const { store } = this
     const { task, folder, followsEdits, delivered = [] } = request
     const snapshot = {
@@ -260,7 +263,8 @@ export class Snapshots {
       if (isSameEntry(entry, here) || this.contains(here, entry, seen.get(path))) return false
       if (isFile(entry) && !store.locate(folder, entry)) throw new CodedError('files.result_gone', { path })
       whole.set(1, path, entry)
-      return here !== undefined
+      // An ignored file that differs from the result is in the folder, but not in the scan.
+      return here !== undefined || (isFile(entry) && existsSync(`${folder}/${path}`))
     })
     const isDeletedHere = (path: string): boolean =>
       isFile(named.at(path)) && whole.at(path, 0) === undefined && !existsSync(`${folder}/${path}`)
@@ -268,6 +272,8 @@ export class Snapshots {
     const kept = store.sent.keep(task, own, whole.revision === 0 ? tree.manifest : undefined)
     return summarize(kept, request, {
       [HIDDEN_EDITS_WARNING]: differing,
+      'you have changed these results, and git ignores them, so they are uploaded only with `--with PATH`':
+        ignoredEdits,
       'the task gets these results of the tasks in --after, although they are no longer in the folder':
         store.isKept(folder) ? [] : pinned.filter(isDeletedHere),
       [RESULT_COLLISION_WARNING]: [...named.collisions],
