@@ -220,10 +220,19 @@ describe('a worker that does not stop when it must', () => {
   })
 
   test('a function whose task may not fall back fails after its execution was lost', async () => {
-    const task = await home.submit({ function: 'stubborn', input: null, fallback: 'none' })
-    await vi.waitFor(() => expect(lines()).not.toEqual([]), { timeout: WAIT_MS, interval: 20 })
+    let failure: Promise<unknown> | undefined
+    // On a busy machine, the short lease can end before the function starts.
+    while (lines().length === 0) {
+      const task = await home.submit({ function: 'stubborn', input: null, fallback: 'none' })
+      const onEnd = vi.fn()
+      failure = failureOf(task.result).finally(onEnd)
+      await vi.waitUntil(() => lines().length + onEnd.mock.calls.length > 0, {
+        timeout: WAIT_MS,
+        interval: 20,
+      })
+    }
     at.child.kill('SIGKILL')
-    expect(await failureOf(task.result)).toMatchObject({ code: 'task.failed' })
+    expect(await failure).toMatchObject({ code: 'task.failed' })
     expect(lines().filter(({ node }) => node === 'home')).toEqual([])
   })
 
