@@ -227,6 +227,10 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
       return [
         `warning: ${printable(path)} is never downloaded, and a later task may start without it; keep a server's repository in a named path (\`--path\`)`,
       ]
+    if (task.restartsAlways && because === 'machine')
+      return [
+        `warning: ${printable(path)} is never downloaded, so a later task may start without it or with an old one, whatever you do in this folder; keep a server's state elsewhere`,
+      ]
     if (!Object.hasOwn(STAYS, because)) return []
     const source = quoteForShell([`${taskId}:${relative(`/copy/${folder?.inside ?? ''}`, `/copy/${path}`)}`])
     const hint = because === 'outside' ? `; \`populi cp ${printable(source)} .\` fetches it` : ''

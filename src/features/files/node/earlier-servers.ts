@@ -1,7 +1,7 @@
 /** The results of a task with `--restart always` are its data. At home, the next server from that folder or from a copy would find it. */
 
 import { CodedError } from '../../../base/index.ts'
-import type { TaskView } from '../../../node/control/index.ts'
+import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 import { formatPathsByCause } from '../core/index.ts'
 
 export interface EarlierServer {
@@ -15,7 +15,7 @@ export interface EarlierServer {
 
 interface NewServer {
   readonly name?: string | undefined
-  readonly on?: string | undefined
+  readonly folderSeen?: RunRequest['folderSeen']
   readonly argv: readonly string[]
   readonly path: string
 }
@@ -77,17 +77,18 @@ export function checkServerData(
     running &&
       `task ${running} runs a server from this folder in another copy, so the two share no data; to replace it, cancel both and submit this one again`,
     last && warnAboutOtherFolder(last, path, statAt),
-    warnAboutCaches(here.at(-1), server),
+    // `populi retry` names the caches itself.
+    server.folderSeen?.retried === undefined ? warnAboutCaches(here.at(-1)) : undefined,
   ].flatMap((warning) => warning ?? [])
 }
 
 /** Caches stay on their worker, but a server may keep its state in one. */
-function warnAboutCaches(last: EarlierServer['task'] | undefined, { on }: NewServer): string | undefined {
-  if (last?.node === undefined || last.node === on) return undefined
+function warnAboutCaches(last: EarlierServer['task'] | undefined): string | undefined {
+  if (last?.node === undefined) return undefined
   const paths = (last.folder?.stays ?? [])
     .filter(({ because }) => because === 'machine' || because === 'kept')
     .map(({ path }) => path)
-  const cause = `on another machine than ${last.node}, this server starts without what task ${last.taskId} has left there; \`populi cp ${last.taskId}:PATH .\` fetches it, and \`--with PATH\` uploads it`
+  const cause = `this server may start without what task ${last.taskId} has left in its copy on ${last.node}; \`populi cp ${last.taskId}:PATH .\` fetches it, and \`--with PATH\` uploads it`
   return formatPathsByCause({ [cause]: paths })[0]
 }
 

@@ -69,12 +69,10 @@ it('another command is told of a server only while that runs from its folder', (
   expect(warnAboutRunningServer([ended('home')] as never, '/a')).toEqual([])
 })
 
-it('a server that moves is told of the caches that stay', () => {
+it('a server is told of the caches that the last one has left', () => {
   const stays = [{ path: '.cache', because: 'machine' }]
   const earlier = [ended('home', [], { node: 'nas', folder: { path: '/a', stays } })]
-  const on = (node: string) => check({ ...WEB, on: node } as typeof WEB, '/a', earlier, { '/a': 0 })
-  expect(on('desk')).toMatch(/^on another machine than nas, .*: \.cache$/)
-  expect(on('nas')).toBe('')
+  expect(check(WEB, '/a', earlier, { '/a': 0 })).toMatch(/in its copy on nas; .*: \.cache$/)
 })
 
 it('a server is refused while its data lies under a conflict name', () => {
