@@ -391,6 +391,15 @@ test('results are copied as they came, and those that the store has lost are nam
   expect(read(mesh.root, 'rest/notes')).toBe('mine')
 })
 
+test('every command is told of the ignored files among the results', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': '*.csv', 'data/set.csv': 'mine' })
+  await mesh.run('attic', (copy) => write(copy, { 'a.csv': 'old', 'out/b.csv': 'old' }))
+  write(mesh.folder, { 'a.csv': 'fixed', 'out/best.csv': 'copied' })
+  await mesh.submit()
+  expect((await mesh.submit()).warnings).toEqual([expect.stringMatching(/PATH`: a\.csv, out\/best\.csv$/)])
+})
+
 test('a keeper refuses a retry that it could not order after the earlier ones', async () => {
   const mesh = new Household()
   const [{ task }, copy] = [await mesh.submit(), 'desk-one']

@@ -6,6 +6,7 @@ import {
   type Entry,
   type FileEntry,
   isInIdRanges,
+  parentOf,
   pickSmallestWithinBudget,
   type UploadExclusionReason,
 } from '../../core/index.ts'
@@ -25,7 +26,7 @@ interface Candidate {
 }
 
 export class EarlierResults {
-  /** Results that git ignores, and that are left out because the user has changed them. */
+  /** Files that are left out because git ignores them, and that are changed results or lie in one folder with results. */
   readonly edited: string[] = []
   private readonly results: PlacedResultsByPath
   private readonly needed: readonly TaskRange[]
@@ -51,14 +52,16 @@ export class EarlierResults {
   /** Registers an ignored file for upload if it is an unmodified earlier result. @returns whether it is one. */
   take(path: string, root: string, { by }: UploadExclusionReason, stats: Stats): boolean {
     const result = this.results.get(path)
-    if (result === undefined) return false
-    if (!isUneditedResult(result, stats)) {
-      if (by?.endsWith('.populiignore') === false) this.edited.push(path)
-      return false
-    }
+    if (result === undefined || !isUneditedResult(result, stats)) return false
     if (stats.isFile() && !isInIdRanges(result.task, this.needed))
       this.candidates.push({ size: stats.size, path, root, by, node: result.node })
     return true
+  }
+
+  /** Notes an ignored file that is left out. At home, a command that reads the results would see it too. */
+  leave(path: string, { because, by }: UploadExclusionReason): void {
+    if (because !== 'ignored' || by?.endsWith('.populiignore') !== false) return
+    if (this.results.has(path) || (path.includes('/') && this.mayHave(parentOf(path)))) this.edited.push(path)
   }
 
   settled(entry: FileEntry): FileEntry {

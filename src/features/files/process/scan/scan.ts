@@ -147,13 +147,15 @@ class FolderScan {
       (isTracked || (mayBeResult && this.results.take(path, root, reason, lstatSync(path))))
     )
       this.addLeaf(path, found)
-    else
+    else {
+      if (!isFolder) this.results.leave(path, reason)
       this.leave(
         path,
         isFolder && statIfExists(`${path}/${CACHE_TAG}`) && !isKept && reason !== MACHINE_SPECIFIC_REASON
           ? CACHE
           : reason,
       )
+    }
   }
 
   /** Files that git tracks are uploaded, unless `.populiignore` or `--keep` excludes them. */

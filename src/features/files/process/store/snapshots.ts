@@ -69,7 +69,9 @@ export class Snapshots {
       const results = new EarlierResults(placed, after)
       const { entries, leftOut } = scanFolder(folder, also, { alsoIfThere, keep, results, git: view })
       using _held = store.hold(entries)
-      const tree = request.isDryRun ? undefined : await this.take(request, entries, placed, state)
+      const tree = request.isDryRun
+        ? undefined
+        : await this.take(request, entries, placed, state, results.edited)
       return {
         ...(tree ? this.keep(request, tree, results.edited) : summarize({ entries }, request)),
         leftOut,
@@ -120,6 +122,7 @@ export class Snapshots {
     entries: Entry[],
     placed: PlacedResultsByPath,
     state: GitAnswer['state'],
+    ignoredEdits: readonly string[],
   ): Promise<Snapshot> {
     const { store } = this
     const { task, folder, keep = [], also, alsoIfThere = [] } = request
@@ -173,7 +176,12 @@ export class Snapshots {
       isStored ? scanned : undefined,
     )
     writeFileSync(marker, '')
-    store.placed.settle(folder, gone)
+    // Every later scan must know that an ignored file was a result.
+    const ignored = new Set(ignoredEdits)
+    store.placed.settle(
+      folder,
+      gone.filter((path) => !ignored.has(path)),
+    )
     return { ...tree, snapshot }
   }
 
@@ -272,7 +280,7 @@ export class Snapshots {
     const kept = store.sent.keep(task, own, whole.revision === 0 ? tree.manifest : undefined)
     return summarize(kept, request, {
       [HIDDEN_EDITS_WARNING]: differing,
-      'you have changed these results, and git ignores them, so they are uploaded only with `--with PATH`':
+      'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
         ignoredEdits,
       'the task gets these results of the tasks in --after, although they are no longer in the folder':
         store.isKept(folder) ? [] : pinned.filter(isDeletedHere),
