@@ -205,6 +205,13 @@ test('tasks: an end by signal and an error; control characters of others do not 
   )
 })
 
+test('tasks: an ended task says that its results are not here yet', async () => {
+  const control = new FakeControl()
+  const home = { state: 'waiting', files: 1, bytes: 9, names: ['r'], beside: [], stayed: [] } as const
+  control.tasks = () => [{ ...DONE, folder: { path: '/a', home } }]
+  expect((await cli(['tasks'], { control })).out).toContain('files still on attic; exit code 0')
+})
+
 test('tasks on a terminal: a long outcome shares the width with the command', async () => {
   const control = new FakeControl()
   control.tasks = () => [{ ...DONE, state: 'failed', error: 'attic had to stop: '.repeat(5) }]

@@ -531,6 +531,18 @@ it.each(['nas', 'here'])('3 real nodes, keeper %s: overwritten results can be re
   expect(await Promise.all(['out/r1', beside, 'out/r2'].map(read))).toEqual(['mine', '1\n', '2\n'])
 })
 
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: the results are here when `logs -f` ends',
+  async (keeper) => {
+    const options = ['--files', '--keeper', keeper, '--on', 'desk']
+    const id = (
+      await typed(laptop, 'submit', ...options, '--', 'sh', '-c', 'seq 500000 > numbers')
+    ).out.trim()
+    await typed(laptop, 'logs', '-f', id)
+    expect(await readdir(project)).toContain('numbers')
+  },
+)
+
 it.each(['nas', 'here'])('3 real nodes, keeper %s: a wait names late results once', async (keeper) => {
   const options = ['--files', '--keeper', keeper, '--on', 'desk']
   const old = await endWhileLaptopSleeps(options)
@@ -666,7 +678,7 @@ it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: a cancel downloads the data of a server, and the next one has it',
   async (keeper) => {
     const options = ['--files', '--keeper', keeper, '--on', 'desk', '--restart', 'always']
-    const script = `mkdir -p wiki/.git; touch wiki/.git/HEAD; (umask 027; printf x >> rows); cp rows "$0/starts"; ${until('never')}`
+    const script = `mkdir -p wiki/.git .cache; touch wiki/.git/HEAD .cache/n; (umask 027; printf x >> rows); cp rows "$0/starts"; ${until('never')}`
     const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
     await untilStarts(1)
     const cancelled = await typed(laptop, 'cancel', server)
@@ -676,6 +688,7 @@ it.each(['nas', 'here'])(
     const again = await typed(laptop, 'retry', server)
 
     expect(again.err).toContain('wiki/.git is never downloaded')
+    expect(again.err).toContain('.cache is never downloaded')
     expect(again.err).not.toContain('starts without')
     expect((await stat(join(project, 'rows'))).mode & 0o777).toBe(0o600)
     await untilStarts(2)

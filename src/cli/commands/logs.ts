@@ -1,10 +1,11 @@
 import type { Command } from 'commander'
-import { unreachable } from '../../base/index.ts'
+import { type TaskId, unreachable } from '../../base/index.ts'
 import { type LogEvent, type LogRequest, toJson } from '../../node/control/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import { parseAttemptOption, parseTailOption } from '../options.ts'
+import { formatDownloadRemarks } from '../render/files.ts'
 import { printable } from '../render/text.ts'
 import { encodeOutputEvent } from './run-session.ts'
 import { warnIfUnreachable } from './wait.ts'
@@ -22,7 +23,7 @@ export function addLogsCommand(cli: Cli, program: Command): void {
     group: 'run',
     summary: 'print or follow the output of a task',
     description:
-      'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
+      'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended and its results are downloaded. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
     examples: ['populi logs -f last', 'populi logs --tail 20 4711'],
     run: async ({ follow = false, tail, attempt, labels, members = labels }, [id = '']) => {
       if (members) refuseConflictingOptions('--members', { '--tail': tail, '--attempt': attempt })
@@ -41,6 +42,7 @@ export function addLogsCommand(cli: Cli, program: Command): void {
         (event) => printTaskLogEvent(cli, `task ${task}`, event),
         cli.untilEnd,
       )
+      if (follow && attempt === undefined) await awaitResults(cli, task)
     },
   })
     .argument('<id>', 'id or name of the task, or `last`')
@@ -60,6 +62,16 @@ export function addLogsCommand(cli: Cli, program: Command): void {
       'print the output of this earlier attempt, with what arrived after it was given up',
       parseAttemptOption,
     )
+}
+
+/** At home, the files of a command are there when its output has ended. */
+async function awaitResults(cli: Cli, id: TaskId): Promise<void> {
+  // The output is complete, so a failed lookup must not fail the command.
+  const ended = await cli.client
+    .task(id)
+    .then(({ folder }) => folder && cli.client.wait(id, cli.untilEnd))
+    .catch(() => undefined)
+  for (const remark of ended ? formatDownloadRemarks(ended) : []) await cli.say(`populi: ${remark}\n`)
 }
 
 export async function printTaskLogEvent(cli: Cli, of: string, event: LogEvent): Promise<void> {

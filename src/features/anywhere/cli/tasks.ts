@@ -14,6 +14,7 @@ import {
 import {
   ago,
   type Column,
+  findWaitingResults,
   formatTaskOutcome,
   formatUnreachableWorker,
   printable,
@@ -186,11 +187,17 @@ function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): read
     {
       title: 'OUTCOME',
       shrinks: true,
-      cell: (task) => task.waits ?? formatUnreachableWorker(task) ?? formatTaskOutcome(task)?.split('\n')[0],
+      cell: (task) => task.waits ?? formatUnreachableWorker(task) ?? formatShortOutcome(task, now),
     },
     {
       title: 'COMMAND',
       cell: ({ name, argv }) => `${name === undefined ? '' : `${name}: `}${quoteForShell(argv)}`,
     },
   ]
+}
+
+function formatShortOutcome(task: TaskView, now: number): string | undefined {
+  const outcome = formatTaskOutcome(task)?.split('\n')[0]
+  const waiting = task.state === 'cancelled' ? undefined : findWaitingResults(task, now)
+  return waiting === undefined ? outcome : `files still on ${waiting.node}; ${outcome}`
 }
