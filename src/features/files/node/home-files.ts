@@ -52,6 +52,7 @@ import {
   releaseFilesAndWait,
   requestFileTree,
 } from './file-links.ts'
+import { warnAboutPathsAbove } from './paths-above.ts'
 import { resultsIdOf } from './results-id.ts'
 
 /** How often to try asking a worker to release downloaded results. This adds up to ten minutes. */
@@ -168,6 +169,7 @@ export class SubmitterFiles implements ResultDownloadService {
       const warnings = [
         ...warnAboutLeftFiles(before, path),
         ...aboutServers,
+        ...warnAboutPathsAbove(argv, path, folder.inside),
         ...warnAboutOpenTasks(request, open, seen.hasCheckpoints === true),
         ...(seen.warnings ?? []),
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
