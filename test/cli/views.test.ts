@@ -408,3 +408,23 @@ test('revoke: a lease id that is no number is refused before anything is asked',
   expect(code).toBe(2)
   expect(control.revoked).toEqual([])
 })
+
+test('wait: results that are still on their way are waited for with --all, and named otherwise', async () => {
+  const control = new FakeControl()
+  const arriving = {
+    ...DONE,
+    taskId: taskId('80'),
+    attached: false,
+    folder: { path: '/a', isArriving: true },
+  }
+  const waited: string[] = []
+  control.tasks = () => [arriving, DONE]
+  control.wait = async (id) => {
+    waited.push(id)
+    return DONE
+  }
+  expect((await cli(['tasks'], { control })).out).toContain('files still on attic')
+  expect((await cli(['wait', '81'], { control })).err).toContain('`populi wait 80` waits for them')
+  await cli(['wait', '--all'], { control })
+  expect(waited).toEqual(['81', '80'])
+})

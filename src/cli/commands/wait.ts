@@ -4,7 +4,12 @@ import type { TaskView } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
-import { formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
+import {
+  conflictRemarks,
+  formatDownloadRemarks,
+  formatPathsKeptOnWorker,
+  hasArrivingResults,
+} from '../render/files.ts'
 import { formatTruncatedList } from '../render/index.ts'
 import { formatLeftoverProcesses, formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
 import { printable } from '../render/text.ts'
@@ -37,12 +42,34 @@ export function addWaitCommand(cli: Cli, program: Command): void {
       if (!quiet && !cli.io.stderr.isTerminal && selected?.some(({ isHeld }) => isHeld))
         await cli.say('populi: some of the tasks are held; `populi queue` lists them\n')
       for (const batch of selected ? splitIntoIdBatches(selected) : [ids]) {
-        const code = await wait(cli, batch, quiet)
+        const code = await wait(cli, batch, quiet, selected === undefined)
         cli.exitCode ||= code
       }
+      if (selected !== undefined)
+        await mentionArrivingResults(cli, selection.all === true && ids.length === 0)
     },
   })
   addEndedTaskSelection(cli, addTaskSelection(command)).option('-q, --quiet', 'print only warnings')
+}
+
+/** A task is not among the unfinished ones while its results are being downloaded. */
+async function mentionArrivingResults(cli: Cli, waits: boolean): Promise<void> {
+  const arriving = await Promise.all([cli.client.status(), cli.client.tasks()]).then(
+    ([{ nodeId }, tasks]) =>
+      tasks.filter(
+        (task) =>
+          (task.typedOn ?? nodeId) === nodeId && !task.attached && hasArrivingResults(task, cli.io.now()),
+      ),
+    // The exit code is that of the tasks, so a failed lookup must not change it.
+    () => [],
+  )
+  for (const { taskId } of arriving) {
+    const ended = waits ? await cli.client.wait(taskId, cli.untilEnd).catch(() => undefined) : undefined
+    const remarks = ended
+      ? formatDownloadRemarks(ended)
+      : [`its results are not here yet; \`populi wait ${taskId}\` waits for them`]
+    for (const remark of remarks) await cli.say(`populi: about the earlier task ${taskId}: ${remark}\n`)
+  }
 }
 
 /** A task that fails at once has ended before `wait --all` begins, and exit code 0 would hide it. */
@@ -74,12 +101,13 @@ export async function warnIfUnreachable(cli: Cli, id: TaskId): Promise<void> {
   if (away !== undefined) await cli.say(`populi: task ${id} waits for its machine: ${away}\n`)
 }
 
-async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<number> {
+async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: boolean): Promise<number> {
   const leave = new AbortController()
   const progress = new ArrayProgress(cli)
   try {
     const found = await Promise.all(ids.map((typed) => cli.task(typed)))
     if (!quiet) void progress.follow(found)
+    let hasFolderless = false
     const codes = await Promise.all(
       found.map(async (id) => {
         if (!quiet) await warnIfUnreachable(cli, id)
@@ -90,14 +118,18 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
         if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
         // The node names late results only once, so `--quiet` must not hide them.
         const warnings = cli.json ? [] : (task.folder?.warnings ?? []).map(printable)
+        const { home } = task.folder ?? {}
         const remarks =
           quiet || cli.json
-            ? warnings
+            ? [...(cli.json || home === undefined ? [] : conflictRemarks(home)), ...warnings]
             : [...listRemarks(task), ...(await listEarlierRemarks(cli, task, found))]
         for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
+        hasFolderless ||= task.folder === undefined
         return exitCodeOfTask(task)
       }),
     )
+    // The last step of a pipeline, such as a notification, does not wait for the files of the others.
+    if (hasFolderless && isNamed) await mentionArrivingResults(cli, false)
     return codes.find((code) => code !== 0) ?? 0
   } finally {
     // If waiting for one task fails, this ends the waiting for the others.
@@ -113,12 +145,13 @@ async function listEarlierRemarks(cli: Cli, last: TaskView, told: readonly TaskI
   return steps.flatMap((step) => {
     if (step === undefined || step.partOf !== undefined) return []
     const { warnings = [], home } = step.folder ?? {}
-    const { beside = [], atUnixMs = 0 } = home ?? {}
+    const { beside = [], deduplicated, atUnixMs = 0 } = home ?? {}
+    const once = home && deduplicated ? conflictRemarks({ ...home, beside: [] }) : []
     const conflict =
       beside.length === 0 || atUnixMs < last.createdUnixMs
         ? []
         : `its results have not replaced your files, and lie beside them: ${formatTruncatedList(beside.map(({ as }) => as))}; \`populi wait ${step.taskId}\` says why`
-    return [conflict, warnings.filter((one) => !last.folder?.warnings?.includes(one)).map(printable)]
+    return [conflict, once, warnings.filter((one) => !last.folder?.warnings?.includes(one)).map(printable)]
       .flat()
       .map((remark) => `about the earlier task ${step.taskId}: ${remark}`)
   })

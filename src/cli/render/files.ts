@@ -154,8 +154,13 @@ export function formatDownloadSummary({ folder, typedOn }: TaskView, now?: numbe
 const BESIDE: Readonly<Record<string, string>> = {
   unseen: 'exists here and the command has not seen it',
   kind: 'is a folder on one machine and not on the other',
+  protected: 'is read-only here',
   name: 'and another result have the same name on this disk',
   steers: 'decides what populi or git do',
+}
+const LOST: Readonly<Record<string, string>> = {
+  hard_link: 'the command has made hard links, which are downloaded as separate files',
+  mode: 'results arrive writable, and private instead of for a group, unlike the permissions of',
 }
 const STAYS: Readonly<Record<string, string>> = {
   leads_out: 'a link that leads out of the folder',
@@ -175,7 +180,7 @@ export function formatPathsKeptOnWorker(
   return `${formatTruncatedList(paths)} ${paths.length === 1 ? 'stays' : 'stay'} on ${node} for the next command; \`populi cp ${taskId}:PATH .\` fetches from there`
 }
 
-function conflictRemarks({
+export function conflictRemarks({
   beside,
   moreBeside,
   refused = [],
@@ -203,7 +208,7 @@ function conflictRemarks({
     )
   if (deduplicated.length > 0)
     remarks.push(
-      `lines that the command appended were added here as well, and are kept only once in ${formatTruncatedList(deduplicated)}`,
+      `lines or other changes of the command were made here or by another command as well, and are kept only once in ${formatTruncatedList(deduplicated)}; if each must count, use one file per command, \`--shared-folder\` or \`--after\``,
     )
   if (recreated.length > 0)
     remarks.push(
@@ -222,6 +227,10 @@ function conflictRemarks({
 export function formatDownloadRemarks(task: TaskView): readonly string[] {
   const { taskId, node = 'the worker', folder } = task
   const { home, checkpoint, stays = [], unfetched } = folder ?? {}
+  const lost = Object.entries(LOST).flatMap(([cause, text]) => {
+    const paths = stays.filter(({ because }) => because === cause).map(({ path }) => path)
+    return paths.length === 0 ? [] : `${text}: ${formatTruncatedList(paths)}`
+  })
   const remarks = stays.flatMap(({ path, because }) => {
     if (task.restartsAlways && /(^|\/)\.git$/.test(path))
       return [
@@ -236,7 +245,7 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
     const hint = because === 'outside' ? `; \`populi cp ${printable(source)} .\` fetches it` : ''
     return [`${printable(path)} stays on ${node}: ${STAYS[because]}${hint}`]
   })
-  remarks.push(...(folder?.warnings ?? []).map(printable))
+  remarks.push(...lost, ...(folder?.warnings ?? []).map(printable))
   if (unfetched !== undefined)
     remarks.push(
       `${unfetched.node} keeps ${formatFileCountAndSize(unfetched)} that the command has made; \`populi files ${taskId} --get\` brings ${unfetched.files === 1 ? 'it' : 'them'}`,
@@ -285,6 +294,15 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
     remarks.push(`${kept} of the task still ${files === 1 ? 'waits' : 'wait'} on ${node}${why}`)
   }
   return remarks
+}
+
+/** Whether the results of an ended task are on their way to its folder. */
+export function hasArrivingResults(task: TaskView, nowUnixMs: number): boolean {
+  const { folder, source, partOf } = task
+  if (folder?.isArriving === true && folder.home === undefined)
+    return source !== 'history' && partOf === undefined
+  const isExpected = folder?.home?.state === 'waiting' || Boolean(folder?.unfetched?.expected)
+  return isExpected && findWaitingResults(task, nowUnixMs) !== undefined
 }
 
 /** The results of an ended task that another machine still keeps for `populi files --get`. */

@@ -11,6 +11,7 @@ export {
   formatTruncatedList,
   formatUploadSummary,
   formatUploadWarnings,
+  hasArrivingResults,
 } from './files.ts'
 export { formatActiveOrders, formatLinkStatus, hasLinkProblem, shortenGpuName } from './node.ts'
 export { formatAdminOrder } from './order.ts'

@@ -89,6 +89,7 @@ function folderView(
   record: TaskRecord,
 ): NonNullable<TaskView['folder']> {
   const { files } = record.outcome ?? {}
+  const isArriving = home === undefined && (files?.files ?? 0) > 0 && record.state !== 'cancelled'
   const left = findInterruptedFiles(record)
   const { inside, owner } = uploadedFolderOf(record.work) ?? {}
   return {
@@ -96,6 +97,7 @@ function folderView(
     ...(record.folder?.deletes && { deletes: true }),
     path,
     home,
+    ...(isArriving && { isArriving }),
     ...(git && { git }),
     ...(checkpoint && { checkpoint }),
     ...(inside && { inside }),

@@ -17,6 +17,7 @@ import {
   findWaitingResults,
   formatTaskOutcome,
   formatUnreachableWorker,
+  hasArrivingResults,
   printable,
   readShownState,
   renderTable,
@@ -199,5 +200,6 @@ function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): read
 function formatShortOutcome(task: TaskView, now: number): string | undefined {
   const outcome = formatTaskOutcome(task)?.split('\n')[0]
   const waiting = task.state === 'cancelled' ? undefined : findWaitingResults(task, now)
-  return waiting === undefined ? outcome : `files still on ${waiting.node}; ${outcome}`
+  const node = waiting?.node ?? (hasArrivingResults(task, now) ? task.node : undefined)
+  return node === undefined ? outcome : `files still on ${node}; ${outcome}`
 }

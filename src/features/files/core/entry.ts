@@ -133,3 +133,14 @@ export function stampsFromNumbers(numbers: Float64Array, at: number): FileStamps
   const [size = 0, mtimeMs = 0, ctimeMs = 0, ino = 0] = numbers.subarray(at, at + 4)
   return { size, mtimeMs, ctimeMs, ino }
 }
+
+/** The times tell apart files of different disks that have the same inode number. */
+export function listHardLinks(entries: readonly Entry[]): string[] {
+  const files = entries.filter((entry) => entry.kind === 'file').filter(({ ino }) => ino !== 0)
+  if (new Set(files.map(({ ino }) => ino)).size === files.length) return []
+  const byInode = Map.groupBy(
+    files,
+    ({ ino, size, mtimeMs, ctimeMs }) => `${ino} ${size} ${mtimeMs} ${ctimeMs}`,
+  )
+  return [...byInode.values()].flatMap((same) => (same.length > 1 ? same.map(({ path }) => path) : []))
+}

@@ -36,6 +36,7 @@ export {
   isOptional,
   largestFolder,
   linkStaysInside,
+  listHardLinks,
   NO_STAMPS,
   nameOf,
   parentOf,

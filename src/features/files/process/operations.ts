@@ -81,10 +81,10 @@ const leftOutSchema = z.strictObject({
 
 const paths = z.array(z.string())
 
-/** A path that a command created, and that stays on the worker instead of being downloaded. */
+/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. */
 export const pathLeftOnWorkerSchema = z.strictObject({
   path: z.string(),
-  because: z.enum(['machine', 'kept', 'leads_out', 'too_deep', 'outside']),
+  because: z.enum(['machine', 'kept', 'leads_out', 'too_deep', 'outside', 'hard_link', 'mode']),
 })
 export type PathLeftOnWorker = z.infer<typeof pathLeftOnWorkerSchema>
 
@@ -98,7 +98,7 @@ export const downloadSummarySchema = z.strictObject({
     z.strictObject({
       path: z.string(),
       as: z.string(),
-      because: z.enum(['unseen', 'kind', 'steers', 'name']).optional(),
+      because: z.enum(['unseen', 'kind', 'steers', 'name', 'protected']).optional(),
       isCollision: z.boolean().optional(),
       /** The task or array that made the file, in a download from a keeper, which covers several. */
       task: z.string().optional(),

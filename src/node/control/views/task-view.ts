@@ -221,11 +221,13 @@ export const taskSchema = z.object({
        * members' files; `expected` counts the members whose files will arrive automatically.
        */
       unfetched: optional(z.object({ node: nodeIdField, ...filesCount, expected: optional(count) })),
+      /** The command has ended, and the first download of its results has not. */
+      isArriving: optional(z.boolean()),
       /** Human-readable warnings about how the attempts' files differed from what the user may expect. */
       warnings: optional(list(text)),
       /** Id ranges (first, last) of the tasks whose results this task receives through `--after`. */
       after: optional(list(z.tuple([number, number]).readonly())),
-      /** Files that the command wrote but that are not downloaded. `because` is `machine`, `kept`, `leads_out`, `too_deep` or `outside`. */
+      /** Files that the command wrote but that are not downloaded. `because` is `machine`, `kept`, `leads_out`, `too_deep` or `outside`; `hard_link` and `mode` say that only this property is not. */
       stays: optional(list(z.object({ path: text, because: text }))),
     }),
   ),

@@ -2,7 +2,16 @@
 
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { appendFileSync, existsSync, linkSync, readFileSync, rmSync, statSync, utimesSync } from 'node:fs'
+import {
+  appendFileSync,
+  chmodSync,
+  existsSync,
+  linkSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { mergeAppended, renameCollidingEntries } from '../../../../src/features/files/core/index.ts'
@@ -438,3 +447,43 @@ test.each([true, false])(
     ])
   },
 )
+
+test('an equal change of two commands is named, unless the second has seen the first', async () => {
+  const mesh = new Household()
+  const both = [await mesh.begin('attic', await mesh.submit()), await mesh.begin('nas', await mesh.submit())]
+  const homes = []
+  for (const begun of both) {
+    write(begun.folder, { log: 'ok\n' })
+    await mesh.end(begun)
+    homes.push(await mesh.fetch(begun))
+  }
+  const later = await mesh.begin('attic', await mesh.submit())
+  write(later.folder, { log: 'ok\n' })
+  await mesh.end(later)
+  homes.push(await mesh.fetch(later))
+  expect(homes.map(({ deduplicated }) => deduplicated)).toEqual([undefined, ['log'], undefined])
+})
+
+test('a read-only file is not replaced, and hard links and lost permissions are named', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { raw: 'precious', a: 'one' })
+  chmodSync(join(mesh.folder, 'raw'), 0o444)
+  linkSync(join(mesh.folder, 'a'), join(mesh.folder, 'b'))
+  const submitted = await mesh.submit()
+  const begun = await mesh.begin('attic', submitted)
+  write(begun.folder, { raw: 'new', c: 'two', locked: 'three' })
+  linkSync(join(begun.folder, 'c'), join(begun.folder, 'd'))
+  chmodSync(join(begun.folder, 'locked'), 0o444)
+
+  const { stays = [] } = await mesh.end(begun)
+  const { beside } = await mesh.fetch(begun)
+
+  expect(submitted.warnings).toEqual([expect.stringMatching(/hard links here.*: a, b$/)])
+  expect(stays.map(({ path, because }) => `${path} ${because}`)).toEqual([
+    'c hard_link',
+    'd hard_link',
+    'locked mode',
+  ])
+  expect(beside).toMatchObject([{ path: 'raw', because: 'protected' }])
+  expect(read(mesh.folder, 'raw')).toBe('precious')
+})

@@ -24,6 +24,7 @@ import {
   isMachineSpecificFolder,
   isMachineSpecificName,
   isRepositoryName,
+  listHardLinks,
   nameOf,
   parentOf,
   WAL_SUFFIX,
@@ -226,6 +227,17 @@ class Scan {
     }
     return found.sort((one, other) => (one.name < other.name ? -1 : 1))
   }
+}
+
+/** Lists the results in `folder` with properties that a download drops. */
+export function listLostProperties(folder: string, entries: readonly Entry[]): PathLeftOnWorker[] {
+  const hasLostMode = (path: string): boolean => {
+    const { mode } = lstatSync(`${folder}/${path}`)
+    return (mode & 0o200) === 0 || (mode & 0o044) === 0o040
+  }
+  const links = listHardLinks(entries).map((path) => ({ path, because: 'hard_link' as const }))
+  const modes = entries.filter(({ kind, path }) => kind === 'file' && hasLostMode(path))
+  return [...links, ...modes.map(({ path }) => ({ path, because: 'mode' as const }))]
 }
 
 export function countEmptyFolders(entries: readonly Entry[]): number {

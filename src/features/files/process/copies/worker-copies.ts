@@ -41,7 +41,13 @@ import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import type { TreeMetadata } from '../transfer/wire.ts'
 import { sizeOf } from '../walk.ts'
-import { type CopyBaseline, collectResults, countEmptyFolders, findCopyChanges } from './changes.ts'
+import {
+  type CopyBaseline,
+  collectResults,
+  countEmptyFolders,
+  findCopyChanges,
+  listLostProperties,
+} from './changes.ts'
 import { FolderCopyIndex, type PartialScanScope } from './copy-record.ts'
 import { readKeptPaths, syncFolderCopy, writeKeptPaths } from './fill.ts'
 import type { TaskFileStorage } from './kept-files.ts'
@@ -318,7 +324,11 @@ export class WorkerCopies {
       hasExited || hasSaved
         ? Date.now() + LIMITS.checkpointSettledMs
         : (statIfExists(workspace.stateFile('alive'))?.mtimeMs ?? 0)
-    const named = [...writtenBeside(workspace, before.beganMs), ...stays]
+    const named = [
+      ...writtenBeside(workspace, before.beganMs),
+      ...stays,
+      ...listLostProperties(folder, entries),
+    ]
       .slice(0, LIMITS.placedNamesMax)
       .map((one) => ({ ...one, path: one.path.slice(0, LIMITS.fileNameBytesMax) }))
     return this.held.keep(execution, {

@@ -38,7 +38,7 @@ import { placeDownloadedResults } from './place-home.ts'
 import { type DeliveredEntries, omitDownloadedChanges, PoolDownloadTracker } from './pool-copies.ts'
 import { ResultBackdater } from './unseen-edits.ts'
 import type { SentEntry } from './versions.ts'
-import { mergeFiles } from './versions.ts'
+import { compareFileContents, isUnchangedSinceUpload, mergeFiles } from './versions.ts'
 
 type Arrived = Pick<StoredFileTree, 'entries' | 'deleted' | 'about'>
 type Target = Pick<ResultDownloadRequest, 'folder' | 'label'>
@@ -319,7 +319,10 @@ export class Downloads {
     const deduplicated: string[] = []
     const recreated: string[] = []
     const ofOthers = new Set<string>()
-    for (const entry of [...entries.filter(isFile), ...deleted.map((path) => ({ path, size: -1 }))]) {
+    for (const entry of [
+      ...entries.filter(isFile),
+      ...deleted.map((path) => ({ path, size: -1, kind: undefined })),
+    ]) {
       const { path } = entry
       const [here, staged, seen] = [join(folder, path), join(staging.folder, path), sent.get(path)]
       const now = tryOrUndefined(() => statIfExists(here))
@@ -344,6 +347,14 @@ export class Downloads {
         renameSync(`${staging.folder}.merged`, staged)
         merged.push(path)
       }
+      const isOfOther = result !== undefined && Math.abs(result.task) !== Number(task) && ofOthers.has(path)
+      if (
+        isOfOther &&
+        entry.kind === 'file' &&
+        !haveSameStamps(result.origin, entry) &&
+        isSameChange(here, staged, sent.get(path))
+      )
+        deduplicated.push(path)
     }
     const [placed, joint] = [new Map<string, FileStamps>(), new Map<string, FileStamps>()]
     const onPlaced = (entry: Entry): void => {
@@ -388,6 +399,12 @@ export class Downloads {
       if (joint.size > 0) this.store.placed.track(folder, joint, { task: Number(task) || 0, node })
     }
   }
+}
+
+/** Whether another command has made the same change unseen. At home, two appends or increments would both count. */
+function isSameChange(here: string, staged: string, seen: SentEntry | undefined): boolean {
+  if (!statIfExists(staged)?.size || compareFileContents(here, staged) !== 'same') return false
+  return !isFile(seen) || !isUnchangedSinceUpload(here, seen.path, seen, { roots: [] })
 }
 
 /** The files that a command made and has deleted since `populi files --get` fetched them. The worker lists only deleted uploads. */

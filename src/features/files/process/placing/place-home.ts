@@ -18,7 +18,7 @@ import type { DownloadSummary } from '../operations.ts'
 import { walk } from '../walk.ts'
 import { DestinationGuard } from './landing.ts'
 import { type AtomicFileMover, DiskFileMover } from './moves.ts'
-import { ResultPlacer } from './result-placer.ts'
+import { isReadOnly, ResultPlacer } from './result-placer.ts'
 import type { SentEntry } from './versions.ts'
 
 export interface PlaceResultsRequest {
@@ -163,7 +163,8 @@ class Placement {
     const isUnseen = !this.request.sent.has(path) && this.placer.stat(path) !== undefined
     const seen = this.request.sent.get(path)
     const isOtherKind = seen !== undefined && (seen.kind === 'folder') !== (kind === 'folder')
-    const because = steers ? 'steers' : isUnseen ? 'unseen' : isOtherKind ? 'kind' : undefined
+    const ifProtected = isReadOnly(this.placer.stat(path)) ? 'protected' : undefined
+    const because = steers ? 'steers' : isUnseen ? 'unseen' : isOtherKind ? 'kind' : ifProtected
     if (steers) home.beside.unshift({ path, as, because })
     else home.beside.push({ path, as, ...(because && { because }) })
     if (home.beside.length <= LIMITS.namedPathsMax) return

@@ -128,7 +128,7 @@ export class ResultPlacer {
         },
       )
       if (placing === 'beside') break
-      if (placing !== 'drop' && this.init.isHeldBack(result, path)) break
+      if (placing !== 'drop' && (isReadOnly(here) || this.init.isHeldBack(result, path))) break
       if (placing === 'drop') {
         this.moves.remove(result)
         return path
@@ -241,6 +241,10 @@ export class ResultPlacer {
     return shelf
   }
 }
+
+/** At home, a command could not write to such a file. */
+export const isReadOnly = (stats: Stats | undefined): boolean =>
+  stats?.isFile() === true && (stats.mode & 0o200) === 0
 
 function keepPermissions(path: string, own: number, here: number): void {
   const mode = chooseFileMode(

@@ -13,6 +13,7 @@ import {
   isOptional,
   isSameEntry,
   LayeredFolder,
+  listHardLinks,
   pickSmallestWithinBudget,
 } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
@@ -69,11 +70,16 @@ export class Snapshots {
       const results = new EarlierResults(placed, after)
       const { entries, leftOut } = scanFolder(folder, also, { alsoIfThere, keep, results, git: view })
       using _held = store.hold(entries)
+      const causes = {
+        'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
+          results.edited,
+        'these files are hard links here, and separate files for the command': listHardLinks(entries),
+      }
       const tree = request.isDryRun
         ? undefined
         : await this.take(request, entries, placed, state, results.edited)
       return {
-        ...(tree ? this.keep(request, tree, results.edited) : summarize({ entries }, request)),
+        ...(tree ? this.keep(request, tree, causes) : summarize({ entries }, request)),
         leftOut,
       }
     })
@@ -247,7 +253,11 @@ export class Snapshots {
   }
 
   /** Saves a task's snapshot. The downloaded results of its `--after` tasks override any later local changes to those files. */
-  private keep(request: ScanRequest, tree: Snapshot, ignoredEdits: readonly string[] = []): ScanSummary {
+  private keep(
+    request: ScanRequest,
+    tree: Snapshot,
+    ofScan: Record<string, readonly string[]> = {},
+  ): ScanSummary {
     const { store } = this
     const { task, folder, followsEdits, delivered = [] } = request
     const snapshot = {
@@ -280,8 +290,7 @@ export class Snapshots {
     const kept = store.sent.keep(task, own, whole.revision === 0 ? tree.manifest : undefined)
     return summarize(kept, request, {
       [HIDDEN_EDITS_WARNING]: differing,
-      'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
-        ignoredEdits,
+      ...ofScan,
       'the task gets these results of the tasks in --after, although they are no longer in the folder':
         store.isKept(folder) ? [] : pinned.filter(isDeletedHere),
       [RESULT_COLLISION_WARNING]: [...named.collisions],

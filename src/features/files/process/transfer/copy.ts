@@ -24,6 +24,7 @@ import {
   formatPathsByCause,
   isSameVersion,
   isUnchanged,
+  listHardLinks,
   type WantedFile,
 } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
@@ -102,16 +103,6 @@ export async function copyTree(
     ...(warnings.length > 0 && { warnings }),
   }
   return { copied, changed, told }
-}
-
-/** The times tell apart files of different disks that have the same inode number. */
-function listHardLinks(entries: readonly Entry[]): string[] {
-  const files = entries.filter((entry) => entry.kind === 'file').filter(({ ino }) => ino !== 0)
-  const byInode = Map.groupBy(
-    files,
-    ({ ino, size, mtimeMs, ctimeMs }) => `${ino} ${size} ${mtimeMs} ${ctimeMs}`,
-  )
-  return [...byInode.values()].flatMap((same) => (same.length > 1 ? same.map(({ path }) => path) : []))
 }
 
 /**
