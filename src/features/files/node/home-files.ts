@@ -52,7 +52,7 @@ import {
   releaseFilesAndWait,
   requestFileTree,
 } from './file-links.ts'
-import { warnAboutPathsAbove } from './paths-above.ts'
+import { warnAboutMissingInputs } from './missing-inputs.ts'
 import { resultsIdOf } from './results-id.ts'
 
 /** How often to try asking a worker to release downloaded results. This adds up to ten minutes. */
@@ -166,10 +166,11 @@ export class SubmitterFiles implements ResultDownloadService {
         const isOnlyUnseen = one.path !== path || isInIdRanges(taskId, after)
         return isOnlyUnseen ? { taskId, path: one.path, isOutOfReach, arrivesLate } : one
       })
+      const lacksRepository = seen.git !== undefined && !also.some((one) => /(^|\/)\.git\/?$/.test(one))
       const warnings = [
         ...warnAboutLeftFiles(before, path),
         ...aboutServers,
-        ...warnAboutPathsAbove(argv, path, folder.inside),
+        ...warnAboutMissingInputs(argv, { ...folder, lacksRepository }),
         ...warnAboutOpenTasks(request, open, seen.hasCheckpoints === true),
         ...(seen.warnings ?? []),
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
