@@ -3,6 +3,7 @@ import { type TaskId, unreachable } from '../../base/index.ts'
 import { type LogEvent, type LogRequest, toJson } from '../../node/control/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { mentionEarlierResults } from '../earlier-results.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import { parseAttemptOption, parseTailOption } from '../options.ts'
 import { formatDownloadRemarks } from '../render/files.ts'
@@ -72,6 +73,7 @@ async function awaitResults(cli: Cli, id: TaskId): Promise<void> {
     .then(({ folder }) => folder && cli.client.wait(id, cli.untilEnd))
     .catch(() => undefined)
   for (const remark of ended ? formatDownloadRemarks(ended) : []) await cli.say(`populi: ${remark}\n`)
+  if (ended === undefined) await mentionEarlierResults(cli)
 }
 
 export async function printTaskLogEvent(cli: Cli, of: string, event: LogEvent): Promise<void> {

@@ -3,13 +3,9 @@ import type { TaskId } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { mentionEarlierResults, RECENT_HOURS } from '../earlier-results.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
-import {
-  conflictRemarks,
-  formatDownloadRemarks,
-  formatPathsKeptOnWorker,
-  hasArrivingResults,
-} from '../render/files.ts'
+import { conflictRemarks, formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
 import { formatTruncatedList } from '../render/index.ts'
 import { formatLeftoverProcesses, formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
 import { printable } from '../render/text.ts'
@@ -22,8 +18,6 @@ import {
   TASK_SINCE_MS_MAX,
   type TaskSelection,
 } from '../task-selection.ts'
-
-const RECENT_HOURS = 12
 
 export function addWaitCommand(cli: Cli, program: Command): void {
   const command = addCommand<TaskSelection & { quiet?: boolean }>(cli, program, 'wait', {
@@ -46,30 +40,13 @@ export function addWaitCommand(cli: Cli, program: Command): void {
         cli.exitCode ||= code
       }
       if (selected !== undefined)
-        await mentionArrivingResults(cli, selection.all === true && ids.length === 0)
+        await mentionEarlierResults(cli, {
+          waits: selection.all === true && ids.length === 0,
+          told: selected,
+        })
     },
   })
   addEndedTaskSelection(cli, addTaskSelection(command)).option('-q, --quiet', 'print only warnings')
-}
-
-/** A task is not among the unfinished ones while its results are being downloaded. */
-async function mentionArrivingResults(cli: Cli, waits: boolean): Promise<void> {
-  const arriving = await Promise.all([cli.client.status(), cli.client.tasks()]).then(
-    ([{ nodeId }, tasks]) =>
-      tasks.filter(
-        (task) =>
-          (task.typedOn ?? nodeId) === nodeId && !task.attached && hasArrivingResults(task, cli.io.now()),
-      ),
-    // The exit code is that of the tasks, so a failed lookup must not change it.
-    () => [],
-  )
-  for (const { taskId } of arriving) {
-    const ended = waits ? await cli.client.wait(taskId, cli.untilEnd).catch(() => undefined) : undefined
-    const remarks = ended
-      ? formatDownloadRemarks(ended)
-      : [`its results are not here yet; \`populi wait ${taskId}\` waits for them`]
-    for (const remark of remarks) await cli.say(`populi: about the earlier task ${taskId}: ${remark}\n`)
-  }
 }
 
 /** A task that fails at once has ended before `wait --all` begins, and exit code 0 would hide it. */
@@ -129,7 +106,7 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: b
       }),
     )
     // The last step of a pipeline, such as a notification, does not wait for the files of the others.
-    if (hasFolderless && isNamed) await mentionArrivingResults(cli, false)
+    if (hasFolderless && isNamed) await mentionEarlierResults(cli)
     return codes.find((code) => code !== 0) ?? 0
   } finally {
     // If waiting for one task fails, this ends the waiting for the others.
