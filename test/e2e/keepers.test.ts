@@ -543,6 +543,45 @@ it.each(['nas', 'here'])(
   },
 )
 
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: a rotation of backups keeps what it keeps at home',
+  async (keeper) => {
+    const made =
+      'i=1; for d in mon tue wed thu fri; do mkdir $d; touch $d/dump; touch -t 20200"$i"010000 $d; i=$((i+1)); done'
+    const options = ['--files', '--delete', '--keeper', keeper, '--on', 'desk']
+    const finish = async (script: string) =>
+      typed(laptop, 'wait', (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script)).out.trim())
+    await finish(made)
+    await writeFile(join(project, 'locked'), '', { mode: 0o444 })
+
+    const { err } = await finish('ls -dt */ | tail -n +3 | xargs rm -r; find . -name locked -delete')
+
+    expect((await readdir(project)).filter((name) => /^(mon|tue|wed|thu|fri|locked)$/.test(name))).toEqual([
+      'fri',
+      'locked',
+      'thu',
+    ])
+    expect(err).toContain('are read-only here')
+  },
+)
+
+it.each(['nas', 'here'])(
+  '3 real nodes, keeper %s: `wait --all` names a conflict of a task that had ended',
+  async (keeper) => {
+    const options = ['--files', '--keeper', keeper, '--on', 'desk']
+    const id = (
+      await typed(laptop, 'submit', ...options, '--', 'sh', '-c', `${until('go')}; echo 1 > r`, outside)
+    ).out.trim()
+    await writeFile(join(project, 'r'), 'mine')
+    await writeFile(join(outside, 'go'), '')
+    await untilTask(laptop, id, { folder: { home: { state: 'home' } } })
+
+    expect((await typed(laptop, 'wait', '--all')).err).toContain(
+      `about the earlier task ${id}: r exists here`,
+    )
+  },
+)
+
 it.each(['nas', 'here'])('3 real nodes, keeper %s: a wait names late results once', async (keeper) => {
   const options = ['--files', '--keeper', keeper, '--on', 'desk']
   const old = await endWhileLaptopSleeps(options)

@@ -24,6 +24,8 @@ export const FILES_LIMITS = {
   resultsUploadedBytesMax: 100 * MiB,
   /** Predecessors of a task with `--after` whose results are uploaded whatever their size. Beyond the limit, results of the earliest are treated like any others. */
   resultsNeededTasksMax: 256,
+  /** Folders whose modification times are copied with an upload or its results. Beyond the limit, the deepest get the time of the transfer. */
+  folderTimesMax: 20_000,
   /** Paths that `--keep` can name for one task. */
   keptPathsMax: 256,
   /** Length of the path of a result within its folder. Deeper ones stay in the copy and are named, because Linux opens no path above 4096 bytes. */

@@ -160,7 +160,7 @@ const BESIDE: Readonly<Record<string, string>> = {
 }
 const LOST: Readonly<Record<string, string>> = {
   hard_link: 'the command has made hard links, which are downloaded as separate files',
-  mode: 'results arrive writable, and private instead of for a group, unlike the permissions of',
+  mode: 'read-only results arrive writable, and those for a group arrive private',
 }
 const STAYS: Readonly<Record<string, string>> = {
   leads_out: 'a link that leads out of the folder',
@@ -208,7 +208,7 @@ export function conflictRemarks({
     )
   if (deduplicated.length > 0)
     remarks.push(
-      `lines or other changes of the command were made here or by another command as well, and are kept only once in ${formatTruncatedList(deduplicated)}; if each must count, use one file per command, \`--shared-folder\` or \`--after\``,
+      `lines or other changes of the command were made here or by another command as well, and are kept only once in ${formatTruncatedList(deduplicated)}; if each must count, use one file per command, \`--after\`, or \`--shared-folder\` with \`--on\``,
     )
   if (recreated.length > 0)
     remarks.push(
@@ -270,7 +270,7 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   const remarks: string[] = []
   if (stayed.length > 0 && task.folder?.deletes)
     remarks.push(
-      `the command deleted ${formatTruncatedList(stayed)}, but \`--delete\` spares files that were changed here, and those that steer populi or git`,
+      `the command deleted ${formatTruncatedList(stayed)}, but \`--delete\` spares files that were changed or are read-only here, and those that steer populi or git`,
     )
   else if (stayed.length > 0)
     remarks.push(

@@ -120,12 +120,13 @@ export class KeeperResultDownloader {
           one.taskId === taskId ||
           hasNewResults(one) ||
           (one.state === 'kept' &&
-            (home.beside.length > 0 || (home.merged ?? home.deduplicated ?? home.recreated) !== undefined))
+            (home.beside.length + home.stayed.length > 0 ||
+              (home.merged ?? home.deduplicated ?? home.recreated) !== undefined))
         for (const entry of entries) {
           if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
           const earlier = entry.folder?.home
           const beside = [...(earlier?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
-          const join = (list: 'names' | 'merged' | 'deduplicated' | 'recreated'): string[] =>
+          const join = (list: 'names' | 'merged' | 'deduplicated' | 'recreated' | 'stayed'): string[] =>
             [...new Set([...(earlier?.[list] ?? []), ...(home[list] ?? [])])].slice(0, LIMITS.placedNamesMax)
           await change(entry.taskId, {
             downloaded: resultsFingerprint(entry.task),
@@ -137,6 +138,7 @@ export class KeeperResultDownloader {
               merged: join('merged'),
               deduplicated: join('deduplicated'),
               recreated: join('recreated'),
+              stayed: join('stayed'),
               isFolderReplaced: earlier?.isFolderReplaced ?? home.isFolderReplaced,
               atUnixMs: hasNewResults(entry) || home.files > 0 ? clock.wall() : earlier?.atUnixMs,
             },

@@ -49,7 +49,7 @@ test('new and changed files are moved out of the workspace, and the others stay'
   expect(readFileSync(join(into, 'notes.md'), 'utf8')).toBe('changed')
   expect(existsSync(join(folder, 'train.py'))).toBe(true)
   // The node may have been killed before it had the answer.
-  expect(collectResults(folder, before, into)).toEqual(results)
+  expect(collectResults(folder, before, into)).toEqual({ ...results, folderTimes: expect.any(Array) })
 })
 
 test('what belongs to the machine, and links that lead out, are no results', () => {

@@ -487,3 +487,30 @@ test('a read-only file is not replaced, and hard links and lost permissions are 
   expect(beside).toMatchObject([{ path: 'raw', because: 'protected' }])
   expect(read(mesh.folder, 'raw')).toBe('precious')
 })
+
+test('folders have their times on the worker, in a waiting task, and when they come home', async () => {
+  const mesh = new Household()
+  const date = (folder: string, path: string, seconds: number) =>
+    utimesSync(join(folder, path), seconds, seconds)
+  const times = (folder: string, ...paths: string[]) =>
+    paths.map((path) => statSync(join(folder, path)).mtimeMs / 1000)
+  write(mesh.folder, { 'mon/dump': '1', 'fri/dump': '5' })
+  date(mesh.folder, 'mon', 1000)
+  date(mesh.folder, 'fri', 5000)
+  const [first, waiting] = [await mesh.begin('attic', await mesh.submit()), await mesh.submit()]
+  expect(times(first.folder, 'mon', 'fri')).toEqual([1000, 5000])
+  write(first.folder, { 'sat/dump': '6', 'mon/dump': 'mended' })
+  date(first.folder, 'sat', 6000)
+  await mesh.end(first)
+  await mesh.fetch(first)
+
+  const { task } = await mesh.submit()
+  await mesh.served('desk', { kind: 'sent', task, isForKeeper: true }, (from) =>
+    mesh.call('nas', 'receiveSnapshot', { task, copy: 'desk-one', name: 'project', from, wanted: [] }),
+  )
+
+  for (const folder of [mesh.folder, (await mesh.begin('attic', waiting)).folder])
+    expect(times(folder, 'mon', 'fri', 'sat')).toEqual([1000, 5000, 6000])
+  const atKeeper = new FolderSnapshotStore(join(mesh.root, 'nas')).snapshotOf(task)
+  expect(atKeeper.about?.folderTimes).toContainEqual(['sat', 6_000_000])
+})

@@ -30,6 +30,7 @@ import {
   WAL_SUFFIX,
 } from '../../core/index.ts'
 import { makeWritable, statIfExists, staysInsideFolder } from '../disk.ts'
+import { type FolderTimes, readFolderTimes } from '../folder-times.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
 import {
   fileEntry,
@@ -256,9 +257,12 @@ export function collectResults(
   placed: ReadonlyMap<string, FileStamps>,
   into: string,
   before: Omit<CopyBaseline, 'placed'> = {},
-): { entries: Entry[]; deleted: string[]; stays: PathLeftOnWorker[] } {
+): { entries: Entry[]; deleted: string[]; stays: PathLeftOnWorker[]; folderTimes: FolderTimes } {
   const changes = findCopyChanges(folder, { ...before, placed }, { hasEnded: true })
   const { gone, stays, entered } = changes
+  const folders = changes.entries.flatMap(({ kind, path }) => (kind === 'folder' ? path : []))
+  // Moving the results out changes these times.
+  const folderTimes = readFolderTimes(folder, new Set([...folders, ...ancestorFoldersOf(gone)]))
   mkdirSync(into, { recursive: true })
   for (const entry of changes.entries) take(entry, `${folder}/${entry.path}`, `${into}/${entry.path}`)
   const isFolder = (path: string): boolean =>
@@ -271,7 +275,7 @@ export function collectResults(
   const entries = walk(into).map((entry) => withPrivacy(into, entry))
   for (const { kind, path } of entries) if (kind !== 'folder') gone.delete(path)
   for (const { path } of stays) gone.delete(path)
-  return { entries, deleted: [...gone], stays }
+  return { entries, deleted: [...gone], stays, folderTimes }
 }
 
 function take(entry: Entry, from: string, to: string): void {

@@ -27,6 +27,7 @@ import {
   withWorkingDirectory,
   writeViaRename,
 } from '../disk.ts'
+import { setFolderTimes } from '../folder-times.ts'
 import type { SyncedWorkspace, TransferSource } from '../operations.ts'
 import { NOT_IN_SNAPSHOT_WARNING } from '../store/task-folder.ts'
 import type { MtimeChooser } from '../transfer/file-placer.ts'
@@ -108,6 +109,8 @@ export async function syncFolderCopy(
     if (isPartial) record.add(placed, deleted)
     else record.reset(placed)
   }
+  const isFolder = (path: string): boolean => record.list([path]).folders.length > 0
+  setFolderTimes(folder, transfer.told.about?.folderTimes ?? [], isFolder)
   if (filling.isMember) record.watchFrom(placed.entries)
   else record.unwatch()
   rmSync(stateFile('returned'), { force: true })

@@ -303,7 +303,12 @@ export class WorkerCopies {
     const { before, about } = this.stateOf(workspace, this.recordOf(workspace).focus())
     if (discardInterruptedSetup(workspace, before))
       return this.held.keep(execution, { folder, entries: [], deleted: [] })
-    const { entries, deleted, stays } = collectResults(workspace.folder, before.placed, folder, before)
+    const { entries, deleted, stays, folderTimes } = collectResults(
+      workspace.folder,
+      before.placed,
+      folder,
+      before,
+    )
     const left = stays.filter(({ because }) => because === 'leads_out' || because === 'too_deep')
     const { keep, kept } = readKeptPaths(workspace)
     if (left.length > 0) writeKeptPaths(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
@@ -335,7 +340,7 @@ export class WorkerCopies {
       folder,
       entries,
       deleted,
-      about,
+      about: { ...about, folderTimes },
       completeUntilMs,
       stays: named,
     })

@@ -43,7 +43,7 @@ import { compareFileContents, isUnchangedSinceUpload, mergeFiles } from './versi
 type Arrived = Pick<StoredFileTree, 'entries' | 'deleted' | 'about'>
 type Target = Pick<ResultDownloadRequest, 'folder' | 'label'>
 type Placing = Target &
-  Pick<TaskResultMetadata, 'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap'> & {
+  Pick<TaskResultMetadata, 'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap' | 'folderTimes'> & {
     readonly order?: number
   }
 
@@ -231,6 +231,7 @@ export class Downloads {
       isInterim,
       isLayer,
       mayOverlap: false,
+      ...(about?.folderTimes && { folderTimes: about.folderTimes }),
     }
   }
 
@@ -375,6 +376,7 @@ export class Downloads {
         onPlaced,
         deleted,
         isResult,
+        folderTimes: request.folderTimes,
       })
       for (const path of deleted) if (deletes && !existsSync(join(folder, path))) placed.set(path, NO_STAMPS)
       const renamed = came.entries.flatMap(({ path }, at, _, as = entries[at]?.path ?? path) =>

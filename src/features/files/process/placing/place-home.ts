@@ -14,6 +14,7 @@ import {
   toPortableFileName,
 } from '../../core/index.ts'
 import { systemErrorCode } from '../disk.ts'
+import { type FolderTimes, readFolderTimes, setFolderTimes } from '../folder-times.ts'
 import type { DownloadSummary } from '../operations.ts'
 import { walk } from '../walk.ts'
 import { DestinationGuard } from './landing.ts'
@@ -36,6 +37,7 @@ export interface PlaceResultsRequest {
   readonly deletes: boolean
   /** The origin label used in the names of conflict files, such as `attic-98`. */
   readonly label: string
+  readonly folderTimes?: FolderTimes | undefined
   /** Called for each result that was saved under its original path. */
   readonly onPlaced?: (entry: Entry) => void
 }
@@ -82,7 +84,13 @@ class Placement {
   }
 
   run(): DownloadSummary {
-    const { deleted, entries, folder } = this.request
+    const { deleted, entries, folder, folderTimes = [] } = this.request
+    const timesBefore = new Map(
+      readFolderTimes(
+        folder,
+        folderTimes.map(([path]) => path),
+      ),
+    )
     const { journals = [], others = [] } = Object.groupBy(
       deleted.filter((path) => this.mayBeDeleted(path)),
       (path) => (isJournalOfResult(path, this.results) ? 'journals' : 'others'),
@@ -94,6 +102,12 @@ class Placement {
       this.attempt(path, () => this.delete(path, this.savedAs.get(database) === database))
     }
     this.placer.end()
+    // A folder that the user has changed since keeps that later time.
+    const times = folderTimes.flatMap(([path, ms]): FolderTimes => {
+      const as = path === '' ? undefined : this.folders.get(path)
+      return as === undefined ? [] : [[as, Math.max(ms, timesBefore.get(as) ?? 0)]]
+    })
+    setFolderTimes(folder, times, () => true)
     if (this.failure === undefined) return { ...this.home, names: this.largest() }
     const { path, cause } = this.failure
     const details = { path: posix.join(folder, path), reason: describeFileError(cause) }

@@ -71,7 +71,7 @@ export class ResultPlacer {
     this.finishInterrupted(path)
     const here = this.stat(path)
     if (here === undefined || here.isDirectory()) return true
-    if (!this.isAsSent(path)) return false
+    if (isReadOnly(here) || !this.isAsSent(path)) return false
     const moved = this.archivePathFor(path, 0)
     this.moves.makeFolder(posix.dirname(moved))
     this.moves.move(this.at(path), moved)

@@ -31,7 +31,7 @@ export async function receiveSnapshot(
   const { content, log } = store
   const folder = join(store.keptFolder(copy), requireFolderName(name))
   using transfer = await IncomingTreeTransfer.open(from, undefined, running)
-  const { placed, about: { submitted, keep, git, newer = [] } = {} } = transfer.told
+  const { placed, about: { submitted, keep, git, newer = [], folderTimes } = {} } = transfer.told
   if (submitted === undefined) throw malformedTransferError('a snapshot without its place among the others')
   using _held = store.hold(placed.entries)
   const staging = new DownloadStagingArea(folder, 'snapshot')
@@ -63,7 +63,13 @@ export async function receiveSnapshot(
   log.acknowledge(folder, submitted.downloaded)
   const snapshot = { ...submitted, since: log.newest(folder, 'relayed')?.revision ?? 0, live: [], open: [] }
   const entries = placed.entries.filter((entry) => !lacking.has(entry))
-  const tree = store.sent.keep(task, { folder, entries, about: { keep, git, newer }, snapshot, deleted: [] })
+  const tree = store.sent.keep(task, {
+    folder,
+    entries,
+    about: { keep, git, newer, folderTimes },
+    snapshot,
+    deleted: [],
+  })
   store.newest.keep(hashedName(folder), tree, tree.manifest)
   return { folder }
 }

@@ -17,6 +17,7 @@ import {
   pickSmallestWithinBudget,
 } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
+import { readFolderTimes } from '../folder-times.ts'
 import type { StoredFileTree } from '../kept-trees.ts'
 import type { FilesOpRequest, ScanRequest, ScanSummary } from '../operations.ts'
 import { compareFileContents, mergeFiles, type SentEntry } from '../placing/versions.ts'
@@ -73,7 +74,9 @@ export class Snapshots {
       const causes = {
         'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
           results.edited,
-        'these files are hard links here, and separate files for the command': listHardLinks(entries),
+        'these files are hard links here, and separate files for the command':
+          // A result has the `stat` values that it had on its worker.
+          listHardLinks(entries).filter((path) => (statIfExists(`${folder}/${path}`)?.nlink ?? 0) > 1),
       }
       const tree = request.isDryRun
         ? undefined
@@ -175,7 +178,8 @@ export class Snapshots {
       since: store.log.newest(folder)?.revision ?? 0,
       downloaded: store.log.newest(folder, 'relayed')?.id,
     }
-    const about = { keep: [...keep], git: await state }
+    const folders = entries.flatMap(({ kind, path }) => (kind === 'folder' ? path : []))
+    const about = { keep: [...keep], git: await state, folderTimes: readFolderTimes(folder, folders) }
     const tree = store.newest.keep(
       id,
       { folder, entries, about, snapshot, deleted: [] },

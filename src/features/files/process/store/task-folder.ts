@@ -28,6 +28,7 @@ import {
   STATE_FOLDER_NAME,
 } from '../../core/index.ts'
 import { readNonEmptyText } from '../disk.ts'
+import { type FolderTimes, limitFolderTimes } from '../folder-times.ts'
 import { compareFileContents, mergeFiles, type SentEntry, sha256Of } from '../placing/versions.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
@@ -59,6 +60,7 @@ class TaskFolder {
   private readonly hash: string
   private readonly rules = new Map<string, FolderUploadRules>()
   private readonly backdated: ReadonlyMap<string, number>
+  private readonly folderTimes: Map<string, number>
   private read: number
   private round: string | undefined
   private ignoredBytes = 0
@@ -71,6 +73,7 @@ class TaskFolder {
     this.layers = new LayeredFolder(this.tree.entries, { ...this.tree.snapshot, task })
     this.hash = sha256(this.tree.manifest).toString('hex')
     this.read = this.tree.snapshot.since
+    this.folderTimes = new Map(this.tree.about?.folderTimes)
     this.backdated = new Map(this.tree.snapshot.backdated)
   }
 
@@ -85,6 +88,8 @@ class TaskFolder {
       if (!result.isLayer || (!isNeeded && result.order > tree.snapshot.order)) continue
       const layer = buildResultLayer(store, result, tree)
       const before = layers.revision
+      for (const [path, ms] of result.folderTimes ?? [])
+        this.folderTimes.set(path, Math.max(ms, this.folderTimes.get(path) ?? 0))
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
       if (isNeeded || result.order === tree.snapshot.order || this.unasked !== undefined) continue
       const path = layers.changedSince(before).find((one) => isFile(layers.at(one)))
@@ -123,6 +128,13 @@ class TaskFolder {
       if (found === undefined) throw new CodedError('files.changed', { path })
       return found
     }
+    const timed = paths ? entries.map(({ path }) => path) : [...this.folderTimes.keys()]
+    const folderTimes = limitFolderTimes(
+      timed.flatMap((path): FolderTimes => {
+        const ms = this.folderTimes.get(path)
+        return ms === undefined ? [] : [[path, ms]]
+      }),
+    )
     return new ServedTree({
       folder,
       entries,
@@ -130,7 +142,11 @@ class TaskFolder {
       hash: this.hashOf(revision),
       manifest: entries === this.tree.entries ? manifest : undefined,
       deleted: paths?.filter((path) => this.layers.at(path, revision) === undefined) ?? [],
-      about: { ...about, ...(paths && { isPartial: true }), ...(isForKeeper && { submitted: snapshot }) },
+      about: {
+        ...about,
+        ...(paths && { isPartial: true }),
+        ...(isForKeeper ? { submitted: snapshot } : { folderTimes }),
+      },
     })
   }
 

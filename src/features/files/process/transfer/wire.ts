@@ -78,6 +78,10 @@ export type Hello = z.infer<typeof helloSchema>
 
 const number = z.number()
 const id = z.string().max(LIMITS.idBytesMax)
+const folderTimes = z
+  .array(z.tuple([path, z.number()]))
+  .max(LIMITS.folderTimesMax)
+  .optional()
 
 /** A task's position among the submissions from its folder, which decides whose results it gets as input (`../../core/layers.ts`). */
 export const submissionOrderSchema = z.object({
@@ -110,6 +114,7 @@ export const resultSchema = z.object({
   /** `seen` is a manifest of the file versions that the command started with. `hashes` adds SHA-256 where `stat` values are not enough. */
   seen: bytesSchema,
   hashes: z.array(z.tuple([path, hash])),
+  folderTimes,
 })
 
 export const gitStateSchema = z.object({
@@ -124,6 +129,8 @@ export const treeMetadataSchema = z.object({
   keep: z.array(path).max(LIMITS.keptPathsMax).optional(),
   git: gitStateSchema.optional(),
   newer: paths.optional(),
+  /** For an uploaded folder and for results: the modification times of folders. Absent before version 0.4. */
+  folderTimes,
   /** For results: `basis` is the hash of the command's input tree. `unseen` lists its optional files that the worker did not have. */
   basis: hash.optional(),
   unseen: paths.optional(),
