@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import type { TaskView } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 import { conflictRemarks, formatDownloadRemarks, hasArrivingResults } from './render/files.ts'
+import { printable } from './render/text.ts'
 
 export const RECENT_HOURS = 12
 
@@ -41,5 +42,7 @@ function listOpenConflicts({ folder, partOf }: TaskView, nowUnixMs: number): str
   const home = partOf === undefined ? folder?.home : undefined
   if (home === undefined || nowUnixMs - (home.atUnixMs ?? 0) > RECENT_HOURS * 3_600_000) return []
   const beside = home.beside.filter(({ as }) => existsSync(`${folder?.path}/${as}`))
-  return beside.length === 0 ? [] : conflictRemarks({ ...home, beside })
+  return beside.length === 0
+    ? []
+    : conflictRemarks({ ...home, beside }).map((one) => `${one} (in ${printable(folder?.path ?? '')})`)
 }

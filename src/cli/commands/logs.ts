@@ -68,12 +68,9 @@ export function addLogsCommand(cli: Cli, program: Command): void {
 /** At home, the files of a command are there when its output has ended. */
 async function awaitResults(cli: Cli, id: TaskId): Promise<void> {
   // The output is complete, so a failed lookup must not fail the command.
-  const ended = await cli.client
-    .task(id)
-    .then(({ folder }) => folder && cli.client.wait(id, cli.untilEnd))
-    .catch(() => undefined)
+  const ended = await cli.client.wait(id, cli.untilEnd).catch(() => undefined)
   for (const remark of ended ? formatDownloadRemarks(ended) : []) await cli.say(`populi: ${remark}\n`)
-  if (ended === undefined) await mentionEarlierResults(cli)
+  if (ended?.folder === undefined) await mentionEarlierResults(cli)
 }
 
 export async function printTaskLogEvent(cli: Cli, of: string, event: LogEvent): Promise<void> {
