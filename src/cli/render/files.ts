@@ -253,7 +253,9 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
   const first =
     ((unfetched ?? home)?.files ?? 0) > (checkpoint?.home?.files ?? 0)
       ? ', and only after `--get` with the other files'
-      : ''
+      : home?.state === 'kept'
+        ? '; one from the last seconds before the end may come only with `--get`'
+        : ''
   if (checkpoint?.home !== undefined && home?.state !== 'home')
     remarks.push(
       `its checkpoints came home: ${formatTruncatedList(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them${first}`,

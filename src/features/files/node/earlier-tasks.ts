@@ -26,6 +26,10 @@ export interface OpenTask {
     | undefined
 }
 
+/** A cancel does not download the checkpoints of the last seconds, which may be all that there are. */
+const hasOnlyLeftCheckpoints = ({ cancelled }: OpenTask): boolean =>
+  cancelled?.checkpoint !== undefined && !cancelled.folder?.checkpoint?.home?.files
+
 function hasLeftFiles({ cancelled }: OpenTask): boolean {
   const { unfetched, home, checkpoint } = cancelled?.folder ?? {}
   const left = unfetched ?? (home?.state === 'kept' ? home : undefined)
@@ -53,7 +57,12 @@ export function warnAboutOpenTasks(
   // `populi retry` has a warning of its own for the task that it repeats.
   const resumed = open
     .filter(({ taskId }) => taskId !== folderSeen?.retried)
-    .findLast((one) => resumes && one.cancelled?.checkpoint === checkpoint && hasLeftFiles(one))?.taskId
+    .findLast(
+      (one) =>
+        (resumes || hasOnlyLeftCheckpoints(one)) &&
+        one.cancelled?.checkpoint === checkpoint &&
+        hasLeftFiles(one),
+    )?.taskId
   return [
     resumed &&
       `the task starts without the files that task ${resumed} has left on its worker, except the checkpoints in this folder; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`--delete\` instead discards them`,
