@@ -5,12 +5,13 @@ import { dirname, join, relative } from 'node:path'
 import { MiB, tryOrUndefined } from '../../../base/index.ts'
 import { formatPathsByCause } from '../core/index.ts'
 
-const PATH_ABOVE = /(?<![\w./])(?:\.\.\/)+[\w*.-][\w*./-]*/g
+const PATH_ABOVE = /(?<![\w./])\.\.\/[\w*.-][\w*./-]{0,200}/g
 /** Other ways to go up by one folder: from the script's own, or from the working folder. */
 const ONE_UP =
-  /__file__.{0,30}?(?:parents\[1\]|\.parent\.parent)|dirname\((?:os\.path\.)?dirname\([\w.(]*__file__|\bcwd\(\)\.parent\b|(?<=join\(.{0,80})["']\.\.["']|\bcd \.\.(?![\w./])/g
+  /__file__.{0,30}?(?:parents\[1\]|\.parent\.parent)|dirname\((?:os\.path\.)?dirname\([\w.(]{0,40}__file__|\bcwd\(\)\.parent\b|["']\.\.["'](?<=join\(.{0,80})|\bcd \.\.(?![\w./])/g
 const GIT_CALL = /\bgit["', ]+(?:rev-parse|describe|diff|log|status)\b/g
-const SCRIPT = /[\w./-]+\.(?:py|sh|R|jl|m?js)\b/g
+/** The lookbehind and the bounds keep these searches linear in a long word. */
+const SCRIPT = /(?<![\w./-])[\w./-]{1,1000}\.(?:py|sh|R|jl|m?js)\b/g
 const SCRIPTS_MAX = 8
 
 interface Upload {

@@ -22,6 +22,7 @@ it.each([
   ['python3 up.py', '', ['__file__).parents[1]']],
   ['python3 -c dirname(os.path.dirname(__file__))', '', ['dirname(os.path.dirname(__file__']],
   ['python3 -c Path.cwd().parent', '', ['cwd().parent']],
+  ['python3 -c join("..",x);print("a")', '', ['".."']],
   ['python3 src/up.py', '', []],
   ['python3 meta.py', '', ['git rev-parse']],
   ['node src/main.js', '', []],
