@@ -245,9 +245,14 @@ export class DemoNode {
 
   async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     // A guardian without its socket ends with its node, as when the machine is lost.
-    for (const socket of globSync('exec/*.sock', { cwd: this.dataDir }))
-      rmSync(join(this.dataDir, socket), { force: true })
+    const removeSockets = (): void => {
+      for (const socket of globSync('exec/*.sock', { cwd: this.dataDir }))
+        rmSync(join(this.dataDir, socket), { force: true })
+    }
+    removeSockets()
     await this.endProcess(signal)
+    // A guardian makes its socket just after its first command has started.
+    removeSockets()
   }
 
   /** Kills only the node's process. Its detached tasks go on. */

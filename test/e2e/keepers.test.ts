@@ -429,6 +429,7 @@ it.each(['SIGTERM', 'SIGKILL'] as const)(
     await writeFile(join(project, 'cfg'), 'a')
     const sweep = await submit(['--files', '--keeper', 'nas', '--on', 'desk', '--array', '1-2%2'], RESUMING)
     await untilStarts(2)
+    for (const member of [1, 2]) await untilTask(nas, `${Number(sweep) + member}`, { state: 'running' })
     await desk.end(signal)
     await desk.up()
     await untilConnected(mesh.nodes)
