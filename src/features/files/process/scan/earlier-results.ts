@@ -27,7 +27,7 @@ interface Candidate {
 
 export class EarlierResults {
   /** Files that are left out because git ignores them, and that are changed results or lie in one folder with results. */
-  readonly edited: string[] = []
+  readonly leftOut: string[] = []
   private readonly results: PlacedResultsByPath
   private readonly needed: readonly TaskRange[]
   private readonly candidates: Candidate[] = []
@@ -61,7 +61,8 @@ export class EarlierResults {
   /** Notes an ignored file that is left out. At home, a command that reads the results would see it too. */
   leave(path: string, { because, by }: UploadExclusionReason): void {
     if (because !== 'ignored' || by?.endsWith('.populiignore') !== false) return
-    if (this.results.has(path) || (path.includes('/') && this.mayHave(parentOf(path)))) this.edited.push(path)
+    if (this.results.has(path) || (path.includes('/') && this.mayHave(parentOf(path))))
+      this.leftOut.push(path)
   }
 
   settled(entry: FileEntry): FileEntry {

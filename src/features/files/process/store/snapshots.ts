@@ -73,14 +73,14 @@ export class Snapshots {
       using _held = store.hold(entries)
       const causes = {
         'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
-          results.edited,
+          results.leftOut,
         'these files are hard links here, and separate files for the command':
           // A result has the `stat` values that it had on its worker.
           listHardLinks(entries).filter((path) => (statIfExists(`${folder}/${path}`)?.nlink ?? 0) > 1),
       }
       const tree = request.isDryRun
         ? undefined
-        : await this.take(request, entries, placed, state, results.edited)
+        : await this.take(request, entries, placed, state, results.leftOut)
       return {
         ...(tree ? this.keep(request, tree, causes) : summarize({ entries }, request)),
         leftOut,
@@ -131,7 +131,7 @@ export class Snapshots {
     entries: Entry[],
     placed: PlacedResultsByPath,
     state: GitAnswer['state'],
-    ignoredEdits: readonly string[],
+    leftOutResults: readonly string[],
   ): Promise<Snapshot> {
     const { store } = this
     const { task, folder, keep = [], also, alsoIfThere = [] } = request
@@ -187,7 +187,7 @@ export class Snapshots {
     )
     writeFileSync(marker, '')
     // Every later scan must know that an ignored file was a result.
-    const ignored = new Set(ignoredEdits)
+    const ignored = new Set(leftOutResults)
     store.placed.settle(
       folder,
       gone.filter((path) => !ignored.has(path)),
