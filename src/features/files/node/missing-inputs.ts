@@ -1,7 +1,7 @@
-/** Finds what a command or its script seems to use at home, and what is not uploaded: paths above the folder, and the git repository. */
+/** Finds what a command, its scripts or their settings seem to use at home, and what is not uploaded: paths above the folder, and the git repository. */
 
 import { readFileSync, statSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join } from 'node:path'
 import { MiB, tryOrUndefined } from '../../../base/index.ts'
 import { formatPathsByCause } from '../core/index.ts'
 
@@ -11,8 +11,11 @@ const ONE_UP =
   /__file__.{0,30}?(?:parents\[1\]|\.parent\.parent)|dirname\((?:os\.path\.)?dirname\([\w.(]{0,40}__file__|\bcwd\(\)\.parent\b|["']\.\.["'](?<=join\(.{0,80})|\bcd \.\.(?![\w./])/g
 const GIT_CALL = /\bgit["', ]+(?:rev-parse|describe|diff|log|status)\b/g
 /** The lookbehind and the bounds keep these searches linear in a long word. */
-const SCRIPT = /(?<![\w./-])[\w./-]{1,1000}\.(?:py|sh|R|jl|m?js)\b/g
-const SCRIPTS_MAX = 8
+const SCRIPT = /(?<![\w./-])[\w./-]{1,1000}\.(?:py|sh|R|jl|m?js|ya?ml|toml|json|ini|cfg)\b/g
+const PYTHON_IMPORT = /(?:\b(?:from|import)|(?<!\S)-m) \.?(\w[\w.]{0,200})/g
+const SCRIPTS_MAX = 32
+/** The paths that are tried as scripts, most of which are libraries and do not exist in the folder. */
+const CANDIDATES_MAX = 512
 
 interface Upload {
   readonly path: string
@@ -28,20 +31,31 @@ function readScript(path: string): string {
   return tryOrUndefined(() => readFileSync(path, 'utf8')) ?? ''
 }
 
+/** The command, the files that it names or imports, and those that they do. `bases` are the folders that their paths may start from. */
+function readSources(command: string, path: string, inside: string): { text: string; bases: string[] }[] {
+  const sources = [{ text: command, bases: [inside] }]
+  const tried = new Set<string>()
+  for (const { text, bases } of sources) {
+    const modules = Array.from(
+      text.matchAll(PYTHON_IMPORT),
+      ([, name = '']) => `${name.replaceAll('.', '/')}.py`,
+    )
+    for (const name of [...(text.match(SCRIPT) ?? []), ...modules])
+      for (const script of bases.map((base) => join(base, name))) {
+        if (tried.size >= CANDIDATES_MAX || sources.length > SCRIPTS_MAX) return sources
+        const found = tried.has(script) || script.startsWith('../') ? '' : readScript(join(path, script))
+        tried.add(script)
+        if (found !== '') sources.push({ text: found, bases: [inside, dirname(script)] })
+      }
+  }
+  return sources
+}
+
 export function warnAboutMissingInputs(
   argv: readonly string[],
   { path, inside = '', lacksRepository }: Upload,
 ): string[] {
-  const command = argv.join(' ')
-  const scripts = (command.match(SCRIPT) ?? []).slice(0, SCRIPTS_MAX).map((name) => join(path, inside, name))
-  const sources = [
-    { text: command, bases: [inside] },
-    // A script may resolve a path against its own folder.
-    ...scripts.map((script) => ({
-      text: readScript(script),
-      bases: [inside, relative(path, dirname(script))],
-    })),
-  ]
+  const sources = readSources(argv.join(' '), path, inside)
   const above = sources.flatMap(({ text, bases }) => {
     const leaves = (named: string): boolean =>
       bases.every((base) => `${join(base, named)}/`.startsWith('../'))

@@ -10,6 +10,9 @@ write(folder, {
   'up.py': 'Path(__file__).parents[1]',
   'src/up.py': 'Path(__file__).parents[1]',
   'meta.py': 'run(["git", "rev-parse"])',
+  'train.py': 'import numpy\nfrom meta import commit',
+  'load.py': 'import load\nopen("c.yaml")',
+  'c.yaml': 'dir: ../data',
   'report.py': 'glob("../*.csv")',
   'src/main.js': 'import "../lib.js"',
 })
@@ -25,6 +28,8 @@ it.each([
   ['python3 -c join("..",x);print("a")', '', ['".."']],
   ['python3 src/up.py', '', []],
   ['python3 meta.py', '', ['git rev-parse']],
+  ['python3 -m train', '', ['git rev-parse']],
+  ['python3 load.py', '', ['../data']],
   ['node src/main.js', '', []],
   ['echo wait.../done a/../b', '', []],
 ])('`%s` in "%s" lacks %j', (command, inside, paths) => {
