@@ -70,7 +70,7 @@ it('run tells what goes along, where the command runs, and what came home', asyn
     code: 0,
     out: 'epoch 1\n',
     err: [
-      'populi: 214 files (3.1 MB) go along; left out: .git (412 MB), .venv (2.8 GB), data (9.4 GB; .gitignore names it, `--with data` uploads it)',
+      'populi: 214 files (3.1 MB) go along; left out: .git (412 MB; git finds no repository without `--with .git`), .venv (2.8 GB), data (9.4 GB; .gitignore names it, `--with data` uploads it)',
       'populi: task 81 running on attic, lease 97',
       'populi: task 81 completed on attic: exit code 0; 2 files (1.2 GB) came home: runs/7/model.pt, runs/7/loss.csv',
       '',

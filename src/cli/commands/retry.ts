@@ -5,6 +5,7 @@ import type { TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import {
+  findRecentCheckpoint,
   findWaitingResults,
   formatDownloadRemarks,
   formatDownloadSummary,
@@ -98,11 +99,14 @@ function unfetchedText(
   const id = old.taskId
   const waiting = findWaitingResults(old, nowUnixMs)
   const checkpoints = old.folder?.checkpoint?.home
-  if (waiting === undefined || (waiting.files === checkpoints?.files && waiting.bytes === checkpoints.bytes))
+  if (waiting === undefined) return undefined
+  const recent = findRecentCheckpoint(old)
+  if (recent === undefined && waiting.files === checkpoints?.files && waiting.bytes === checkpoints.bytes)
     return undefined
   const except = checkpoints === undefined ? '' : ', except the checkpoints that are in this folder'
+  const newest = recent === undefined ? '' : `, and without its newest checkpoint ${recent}`
   const commands = `populi cancel ${again.taskId}; populi files ${id} --get && populi retry ${onlyFailed ? '--failed ' : ''}${id}`
-  return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}; to continue from them, type \`${commands}\``
+  return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}${newest}; to continue from them, type \`${commands}\``
 }
 
 /** Lists the files that the retry of a server has downloaded, and warns of those that are never downloaded. */

@@ -67,8 +67,13 @@ function leftOutText({ path, bytes, because, by, madeOn }: ExcludedPathView, sta
     madeOn === undefined
       ? `${by === undefined ? 'second versions of results' : `${printable(by)} names it`}, ${takes}`
       : `results${madeOn.length === 0 ? '' : ` made on ${formatTruncatedList(madeOn)}`}, ${takes} to another machine`
+  const ofMachine =
+    path === '.git'
+      ? `git finds no repository without \`--with ${relative(`/${start}`, '/.git')}\``
+      : undefined
   const why = {
-    machine: by === undefined ? undefined : by === '--keep' ? 'each machine keeps its own' : 'a cache',
+    above: 'the rest of the repository; an empty populi.project.toml there uploads it',
+    machine: by === undefined ? ofMachine : by === '--keep' ? 'each machine keeps its own' : 'a cache',
     ignored,
     leads_out: 'a link that leads out of the folder',
     special: 'neither a file nor a folder',
@@ -160,7 +165,7 @@ const BESIDE: Readonly<Record<string, string>> = {
 }
 const LOST: Readonly<Record<string, string>> = {
   hard_link: 'the command has made hard links, which are downloaded as separate files',
-  mode: 'read-only results arrive writable, and those for a group arrive private',
+  mode: 'read-only folders arrive writable, and files arrive without setuid and setgid',
 }
 const STAYS: Readonly<Record<string, string>> = {
   leads_out: 'a link that leads out of the folder',
@@ -223,6 +228,13 @@ export function conflictRemarks({
   return remarks
 }
 
+/** A checkpoint that the cancel of a task has left on its worker. */
+export function findRecentCheckpoint({ folder }: TaskView): string | undefined {
+  const isLeft = folder?.home?.state === 'kept' || folder?.unfetched !== undefined
+  const path = folder?.stays?.find(({ because }) => because === 'recent')?.path
+  return isLeft && path !== undefined ? printable(path) : undefined
+}
+
 /** Remarks on the files of a finished task, such as conflicts and pending downloads, one sentence each. */
 export function formatDownloadRemarks(task: TaskView): readonly string[] {
   const { taskId, node = 'the worker', folder } = task
@@ -253,13 +265,16 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
   const first =
     ((unfetched ?? home)?.files ?? 0) > (checkpoint?.home?.files ?? 0)
       ? ', and only after `--get` with the other files'
-      : home?.state === 'kept'
-        ? '; one from the last seconds before the end may come only with `--get`'
-        : ''
+      : ''
   if (checkpoint?.home !== undefined && home?.state !== 'home')
     remarks.push(
       `its checkpoints came home: ${formatTruncatedList(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them${first}`,
       ...conflictRemarks(checkpoint.home),
+    )
+  const recent = findRecentCheckpoint(task)
+  if (recent !== undefined)
+    remarks.push(
+      `its newest checkpoint ${recent} is from the last seconds and may be incomplete, so only \`populi files ${taskId} --get\` brings it`,
     )
   return home === undefined ? remarks : [...conflictRemarks(home), ...remarks, ...resultRemarks(task, home)]
 }

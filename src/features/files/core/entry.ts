@@ -14,6 +14,8 @@ export interface FileEntry extends FileStamps {
   readonly isFresh: boolean
   /** The file's mode grants no permissions to group or others. */
   readonly isPrivate?: true
+  /** The permission bits, unless the flags imply them (`modes.ts`). */
+  readonly mode?: number
   /** Marks a large result of an earlier command. The file is transferred only to folder copies that already have a version of it. */
   readonly isOptional?: true
 }
@@ -23,9 +25,9 @@ export interface FileEntry extends FileStamps {
  * before its content, and the names in one folder are sorted by their UTF-16 code units.
  */
 export type Entry =
-  | { readonly kind: 'folder'; readonly path: string; readonly isPrivate?: true }
+  | { readonly kind: 'folder'; readonly path: string; readonly isPrivate?: true; readonly mode?: number }
   | FileEntry
-  | { readonly kind: 'link'; readonly path: string; readonly target: string }
+  | { readonly kind: 'link'; readonly path: string; readonly target: string; readonly mtimeMs?: number }
 
 export const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 

@@ -58,7 +58,22 @@ export {
   STATE_FOLDER_NAME,
   setupFileOf,
 } from './machine.ts'
-export { decodeManifest, encodeManifest, readManifestColumns } from './manifest.ts'
+export {
+  decodeManifest,
+  encodeManifest,
+  folderModeAt,
+  readManifestColumns,
+  toLegacyManifest,
+} from './manifest.ts'
+export {
+  hasChangedMode,
+  hasSpecialBits,
+  isReadOnly,
+  listOnlyTouchedFolders,
+  modeOf,
+  toCopiedMode,
+  toModeField,
+} from './modes.ts'
 export {
   conflictName,
   escapeNonUtf8Name,

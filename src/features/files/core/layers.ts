@@ -34,6 +34,8 @@ interface Layer {
   /** Merges two versions of a file if both only had lines appended. Otherwise returns `undefined`. */
   merge(current: FileEntry, result: FileEntry): FileEntry | undefined
   hasSeen(current: Entry): boolean
+  /** Whether the folder at `path` replaces the `current` one, or its absence. By default it only replaces its absence. */
+  changesFolder?(path: string, current: Entry | undefined): boolean
 }
 
 export const isInIdRanges = (task: string | number, ranges: Submitted['after']): boolean =>
@@ -71,13 +73,17 @@ export class LayeredFolder {
   }
 
   /** Layers must be added in the order in which their commands ended. */
-  add({ revision, task, submission, order, entries, deleted, spared = [], merge, hasSeen }: Layer): void {
+  add(layer: Layer): void {
+    const { revision, task, submission, order, entries, deleted, spared = [], merge, hasSeen } = layer
     const isAfter = isInIdRanges(task, this.submitted.after)
     const isNamed = isAfter || submission === this.submitted.task
     if (!isNamed && order >= this.submitted.order) return
     const put = (path: string, entry: Entry | undefined): void => {
       const current = this.at(path)
-      if (entry?.kind === 'folder' && current?.kind === 'folder') return
+      if (entry?.kind === 'folder' && (current === undefined || current.kind === 'folder')) {
+        if (!(layer.changesFolder?.(path, current) ?? current === undefined)) return
+        if (current !== undefined) return this.set(revision, path, entry)
+      }
       const isEdited = (this.edited.get(path) ?? 0) > order
       const mayMerge = isNamed || (this.rewritten.get(path) ?? 0) <= order
       const merged = mayMerge && isFile(current) && isFile(entry) ? merge(current, entry) : undefined

@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode, LIMITS } from '../../../base/index.ts'
 import { type Entry, linkStaysInside } from './entry.ts'
+import { impliedMode, toModeField } from './modes.ts'
 
 const KINDS = ['folder', 'file', 'link'] as const
 const KIND = { folder: 0, file: 1, link: 2 } as const
@@ -22,17 +23,26 @@ const columnsSchema = z.strictObject({
   texts: bytesSchema,
   /** Size, modification time, change time and inode of each file, as 64-bit floats. */
   numbers: bytesSchema,
+  /** The `mode` of each entry as a 16-bit number, or 0. Absent if no entry has one. */
+  modes: bytesSchema.optional(),
+  /** The modification time of each link as a 64-bit float, or 0. Absent if no link has one. */
+  linkTimes: bytesSchema.optional(),
 })
 
 export function encodeManifest(entries: readonly Entry[]): Uint8Array {
   const kinds = new Uint8Array(entries.length)
   const numbers = new Float64Array(entries.length * NUMBERS)
+  const modes = new Uint16Array(entries.length)
+  const linkTimes: number[] = []
   const texts: string[] = []
   let at = 0
   for (const [index, entry] of entries.entries()) {
     texts.push(entry.path)
     kinds[index] = flagsOf(entry)
-    if (entry.kind === 'link') texts.push(entry.target)
+    if (entry.kind === 'link') {
+      texts.push(entry.target)
+      linkTimes.push(entry.mtimeMs ?? 0)
+    } else modes[index] = entry.mode ?? 0
     if (entry.kind !== 'file') continue
     numbers[at++] = entry.size
     numbers[at++] = entry.mtimeMs
@@ -44,7 +54,15 @@ export function encodeManifest(entries: readonly Entry[]): Uint8Array {
     kinds,
     texts: new TextEncoder().encode(texts.join('\0')),
     numbers: new Uint8Array(numbers.buffer, 0, at * Float64Array.BYTES_PER_ELEMENT),
+    ...(modes.some(Boolean) && { modes: new Uint8Array(modes.buffer) }),
+    ...(linkTimes.some(Boolean) && { linkTimes: new Uint8Array(Float64Array.from(linkTimes).buffer) }),
   })
+}
+
+/** Drops the columns that versions before 0.4 reject. */
+export function toLegacyManifest(bytes: Uint8Array): Uint8Array {
+  const { kinds, texts, numbers } = decode(columnsSchema, bytes, 'manifest')
+  return encode({ kinds, texts, numbers })
 }
 
 function flagsOf(entry: Entry): number {
@@ -65,44 +83,54 @@ interface ManifestColumns {
   readonly flags: Uint8Array
   readonly texts: readonly string[]
   readonly numbers: Float64Array
+  readonly modes: Uint16Array
+  readonly linkTimes: Float64Array
 }
 
 /** Reads a manifest without validating its paths. */
 export function readManifestColumns(bytes: Uint8Array): ManifestColumns {
-  const { kinds, texts, numbers } = decode(columnsSchema, bytes, 'manifest')
+  const none = new Uint8Array()
+  const { kinds, texts, numbers, modes = none, linkTimes = none } = decode(columnsSchema, bytes, 'manifest')
   if (kinds.length > LIMITS.folderEntriesMax) throw malformed(`${kinds.length} entries are too many`)
-  if (numbers.length % Float64Array.BYTES_PER_ELEMENT !== 0) throw malformed('half a number')
+  if ([numbers, linkTimes].some(({ length }) => length % Float64Array.BYTES_PER_ELEMENT !== 0))
+    throw malformed('half a number')
+  if (modes.length % Uint16Array.BYTES_PER_ELEMENT !== 0) throw malformed('half a mode')
   return {
     kinds: Array.from(kinds, (code) => KINDS[code & KIND_BITS] ?? 'file'),
     flags: kinds,
     texts: textOf(texts).split('\0'),
     numbers: new Float64Array(numbers.slice().buffer),
+    modes: new Uint16Array(modes.slice().buffer),
+    linkTimes: new Float64Array(linkTimes.slice().buffer),
   }
 }
+
+export const folderModeAt = ({ modes, flags }: ManifestColumns, index: number): number =>
+  modes[index] || impliedMode(true, ((flags[index] ?? 0) & PRIVATE) !== 0)
 
 /**
  * Decodes and validates a manifest from another machine.
  * @throws CodedError `wire.malformed` if a path or link could escape the tree, or the entries are out of order.
  */
 export function decodeManifest(bytes: Uint8Array): Entry[] {
-  const { kinds, flags, texts, numbers } = readManifestColumns(bytes)
+  const { kinds, flags, texts, numbers, modes, linkTimes } = readManifestColumns(bytes)
   const order = new WalkOrder()
   const entries: Entry[] = []
-  let [word, value] = [0, 0]
+  let [word, value, link] = [0, 0, 0]
   const text = (): string => texts[word++] ?? ''
-  const number = (): number => {
-    const next = numbers[value++]
-    if (next === undefined || !(next >= 0 && next <= Number.MAX_SAFE_INTEGER)) throw malformed('a bad number')
-    return next
-  }
+  const number = (): number => checkedNumber(numbers[value++])
   for (const [index, kind] of kinds.entries()) {
     const path = text()
     const flag = flags[index] ?? 0
     order.take(path, kind === 'folder')
     const privacy = (flag & PRIVATE) === 0 ? undefined : ({ isPrivate: true } as const)
-    if (kind === 'folder') entries.push({ kind, path, ...privacy })
-    else if (kind === 'link') entries.push({ kind, path, target: safeTarget(path, text()) })
-    else
+    const bits = modes[index]
+    const mode = bits && kind !== 'link' ? toModeField(kind, bits) : undefined
+    if (kind === 'folder') entries.push({ kind, path, ...privacy, ...mode })
+    else if (kind === 'link') {
+      const mtimeMs = checkedNumber(linkTimes[link++] ?? 0)
+      entries.push({ kind, path, target: safeTarget(path, text()), ...(mtimeMs > 0 && { mtimeMs }) })
+    } else
       entries.push({
         kind,
         path,
@@ -113,12 +141,19 @@ export function decodeManifest(bytes: Uint8Array): Entry[] {
         ctimeMs: number(),
         ino: number(),
         ...privacy,
+        ...mode,
         ...((flag & OPTIONAL) !== 0 && { isOptional: true }),
       })
   }
   if (word !== texts.length - 1 || value !== numbers.length)
     throw malformed('its columns do not fit together')
   return entries
+}
+
+function checkedNumber(value: number | undefined): number {
+  if (value === undefined || !(value >= 0 && value <= Number.MAX_SAFE_INTEGER))
+    throw malformed('a bad number')
+  return value
 }
 
 function textOf(bytes: Uint8Array): string {

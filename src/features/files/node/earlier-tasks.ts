@@ -20,7 +20,7 @@ export interface OpenTask {
     | {
         readonly checkpoint: string | undefined
         readonly folder:
-          | Partial<Pick<NonNullable<TaskView['folder']>, 'home' | 'unfetched' | 'checkpoint'>>
+          | Partial<Pick<NonNullable<TaskView['folder']>, 'home' | 'unfetched' | 'checkpoint' | 'stays'>>
           | undefined
       }
     | undefined
@@ -31,8 +31,9 @@ const hasOnlyLeftCheckpoints = ({ cancelled }: OpenTask): boolean =>
   cancelled?.checkpoint !== undefined && !cancelled.folder?.checkpoint?.home?.files
 
 function hasLeftFiles({ cancelled }: OpenTask): boolean {
-  const { unfetched, home, checkpoint } = cancelled?.folder ?? {}
+  const { unfetched, home, checkpoint, stays = [] } = cancelled?.folder ?? {}
   const left = unfetched ?? (home?.state === 'kept' ? home : undefined)
+  if (left !== undefined && stays.some(({ because }) => because === 'recent')) return true
   return (left?.files ?? 0) > (checkpoint?.home?.files ?? 0)
 }
 
@@ -65,7 +66,7 @@ export function warnAboutOpenTasks(
     )?.taskId
   return [
     resumed &&
-      `the task starts without the files that task ${resumed} has left on its worker, except the checkpoints in this folder; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`--delete\` instead discards them`,
+      `the task starts without the files that task ${resumed} has left on its worker, except the checkpoints in this folder, which may be older; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`--delete\` instead discards them`,
     arrived &&
       `the results of task ${arrived} arrive late, so this task gets them and can overwrite them, even if you have cleaned the folder or moved files aside before they came; to avoid that, cancel this task and tidy up after \`populi wait ${arrived}\`; \`populi files ${arrived} --to FOLDER\` restores them later too`,
     sweep &&

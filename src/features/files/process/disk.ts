@@ -4,12 +4,14 @@ import { execFile, spawnSync } from 'node:child_process'
 import {
   chmodSync,
   lstatSync,
+  lutimesSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   type Stats,
   statfsSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { rm } from 'node:fs/promises'
@@ -57,6 +59,23 @@ export function writeViaRename(path: string, content: string | Uint8Array): void
 export function makeWritable(location: string): void {
   const { mode } = lstatSync(location)
   if ((mode & 0o700) !== 0o700) chmodSync(location, mode | 0o700)
+}
+
+/** File systems round the times that they are given. */
+const SAME_MTIME_MS = 0.01
+
+/** Sets the time of a folder, or of a link itself. Ignores errors, because only the owner may do that, and the content matters more. */
+export function setOwnMtime(location: string, mtimeMs: number): void {
+  tryOrUndefined(() => {
+    const stats = lstatSync(location)
+    if (Math.abs(stats.mtimeMs - mtimeMs) > SAME_MTIME_MS)
+      lutimesSync(location, stats.atimeMs / 1000, mtimeMs / 1000)
+  })
+}
+
+export function makeLink(target: string, location: string, mtimeMs: number | undefined): void {
+  symlinkSync(target, location)
+  if (mtimeMs !== undefined) setOwnMtime(location, mtimeMs)
 }
 
 /** The total size of the disk that holds `folder`, and the bytes available to non-root users. */

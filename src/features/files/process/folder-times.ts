@@ -1,13 +1,9 @@
-/** The modification times of folders, by which scripts pick the newest run or delete the oldest backup. A manifest has only those of files. */
+/** The modification times of folders, by which scripts pick the newest run or delete the oldest backup. A manifest has only those of files and links. */
 
-import { lutimesSync } from 'node:fs'
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
-import { statIfExists } from './disk.ts'
+import { setOwnMtime, statIfExists } from './disk.ts'
 
 export type FolderTimes = [path: string, mtimeMs: number][]
-
-/** File systems round the times that they are given. */
-const SAME_MS = 0.01
 
 const depthOf = (path: string): number => path.split('/').length
 
@@ -29,11 +25,11 @@ export function readFolderTimes(root: string, paths: Iterable<string>): FolderTi
 
 /** @param isFolder vouches for a path that another machine has named. */
 export function setFolderTimes(root: string, times: FolderTimes, isFolder: (path: string) => boolean): void {
-  // Only the owner of a folder may set its time, and its files matter more.
   for (const [path, mtimeMs] of times)
-    tryOrUndefined(() => {
-      const stats = statIfExists(`${root}/${path}`)
-      if (stats?.isDirectory() === true && Math.abs(stats.mtimeMs - mtimeMs) > SAME_MS && isFolder(path))
-        lutimesSync(`${root}/${path}`, stats.atimeMs / 1000, mtimeMs / 1000)
-    })
+    if (isFolder(path) && tryOrUndefined(() => statIfExists(`${root}/${path}`))?.isDirectory() === true)
+      setOwnMtime(`${root}/${path}`, mtimeMs)
 }
+
+/** A command may set a folder's time back, unless somebody else has changed the folder since its submission. */
+export const chooseFolderTime = (resultMs: number, currentMs: number, submittedMs: number): number =>
+  currentMs > submittedMs ? Math.max(resultMs, currentMs) : resultMs

@@ -72,7 +72,7 @@ export type Progress = z.infer<typeof progressSchema>
 const leftOutSchema = z.strictObject({
   path: z.string(),
   bytes: count.optional(),
-  because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
+  because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name', 'above']),
   /** The ignore file that excludes the path, such as `.gitignore`. */
   by: z.string().optional(),
   /** Set if the path holds large results of earlier commands: the workers that produced them and have a copy. */
@@ -81,10 +81,10 @@ const leftOutSchema = z.strictObject({
 
 const paths = z.array(z.string())
 
-/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. */
+/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. A `recent` checkpoint comes only with the other results. */
 export const pathLeftOnWorkerSchema = z.strictObject({
   path: z.string(),
-  because: z.enum(['machine', 'kept', 'leads_out', 'too_deep', 'outside', 'hard_link', 'mode']),
+  because: z.enum(['machine', 'kept', 'leads_out', 'too_deep', 'outside', 'hard_link', 'mode', 'recent']),
 })
 export type PathLeftOnWorker = z.infer<typeof pathLeftOnWorkerSchema>
 

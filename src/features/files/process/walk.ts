@@ -1,7 +1,7 @@
 import { constants, lstatSync, readdirSync, readlinkSync, type Stats, statSync } from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../base/index.ts'
-import { type Entry, type FileEntry, linkStaysInside } from '../core/index.ts'
+import { type Entry, type FileEntry, linkStaysInside, toModeField } from '../core/index.ts'
 import { wrapReadErrors } from './disk.ts'
 
 const { S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IXUSR } = constants
@@ -76,17 +76,24 @@ export const fileEntry = (stats: Stats, path: string, beganMs: number): FileEntr
   ctimeMs: stats.ctimeMs,
   ino: stats.ino,
   ...(isPrivate(stats.mode) && { isPrivate: true }),
+  ...toModeField('file', stats.mode),
 })
 
 export const folderEntry = ({ mode }: Stats, path: string): Entry & { kind: 'folder' } => ({
   kind: 'folder',
   path,
   ...(isPrivate(mode) && { isPrivate: true }),
+  ...toModeField('folder', mode),
+})
+
+export const linkEntry = (stats: Stats | undefined, path: string, target: string): Entry => ({
+  kind: 'link',
+  path,
+  target,
+  ...(stats && stats.mtimeMs > 0 && { mtimeMs: stats.mtimeMs }),
 })
 
 export const isPrivate = (mode: number): boolean => (mode & 0o077) === 0
-
-export const isReadOnly = (mode: number): boolean => (mode & 0o222) === 0
 
 export const isClosedToOthers = (mode: number): boolean => (mode & 0o007) === 0
 

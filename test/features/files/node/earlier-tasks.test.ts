@@ -10,3 +10,13 @@ it.each([
   const request = { folder: { path: '/a', checkpoint: 'ckpt' } }
   expect(warnAboutOpenTasks(request as never, open as never, false)).toHaveLength(warnings)
 })
+
+it.each([
+  [[{ path: 'ckpt/n', because: 'recent' }], 1],
+  [[], 0],
+])('a task that resumes from the only file of a cancelled one, which has left %j', (stays, warnings) => {
+  const folder = { home: { state: 'kept', files: 1 }, checkpoint: { home: { files: 1 } }, stays }
+  const open = [{ taskId: '7', path: '/a', cancelled: { checkpoint: 'ckpt', folder } }]
+  const request = { folder: { path: '/a', checkpoint: 'ckpt' } }
+  expect(warnAboutOpenTasks(request as never, open as never, true)).toHaveLength(warnings)
+})

@@ -464,25 +464,25 @@ test('an equal change of two commands is named, unless the second has seen the f
   expect(homes.map(({ deduplicated }) => deduplicated)).toEqual([undefined, ['log'], undefined])
 })
 
-test('a read-only file is not replaced, and hard links and lost permissions are named', async () => {
+test('a file that became read-only after the upload is not replaced, and hard links and lost permissions are named', async () => {
   const mesh = new Household()
   write(mesh.folder, { raw: 'precious', a: 'one' })
-  chmodSync(join(mesh.folder, 'raw'), 0o444)
   linkSync(join(mesh.folder, 'a'), join(mesh.folder, 'b'))
   const submitted = await mesh.submit()
   const begun = await mesh.begin('attic', submitted)
-  write(begun.folder, { raw: 'new', c: 'two', locked: 'three' })
+  chmodSync(join(mesh.folder, 'raw'), 0o444)
+  write(begun.folder, { raw: 'new', c: 'two', 'locked/in': 'three' })
   linkSync(join(begun.folder, 'c'), join(begun.folder, 'd'))
-  chmodSync(join(begun.folder, 'locked'), 0o444)
+  chmodSync(join(begun.folder, 'locked'), 0o555)
 
   const { stays = [] } = await mesh.end(begun)
   const { beside } = await mesh.fetch(begun)
 
   expect(submitted.warnings).toEqual([expect.stringMatching(/hard links here.*: a, b$/)])
   expect(stays.map(({ path, because }) => `${path} ${because}`)).toEqual([
+    'locked mode',
     'c hard_link',
     'd hard_link',
-    'locked mode',
   ])
   expect(beside).toMatchObject([{ path: 'raw', because: 'protected' }])
   expect(read(mesh.folder, 'raw')).toBe('precious')

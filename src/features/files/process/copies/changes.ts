@@ -10,7 +10,7 @@ import {
   realpathSync,
   renameSync,
   rmSync,
-  symlinkSync,
+  type Stats,
   unlinkSync,
 } from 'node:fs'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
@@ -19,22 +19,27 @@ import {
   type Entry,
   escapeNonUtf8Name,
   type FileStamps,
+  hasSpecialBits,
   haveSameStamps,
   isDisposableCacheName,
   isMachineSpecificFolder,
   isMachineSpecificName,
+  isReadOnly,
   isRepositoryName,
   listHardLinks,
+  modeOf,
   nameOf,
   parentOf,
+  toCopiedMode,
   WAL_SUFFIX,
 } from '../../core/index.ts'
-import { makeWritable, statIfExists, staysInsideFolder } from '../disk.ts'
+import { makeLink, makeWritable, statIfExists, staysInsideFolder } from '../disk.ts'
 import { type FolderTimes, readFolderTimes } from '../folder-times.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
 import {
   fileEntry,
   folderEntry,
+  linkEntry,
   privateIfClosedToOthers,
   toPortableLinkTarget,
   walk,
@@ -162,7 +167,18 @@ class Scan {
     const count = this.entries.push(privateIfClosedToOthers(folderEntry(stats, path), stats))
     this.enter(path, because === undefined ? takes : 'sent', found)
     const isNewAndEmpty = !isSent && found.length === 0 && (takes === 'all' || stats.ctimeMs >= this.beganMs)
-    if (this.entries.length === count && !isNewAndEmpty) this.entries.pop()
+    const isTouched = isSent && because === undefined && this.isTouched(path, stats, found)
+    if (this.entries.length === count && !isNewAndEmpty && !isTouched) this.entries.pop()
+    else if (this.hasEnded && isReadOnly(stats.mode)) this.stays.push({ path, because: 'mode' })
+  }
+
+  /** Whether an ended command has changed the time or mode of a folder, other than by leaving a cache in it. */
+  private isTouched(path: string, { ctimeMs, mtimeMs }: Stats, found: readonly { name: string }[]): boolean {
+    if (!this.hasEnded || ctimeMs <= (this.before.beganMs ?? ctimeMs)) return false
+    const isNewCache = (name: string): boolean =>
+      (isMachineSpecificName(name) || this.keep.has(`${path}/${name}`)) &&
+      (statIfExists(`${this.folder}/${path}/${name}`)?.ctimeMs ?? 0) >= ctimeMs
+    return ctimeMs !== mtimeMs || !found.some(({ name }) => isNewCache(name))
   }
 
   private takeLeaf(path: string, takes: Takes): void {
@@ -177,7 +193,7 @@ class Scan {
     if (!now.isSymbolicLink()) return
     const target = toPortableLinkTarget(path, readlinkSync(location), this.roots)
     if (target === undefined) this.stays.push({ path, because: 'leads_out' })
-    else this.entries.push({ kind: 'link', path, target })
+    else this.entries.push(linkEntry(now, path, target))
   }
 
   private recordIfWritten(path: string, because: PathLeftOnWorker['because']): void {
@@ -232,10 +248,7 @@ class Scan {
 
 /** Lists the results in `folder` with properties that a download drops. */
 export function listLostProperties(folder: string, entries: readonly Entry[]): PathLeftOnWorker[] {
-  const hasLostMode = (path: string): boolean => {
-    const { mode } = lstatSync(`${folder}/${path}`)
-    return (mode & 0o200) === 0 || (mode & 0o044) === 0o040
-  }
+  const hasLostMode = (path: string): boolean => hasSpecialBits(lstatSync(`${folder}/${path}`).mode)
   const links = listHardLinks(entries).map((path) => ({ path, because: 'hard_link' as const }))
   const modes = entries.filter(({ kind, path }) => kind === 'file' && hasLostMode(path))
   return [...links, ...modes.map(({ path }) => ({ path, because: 'mode' as const }))]
@@ -270,20 +283,36 @@ export function collectResults(
   for (const path of (before.folders ?? []).toSorted().reverse())
     if (!entered.has(path) && !path.split('/').some(isRepositoryName) && !isFolder(path)) gone.add(path)
   // Add folders that still exist to the results. Otherwise the submitter would remove a folder along with its last deleted file.
-  for (const path of ancestorFoldersOf(gone))
-    if (isFolder(path)) mkdirSync(`${into}/${path}`, { recursive: true })
-  const entries = walk(into).map((entry) => withPrivacy(into, entry))
+  for (const path of [...ancestorFoldersOf(gone)].filter(isFolder))
+    take(folderEntry(lstatSync(`${folder}/${path}`), path), `${folder}/${path}`, `${into}/${path}`)
+  const uploaded = new Set([...placed.keys(), ...(before.folders ?? [])])
+  const byUmask = lstatSync(into).mode
+  const entries = walk(into).map((entry) => {
+    if (entry.kind === 'link')
+      return linkEntry(statIfExists(`${into}/${entry.path}`), entry.path, entry.target)
+    return withPrivacy(into, uploaded.has(entry.path) ? entry : withoutDefaultMode(entry, byUmask))
+  })
   for (const { kind, path } of entries) if (kind !== 'folder') gone.delete(path)
   for (const { path } of stays) gone.delete(path)
   return { entries, deleted: [...gone], stays, folderTimes }
 }
 
+/** Drops a mode that only the worker's umask has chosen, so that the submitter's applies. @param byUmask the mode of a new folder. */
+function withoutDefaultMode(entry: Exclude<Entry, { kind: 'link' }>, byUmask: number): Entry {
+  if (entry.mode === undefined) return entry
+  const { mode, ...rest } = entry
+  const asked = entry.kind === 'file' && !entry.isExecutable ? 0o666 : 0o7777
+  return mode === toCopiedMode(entry.kind, byUmask & asked) ? rest : entry
+}
+
 function take(entry: Entry, from: string, to: string): void {
-  if (entry.kind === 'folder')
-    return void mkdirSync(to, { recursive: true, mode: entry.isPrivate ? 0o700 : 0o777 })
+  if (entry.kind === 'folder') {
+    mkdirSync(to, { recursive: true })
+    return chmodSync(to, modeOf(entry))
+  }
   if (entry.kind === 'link') {
     rmSync(to, { force: true })
-    symlinkSync(entry.target, to)
+    makeLink(entry.target, to, entry.mtimeMs)
     return unlinkSync(from)
   }
   const { mode } = lstatSync(from)

@@ -1,6 +1,6 @@
 /** Updates a worker's folder copy to match the user's folder, preserving machine-specific and `--keep` paths. */
 
-import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats } from 'node:fs'
+import { chmodSync, lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats } from 'node:fs'
 import { CodedError, formatSize, MiB } from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
@@ -8,15 +8,18 @@ import {
   type Entry,
   type FileStamps,
   type FolderChanges,
+  folderModeAt,
   formatPathsByCause,
   haveSameStamps,
   isFile,
   isMachineSpecificFolder,
   isMachineSpecificName,
   isRepositoryName,
+  modeOf,
   nameOf,
   parentOf,
   readManifestColumns,
+  toCopiedMode,
   type WantedFile,
 } from '../../core/index.ts'
 import {
@@ -34,7 +37,7 @@ import type { MtimeChooser } from '../transfer/file-placer.ts'
 import type { TransferredTreeRecord } from '../transfer/placed.ts'
 import { applyChanges } from '../transfer/pull.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
-import { type OmitPredicate, sizeOf, walk } from '../walk.ts'
+import { fileEntry, type OmitPredicate, sizeOf, walk } from '../walk.ts'
 import type { FolderCopyIndex, PartialScanScope } from './copy-record.ts'
 import { hasReusableFile, saveFileForReuse } from './local-content.ts'
 import { RestoredResultsIndex } from './returned.ts'
@@ -102,9 +105,11 @@ export async function syncFolderCopy(
       placed,
       record: isPartial ? undefined : workspace.record,
       moveAway: copy.moveAway,
+      copiesModes: true,
       mtimeOf: mtimesFor(workspace, changes),
       ...(searches && { preload: filling.preload }),
     })
+    for (const entry of placed.entries) if (entry.kind === 'folder') setMode(folder, entry)
     moved = { files: changes.files.length, bytes }
     if (isPartial) record.add(placed, deleted)
     else record.reset(placed)
@@ -121,6 +126,15 @@ export async function syncFolderCopy(
     ...formatPathsByCause({ [NOT_IN_SNAPSHOT_WARNING]: newer, [lacks]: missing.map(({ path }) => path) }),
   ]
   return { folder, ...moved, ...(git && { git }), ...(notices.length > 0 && { notices }) }
+}
+
+/** @returns the `stat` values afterwards. */
+function setMode(folder: string, entry: Exclude<Entry, { kind: 'link' }>): Stats {
+  const location = `${folder}/${entry.path}`
+  const stats = lstatSync(location)
+  if (stats.isSymbolicLink() || (stats.mode & 0o7777) === modeOf(entry)) return stats
+  chmodSync(location, modeOf(entry))
+  return lstatSync(location)
 }
 
 /** Deletes `__pycache__` next to updated `.py` files. Python checks only size and whole-second mtime, so it can miss a quick branch switch. */
@@ -179,7 +193,13 @@ class Copy {
     const remove = changes.remove.filter(
       (entry) => !isFile(entry) || !saveFileForReuse(workspace, workspace.folder, entry),
     )
-    return { ...changes, files, remove }
+    // A result that was moved back into the copy has got the umask of the submitter there.
+    const unchanged = changes.unchanged.map((one) => {
+      const entry = placed.entries[one.index]
+      if (!isFile(entry) || modeOf(entry) === modeOf(one.present)) return one
+      return { ...one, present: fileEntry(setMode(workspace.folder, entry), entry.path, 0) }
+    })
+    return { ...changes, files, remove, unchanged }
   }
 
   /** Builds a scan filter that skips machine-specific and kept paths, but not uploaded paths inside them. */
@@ -269,7 +289,8 @@ function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeCho
  * @param kept extra paths to ignore, like machine-specific ones.
  */
 function isAsPlaced(folder: string, placed: TransferredTreeRecord, kept: ReadonlySet<string>): boolean {
-  const { kinds, texts } = readManifestColumns(placed.manifest)
+  const columns = readManifestColumns(placed.manifest)
+  const { kinds, texts } = columns
   let [index, text] = [0, 0]
 
   const isSame = (path: string, stats: Stats): boolean => {
@@ -279,7 +300,11 @@ function isAsPlaced(folder: string, placed: TransferredTreeRecord, kept: Readonl
       case 'file':
         return stats.isFile() && placed.isUnchanged(at, stats)
       case 'folder':
-        return stats.isDirectory() && isContentSame(`${path}/`)
+        return (
+          stats.isDirectory() &&
+          toCopiedMode('folder', stats.mode) === folderModeAt(columns, at) &&
+          isContentSame(`${path}/`)
+        )
       default:
         return stats.isSymbolicLink() && readlinkSync(path) === texts[text++]
     }

@@ -1,6 +1,6 @@
 /** Puts the files of an interrupted attempt back for the next attempt on the same machine. */
 
-import { mkdirSync } from 'node:fs'
+import { chmodSync, lstatSync, mkdirSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
@@ -30,8 +30,10 @@ export async function restoreOtherFiles(
   for (const entry of filterEntries(left.entries, ({ path }) => isTaken(path))) {
     const to = `${folder}/${entry.path}`
     if (entry.kind !== 'folder' || statIfExists(to)?.isDirectory() === false) removeTree(to)
-    if (entry.kind === 'folder') mkdirSync(to, { recursive: true })
-    else await cp(`${left.folder}/${entry.path}`, to, { preserveTimestamps: true, verbatimSymlinks: true })
+    if (entry.kind === 'folder') {
+      mkdirSync(to, { recursive: true })
+      chmodSync(to, lstatSync(`${left.folder}/${entry.path}`).mode)
+    } else await cp(`${left.folder}/${entry.path}`, to, { preserveTimestamps: true, verbatimSymlinks: true })
   }
 }
 

@@ -32,7 +32,7 @@ export function discardInterruptedSetup({ folder }: Workspace, before: CopyBasel
       lstatSync(root).isDirectory() &&
       !isMachineSpecificFolder(listFolderIfExists(root))
     for (const one of isMixed ? walk(root).filter(isNew) : []) removeTree(`${root}/${one.path}`)
-    if (!isMixed && because !== 'too_deep') removeTree(root)
+    if (!isMixed && because !== 'too_deep' && because !== 'mode') removeTree(root)
   }
   rmSync(setupFileOf(folder))
   return true

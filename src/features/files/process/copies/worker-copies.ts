@@ -280,7 +280,11 @@ export class WorkerCopies {
     const record = this.recordOf(workspace)
     const beganMs = statIfExists(workspace.stateFile('filled'))?.mtimeMs
     const before = { ...readKeptPaths(workspace), ...record.list(focus?.paths), beganMs, focus }
-    return { before, about: { basis: record.hash, unseen: record.missing().map(({ path }) => path) } }
+    const unseen = record.missing().map(({ path }) => path)
+    return {
+      before,
+      about: { basis: record.hash, unseen, folderTimes: [], isByRoot: process.getuid?.() === 0 },
+    }
   }
 
   private workspaceOf(execution: string): Workspace {
@@ -330,6 +334,7 @@ export class WorkerCopies {
         ? Date.now() + LIMITS.checkpointSettledMs
         : (statIfExists(workspace.stateFile('alive'))?.mtimeMs ?? 0)
     const named = [
+      ...(saving ? listRecentCheckpoints({ folder, entries }, saving.below, completeUntilMs) : []),
       ...writtenBeside(workspace, before.beganMs),
       ...stays,
       ...listLostProperties(folder, entries),
@@ -363,6 +368,23 @@ export class WorkerCopies {
         this.held.keep(execution, { ...held, entries: held.entries.filter((entry) => !moved.has(entry)) })
     }
   }
+}
+
+/** The first checkpoint that was written too shortly before the end to count as complete. */
+function listRecentCheckpoints(
+  results: Pick<StoredFileTree, 'folder' | 'entries'>,
+  below: string,
+  nowMs: number,
+): PathLeftOnWorker[] {
+  const { withheld = [] } = buildCheckpointTree({
+    ...results,
+    deleted: [],
+    below,
+    nowMs,
+    open: new Map(),
+  }).about
+  const path = withheld.find((one) => !LOG_FILE_PATTERN.test(one))
+  return path === undefined ? [] : [{ path: `${below}/${path}`, because: 'recent' }]
 }
 
 /** Finds the paths that a command has written beside its folder, such as `../results`. */

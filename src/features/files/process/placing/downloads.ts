@@ -17,6 +17,7 @@ import {
   isJournalOfResult,
   isMachineSpecificName,
   KEEPER_CONFLICT_LABEL,
+  modeOf,
   NO_STAMPS,
   nameOf,
   pickSmallestWithinBudget,
@@ -43,11 +44,16 @@ import { compareFileContents, isUnchangedSinceUpload, mergeFiles } from './versi
 type Arrived = Pick<StoredFileTree, 'entries' | 'deleted' | 'about'>
 type Target = Pick<ResultDownloadRequest, 'folder' | 'label'>
 type Placing = Target &
-  Pick<TaskResultMetadata, 'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap' | 'folderTimes'> & {
+  Pick<
+    TaskResultMetadata,
+    'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap' | 'folderTimes' | 'isByRoot'
+  > & {
     readonly order?: number
   }
 
 const FROM_KEEPER = 'pending-'
+/** Folders such as `run0` or `version_3`. Commands that each take the next free number take the same one in their copies. */
+const NUMBERED = /(^|\/)[^\d/]*\d+$/
 
 export class Downloads {
   /** The staging folders whose results are being placed, or wait for their turn. */
@@ -232,6 +238,7 @@ export class Downloads {
       isLayer,
       mayOverlap: false,
       ...(about?.folderTimes && { folderTimes: about.folderTimes }),
+      ...(about?.isByRoot && { isByRoot: true }),
     }
   }
 
@@ -333,8 +340,15 @@ export class Downloads {
       const result = [resultAt(path)].find((one) => one && isUneditedResult(one, now))
       if (result !== undefined && !came.about?.unseen?.includes(path)) ofOthers.add(path)
       // The local file may be replaced if it is this task's own interim result, or an earlier result that the command saw.
-      if (result?.task === own || (result && isFile(seen) && haveSameStamps(result.origin, seen)))
-        sent.set(path, { ...fileEntry(now, path, 0), isFresh: false })
+      if (result?.task === own || (result && isFile(seen) && haveSameStamps(result.origin, seen))) {
+        const local = { ...fileEntry(now, path, 0), isFresh: false }
+        // The command has not seen a later `chmod`.
+        const seenMode = isFile(seen) ? modeOf(seen) : modeOf(local) | 0o200
+        sent.set(
+          path,
+          result.task === own && haveSameStamps(result.local, now) ? local : { ...local, mode: seenMode },
+        )
+      }
       // A later command has written the old content again. That is its result, and not the version that this command saw.
       else if (result && isFile(seen) && now.size === seen.size && isSubmittedLater(result.task))
         sent.set(path, { ...seen, sha256: undefined })
@@ -357,6 +371,11 @@ export class Downloads {
       )
         deduplicated.push(path)
     }
+    for (const { kind, path } of entries) {
+      const maker = kind === 'folder' && NUMBERED.test(path) && !sent.has(path) ? resultAt(path) : undefined
+      if (maker && Math.abs(maker.task) !== Number(task) && existsSync(join(folder, path)))
+        deduplicated.push(path)
+    }
     const [placed, joint] = [new Map<string, FileStamps>(), new Map<string, FileStamps>()]
     const onPlaced = (entry: Entry): void => {
       const isMerged = isFile(entry) && statIfExists(join(folder, entry.path))?.size !== entry.size
@@ -377,6 +396,8 @@ export class Downloads {
         deleted,
         isResult,
         folderTimes: request.folderTimes,
+        isByRoot: request.isByRoot,
+        submittedMs: request.order,
       })
       for (const path of deleted) if (deletes && !existsSync(join(folder, path))) placed.set(path, NO_STAMPS)
       const renamed = came.entries.flatMap(({ path }, at, _, as = entries[at]?.path ?? path) =>

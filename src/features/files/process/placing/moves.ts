@@ -1,8 +1,8 @@
 /** Atomic file system operations for moving files. */
 
-import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
+import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, unlinkSync } from 'node:fs'
 import { loadNativeRename, type NativeRename } from '../../../../os/native/index.ts'
-import { statIfExists, systemErrorCode } from '../disk.ts'
+import { makeLink, statIfExists, systemErrorCode } from '../disk.ts'
 
 /** The error codes with which a file system says that it cannot hard-link a file. */
 const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
@@ -28,7 +28,8 @@ export class DiskFileMover implements AtomicFileMover {
   name(from: string, to: string): 'taken' | 'linked' | 'moved' {
     try {
       // On macOS, hard-linking a symbolic link would link its target instead.
-      if (lstatSync(from).isSymbolicLink()) symlinkSync(readlinkSync(from), to)
+      const stats = lstatSync(from)
+      if (stats.isSymbolicLink()) makeLink(readlinkSync(from), to, stats.mtimeMs)
       else linkSync(from, to)
       return 'linked'
     } catch (thrown) {

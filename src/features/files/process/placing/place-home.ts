@@ -1,25 +1,28 @@
-import { readdirSync, rmdirSync, utimesSync } from 'node:fs'
+import { chmodSync, lstatSync, readdirSync, rmdirSync, utimesSync } from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   type Entry,
   findDatabaseOfJournal,
+  hasChangedMode,
   indexByPath,
   isConfigOrGitFileName,
   isFile,
   isJournalOfResult,
   isRepositoryName,
+  listOnlyTouchedFolders,
   nameOf,
   parentOf,
   toPortableFileName,
 } from '../../core/index.ts'
 import { systemErrorCode } from '../disk.ts'
-import { type FolderTimes, readFolderTimes, setFolderTimes } from '../folder-times.ts'
+import { chooseFolderTime, type FolderTimes, readFolderTimes, setFolderTimes } from '../folder-times.ts'
 import type { DownloadSummary } from '../operations.ts'
+import { hasModes } from '../transfer/wire.ts'
 import { walk } from '../walk.ts'
 import { DestinationGuard } from './landing.ts'
 import { type AtomicFileMover, DiskFileMover } from './moves.ts'
-import { isReadOnly, ResultPlacer } from './result-placer.ts'
+import { ResultPlacer } from './result-placer.ts'
 import type { SentEntry } from './versions.ts'
 
 export interface PlaceResultsRequest {
@@ -38,6 +41,9 @@ export interface PlaceResultsRequest {
   /** The origin label used in the names of conflict files, such as `attic-98`. */
   readonly label: string
   readonly folderTimes?: FolderTimes | undefined
+  readonly isByRoot?: boolean | undefined
+  /** The Unix time of the submission, in ms. */
+  readonly submittedMs?: number | undefined
   /** Called for each result that was saved under its original path. */
   readonly onPlaced?: (entry: Entry) => void
 }
@@ -58,6 +64,11 @@ export function placeDownloadedResults(
   return new Placement(request, moves).run()
 }
 
+/** Ignores errors: some file systems have no modes, and an interrupted run may have moved the file already. */
+function setMode(location: string, mode: number): void {
+  tryOrUndefined(() => lstatSync(location).isSymbolicLink() || chmodSync(location, mode & 0o7777))
+}
+
 class Placement {
   private readonly home: DownloadSummary = { files: 0, bytes: 0, names: [], beside: [], stayed: [] }
   private readonly request: PlaceResultsRequest
@@ -70,21 +81,28 @@ class Placement {
   private readonly savedAs = new Map<string, string>()
   private readonly placed: { readonly name: string; readonly bytes: number }[] = []
   private readonly results: ReadonlyMap<string, Entry>
+  private readonly onlyTouched: ReadonlySet<string>
   private failure: { readonly path: string; readonly cause: unknown } | undefined
 
   constructor(request: PlaceResultsRequest, moves: AtomicFileMover) {
     this.request = request
     this.moves = moves
     this.results = indexByPath(request.entries)
+    this.onlyTouched = listOnlyTouchedFolders(request.entries, request.sent)
     this.landing = new DestinationGuard(request)
     this.placer = new ResultPlacer(
-      { ...request, isHeldBack: (result, path) => this.landing.steers(result, path) },
+      {
+        ...request,
+        isHeldBack: (result, path) => this.landing.steers(result, path),
+        hasModes: hasModes(request),
+        hasChangedMode: (path) => this.hasChangedMode(path),
+      },
       moves,
     )
   }
 
   run(): DownloadSummary {
-    const { deleted, entries, folder, folderTimes = [] } = this.request
+    const { deleted, entries, folder, folderTimes = [], submittedMs = 0 } = this.request
     const timesBefore = new Map(
       readFolderTimes(
         folder,
@@ -102,10 +120,9 @@ class Placement {
       this.attempt(path, () => this.delete(path, this.savedAs.get(database) === database))
     }
     this.placer.end()
-    // A folder that the user has changed since keeps that later time.
     const times = folderTimes.flatMap(([path, ms]): FolderTimes => {
       const as = path === '' ? undefined : this.folders.get(path)
-      return as === undefined ? [] : [[as, Math.max(ms, timesBefore.get(as) ?? 0)]]
+      return as === undefined ? [] : [[as, chooseFolderTime(ms, timesBefore.get(as) ?? 0, submittedMs)]]
     })
     setFolderTimes(folder, times, () => true)
     if (this.failure === undefined) return { ...this.home, names: this.largest() }
@@ -141,6 +158,10 @@ class Placement {
     if (dir === undefined) return
     const path = posix.join(dir, nameOf(entry.path))
     if (!this.landing.accepts(entry, path)) return this.refuse(path)
+    const isNew = entry.kind === 'folder' && this.placer.stat(path)?.isDirectory() !== true
+    if (isNew && this.onlyTouched.has(entry.path) && this.placer.stat(path) === undefined) return
+    if (entry.kind === 'file' && entry.mode !== undefined)
+      setMode(`${this.request.staging}/${entry.path}`, entry.mode)
     if (entry.kind !== 'folder' && this.request.deletes) this.removeIfOnlyFolders(path)
     const as = this.withAcceptedName(this.findJournalPath(entry) ?? path, (accepted) =>
       entry.kind === 'folder'
@@ -149,14 +170,25 @@ class Placement {
     )
     if (as === entry.path) this.request.onPlaced?.(entry)
     if (as !== path) this.recordBeside(entry, path, as)
-    if (entry.kind === 'folder') this.folders.set(entry.path, as)
-    else {
+    if (entry.kind === 'folder') {
+      this.folders.set(entry.path, as)
+      const staged = `${this.request.staging}/${entry.path}`
+      // Without a mode of its own, the staged folder has the one that the umask gives.
+      if (isNew ? entry.mode !== undefined : this.hasChangedMode(entry.path))
+        tryOrUndefined(() => setMode(this.placer.at(as), entry.mode ?? lstatSync(staged).mode))
+    } else {
       const bytes = entry.kind === 'file' ? entry.size : 0
       this.savedAs.set(entry.path, as)
       this.home.files++
       this.home.bytes += bytes
       this.placed.push({ name: as, bytes })
     }
+  }
+
+  private hasChangedMode(path: string, result = this.results.get(path)): boolean {
+    return (
+      hasModes(this.request) && result !== undefined && hasChangedMode(result, this.request.sent.get(path))
+    )
   }
 
   /** A journal must lie next to its own version of the database, which may have got another name. */
@@ -177,7 +209,7 @@ class Placement {
     const isUnseen = !this.request.sent.has(path) && this.placer.stat(path) !== undefined
     const seen = this.request.sent.get(path)
     const isOtherKind = seen !== undefined && (seen.kind === 'folder') !== (kind === 'folder')
-    const ifProtected = isReadOnly(this.placer.stat(path)) ? 'protected' : undefined
+    const ifProtected = this.placer.isProtected(path) ? 'protected' : undefined
     const because = steers ? 'steers' : isUnseen ? 'unseen' : isOtherKind ? 'kind' : ifProtected
     if (steers) home.beside.unshift({ path, as, because })
     else home.beside.push({ path, as, ...(because && { because }) })

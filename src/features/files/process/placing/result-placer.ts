@@ -11,13 +11,12 @@ import {
   rmSync,
   type Stats,
   statSync,
-  symlinkSync,
   utimesSync,
 } from 'node:fs'
 import { posix } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
-import { conflictName, decideHowToSaveResult, WAL_SUFFIX } from '../../core/index.ts'
-import { statIfExists } from '../disk.ts'
+import { conflictName, decideHowToSaveResult, isReadOnly, modeOf, WAL_SUFFIX } from '../../core/index.ts'
+import { makeLink, statIfExists } from '../disk.ts'
 import { chooseFileMode } from '../transfer/file-placer.ts'
 import { isPrivate } from '../walk.ts'
 import type { AtomicFileMover } from './moves.ts'
@@ -30,6 +29,11 @@ interface Init {
   readonly label: string
   /** Whether a result must be saved under a conflict name, unless the local file is identical. */
   readonly isHeldBack: (result: string, path: string) => boolean
+  /** Whether the command saw the modes in `sent`. */
+  readonly hasModes: boolean
+  readonly isByRoot?: boolean | undefined
+  /** Whether the command has changed the mode of a file. Otherwise a result gets the mode of the file that it replaces. */
+  readonly hasChangedMode: (path: string) => boolean
 }
 
 /** The name suffix of an incomplete copy. */
@@ -71,7 +75,7 @@ export class ResultPlacer {
     this.finishInterrupted(path)
     const here = this.stat(path)
     if (here === undefined || here.isDirectory()) return true
-    if (isReadOnly(here) || !this.isAsSent(path)) return false
+    if (this.isProtected(path, here) || !this.isAsSent(path)) return false
     const moved = this.archivePathFor(path, 0)
     this.moves.makeFolder(posix.dirname(moved))
     this.moves.move(this.at(path), moved)
@@ -89,6 +93,15 @@ export class ResultPlacer {
 
   readonly at = (path: string): string => `${this.init.folder}/${path}`
   readonly stat = (path: string): Stats | undefined => statIfExists(this.at(path))
+
+  /** Whether a file is read-only here, but was writable for the command. */
+  isProtected(path: string, here = this.stat(path)): boolean {
+    const { hasModes, isByRoot, sent } = this.init
+    const hadSameRights = hasModes && (!isByRoot || process.getuid?.() === 0)
+    const seen = hadSameRights ? sent.get(path) : undefined
+    if (seen?.kind === 'file' && isReadOnly(modeOf(seen))) return false
+    return here?.isFile() === true && isReadOnly(here.mode)
+  }
 
   besideName(path: string, count: number): string {
     const { dir, base } = posix.parse(path)
@@ -128,7 +141,7 @@ export class ResultPlacer {
         },
       )
       if (placing === 'beside') break
-      if (placing !== 'drop' && (isReadOnly(here) || this.init.isHeldBack(result, path))) break
+      if (placing !== 'drop' && (this.isProtected(path, here) || this.init.isHeldBack(result, path))) break
       if (placing === 'drop') {
         this.moves.remove(result)
         return path
@@ -171,7 +184,8 @@ export class ResultPlacer {
   /** Replaces the local file with the result. Rolls back and returns false if the local file changed concurrently. */
   private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
     const own = lstatSync(result)
-    if (here.isFile() && own.isFile()) keepPermissions(result, own.mode, here.mode)
+    if (here.isFile() && own.isFile() && !this.init.hasChangedMode(path))
+      keepPermissions(result, own.mode, here.mode, this.init.hasModes && this.init.sent.has(path))
     const moved = this.archivePathFor(path, own.ino)
     this.moves.makeFolder(posix.dirname(moved))
     this.moves.move(result, moved)
@@ -213,7 +227,7 @@ export class ResultPlacer {
     this.moves.makeFolder(shelf)
     rmSync(copy, { force: true })
     const { mtime } = lstatSync(result)
-    if (lstatSync(result).isSymbolicLink()) symlinkSync(readlinkSync(result), copy)
+    if (lstatSync(result).isSymbolicLink()) makeLink(readlinkSync(result), copy, mtime.getTime())
     else {
       copyFileSync(result, copy)
       utimesSync(copy, mtime, mtime)
@@ -242,15 +256,10 @@ export class ResultPlacer {
   }
 }
 
-/** At home, a command could not write to such a file. */
-export const isReadOnly = (stats: Stats | undefined): boolean =>
-  stats?.isFile() === true && (stats.mode & 0o200) === 0
-
-function keepPermissions(path: string, own: number, here: number): void {
-  const mode = chooseFileMode(
-    { isExecutable: (own & 0o100) !== 0, ...(isPrivate(own) && { isPrivate: true }) },
-    here,
-  )
+/** @param hasModes otherwise the result can only tell whether it is executable and private. */
+function keepPermissions(path: string, own: number, here: number, hasModes: boolean): void {
+  const flags = { isExecutable: (own & 0o100) !== 0, ...(isPrivate(own) && { isPrivate: true as const }) }
+  const mode = hasModes ? here & 0o777 : chooseFileMode(flags, here)
   if ((own & 0o777) !== mode) chmodSync(path, mode)
 }
 

@@ -1,12 +1,12 @@
 /** Copies downloaded results out of the content store, where they outlast later changes of the user's folder. */
 
 import { randomUUID } from 'node:crypto'
-import { chmodSync, constants, mkdirSync, statSync, symlinkSync, utimesSync } from 'node:fs'
+import { chmodSync, constants, mkdirSync, statSync, utimesSync } from 'node:fs'
 import { copyFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
 import { decodeManifest, type Entry } from '../../core/index.ts'
-import { wrapWriteErrors } from '../disk.ts'
+import { makeLink, wrapWriteErrors } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import type { LoggedResult } from '../store/result-log.ts'
 import type { FolderSnapshotStore } from '../store/store.ts'
@@ -64,7 +64,7 @@ function withoutReplaced(results: readonly LoggedResult[]): LoggedResult[] {
 /** @returns whether the content is still stored. */
 async function stage(store: FolderSnapshotStore, folder: string, entry: Entry, at: string): Promise<boolean> {
   if (entry.kind === 'folder') mkdirSync(at, { recursive: true })
-  else if (entry.kind === 'link') symlinkSync(entry.target, at)
+  else if (entry.kind === 'link') makeLink(entry.target, at, entry.mtimeMs)
   else {
     const found = store.locate(folder, entry)
     if (found === undefined) return false

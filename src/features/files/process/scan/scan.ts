@@ -7,8 +7,10 @@ import {
   CACHE_TAG,
   type Entry,
   FolderUploadRules,
+  hasSpecialBits,
   IgnoreFile,
   isPythonEnvironment,
+  isReadOnly,
   isRepositoryName,
   largestFolder,
   MACHINE_SPECIFIC_REASON,
@@ -19,7 +21,7 @@ import {
   type UploadExclusionReason,
 } from '../../core/index.ts'
 import { statIfExists, toReadError, withWorkingDirectory } from '../disk.ts'
-import { fileEntry, folderEntry, toPortableLinkTarget, walk } from '../walk.ts'
+import { fileEntry, folderEntry, linkEntry, toPortableLinkTarget, walk } from '../walk.ts'
 import { EarlierResults } from './earlier-results.ts'
 import type { GitView } from './git-view.ts'
 import { ignoreFilesIn, readAncestorIgnoreFiles } from './ignore-files.ts'
@@ -45,7 +47,7 @@ export function scanFolder(
   folder: string,
   also: readonly string[],
   options: ScanOptions = {},
-): { entries: Entry[]; leftOut: LeftOutPath[] } {
+): { entries: Entry[]; leftOut: LeftOutPath[]; lostModes: string[] } {
   const { alsoIfThere = [], git, results = new EarlierResults(new Map(), []) } = options
   const walk = new FolderScan(folder, { ...options, results })
   const lines = [
@@ -61,7 +63,12 @@ export function scanFolder(
     throw toReadError(cause, String(cause.path))
   }
   const { entries, optional } = results.chooseOptional(walk.entries)
-  return { entries, leftOut: [...optional, ...walk.leftOut.list(folder)] }
+  const above = names.length === 0 ? [] : [{ path: '../'.repeat(names.length), because: 'above' as const }]
+  return {
+    entries,
+    leftOut: [...above, ...optional, ...walk.leftOut.list(folder)],
+    lostModes: walk.lostModes,
+  }
 }
 
 /** Converts a `--with` value, a path or a pattern, into an ignore-file line. */
@@ -83,6 +90,8 @@ interface Within {
 
 class FolderScan {
   readonly entries: Entry[] = []
+  /** The read-only folders, and the files with setuid or setgid. */
+  readonly lostModes: string[] = []
   readonly leftOut = new ExcludedPathCollector()
   private readonly folder: string
   private readonly roots: readonly string[]
@@ -192,7 +201,9 @@ class FolderScan {
       return this.leave(path, MACHINE_SPECIFIC_REASON)
     }
     if (inside.includes(CACHE_TAG) && !isAsked) return this.leave(path, CACHE)
-    this.add(folderEntry(statSync(path), path))
+    const stats = statSync(path)
+    if (isReadOnly(stats.mode) && within === undefined) this.lostModes.push(path)
+    this.add(folderEntry(stats, path))
     const count = this.entries.length
     const files = ignoreFilesIn(`${this.folder}/${path}`, `${path}/`, (wanted) =>
       names.find((one) => one.name === wanted),
@@ -221,13 +232,15 @@ class FolderScan {
     if (!found.isFile()) return this.leftOut.add(path, { path: siblingsOf(path), because: 'special' })
     const stats = lstatSync(path, { throwIfNoEntry: false })
     // A file without stats was deleted during the scan.
-    if (stats !== undefined) this.add(this.results.settled(fileEntry(stats, path, this.beganMs)))
+    if (stats === undefined) return
+    if (hasSpecialBits(stats.mode)) this.lostModes.push(path)
+    this.add(this.results.settled(fileEntry(stats, path, this.beganMs)))
   }
 
   private addLink(path: string): void {
     const target = toPortableLinkTarget(path, readlinkSync(path), this.roots)
     if (target === undefined) this.leftOut.add(path, { path: siblingsOf(path), because: 'leads_out' })
-    else this.add({ kind: 'link', path, target })
+    else this.add(linkEntry(statIfExists(path), path, target))
   }
 
   private add(entry: Entry): void {

@@ -69,11 +69,17 @@ export class Snapshots {
     return await store.turns.run(folder, async () => {
       const placed = store.placed.of(folder)
       const results = new EarlierResults(placed, after)
-      const { entries, leftOut } = scanFolder(folder, also, { alsoIfThere, keep, results, git: view })
+      const { entries, leftOut, lostModes } = scanFolder(folder, also, {
+        alsoIfThere,
+        keep,
+        results,
+        git: view,
+      })
       using _held = store.hold(entries)
       const causes = {
         'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
           results.leftOut,
+        'for the command, read-only folders are writable, and files have no setuid or setgid': lostModes,
         'these files are hard links here, and separate files for the command':
           // A result has the `stat` values that it had on its worker.
           listHardLinks(entries).filter((path) => (statIfExists(`${folder}/${path}`)?.nlink ?? 0) > 1),

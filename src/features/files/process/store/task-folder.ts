@@ -12,6 +12,7 @@ import {
   type FileEntry,
   FolderUploadRules,
   formatPathsByCause,
+  hasChangedMode,
   IgnoreFile,
   indexByPath,
   inWalkOrder,
@@ -23,16 +24,17 @@ import {
   isRepositoryName,
   isSameEntry,
   LayeredFolder,
+  listOnlyTouchedFolders,
   nameOf,
   parentOf,
   STATE_FOLDER_NAME,
 } from '../../core/index.ts'
 import { readNonEmptyText } from '../disk.ts'
-import { type FolderTimes, limitFolderTimes } from '../folder-times.ts'
+import { chooseFolderTime, type FolderTimes, limitFolderTimes } from '../folder-times.ts'
 import { compareFileContents, mergeFiles, type SentEntry, sha256Of } from '../placing/versions.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
-import type { Hello, TreeMetadata } from '../transfer/wire.ts'
+import { type Hello, hasModes, type TreeMetadata } from '../transfer/wire.ts'
 import { sizeOf } from '../walk.ts'
 import { SYNTHETIC_INODE_BASE } from './content-store.ts'
 import { decodeSeenVersions, type LoggedResult, type TaskResultMetadata } from './result-log.ts'
@@ -89,7 +91,7 @@ class TaskFolder {
       const layer = buildResultLayer(store, result, tree)
       const before = layers.revision
       for (const [path, ms] of result.folderTimes ?? [])
-        this.folderTimes.set(path, Math.max(ms, this.folderTimes.get(path) ?? 0))
+        this.folderTimes.set(path, chooseFolderTime(ms, this.folderTimes.get(path) ?? 0, result.order))
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
       if (isNeeded || result.order === tree.snapshot.order || this.unasked !== undefined) continue
       const path = layers.changedSince(before).find((one) => isFile(layers.at(one)))
@@ -281,7 +283,12 @@ export function buildResultLayer(
     (path) => isJournalOfResult(path, entries) || (result.deletes && isTaken(path) && seen.has(path)),
   )
   const spared = result.deletes ? [] : result.deleted.filter((path) => !isJournalOfResult(path, entries))
-  return { ...result, entries: [...entries.values()], deleted, spared, seen, merge, hasSeen }
+  const touched = listOnlyTouchedFolders([...entries.values()], seen)
+  const changesFolder = (path: string, current: Entry | undefined, own = entries.get(path)): boolean =>
+    current === undefined
+      ? !touched.has(path)
+      : hasModes(result) && own !== undefined && hasChangedMode(own, seen.get(path))
+  return { ...result, entries: [...entries.values()], deleted, spared, seen, merge, hasSeen, changesFolder }
 }
 
 /** Caches recently used task folders, so that only the changes are processed for the next array member. */

@@ -22,6 +22,7 @@ import {
   type Entry,
   type FileEntry,
   formatPathsByCause,
+  isReadOnly,
   isSameVersion,
   isUnchanged,
   listHardLinks,
@@ -29,7 +30,7 @@ import {
 } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
 import type { CopyRequest, CopySummary } from '../operations.ts'
-import { fileEntry, isReadOnly, sizeOf, walk } from '../walk.ts'
+import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { hashedName } from './blocks.ts'
 import { chooseFileMode } from './file-placer.ts'
 import { TransferredTreeRecord } from './placed.ts'

@@ -13,7 +13,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { KiB } from '../../../../base/index.ts'
-import type { FileEntry, WantedFile } from '../../core/index.ts'
+import { type FileEntry, isReadOnly, modeOf, type WantedFile } from '../../core/index.ts'
 import { toWriteError } from '../disk.ts'
 import type { IncomingContent } from './content.ts'
 import { malformedTransferError, TRANSFER_MESSAGE } from './wire.ts'
@@ -30,6 +30,7 @@ interface FilePlacerInit {
   readonly folder: string
   readonly content: IncomingContent
   readonly mtimeOf: MtimeChooser | undefined
+  readonly copiesModes: boolean
   /** Progress callback. Also counts bytes that needed no transfer, such as unchanged blocks. */
   readonly onBytes: (bytes: number) => void
 }
@@ -49,7 +50,7 @@ export class ReceivedFileWriter {
   /** Receives and writes one file. @param keepsOld reuse blocks of the existing file. @returns `undefined` if it equals its `basis` and was not written. */
   async place(wanted: WantedFile, keepsOld: boolean): Promise<Stats | undefined> {
     const { entry, present, basis } = wanted
-    const { content, mtimeOf } = this.init
+    const { content, mtimeOf, copiesModes } = this.init
     this.hasChanged = !keepsOld || present?.size !== entry.size
     try {
       const whole = entry.size <= SMALL_BYTES && !keepsOld ? content.takeWhole(entry.size) : undefined
@@ -62,6 +63,9 @@ export class ReceivedFileWriter {
       // Modification times in the future confuse `make` and other tools.
       const mtimeMs = Math.min(mtimeOf?.(wanted, this.hasChanged) ?? entry.mtimeMs, nowMs)
       futimesSync(file, nowMs / 1000, mtimeMs / 1000)
+      const stats = fstatSync(file)
+      if (!copiesModes || (stats.mode & 0o7777) === modeOf(entry)) return stats
+      fchmodSync(file, modeOf(entry))
       return fstatSync(file)
     } catch (cause) {
       throw toWriteError(cause, entry.path)
@@ -107,7 +111,8 @@ export class ReceivedFileWriter {
     if (basis !== undefined) {
       copyFileSync(basis, location, COPYFILE_FICLONE)
       chmodSync(location, 0o600)
-    }
+    } else if (present !== undefined && isReadOnly(modeOf(present)))
+      chmodSync(location, modeOf(present) | 0o200)
     this.file = openSync(location, O_WRONLY | O_NOFOLLOW)
     const { mode } = fstatSync(this.file)
     if (chooseFileMode(entry, mode) !== (mode & 0o777)) fchmodSync(this.file, chooseFileMode(entry, mode))

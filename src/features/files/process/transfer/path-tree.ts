@@ -1,14 +1,13 @@
 import { realpathSync, statSync } from 'node:fs'
 import { basename, dirname, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { type Entry, linkStaysInside } from '../../core/index.ts'
+import { type Entry, isReadOnly, linkStaysInside } from '../../core/index.ts'
 import { staysInsideFolder, toReadError, wrapReadErrors } from '../disk.ts'
 import {
   fileEntry,
   folderEntry,
   isClosedToOthers,
   isPrivate,
-  isReadOnly,
   privateIfClosedToOthers,
   walk,
 } from '../walk.ts'

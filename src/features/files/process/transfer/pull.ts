@@ -21,7 +21,7 @@ import {
   renameCollidingEntries,
   type WantedFile,
 } from '../../core/index.ts'
-import { makeWritable, removeTree, systemErrorCode, wrapWriteErrors } from '../disk.ts'
+import { makeWritable, removeTree, setOwnMtime, systemErrorCode, wrapWriteErrors } from '../disk.ts'
 import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
 import { TransferredTreeRecord } from './placed.ts'
@@ -91,8 +91,11 @@ export async function applyChanges(
   if (changes.files.length + changes.folders.length > 0) requireDistinctNames(folder, entries)
   prepareFolder(folder, changes, entries, moveAway)
   for (const { index, present } of changes.unchanged) placed.set(index, present, true)
-  for (const [index, { kind, path }] of entries.entries()) {
-    const link = kind === 'link' ? lstatSync(`${folder}/${path}`, { throwIfNoEntry: false }) : undefined
+  for (const [index, entry] of entries.entries()) {
+    if (entry.kind !== 'link') continue
+    const location = `${folder}/${entry.path}`
+    if (entry.mtimeMs !== undefined) setOwnMtime(location, entry.mtimeMs)
+    const link = lstatSync(location, { throwIfNoEntry: false })
     if (link !== undefined) placed.set(index, link, true)
   }
   try {

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import { pipe } from 'it-pipe'
 import { CodedError, decode, encode, KiB, LIMITS, MiB, toCodedError } from '../../../../base/index.ts'
-import type { FileEntry } from '../../core/index.ts'
+import { type FileEntry, toLegacyManifest } from '../../core/index.ts'
 import {
   BLOCK_CHECKSUM_BYTES,
   type BlockChecksummer,
@@ -58,7 +58,9 @@ export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<v
       isFile,
       key,
       nowMs: Date.now(),
-      ...(hello.has === hash && !about.isPartial ? {} : { manifest }),
+      ...(hello.has === hash && !about.isPartial
+        ? {}
+        : { manifest: hello.version < 3 ? toLegacyManifest(manifest) : manifest }),
     }
     socket.write(
       encodeTransferMessage(TRANSFER_MESSAGE.tree, encode(hello.version === 1 ? told : { ...told, about })),

@@ -53,6 +53,8 @@ export interface ReceiveOptions {
   /** The record in which the `stat` values of each written file are stored. */
   readonly placed: TransferredTreeRecord
   readonly mtimeOf?: MtimeChooser | undefined
+  /** The files get the modes of their source, whatever the umask is. */
+  readonly copiesModes?: boolean
   /** The target is a user's disk, on which a reserve of free space must remain. */
   readonly leavesReserve?: boolean | undefined
 }
@@ -138,7 +140,7 @@ export class IncomingTreeTransfer {
   async receive(files: readonly WantedFile[], receiving: ReceiveOptions): Promise<ReceiveSummary> {
     const asBasis = new Set<WantedFile>()
     if (files.length === 0) return { bytes: 0, basisBytes: 0, asBasis }
-    const { folder, placed, mtimeOf } = receiving
+    const { folder, placed, mtimeOf, copiesModes = false } = receiving
     const { reader, socket } = this.channel
     const partly = files.filter((file) => comparableBlocks(file) > 0 && isUsable(folder, file))
     const known = new Set(partly)
@@ -152,6 +154,7 @@ export class IncomingTreeTransfer {
       folder,
       content,
       mtimeOf,
+      copiesModes,
       onBytes: (bytes) => this.count(0, bytes),
     })
     const place = async (list: readonly WantedFile[], keepsOld: boolean): Promise<void> => {

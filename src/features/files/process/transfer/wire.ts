@@ -115,7 +115,12 @@ export const resultSchema = z.object({
   seen: bytesSchema,
   hashes: z.array(z.tuple([path, hash])),
   folderTimes,
+  isByRoot: z.boolean().optional(),
 })
+
+/** Whether the command of these results saw the modes of the submitter's files. Workers before 0.4 set none, and send no `folderTimes`. */
+export const hasModes = (result: { readonly folderTimes?: unknown }): boolean =>
+  result.folderTimes !== undefined
 
 export const gitStateSchema = z.object({
   commit: z.string().regex(/^[0-9a-f]{40,64}$/),
@@ -131,6 +136,8 @@ export const treeMetadataSchema = z.object({
   newer: paths.optional(),
   /** For an uploaded folder and for results: the modification times of folders. Absent before version 0.4. */
   folderTimes,
+  /** For results: the command ran as root, who can write to read-only files. */
+  isByRoot: z.boolean().optional(),
   /** For results: `basis` is the hash of the command's input tree. `unseen` lists its optional files that the worker did not have. */
   basis: hash.optional(),
   unseen: paths.optional(),

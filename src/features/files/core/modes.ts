@@ -1,0 +1,40 @@
+/** The permission bits that travel with files and folders (ADR 0111). */
+
+import { ancestorFoldersOf, type Entry } from './entry.ts'
+
+type Kind = 'file' | 'folder'
+
+/** The owner can always read a file and change a folder, as transfers must. A file never gets setuid or setgid from another machine. */
+export const toCopiedMode = (kind: Kind, mode: number): number =>
+  kind === 'file' ? (mode & 0o777) | 0o400 : (mode & 0o3777) | 0o700
+
+/** The `mode` field of an entry, which is absent where `isExecutable` and `isPrivate` imply it. */
+export function toModeField(kind: Kind, mode: number): { mode: number } | undefined {
+  const copied = toCopiedMode(kind, mode)
+  const isImplied = copied === 0o644 || copied === 0o755 || copied === 0o600 || copied === 0o700
+  return isImplied ? undefined : { mode: copied }
+}
+
+export const impliedMode = (isExecutable: boolean, isPrivate: boolean): number =>
+  (isExecutable ? 0o755 : 0o644) & (isPrivate ? 0o700 : 0o777)
+
+export const modeOf = (entry: Exclude<Entry, { kind: 'link' }>): number =>
+  entry.mode ?? impliedMode(entry.kind === 'folder' || entry.isExecutable, entry.isPrivate === true)
+
+export const hasSpecialBits = (mode: number): boolean => (mode & 0o7000) !== 0
+
+export const isReadOnly = (mode: number): boolean => (mode & 0o200) === 0
+
+/** Whether a command has changed the mode of a file or folder. @param seen the version that it started with. */
+export const hasChangedMode = (result: Entry, seen: Entry | undefined): boolean =>
+  result.kind !== 'link' && seen?.kind === result.kind && modeOf(seen) !== modeOf(result)
+
+/** The uploaded folders among the results that have nothing new below them. If the user has deleted one, it does not come back. */
+export function listOnlyTouchedFolders(
+  results: readonly Entry[],
+  seen: ReadonlyMap<string, Entry>,
+): Set<string> {
+  const isUploaded = ({ kind, path }: Entry): boolean => kind === 'folder' && seen.get(path)?.kind === kind
+  const used = ancestorFoldersOf(results.flatMap((entry) => (isUploaded(entry) ? [] : entry.path)))
+  return new Set(results.flatMap((entry) => (isUploaded(entry) && !used.has(entry.path) ? entry.path : [])))
+}

@@ -1,0 +1,124 @@
+/** Permissions and times, compared with the same commands at home. */
+
+import { execFileSync } from 'node:child_process'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { bytesSchema, decode } from '../../../../src/base/index.ts'
+import {
+  decodeManifest,
+  encodeManifest,
+  toLegacyManifest,
+} from '../../../../src/features/files/core/index.ts'
+import { Household } from './household.ts'
+import { temporaryFolder } from './support.ts'
+
+const sh = (cwd: string, command: string) => execFileSync('sh', ['-ec', command], { cwd, encoding: 'utf8' })
+/** Each path with its kind and mode, and whether it is old. */
+const LIST = `find . -mindepth 1 -printf '%p %y %m ' \\( -mtime +7 -printf 'old\\n' -o -printf 'new\\n' \\) | sort`
+const OLD = "touch -h -d '9 days ago'"
+
+/** Waits for the file system's clock, which a real command's start outlasts. */
+async function tick(copy: string): Promise<void> {
+  const now = () => sh(join(copy, '..'), 'touch .populi; stat -c %z .populi')
+  await expect.poll(now, { interval: 1 }).not.toBe(now())
+}
+
+const SETUP = `mkdir etc k; echo a >etc/a; echo b >own; echo c >locked; echo d >k/d; ln -s own link
+  chmod 640 etc/a; chmod 750 etc; chmod 600 own; chmod 444 locked; ${OLD} link k`
+
+test.each([
+  ['nothing', 'true', 'true'],
+  ['appends', 'echo x >>etc/a; echo x >>own', 'echo y >>etc/a'],
+  ['chmod of files', 'chmod 644 own; chmod 600 etc/a', 'chmod 664 own'],
+  ['chmod of folders', 'chmod 700 k; chmod 755 etc', 'chmod 2775 k'],
+  ['new files and folders', 'mkdir -m 2770 n; cp -p locked etc/a n/; chmod 750 n/a', 'rm -f n/locked'],
+  ['a rotation of read-only files', 'mv locked locked.1; echo e >locked; chmod 444 locked', 'rm -f locked.1'],
+  ['a deletion in a folder with a mode', 'rm etc/a', 'true'],
+  ['the times of folders', `touch k; ${OLD} etc`, 'echo z >etc/t; rm etc/t'],
+  ['the times of links', `touch -h link; ln -s k second; ${OLD} second`, `${OLD} link`],
+])('as at home, also for a task that was waiting: %s', async (_, ...commands) => {
+  const [mesh, home] = [new Household(), temporaryFolder()]
+  for (const folder of [mesh.folder, home]) sh(folder, SETUP)
+  const first = await mesh.submit()
+  const second = await mesh.submit({ after: [[Number(first.task), Number(first.task)]] })
+  for (const [at, task] of [first, second, undefined].entries()) {
+    const begun = await mesh.begin('attic', task ?? (await mesh.submit()))
+    expect(sh(begun.folder, LIST)).toBe(sh(home, LIST))
+    await tick(begun.folder)
+    for (const folder of [begun.folder, home]) sh(folder, commands[at] ?? 'true')
+    await mesh.end(begun)
+    await mesh.fetch(begun, { deletes: true })
+    expect(sh(mesh.folder, LIST)).toBe(sh(home, LIST))
+  }
+})
+
+test('what the user does meanwhile stays: a chmod, and the deletion of a folder that was only touched', async () => {
+  const mesh = new Household()
+  sh(mesh.folder, SETUP)
+  const begun = await mesh.begin('attic', await mesh.submit())
+  await tick(begun.folder)
+  sh(begun.folder, 'echo x >>etc/a; touch k')
+  sh(mesh.folder, 'chmod 600 etc/a; chmod 700 etc')
+  rmSync(join(mesh.folder, 'k'), { recursive: true })
+  const waiting = await mesh.submit()
+  await mesh.end(begun)
+  await mesh.fetch(begun)
+
+  expect(readFileSync(join(mesh.folder, 'etc/a'), 'utf8')).toBe('a\nx\n')
+  expect(sh(mesh.folder, 'stat -c %a etc etc/a')).toBe('700\n600\n')
+  for (const folder of [mesh.folder, (await mesh.begin('nas', waiting)).folder])
+    expect(existsSync(join(folder, 'k'))).toBe(false)
+})
+
+test('a cache that a command leaves in a folder is no result', async () => {
+  const mesh = new Household()
+  sh(mesh.folder, SETUP)
+  const begun = await mesh.begin('attic', await mesh.submit())
+  await tick(begun.folder)
+  sh(begun.folder, 'mkdir k/__pycache__; echo x >k/__pycache__/d.pyc')
+  expect(await mesh.end(begun)).toEqual({ files: 0, bytes: 0, deleted: [] })
+})
+
+test('the upload names what it cannot carry', async () => {
+  const mesh = new Household()
+  sh(mesh.folder, 'mkdir -m 555 archive; echo x >tool; chmod 4755 tool')
+  expect((await mesh.submit()).warnings).toEqual([expect.stringMatching(/setgid: archive, tool$/)])
+})
+
+test('another machine cannot set setuid, and released versions get a manifest without the new columns', () => {
+  const file = {
+    kind: 'file',
+    path: 'a',
+    isExecutable: true,
+    isFresh: false,
+    size: 1,
+    mtimeMs: 1,
+    ctimeMs: 1,
+    ino: 1,
+  } as const
+  const manifest = encodeManifest([
+    { ...file, mode: 0o6750 },
+    { kind: 'link', path: 'b', target: 'a', mtimeMs: 5 },
+  ])
+  const released = z.strictObject({ kinds: bytesSchema, texts: bytesSchema, numbers: bytesSchema })
+
+  expect(decodeManifest(manifest)).toMatchObject([{ mode: 0o750 }, { mtimeMs: 5 }])
+  expect(() => decode(released, toLegacyManifest(manifest), 'manifest')).not.toThrow()
+})
+
+test('commands that each make the same numbered folder are named', async () => {
+  const mesh = new Household()
+  const [one, other] = [
+    await mesh.begin('attic', await mesh.submit()),
+    await mesh.begin('nas', await mesh.submit()),
+  ]
+  const named = []
+  for (const begun of [one, other]) {
+    sh(begun.folder, `mkdir -p out/run0; echo ${begun.task} >out/run0/${begun.task}`)
+    await mesh.end(begun)
+    named.push((await mesh.fetch(begun)).deduplicated)
+  }
+  expect(named).toEqual([undefined, ['out/run0']])
+})
