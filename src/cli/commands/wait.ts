@@ -32,7 +32,7 @@ export function addWaitCommand(cli: Cli, program: Command): void {
         members !== undefined || state.some((one) => ['completed', 'failed', 'cancelled'].includes(one))
       const since = selection.since ?? (countsEnded ? TASK_SINCE_MS_MAX : undefined)
       const selected = await selectTasks(cli, { ...selection, ...(since !== undefined && { since }) }, ids)
-      if (selected && since === undefined) await warnOfEarlierFailures(cli, selection, ids)
+      if (selected && since === undefined) await warnOfEarlierFailures(cli, selection, ids, selected)
       if (!quiet && !cli.io.stderr.isTerminal && selected?.some(({ isHeld }) => isHeld))
         await cli.say('populi: some of the tasks are held; `populi queue` lists them\n')
       for (const batch of selected ? splitIntoIdBatches(selected) : [ids]) {
@@ -54,11 +54,15 @@ async function warnOfEarlierFailures(
   cli: Cli,
   selection: TaskSelection,
   words: readonly string[],
+  selected: readonly { readonly taskId: TaskId }[],
 ): Promise<void> {
+  const counted = new Set(selected.map(({ taskId }) => taskId))
   const filters = { ...selection, state: ['failed'], since: RECENT_HOURS * 3_600_000 } as const
   // The selection has already reported the machines that cannot be asked.
   const failed = await findFilteredTasks(cli, filters, words).catch(() => [])
-  const names = failed.filter(({ attached }) => !attached).map(({ name, taskId }) => name ?? taskId)
+  const names = failed
+    .filter(({ attached, taskId }) => !attached && !counted.has(taskId))
+    .map(({ name, taskId }) => name ?? taskId)
   if (names.length > 0)
     await cli.say(
       `populi: warning: the exit code leaves out tasks that had already failed: ${printable(formatTruncatedList(names.reverse()))}; \`--since ${RECENT_HOURS}h\` counts them\n`,
