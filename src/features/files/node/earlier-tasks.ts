@@ -55,18 +55,19 @@ export function warnAboutOpenTasks(
   // The results of a server are the data that its retry is meant to get.
   const isServerRetry = restartsAlways(demand?.resources) && folderSeen?.retried !== undefined
   const arrived = open.findLast((one) => !isServerRetry && one.arrivesLate)?.taskId
+  const newest = open.reduce((most, { taskId }) => Math.max(most, Number(taskId)), 0)
   // `populi retry` has a warning of its own for the task that it repeats.
   const resumed = open
     .filter(({ taskId }) => taskId !== folderSeen?.retried)
     .findLast(
       (one) =>
-        (resumes || hasOnlyLeftCheckpoints(one)) &&
-        one.cancelled?.checkpoint === checkpoint &&
-        hasLeftFiles(one),
+        hasLeftFiles(one) &&
+        (Number(one.taskId) === newest ||
+          ((resumes || hasOnlyLeftCheckpoints(one)) && one.cancelled?.checkpoint === checkpoint)),
     )?.taskId
   return [
     resumed &&
-      `the task starts without the files that task ${resumed} has left on its worker, except the checkpoints in this folder, which may be older; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`--delete\` instead discards them`,
+      `the task starts without the files that task ${resumed} has left on its worker${resumes ? ', except the checkpoints in this folder, which may be older' : ''}; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`--delete\` instead discards them`,
     arrived &&
       `the results of task ${arrived} arrive late, so this task gets them and can overwrite them, even if you have cleaned the folder or moved files aside before they came; to avoid that, cancel this task and tidy up after \`populi wait ${arrived}\`; \`populi files ${arrived} --to FOLDER\` restores them later too`,
     sweep &&

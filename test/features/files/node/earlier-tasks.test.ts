@@ -6,9 +6,20 @@ it.each([
   ['its checkpoints came home, and the user has deleted them', { home: { files: 1 } }, 0],
 ])('a task that finds no checkpoints, after a cancelled one: %s', (_, checkpoint, warnings) => {
   const folder = { home: { state: 'kept', files: 2 }, checkpoint }
-  const open = [{ taskId: '7', path: '/a', cancelled: { checkpoint: 'ckpt', folder } }]
+  const open = [
+    { taskId: '7', path: '/a', cancelled: { checkpoint: 'ckpt', folder } },
+    { taskId: '8', path: '/a' },
+  ]
   const request = { folder: { path: '/a', checkpoint: 'ckpt' } }
   expect(warnAboutOpenTasks(request as never, open as never, false)).toHaveLength(warnings)
+})
+
+it('only the first task after a cancel is warned of the other files that it has left', () => {
+  const cancelled = { taskId: '7', path: '/a', cancelled: { folder: { home: { state: 'kept', files: 1 } } } }
+  const warn = (...open: object[]) =>
+    warnAboutOpenTasks({ folder: { path: '/a' } } as never, open as never, false)
+  expect(warn(cancelled)).toEqual([expect.stringContaining('`populi files 7 --get`')])
+  expect(warn(cancelled, { taskId: '8', path: '/a' })).toEqual([])
 })
 
 it.each([
