@@ -18,6 +18,7 @@ export interface CliIo {
   readonly cwd: string
   /** The effective user id of this process; `undefined` on systems without user ids. */
   readonly account: number | undefined
+  readonly umask?: number
   /** The raw command line of this process, with a NUL after each word. */
   commandLine(): Buffer | undefined
   readonly stdin: AsyncIterable<Uint8Array>
@@ -73,6 +74,7 @@ export function createProcessIo(): ProcessIo {
       return currentFolder()
     },
     account: process.geteuid?.(),
+    umask: process.umask(),
     commandLine: () => readRawCommandLine(),
     // Lazy, because the first access to `process.stdin` changes the modes of a descriptor that other programs may share.
     get stdin() {

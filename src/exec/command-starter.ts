@@ -65,13 +65,27 @@ export function createCommandStarter(
 ): CommandStarter {
   try {
     const starter = new LibraryStarter(openLibrary())
-    return (program) => starter.start(program)
+    return withUmask((program) => starter.start(program))
   } catch (thrown) {
     const reason = thrown instanceof Error ? thrown.message : String(thrown)
     warn(`commands start slowly, and cannot open /dev/stdout or /dev/stderr: ${reason}`)
-    return startByNode
+    return withUmask(startByNode)
   }
 }
+
+/** Gives a command the umask in its variable `POPULI_UMASK`. A process inherits it, and the start is synchronous. */
+const withUmask =
+  (start: CommandStarter): CommandStarter =>
+  (program) => {
+    const wanted = program.env['POPULI_UMASK'] ?? ''
+    if (!/^0?0[0-7]{2}$/.test(wanted)) return start(program)
+    const own = process.umask(wanted)
+    try {
+      return start(program)
+    } finally {
+      process.umask(own)
+    }
+  }
 
 class LibraryStarter {
   private readonly library: CLibrary

@@ -1,6 +1,9 @@
 /** The examples of docs/guides/files.md with real nodes. */
-import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
+
+import { once } from 'node:events'
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { untilIdle } from './support/conditions.ts'
@@ -57,6 +60,22 @@ const until = (id: string, state: string): Promise<void> =>
   expect.poll(async () => (await populi('task', id)).stdout).toMatch(new RegExp(`state +${state}`))
 
 const SLOW = 'sleep 1; echo done > result'
+
+it('2 nodes: a command has the umask of its submitter, and a chmod without any file comes home', async () => {
+  const own = process.umask(0o027)
+  const child = desk.start(
+    ['run', '--files', '--on', 'attic', '--', 'sh', '-c', 'umask; echo s >key'],
+    project,
+  )
+  process.umask(own)
+  child.stdin.end()
+  const [stdout] = await Promise.all([text(child.stdout), once(child, 'close')])
+  await populi('run', '--files', '--on', 'attic', '--', 'chmod', '750', '.')
+
+  expect(stdout).toBe('0027\n')
+  expect((await stat(join(project, 'key'))).mode & 0o777).toBe(0o640)
+  expect((await stat(project)).mode & 0o777).toBe(0o750)
+})
 
 it('2 nodes: a folder goes along, and what the command made and changed comes home', async () => {
   const { stdout, stderr, code } = await populi('run', '--files', '--on', 'attic', '--', 'sh', 'train.sh')

@@ -165,7 +165,8 @@ const BESIDE: Readonly<Record<string, string>> = {
 }
 const LOST: Readonly<Record<string, string>> = {
   hard_link: 'the command has made hard links, which are downloaded as separate files',
-  mode: 'read-only folders arrive writable, and files arrive without setuid and setgid',
+  mode: 'folders arrive writable, and files arrive readable and without setuid or setgid',
+  pipe: 'named pipes are not downloaded',
 }
 const STAYS: Readonly<Record<string, string>> = {
   leads_out: 'a link that leads out of the folder',
@@ -295,7 +296,9 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
     )
   // There is no count if the task only deleted files, or ended between two attempts of `--restart always`.
   const kept = files === 0 ? 'the results' : formatFileCountAndSize(home)
-  if (state === 'kept')
+  const checkpoints = task.folder?.checkpoint?.home
+  const hasOnlyCheckpoints = files === checkpoints?.files && home.bytes === checkpoints.bytes
+  if (state === 'kept' && !hasOnlyCheckpoints)
     remarks.push(
       `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + LIMITS.cancelledResultsKeptMs)}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,
     )

@@ -11,6 +11,7 @@ import {
   rmSync,
   type Stats,
   statfsSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -18,6 +19,7 @@ import { rm } from 'node:fs/promises'
 import { chdir, cwd } from 'node:process'
 import { promisify } from 'node:util'
 import { CodedError, describeFileError, tryOrUndefined } from '../../../base/index.ts'
+import { toCopiedMode } from '../core/index.ts'
 
 /** Like `lstatSync`, but returns undefined if the path does not exist. Pass `statSync` to follow symbolic links. */
 export function statIfExists(path: string, stat = lstatSync): Stats | undefined {
@@ -72,6 +74,8 @@ export function setOwnMtime(location: string, mtimeMs: number): void {
       lutimesSync(location, stats.atimeMs / 1000, mtimeMs / 1000)
   })
 }
+
+export const readTopMode = (folder: string): number => toCopiedMode('folder', statSync(folder).mode)
 
 export function makeLink(target: string, location: string, mtimeMs: number | undefined): void {
   symlinkSync(target, location)

@@ -84,7 +84,17 @@ const paths = z.array(z.string())
 /** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. A `recent` checkpoint comes only with the other results. */
 export const pathLeftOnWorkerSchema = z.strictObject({
   path: z.string(),
-  because: z.enum(['machine', 'kept', 'leads_out', 'too_deep', 'outside', 'hard_link', 'mode', 'recent']),
+  because: z.enum([
+    'machine',
+    'kept',
+    'leads_out',
+    'too_deep',
+    'outside',
+    'pipe',
+    'hard_link',
+    'mode',
+    'recent',
+  ]),
 })
 export type PathLeftOnWorker = z.infer<typeof pathLeftOnWorkerSchema>
 

@@ -30,6 +30,11 @@ it.each([
   ['python3 meta.py', '', ['git rev-parse']],
   ['python3 -m train', '', ['git rev-parse']],
   ['python3 load.py', '', ['../data']],
+  ['find . -atime +7 -delete', '', ['find . -atime']],
+  ['ls -tu', '', ['ls -tu']],
+  ['tar -g snar -cf 1.tar data', '', ['tar -g']],
+  ['chgrp staff a', '', ['chgrp']],
+  ['ls -lt; find . -mtime +7; tar czf a-g.tgz b; sort -u', '', []],
   ['node src/main.js', '', []],
   ['echo wait.../done a/../b', '', []],
 ])('`%s` in "%s" lacks %j', (command, inside, paths) => {

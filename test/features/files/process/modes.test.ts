@@ -16,7 +16,7 @@ import { temporaryFolder } from './support.ts'
 
 const sh = (cwd: string, command: string) => execFileSync('sh', ['-ec', command], { cwd, encoding: 'utf8' })
 /** Each path with its kind and mode, and whether it is old. */
-const LIST = `find . -mindepth 1 -printf '%p %y %m ' \\( -mtime +7 -printf 'old\\n' -o -printf 'new\\n' \\) | sort`
+const LIST = `find . -printf '%p %y %m ' \\( -mtime +7 -printf 'old\\n' -o -printf 'new\\n' \\) | sort`
 const OLD = "touch -h -d '9 days ago'"
 
 /** Waits for the file system's clock, which a real command's start outlasts. */
@@ -26,7 +26,7 @@ async function tick(copy: string): Promise<void> {
 }
 
 const SETUP = `mkdir etc k; echo a >etc/a; echo b >own; echo c >locked; echo d >k/d; ln -s own link
-  chmod 640 etc/a; chmod 750 etc; chmod 600 own; chmod 444 locked; ${OLD} link k`
+  chmod 640 etc/a; chmod 750 etc; chmod 600 own; chmod 444 locked; chmod 750 .; ${OLD} link k`
 
 test.each([
   ['nothing', 'true', 'true'],
@@ -35,6 +35,7 @@ test.each([
   ['chmod of folders', 'chmod 700 k; chmod 755 etc', 'chmod 2775 k'],
   ['new files and folders', 'mkdir -m 2770 n; cp -p locked etc/a n/; chmod 750 n/a', 'rm -f n/locked'],
   ['a rotation of read-only files', 'mv locked locked.1; echo e >locked; chmod 444 locked', 'rm -f locked.1'],
+  ['chmod of the folder itself', 'true', 'chmod 700 .'],
   ['a deletion in a folder with a mode', 'rm etc/a', 'true'],
   ['the times of folders', `touch k; ${OLD} etc`, 'echo z >etc/t; rm etc/t'],
   ['the times of links', `touch -h link; ln -s k second; ${OLD} second`, `${OLD} link`],
@@ -70,6 +71,24 @@ test('what the user does meanwhile stays: a chmod, and the deletion of a folder 
   expect(sh(mesh.folder, 'stat -c %a etc etc/a')).toBe('700\n600\n')
   for (const folder of [mesh.folder, (await mesh.begin('nas', waiting)).folder])
     expect(existsSync(join(folder, 'k'))).toBe(false)
+})
+
+test.runIf(process.getuid?.() === 0)(
+  'a replaced file keeps its owner and group, and a new one gets the group of a setgid folder',
+  async () => {
+    const mesh = new Household()
+    sh(mesh.folder, 'mkdir -m 2775 shared; echo a >a; chown 1234:2345 a; chgrp 3456 shared')
+    await mesh.run('attic', (copy) => sh(copy, 'echo b >>a; echo c >shared/c'))
+    expect(sh(mesh.folder, 'stat -c %u:%g a shared/c')).toBe('1234:2345\n0:3456\n')
+  },
+)
+
+test('named pipes and unreadable results are named', async () => {
+  const { held } = await new Household().run('attic', (copy) => sh(copy, 'mkfifo p; touch a; chmod 000 a'))
+  expect(held.stays).toEqual([
+    { path: 'a', because: 'mode' },
+    { path: 'p', because: 'pipe' },
+  ])
 })
 
 test('a cache that a command leaves in a folder is no result', async () => {

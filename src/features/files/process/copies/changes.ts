@@ -188,6 +188,8 @@ class Scan {
     if (before !== undefined && haveSameStamps(before, now) && !this.changedDatabases.has(path))
       return void this.unchanged.add(path)
     if (before === undefined && takes === 'new' && now.ctimeMs < this.beganMs) return
+    if (now.isFIFO()) this.stays.push({ path, because: 'pipe' })
+    if (now.isFile() && this.hasEnded && (now.mode & 0o400) === 0) this.stays.push({ path, because: 'mode' })
     if (now.isFile())
       return void this.entries.push(privateIfClosedToOthers(fileEntry(now, path, Date.now()), now))
     if (!now.isSymbolicLink()) return

@@ -87,7 +87,11 @@ export async function syncFolderCopy(
   const { paths } = record.focus() ?? {}
   const wishes = { revision, changes: paths && record.hash ? { since: record.hash, paths } : undefined }
   using transfer = await IncomingTreeTransfer.open(filling.from, record.whole, running, wishes)
-  const { placed, deleted, about: { keep = [], git, newer = [], isPartial = false } = {} } = transfer.told
+  const {
+    placed,
+    deleted,
+    about: { keep = [], git, newer = [], isPartial = false, topMode = 0o755 } = {},
+  } = transfer.told
   const copy = new Copy(workspace, keep)
   // Transferring a few small files is faster than searching for them locally.
   const searches = !isPartial || sizeOf(placed.entries).bytes >= MiB
@@ -114,7 +118,8 @@ export async function syncFolderCopy(
     if (isPartial) record.add(placed, deleted)
     else record.reset(placed)
   }
-  const isFolder = (path: string): boolean => record.list([path]).folders.length > 0
+  const isFolder = (path: string): boolean => path === '' || record.list([path]).folders.length > 0
+  setMode(folder, { kind: 'folder', path: '.', mode: toCopiedMode('folder', topMode) })
   setFolderTimes(folder, transfer.told.about?.folderTimes ?? [], isFolder)
   if (filling.isMember) record.watchFrom(placed.entries)
   else record.unwatch()

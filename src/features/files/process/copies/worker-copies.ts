@@ -3,7 +3,7 @@
  * can change them until their submitter has them. Then they are moved back, for the next command.
  */
 
-import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { CodedError, LIMITS, MiB, tryOrUndefined } from '../../../../base/index.ts'
 import { filesOpenForWriting } from '../../../../os/index.ts'
@@ -20,6 +20,7 @@ import {
 import {
   listFolderIfExists,
   readNonEmptyText,
+  readTopMode,
   removeTree,
   statIfExists,
   staysInsideFolder,
@@ -170,10 +171,12 @@ export class WorkerCopies {
       entries,
       deleted,
       stays = [],
+      about,
     } = this.held.find(execution) ?? this.hold(execution, hasExited, saving)
     if (keptMs !== LIMITS.resultsKeptMs) this.kept.keepUntil(execution, Date.now() + keptMs)
     this.workspaces.giveBack(execution)
-    const folders = countEmptyFolders(entries)
+    const hasOnlyTopMode = about?.topMode !== undefined && entries.length + deleted.length === 0
+    const folders = hasOnlyTopMode ? 1 : countEmptyFolders(entries)
     return {
       files: entries.filter(({ kind }) => kind !== 'folder').length,
       bytes: sizeOf(entries).bytes,
@@ -307,6 +310,9 @@ export class WorkerCopies {
     const { before, about } = this.stateOf(workspace, this.recordOf(workspace).focus())
     if (discardInterruptedSetup(workspace, before))
       return this.held.keep(execution, { folder, entries: [], deleted: [] })
+    const { ctimeMs, mtimeMs } = lstatSync(workspace.folder)
+    const hasChmod = ctimeMs !== mtimeMs && ctimeMs > (before.beganMs ?? ctimeMs)
+    const topMode = readTopMode(workspace.folder)
     const { entries, deleted, stays, folderTimes } = collectResults(
       workspace.folder,
       before.placed,
@@ -345,7 +351,7 @@ export class WorkerCopies {
       folder,
       entries,
       deleted,
-      about: { ...about, folderTimes },
+      about: { ...about, folderTimes, ...((hasChmod || entries.length + deleted.length > 0) && { topMode }) },
       completeUntilMs,
       stays: named,
     })

@@ -46,7 +46,7 @@ type Target = Pick<ResultDownloadRequest, 'folder' | 'label'>
 type Placing = Target &
   Pick<
     TaskResultMetadata,
-    'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap' | 'folderTimes' | 'isByRoot'
+    'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap' | 'folderTimes' | 'topMode' | 'isByRoot'
   > & {
     readonly order?: number
   }
@@ -238,6 +238,7 @@ export class Downloads {
       isLayer,
       mayOverlap: false,
       ...(about?.folderTimes && { folderTimes: about.folderTimes }),
+      ...(about?.topMode !== (folder?.tree.about?.topMode ?? about?.topMode) && { topMode: about?.topMode }),
       ...(about?.isByRoot && { isByRoot: true }),
     }
   }
@@ -396,6 +397,7 @@ export class Downloads {
         deleted,
         isResult,
         folderTimes: request.folderTimes,
+        topMode: request.topMode,
         isByRoot: request.isByRoot,
         submittedMs: request.order,
       })

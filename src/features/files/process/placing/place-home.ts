@@ -13,6 +13,7 @@ import {
   listOnlyTouchedFolders,
   nameOf,
   parentOf,
+  toCopiedMode,
   toPortableFileName,
 } from '../../core/index.ts'
 import { systemErrorCode } from '../disk.ts'
@@ -41,6 +42,7 @@ export interface PlaceResultsRequest {
   /** The origin label used in the names of conflict files, such as `attic-98`. */
   readonly label: string
   readonly folderTimes?: FolderTimes | undefined
+  readonly topMode?: number | undefined
   readonly isByRoot?: boolean | undefined
   /** The Unix time of the submission, in ms. */
   readonly submittedMs?: number | undefined
@@ -102,7 +104,7 @@ class Placement {
   }
 
   run(): DownloadSummary {
-    const { deleted, entries, folder, folderTimes = [], submittedMs = 0 } = this.request
+    const { deleted, entries, folder, folderTimes = [], submittedMs = 0, topMode } = this.request
     const timesBefore = new Map(
       readFolderTimes(
         folder,
@@ -120,6 +122,7 @@ class Placement {
       this.attempt(path, () => this.delete(path, this.savedAs.get(database) === database))
     }
     this.placer.end()
+    if (topMode !== undefined) setMode(`${folder}/.`, toCopiedMode('folder', topMode))
     const times = folderTimes.flatMap(([path, ms]): FolderTimes => {
       const as = path === '' ? undefined : this.folders.get(path)
       return as === undefined ? [] : [[as, chooseFolderTime(ms, timesBefore.get(as) ?? 0, submittedMs)]]

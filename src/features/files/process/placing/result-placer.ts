@@ -3,6 +3,7 @@ import {
   chmodSync,
   copyFileSync,
   existsSync,
+  lchownSync,
   lstatSync,
   readdirSync,
   readlinkSync,
@@ -14,7 +15,7 @@ import {
   utimesSync,
 } from 'node:fs'
 import { posix } from 'node:path'
-import { LIMITS } from '../../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { conflictName, decideHowToSaveResult, isReadOnly, modeOf, WAL_SUFFIX } from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
 import { chooseFileMode } from '../transfer/file-placer.ts'
@@ -176,6 +177,10 @@ export class ResultPlacer {
   }
 
   private name(from: string, path: string): boolean {
+    // A new file gets the group of a folder with setgid.
+    const parent = statIfExists(this.at(posix.dirname(path)), statSync)
+    if (parent !== undefined && (parent.mode & 0o2000) !== 0)
+      setOwner(from, lstatSync(from), { uid: -1, gid: parent.gid })
     const done = this.moves.name(from, this.at(path))
     if (done === 'linked') this.moves.remove(from)
     return done !== 'taken'
@@ -184,6 +189,7 @@ export class ResultPlacer {
   /** Replaces the local file with the result. Rolls back and returns false if the local file changed concurrently. */
   private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
     const own = lstatSync(result)
+    setOwner(result, own, here)
     if (here.isFile() && own.isFile() && !this.init.hasChangedMode(path))
       keepPermissions(result, own.mode, here.mode, this.init.hasModes && this.init.sent.has(path))
     const moved = this.archivePathFor(path, own.ino)
@@ -254,6 +260,12 @@ export class ResultPlacer {
     }
     return shelf
   }
+}
+
+/** Ignores errors: only root may give a file away, and only members may give it to a group. */
+function setOwner(path: string, own: Stats, { uid, gid }: Pick<Stats, 'uid' | 'gid'>): void {
+  if (own.gid !== gid) tryOrUndefined(() => lchownSync(path, -1, gid))
+  if (own.uid !== uid) tryOrUndefined(() => lchownSync(path, uid, -1))
 }
 
 /** @param hasModes otherwise the result can only tell whether it is executable and private. */

@@ -31,7 +31,7 @@ export async function receiveSnapshot(
   const { content, log } = store
   const folder = join(store.keptFolder(copy), requireFolderName(name))
   using transfer = await IncomingTreeTransfer.open(from, undefined, running)
-  const { placed, about: { submitted, keep, git, newer = [], folderTimes } = {} } = transfer.told
+  const { placed, about: { submitted, keep, git, newer = [], folderTimes, topMode } = {} } = transfer.told
   if (submitted === undefined) throw malformedTransferError('a snapshot without its place among the others')
   using _held = store.hold(placed.entries)
   const staging = new DownloadStagingArea(folder, 'snapshot')
@@ -66,7 +66,7 @@ export async function receiveSnapshot(
   const tree = store.sent.keep(task, {
     folder,
     entries,
-    about: { keep, git, newer, folderTimes },
+    about: { keep, git, newer, folderTimes, topMode },
     snapshot,
     deleted: [],
   })

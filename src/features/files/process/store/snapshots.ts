@@ -16,7 +16,7 @@ import {
   listHardLinks,
   pickSmallestWithinBudget,
 } from '../../core/index.ts'
-import { statIfExists } from '../disk.ts'
+import { readTopMode, statIfExists } from '../disk.ts'
 import { readFolderTimes } from '../folder-times.ts'
 import type { StoredFileTree } from '../kept-trees.ts'
 import type { FilesOpRequest, ScanRequest, ScanSummary } from '../operations.ts'
@@ -185,7 +185,12 @@ export class Snapshots {
       downloaded: store.log.newest(folder, 'relayed')?.id,
     }
     const folders = entries.flatMap(({ kind, path }) => (kind === 'folder' ? path : []))
-    const about = { keep: [...keep], git: await state, folderTimes: readFolderTimes(folder, folders) }
+    const about = {
+      keep: [...keep],
+      git: await state,
+      folderTimes: readFolderTimes(folder, ['', ...folders]),
+      topMode: readTopMode(folder),
+    }
     const tree = store.newest.keep(
       id,
       { folder, entries, about, snapshot, deleted: [] },

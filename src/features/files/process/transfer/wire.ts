@@ -78,6 +78,7 @@ export type Hello = z.infer<typeof helloSchema>
 
 const number = z.number()
 const id = z.string().max(LIMITS.idBytesMax)
+const mode = z.int().min(0).max(0o7777)
 const folderTimes = z
   .array(z.tuple([path, z.number()]))
   .max(LIMITS.folderTimesMax)
@@ -115,6 +116,8 @@ export const resultSchema = z.object({
   seen: bytesSchema,
   hashes: z.array(z.tuple([path, hash])),
   folderTimes,
+  /** Set if the command has changed the mode of the folder itself. */
+  topMode: mode.optional(),
   isByRoot: z.boolean().optional(),
 })
 
@@ -136,6 +139,8 @@ export const treeMetadataSchema = z.object({
   newer: paths.optional(),
   /** For an uploaded folder and for results: the modification times of folders. Absent before version 0.4. */
   folderTimes,
+  /** For an uploaded folder and for results: the mode of the folder itself. */
+  topMode: mode.optional(),
   /** For results: the command ran as root, who can write to read-only files. */
   isByRoot: z.boolean().optional(),
   /** For results: `basis` is the hash of the command's input tree. `unseen` lists its optional files that the worker did not have. */
