@@ -86,11 +86,10 @@ export function buildRunRequest(
     })
   const { cwd, deadline, on = '' } = options
   const { machines = Math.max(1, on.split(',').filter((name) => name.trim() !== '').length) } = options
-  const upload = buildFolderRequest(io, options)
   const request: RunRequest = {
     argv,
     cwd: cwd === undefined || isCwdInNamedPath(options) ? cwd : absolutePath(io, cwd),
-    env: { ...(upload.folder && umaskVariableOf(io)), ...pickNonSecretVariables(options) },
+    env: pickNonSecretVariables(options),
     on: undefined,
     fallback: undefined,
     timeoutMs: undefined,
@@ -101,7 +100,7 @@ export function buildRunRequest(
         ? undefined
         : unixMs(deadlineOptionParser('--deadline', LIMITS.commandTimeoutMsMax, io)(deadline)),
     traceparent: traceparentOf(io),
-    ...upload,
+    ...buildFolderRequest(io, options),
   }
   for (const option of taskOptions.filter(({ isDerived }) => !isDerived)) {
     const given: unknown = Object(options)[parsedFlagKey(option)]
@@ -144,12 +143,6 @@ const listPathNames = ({ path = [], mount = [] }: TaskFlags): readonly string[] 
 
 export const isCwdInNamedPath = ({ cwd = '', ...flags }: TaskFlags): boolean =>
   cwd.startsWith('@') && listPathNames(flags).includes(parsePathReference(cwd) ?? '')
-
-const USUAL_UMASK = 0o022
-
-/** The files that a command makes in an uploaded folder get the permissions that they would get here. */
-const umaskVariableOf = ({ umask = USUAL_UMASK }: CliIo): Record<string, string> =>
-  umask === USUAL_UMASK ? {} : { POPULI_UMASK: umask.toString(8).padStart(3, '0') }
 
 /** The trace context of the caller. The node ignores a malformed one (W3C Trace Context §3.2). */
 function traceparentOf({ env }: CliIo): string | undefined {

@@ -62,6 +62,12 @@ export async function resolveTaskVariables(io: CliIo, options: EnvAndSecretOptio
   }
 }
 
+const USUAL_UMASK = 0o022
+
+/** The files that a command makes in an uploaded folder get the permissions that they would get here. */
+const umaskVariableOf = ({ umask = USUAL_UMASK }: CliIo): Record<string, string> =>
+  umask === USUAL_UMASK ? {} : { POPULI_UMASK: umask.toString(8).padStart(3, '0') }
+
 /** Adds variables and secrets to the request. Env files are not uploaded, unless `--with` names them, because the copies would outlive the task. */
 export async function addTaskVariables<Request extends Pick<RunRequest, 'folder'>>(
   io: CliIo,
@@ -76,7 +82,8 @@ export async function addTaskVariables<Request extends Pick<RunRequest, 'folder'
     .map((file) => relative(folder.path, absolutePath(io, file)))
     .filter((path) => !path.startsWith('../') && !folder.also.includes(path))
   const keep = [...new Set([...(folder.keep ?? []), ...inside])]
-  return { ...request, ...variables, ...(inside.length > 0 && { folder: { ...folder, keep } }) }
+  const env = { ...umaskVariableOf(io), ...variables.env }
+  return { ...request, ...variables, env, ...(inside.length > 0 && { folder: { ...folder, keep } }) }
 }
 
 /**
