@@ -1,5 +1,6 @@
 /** os/native: calls of the C library. Importing it loads koffi, so the command line does that only when it needs one. */
 
+export { loadAttributeCopier } from './attributes.ts'
 export { CLibrary, type Pipe, type ProcessExit, SystemCallError } from './c-library.ts'
 export { FolderWatch } from './folder-watch.ts'
 export { SystemdNotifySocket } from './notify-socket.ts'

@@ -16,6 +16,7 @@ import {
 } from 'node:fs'
 import { posix } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { loadAttributeCopier } from '../../../../os/native/index.ts'
 import { conflictName, decideHowToSaveResult, isReadOnly, modeOf, WAL_SUFFIX } from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
 import { chooseFileMode } from '../transfer/file-placer.ts'
@@ -39,6 +40,7 @@ interface Init {
 
 /** The name suffix of an incomplete copy. */
 const PART = 'part'
+const copyAttributes = loadAttributeCopier()
 
 /**
  * Places single files. A file that replaces another one first moves to a *shelf*, a folder on the same disk, and is
@@ -190,8 +192,16 @@ export class ResultPlacer {
   private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
     const own = lstatSync(result)
     setOwner(result, own, here)
-    if (here.isFile() && own.isFile() && !this.init.hasChangedMode(path))
-      keepPermissions(result, own.mode, here.mode, this.init.hasModes && this.init.sent.has(path))
+    if (here.isFile() && own.isFile()) {
+      copyAttributes(this.at(path), result)
+      // An access list sets the mode too.
+      setFileMode(
+        result,
+        this.init.hasChangedMode(path)
+          ? own.mode
+          : chooseKeptMode(own.mode, here.mode, this.init.hasModes && this.init.sent.has(path)),
+      )
+    }
     const moved = this.archivePathFor(path, own.ino)
     this.moves.makeFolder(posix.dirname(moved))
     this.moves.move(result, moved)
@@ -269,10 +279,13 @@ function setOwner(path: string, own: Stats, { uid, gid }: Pick<Stats, 'uid' | 'g
 }
 
 /** @param hasModes otherwise the result can only tell whether it is executable and private. */
-function keepPermissions(path: string, own: number, here: number, hasModes: boolean): void {
+function chooseKeptMode(own: number, here: number, hasModes: boolean): number {
   const flags = { isExecutable: (own & 0o100) !== 0, ...(isPrivate(own) && { isPrivate: true as const }) }
-  const mode = hasModes ? here & 0o777 : chooseFileMode(flags, here)
-  if ((own & 0o777) !== mode) chmodSync(path, mode)
+  return hasModes ? here : chooseFileMode(flags, here)
+}
+
+function setFileMode(path: string, mode: number): void {
+  if (((lstatSync(path).mode ^ mode) & 0o777) !== 0) chmodSync(path, mode & 0o777)
 }
 
 const namesIn = (folder: string): string[] | undefined => statIfExists(folder) && readdirSync(folder)
