@@ -158,3 +158,13 @@ it('2 nodes: the task runs at home in a copy, so that a lost attempt leaves noth
   expect(stdout).toContain(join(desk.dataDir, 'files'))
   await rm(project, { recursive: true })
 })
+
+it('2 nodes: --delete names what it has deleted and spared, and files --to restores it', async () => {
+  await write({ 'old/a': 'precious', 'old/.git/HEAD': 'ref' })
+  const { stderr } = await populi('run', '--files', '--delete', '--on', 'attic', '--', 'rm', '-r', 'old')
+  const [, id = ''] = /has deleted old\/a; `populi files (\d+) --to/.exec(stderr) ?? []
+  expect(stderr).toContain('the command deleted old, but `--delete` spares')
+
+  expect((await populi('files', id, '--to', 'back')).code).toBe(0)
+  expect(await read(`back/deleted-by-${id}/old/a`)).toBe('precious')
+})

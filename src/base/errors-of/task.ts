@@ -22,7 +22,7 @@ export const TASK_ERRORS = {
   ),
   'task.ended': entry('task {taskId} has already ended', 409, 4, 'nothing to do'),
   'task.cancel_pending': entry(
-    'the cancel of task {taskId} is recorded, but {node} is out of reach; the task ends when {node} is back',
+    'the cancel of task {taskId} is recorded, but {node} is out of reach; the task ends when {node} is back, unless it completes before that',
     503,
     5,
     'if {node} is gone for good, `populi cancel --force {taskId}` gives the task up without it',

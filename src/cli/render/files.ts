@@ -286,9 +286,19 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   const node = (task.folder?.isCopy && home.names.length > 0 ? task.submitter : task.node) ?? 'the worker'
   const { state, files, stayed, error } = home
   const remarks: string[] = []
+  const removed = state === 'home' ? (home.removed ?? []).filter((path) => !stayed.includes(path)) : []
+  if (removed.length > 0) {
+    const named =
+      home.removed?.length === LIMITS.placedNamesMax
+        ? `${formatTruncatedList(removed, 0)} and many more`
+        : formatTruncatedList(removed)
+    remarks.push(
+      `\`--delete\` has deleted ${named}; \`populi files ${taskId} --to FOLDER\` restores what the snapshot has`,
+    )
+  }
   if (stayed.length > 0 && task.folder?.deletes)
     remarks.push(
-      `the command deleted ${formatTruncatedList(stayed)}, but \`--delete\` spares files that were changed or are read-only here, and those that steer populi or git`,
+      `the command deleted ${formatTruncatedList(stayed)}, but \`--delete\` spares files that were not uploaded, were changed or are read-only here, and those that steer populi or git`,
     )
   else if (stayed.length > 0)
     remarks.push(
@@ -301,6 +311,11 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   if (state === 'kept' && !hasOnlyCheckpoints)
     remarks.push(
       `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + LIMITS.cancelledResultsKeptMs)}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,
+      ...(endedUnixMs === undefined
+        ? []
+        : [
+            'warning: until then, other tasks from this folder run without those files, also tasks that already wait',
+          ]),
     )
   if (state === 'waiting') {
     const how =

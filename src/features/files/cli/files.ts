@@ -59,7 +59,7 @@ export function addFiles(cli: Cli, program: Command): void {
     .option('--get', 'download the files of the task; without a task, all results that wait for this machine')
     .option(
       '--to <folder>',
-      'copy the downloaded results of the task into this folder, as the task has made them',
+      'copy the downloaded results of the task into this folder, as the task has made them, and the files that it has deleted',
     )
     .option(
       '--attempt <n>',

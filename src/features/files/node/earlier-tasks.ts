@@ -67,7 +67,7 @@ export function warnAboutOpenTasks(
     )?.taskId
   return [
     resumed &&
-      `the task starts without the files that task ${resumed} has left on its worker${resumes ? ', except the checkpoints in this folder, which may be older' : ''}; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`--delete\` instead discards them`,
+      `the task starts without the files that task ${resumed} has left on its worker${resumes ? ', except the checkpoints in this folder, which may be older' : ''}; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`populi files ${resumed} --delete\` discards them`,
     arrived &&
       `the results of task ${arrived} arrive late, so this task gets them and can overwrite them, even if you have cleaned the folder or moved files aside before they came; to avoid that, cancel this task and tidy up after \`populi wait ${arrived}\`; \`populi files ${arrived} --to FOLDER\` restores them later too`,
     sweep &&

@@ -10,9 +10,19 @@ const PATH_ABOVE = /(?<![\w./])\.\.\/[\w*.-][\w*./-]{0,200}/g
 const ONE_UP =
   /__file__.{0,30}?(?:parents\[1\]|\.parent\.parent)|dirname\((?:os\.path\.)?dirname\([\w.(]{0,40}__file__|\bcwd\(\)\.parent\b|["']\.\.["'](?<=join\(.{0,80})|\bcd \.\.(?![\w./])/g
 const GIT_CALL = /\bgit["', ]+(?:rev-parse|describe|diff|log|status)\b/g
-/** Access times, owners, access lists, extended attributes and inode numbers, on which an incremental `tar` relies. */
-const PROPERTY_USE =
-  /\b(?:chown|chgrp|[gs]etfacl|[gs]etfattr|[gs]etxattr|getatime|st_(?:atime|birthtime|ino|uid|gid))\b|\bfind [^\n|;]{0,200}?-(?:atime|amin|anewer|used|inum|user|group|[ug]id)\b|\bls(?: -\w{1,9}){0,3} -[a-zA-Z1]{0,9}u|\btar [^\n|;]{0,200}?(?<!\S)(?:-g\b|--listed-incremental)|\bstat [^\n|;]{0,40}?%[xXwWuUgGi]/g
+/** Uses of owners, access lists, extended attributes, inode numbers, and other times than that of the last modification. */
+const PROPERTY_USE = new RegExp(
+  [
+    /\b(?:chown|chgrp|[gs]etfacl|[gs]etfattr|[gs]etxattr|listxattr|get[ac]time|st_(?:[ac]time|birthtime|ino|[ug]id))\b/,
+    /\bfind [^\n|;]{0,200}?(?:-(?:[acB](?:time|min|newer)|newer(?:[acB]\w|m[acB])|used|inum|user|group|[ug]id)\b|%[ABCacugUGi])/,
+    /\bls(?: -[\w=-]{1,30}){0,4} (?:-[a-zA-Z1]{0,9}[uc]|--time=[abcsu])/,
+    /\btar [^\n|;]{0,200}?(?<!\S)(?:-[gN]\b|--(?:listed-incremental|newer(?!-)|after-date|xattrs|acls))/,
+    /\bstat [^\n|;]{0,40}?%[wWxXzZuUgGi]/,
+  ]
+    .map(({ source }) => source)
+    .join('|'),
+  'g',
+)
 /** The lookbehind and the bounds keep these searches linear in a long word. */
 const SCRIPT = /(?<![\w./-])[\w./-]{1,1000}\.(?:py|sh|R|jl|m?js|ya?ml|toml|json|ini|cfg)\b/g
 const PYTHON_IMPORT = /(?:\b(?:from|import)|(?<!\S)-m) \.?(\w[\w.]{0,200})/g
@@ -67,7 +77,7 @@ export function warnAboutMissingInputs(
   const calls = lacksRepository ? sources.flatMap(({ text }) => text.match(GIT_CALL) ?? []) : []
   const uses = sources.flatMap(({ text }) => text.match(PROPERTY_USE) ?? [])
   return formatPathsByCause({
-    'the command seems to use owners, access times or inode numbers, which are others in the copy and do not come home; a named path (`--path`) lets it work on the files themselves':
+    'the command seems to use owners, inode numbers, or times of access or change, which are others in the copy and do not come home; a named path (`--path`) lets it work on the files themselves':
       [...new Set(uses)],
     'the command seems to use paths above this folder, which are not uploaded; an empty populi.project.toml in the outer folder makes that the uploaded one':
       [...new Set(above)],

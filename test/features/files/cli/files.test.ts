@@ -33,7 +33,7 @@ it('says how the files of a cancelled task come home', async () => {
   const { code, err } = await cli(['files', '81'], { control })
   expect([code, err]).toEqual([
     0,
-    `populi: attic keeps 4 files (1.9 GB) until 2026-11-25; \`populi files 81 --get\` brings them\n`,
+    `populi: attic keeps 4 files (1.9 GB) until 2026-11-25; \`populi files 81 --get\` brings them\npopuli: warning: until then, other tasks from this folder run without those files, also tasks that already wait\n`,
   ])
 })
 

@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import koffi from 'koffi'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { bytesSchema, decode } from '../../../../src/base/index.ts'
@@ -78,8 +79,25 @@ test.runIf(process.getuid?.() === 0)(
   async () => {
     const mesh = new Household()
     sh(mesh.folder, 'mkdir -m 2775 shared; echo a >a; chown 1234:2345 a; chgrp 3456 shared')
-    await mesh.run('attic', (copy) => sh(copy, 'echo b >>a; echo c >shared/c'))
+    const { sent } = await mesh.run('attic', (copy) => sh(copy, 'echo b >>a; echo c >shared/c'))
+    expect(sent.warnings).toEqual([expect.stringMatching(/another owner or group.*: a$/)])
     expect(sh(mesh.folder, 'stat -c %u:%g a shared/c')).toBe('1234:2345\n0:3456\n')
+  },
+)
+
+test.runIf(process.platform === 'linux')(
+  'a replaced file keeps its extended attributes',
+  async ({ skip }) => {
+    const library = koffi.load(null)
+    const set = library.func('int setxattr(str, str, str, size_t, int)')
+    const get = library.func('long getxattr(str, str, void *, size_t)')
+    const mesh = new Household()
+    const [path, value] = [join(mesh.folder, 'a'), Buffer.alloc(3)]
+    sh(mesh.folder, 'echo a >a')
+    skip(set(path, 'user.sum', 'abc', 3, 0) !== 0, 'this file system has none')
+    await mesh.run('attic', (copy) => sh(copy, 'echo b >>a'))
+    get(path, 'user.sum', value, 3)
+    expect([readFileSync(path, 'utf8'), String(value)]).toEqual(['a\nb\n', 'abc'])
   },
 )
 

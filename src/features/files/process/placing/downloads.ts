@@ -272,12 +272,15 @@ export class Downloads {
         const seen = decodeSeenVersions(facts)
         const results = indexByPath(entries)
         const deleted = [...new Set([...came.deleted, ...findVanished(earlier, facts, results)])]
-        const stayed = deleted.filter(
-          (path) => !facts.deletes && seen.get(path)?.kind !== 'folder' && !isJournalOfResult(path, results),
+        const files = deleted.filter(
+          (path) => seen.get(path)?.kind !== 'folder' && !isJournalOfResult(path, results),
         )
+        const stayed = facts.deletes ? [] : files
         home = isKept
           ? { ...summarize(entries), stayed: stayed.slice(0, LIMITS.namedPathsMax) }
           : this.place({ ...result, folder, label }, staging, { ...came, deleted }, seen)
+        const removed = facts.deletes ? files.filter((path) => seen.has(path)) : []
+        if (removed.length > 0) home = { ...home, removed: removed.slice(0, LIMITS.placedNamesMax) }
         const lists = { manifest: new Uint8Array(encodeManifest(entries)), deleted }
         store.log.add(folder, { ...result, ...lists, home }, isKept ? 'pending' : state)
       }

@@ -6,6 +6,7 @@ import {
   findDatabaseOfJournal,
   hasChangedMode,
   indexByPath,
+  isAtOrBelow,
   isConfigOrGitFileName,
   isFile,
   isJournalOfResult,
@@ -116,6 +117,8 @@ class Placement {
       (path) => (isJournalOfResult(path, this.results) ? 'journals' : 'others'),
     )
     for (const path of others) this.attempt(path, () => this.delete(path, this.request.deletes))
+    if (this.request.deletes)
+      for (const path of others) this.attempt(path, () => this.recordIfFolderStayed(path))
     for (const entry of entries) this.attempt(entry.path, () => this.place(entry))
     for (const path of journals) {
       const database = findDatabaseOfJournal(path) ?? ''
@@ -268,6 +271,14 @@ class Placement {
     if (!isWanted || isConfigOrGitFileName(nameOf(path)) || !this.placer.delete(path)) {
       if (this.placer.stat(path)?.isDirectory() === false) this.home.stayed.push(path)
     } else this.removeEmpty(this.request.sent.get(path)?.kind === 'folder' ? path : posix.dirname(path))
+  }
+
+  /** A deleted folder stays if it has files that were not uploaded, such as a repository. Deeper ones come first. */
+  private recordIfFolderStayed(path: string): void {
+    const { stayed } = this.home
+    if (stayed.length >= LIMITS.namedPathsMax || this.results.has(path)) return
+    if (this.placer.stat(path)?.isDirectory() === true && !stayed.some((one) => isAtOrBelow(one, path)))
+      stayed.push(path)
   }
 
   /** Removes an emptied folder that the command has replaced with a file. */

@@ -5,7 +5,7 @@ import { chmodSync, constants, mkdirSync, statSync, utimesSync } from 'node:fs'
 import { copyFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
-import { decodeManifest, type Entry } from '../../core/index.ts'
+import { decodeManifest, type Entry, filterEntries } from '../../core/index.ts'
 import { makeLink, wrapWriteErrors } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import type { LoggedResult } from '../store/result-log.ts'
@@ -18,17 +18,20 @@ import { placeDownloadedResults } from './place-home.ts'
 /** No file in `to` is replaced: a result that differs from it gets a conflict name. */
 export async function copyStoredResults(
   store: FolderSnapshotStore,
-  { folder, tasks, to }: FilesOpRequest<'copyResults'>,
+  { folder, tasks, to: top }: FilesOpRequest<'copyResults'>,
 ): Promise<FilesOpResult<'copyResults'>> {
   const summary = { files: 0, bytes: 0, beside: [] as string[], missing: [] as string[] }
-  for (const result of withoutReplaced(store.log.ofTasks(folder, tasks))) {
-    const entries = decodeManifest(result.manifest)
+  const trees = withoutReplaced(store.log.ofTasks(folder, tasks)).flatMap((result) => [
+    { to: top, task: result.task, entries: decodeManifest(result.manifest) },
+    { to: `${top}/deleted-by-${result.task}`, task: result.task, entries: listDeleted(result) },
+  ])
+  for (const { to, task, entries } of trees.filter(({ to, entries }) => to === top || entries.length > 0)) {
     using _held = store.hold(entries)
     wrapWriteErrors(to, () => mkdirSync(to, { recursive: true }))
     const staging = new DownloadStagingArea(to, randomUUID())
     try {
       const staged: Entry[] = []
-      const label = `task-${result.task}`
+      const label = `task-${task}`
       for (const [at, local] of withLocalEntryNames(staging.folder, entries, label).entries())
         if (await stage(store, folder, entries[at] ?? local, `${staging.folder}/${local.path}`))
           staged.push(local)
@@ -51,6 +54,12 @@ export async function copyStoredResults(
   }
   const named = (paths: string[]): string[] => paths.slice(0, LIMITS.namedPathsMax)
   return { ...summary, beside: named(summary.beside), missing: named(summary.missing) }
+}
+
+/** The versions that a command saw of the files that `--delete` has deleted. */
+function listDeleted({ deletes, deleted, seen }: LoggedResult): Entry[] {
+  const paths = new Set(deletes ? deleted : [])
+  return filterEntries(decodeManifest(seen), ({ path }) => paths.has(path))
 }
 
 /** The final result of a task replaces those that were fetched while it ran, or from an earlier attempt. */

@@ -1,4 +1,12 @@
-import { type Dirent, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
+import {
+  type Dirent,
+  lstatSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  type Stats,
+  statSync,
+} from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
 import {
@@ -47,7 +55,7 @@ export function scanFolder(
   folder: string,
   also: readonly string[],
   options: ScanOptions = {},
-): { entries: Entry[]; leftOut: LeftOutPath[]; lostModes: string[] } {
+): { entries: Entry[]; leftOut: LeftOutPath[]; lostModes: string[]; ofOthers: string[] } {
   const { alsoIfThere = [], git, results = new EarlierResults(new Map(), []) } = options
   const walk = new FolderScan(folder, { ...options, results })
   const lines = [
@@ -68,6 +76,7 @@ export function scanFolder(
     entries,
     leftOut: [...above, ...optional, ...walk.leftOut.list(folder)],
     lostModes: walk.lostModes,
+    ofOthers: walk.ofOthers,
   }
 }
 
@@ -92,6 +101,8 @@ class FolderScan {
   readonly entries: Entry[] = []
   /** The read-only folders, and the files with setuid or setgid. */
   readonly lostModes: string[] = []
+  /** The files whose owner or group is neither the user's nor that of the folder. */
+  readonly ofOthers: string[] = []
   readonly leftOut = new ExcludedPathCollector()
   private readonly folder: string
   private readonly roots: readonly string[]
@@ -100,6 +111,7 @@ class FolderScan {
   private readonly git: GitView | undefined
   /** The tracked files and the folders above them. */
   private tracked: ReadonlySet<string> | undefined
+  private readonly top: Stats
   private readonly beganMs = Date.now()
 
   constructor(folder: string, { keep, git, results }: ScanOptions & { readonly results: EarlierResults }) {
@@ -109,6 +121,7 @@ class FolderScan {
     this.results = results
     try {
       this.roots = [folder, realpathSync(folder)]
+      this.top = statSync(folder)
       readdirSync(folder)
     } catch (cause) {
       throw new CodedError('files.no_folder', { path: folder, reason: describeFileError(cause) }, { cause })
@@ -233,6 +246,12 @@ class FolderScan {
     const stats = lstatSync(path, { throwIfNoEntry: false })
     // A file without stats was deleted during the scan.
     if (stats === undefined) return
+    const { uid, gid } = stats
+    if (
+      (uid !== this.top.uid && uid !== process.getuid?.()) ||
+      (gid !== this.top.gid && gid !== process.getgid?.())
+    )
+      this.ofOthers.push(path)
     if (hasSpecialBits(stats.mode)) this.lostModes.push(path)
     this.add(this.results.settled(fileEntry(stats, path, this.beganMs)))
   }

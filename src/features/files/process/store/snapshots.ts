@@ -69,7 +69,7 @@ export class Snapshots {
     return await store.turns.run(folder, async () => {
       const placed = store.placed.of(folder)
       const results = new EarlierResults(placed, after)
-      const { entries, leftOut, lostModes } = scanFolder(folder, also, {
+      const { entries, leftOut, lostModes, ofOthers } = scanFolder(folder, also, {
         alsoIfThere,
         keep,
         results,
@@ -80,6 +80,8 @@ export class Snapshots {
         'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
           results.leftOut,
         'for the command, read-only folders are writable, and files have no setuid or setgid': lostModes,
+        'these files have another owner or group here, which the command does not see and which a rename loses':
+          ofOthers,
         'these files are hard links here, and separate files for the command':
           // A result has the `stat` values that it had on its worker.
           listHardLinks(entries).filter((path) => (statIfExists(`${folder}/${path}`)?.nlink ?? 0) > 1),
