@@ -44,6 +44,14 @@ function readScript(path: string): string {
   return tryOrUndefined(() => readFileSync(path, 'utf8')) ?? ''
 }
 
+/** Scripts without a known extension: those of task runners, and those started by their path. */
+const listImpliedScripts = (text: string): string[] => [
+  ...Object.entries({ make: 'Makefile', just: 'justfile', npm: 'package.json' }).flatMap(([program, file]) =>
+    new RegExp(`(?<!\\S)${program}(?!\\S)`).test(text) ? file : [],
+  ),
+  ...(text.match(/(?<=(?<!\S)\.\/|\bsh )[\w/-]{1,200}(?![\w./-])/g) ?? []),
+]
+
 /** The command, the files that it names or imports, and those that they do. `bases` are the folders that their paths may start from. */
 function readSources(command: string, path: string, inside: string): { text: string; bases: string[] }[] {
   const sources = [{ text: command, bases: [inside] }]
@@ -53,7 +61,7 @@ function readSources(command: string, path: string, inside: string): { text: str
       text.matchAll(PYTHON_IMPORT),
       ([, name = '']) => `${name.replaceAll('.', '/')}.py`,
     )
-    for (const name of [...(text.match(SCRIPT) ?? []), ...modules])
+    for (const name of [...(text.match(SCRIPT) ?? []), ...modules, ...listImpliedScripts(text)])
       for (const script of bases.map((base) => join(base, name))) {
         if (tried.size >= CANDIDATES_MAX || sources.length > SCRIPTS_MAX) return sources
         const found = tried.has(script) || script.startsWith('../') ? '' : readScript(join(path, script))
