@@ -49,7 +49,7 @@ export const FILE_TRANSFER_ERRORS = {
     'the store of this machine no longer has {paths}',
     404,
     3,
-    '`populi retry` makes them again',
+    '`populi retry` makes results again; deleted files can only come from your own backup',
   ),
   'files.too_many_retries': entry(
     'the keeper has repeated tasks too often from one upload of the folder',

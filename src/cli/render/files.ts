@@ -160,6 +160,7 @@ const BESIDE: Readonly<Record<string, string>> = {
   unseen: 'exists here and the command has not seen it',
   kind: 'is a folder on one machine and not on the other',
   protected: 'is read-only here',
+  open: 'is open in a program here, whose later writes would be lost',
   name: 'and another result have the same name on this disk',
   steers: 'decides what populi or git do',
 }
@@ -293,12 +294,12 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
         ? `${formatTruncatedList(removed, 0)} and many more`
         : formatTruncatedList(removed)
     remarks.push(
-      `\`--delete\` has deleted ${named}; \`populi files ${taskId} --to FOLDER\` restores what the snapshot has`,
+      `\`--delete\` has deleted ${named}; \`populi files ${taskId} --to FOLDER\` restores them while the store has space`,
     )
   }
   if (stayed.length > 0 && task.folder?.deletes)
     remarks.push(
-      `the command deleted ${formatTruncatedList(stayed)}, but \`--delete\` spares files that were not uploaded, were changed or are read-only here, and those that steer populi or git`,
+      `the command deleted ${formatTruncatedList(stayed)}, but \`--delete\` spares files that were not uploaded, were changed, are open or read-only here, and those that steer populi or git`,
     )
   else if (stayed.length > 0)
     remarks.push(

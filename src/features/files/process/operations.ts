@@ -108,7 +108,7 @@ export const downloadSummarySchema = z.strictObject({
     z.strictObject({
       path: z.string(),
       as: z.string(),
-      because: z.enum(['unseen', 'kind', 'steers', 'name', 'protected']).optional(),
+      because: z.enum(['unseen', 'kind', 'steers', 'name', 'protected', 'open']).optional(),
       isCollision: z.boolean().optional(),
       /** The task or array that made the file, in a download from a keeper, which covers several. */
       task: z.string().optional(),

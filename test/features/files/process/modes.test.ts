@@ -86,7 +86,7 @@ test.runIf(process.getuid?.() === 0)(
 )
 
 test.runIf(process.platform === 'linux')(
-  'a replaced file keeps its extended attributes',
+  'a replaced or renamed file keeps its extended attributes',
   async ({ skip }) => {
     const library = koffi.load(null)
     const set = library.func('int setxattr(str, str, str, size_t, int)')
@@ -96,7 +96,8 @@ test.runIf(process.platform === 'linux')(
     sh(mesh.folder, 'echo a >a')
     skip(set(path, 'user.sum', 'abc', 3, 0) !== 0, 'this file system has none')
     await mesh.run('attic', (copy) => sh(copy, 'echo b >>a'))
-    get(path, 'user.sum', value, 3)
+    await mesh.run('attic', (copy) => sh(copy, 'mv a b'))
+    get(join(mesh.folder, 'b'), 'user.sum', value, 3)
     expect([readFileSync(path, 'utf8'), String(value)]).toEqual(['a\nb\n', 'abc'])
   },
 )

@@ -5,15 +5,19 @@ import { randomBytes } from 'node:crypto'
 import {
   appendFileSync,
   chmodSync,
+  closeSync,
   existsSync,
   linkSync,
+  openSync,
   readFileSync,
   rmSync,
   statSync,
   utimesSync,
+  writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { LIMITS } from '../../../../src/base/index.ts'
 import { mergeAppended, renameCollidingEntries } from '../../../../src/features/files/core/index.ts'
 import { FolderCopyIndex } from '../../../../src/features/files/process/copies/copy-record.ts'
 import { ResultLog } from '../../../../src/features/files/process/store/result-log.ts'
@@ -513,4 +517,46 @@ test('folders have their times on the worker, in a waiting task, and when they c
     expect(times(folder, 'mon', 'fri', 'sat')).toEqual([1000, 5000, 6000])
   const atKeeper = new FolderSnapshotStore(join(mesh.root, 'nas')).snapshotOf(task)
   expect(atKeeper.about?.folderTimes).toContainEqual(['sat', 6_000_000])
+})
+
+test.runIf(process.platform === 'linux')(
+  'a file that a local program has open is neither replaced nor deleted',
+  async () => {
+    const mesh = new Household()
+    write(mesh.folder, { log: '1\n', other: '1\n' })
+    const files = ['log', 'other'].map((path) => openSync(join(mesh.folder, path), 'a'))
+    const begun = await mesh.begin('attic', await mesh.submit())
+    appendFileSync(join(begun.folder, 'log'), 'remote\n')
+    rmSync(join(begun.folder, 'other'))
+    await mesh.end(begun)
+
+    const { beside, stayed } = await mesh.fetch(begun, { deletes: true })
+    for (const file of files) {
+      appendFileSync(file, '2\n')
+      closeSync(file)
+    }
+
+    expect([read(mesh.folder, 'log'), read(mesh.folder, 'other')]).toEqual(['1\n2\n', '1\n2\n'])
+    expect([beside, stayed]).toEqual([[{ path: 'log', as: 'log.from-attic-1', because: 'open' }], ['other']])
+  },
+)
+
+test('a deleted file that was too large for the snapshot can be restored', async () => {
+  const mesh = new Household()
+  writeFileSync(join(mesh.folder, 'dump'), Buffer.alloc(LIMITS.folderSnapshotFileBytesMax + 1, 1))
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 2 * LIMITS.folderFreshMs)
+  const submitted = await mesh.submit({ startsAtOnce: true }).finally(() => clock.mockRestore())
+  const begun = await mesh.begin('attic', submitted)
+  rmSync(join(begun.folder, 'dump'))
+  await mesh.end(begun)
+  const { removed } = await mesh.fetch(begun, { deletes: true })
+
+  const copied = await mesh.call('desk', 'copyResults', {
+    folder: mesh.folder,
+    tasks: [[1, 1]],
+    to: join(mesh.root, 'back'),
+  })
+
+  expect([removed, existsSync(join(mesh.folder, 'dump'))]).toEqual([['dump'], false])
+  expect(copied).toMatchObject({ files: 1, missing: [] })
 })

@@ -310,6 +310,14 @@ export class Downloads {
     }
   }
 
+  /** Moves a deleted file that was too large for the snapshot into the store, if that has space and is on the same disk. */
+  private storeDeleted(location: string, seen: Entry | undefined): void {
+    const { store } = this
+    if (!isFile(seen) || store.content.find(seen) !== undefined || lstatSync(location).nlink > 1) return
+    if (store.reserve(seen.size) === seen.size)
+      tryOrUndefined(() => store.content.add(seen, (place) => renameSync(location, place)))
+  }
+
   place(
     request: Placing,
     staging: DownloadStagingArea,
@@ -397,6 +405,7 @@ export class Downloads {
         deletes,
         label,
         onPlaced,
+        onDeleted: (location, path) => this.storeDeleted(location, sent.get(path)),
         deleted,
         isResult,
         folderTimes: request.folderTimes,

@@ -22,6 +22,7 @@ import { chooseFolderTime, type FolderTimes, readFolderTimes, setFolderTimes } f
 import type { DownloadSummary } from '../operations.ts'
 import { hasModes } from '../transfer/wire.ts'
 import { walk } from '../walk.ts'
+import { findRenames, inheritProperties } from './inheritance.ts'
 import { DestinationGuard } from './landing.ts'
 import { type AtomicFileMover, DiskFileMover } from './moves.ts'
 import { ResultPlacer } from './result-placer.ts'
@@ -47,6 +48,8 @@ export interface PlaceResultsRequest {
   readonly isByRoot?: boolean | undefined
   /** The Unix time of the submission, in ms. */
   readonly submittedMs?: number | undefined
+  /** Called for each deleted file, which it may move from `location`. */
+  readonly onDeleted?: (location: string, path: string) => void
   /** Called for each result that was saved under its original path. */
   readonly onPlaced?: (entry: Entry) => void
 }
@@ -85,6 +88,7 @@ class Placement {
   private readonly placed: { readonly name: string; readonly bytes: number }[] = []
   private readonly results: ReadonlyMap<string, Entry>
   private readonly onlyTouched: ReadonlySet<string>
+  private readonly renamed: ReadonlyMap<string, string>
   private failure: { readonly path: string; readonly cause: unknown } | undefined
 
   constructor(request: PlaceResultsRequest, moves: AtomicFileMover) {
@@ -92,12 +96,14 @@ class Placement {
     this.moves = moves
     this.results = indexByPath(request.entries)
     this.onlyTouched = listOnlyTouchedFolders(request.entries, request.sent)
+    this.renamed = findRenames(request.entries, request.sent.values())
     this.landing = new DestinationGuard(request)
     this.placer = new ResultPlacer(
       {
         ...request,
         isHeldBack: (result, path) => this.landing.steers(result, path),
         hasModes: hasModes(request),
+        renamed: this.renamed,
         hasChangedMode: (path) => this.hasChangedMode(path),
       },
       moves,
@@ -112,6 +118,8 @@ class Placement {
         folderTimes.map(([path]) => path),
       ),
     )
+    for (const [path, from] of this.renamed)
+      tryOrUndefined(() => inheritProperties(this.placer.at(from), `${this.request.staging}/${path}`))
     const { journals = [], others = [] } = Object.groupBy(
       deleted.filter((path) => this.mayBeDeleted(path)),
       (path) => (isJournalOfResult(path, this.results) ? 'journals' : 'others'),
@@ -215,7 +223,11 @@ class Placement {
     const isUnseen = !this.request.sent.has(path) && this.placer.stat(path) !== undefined
     const seen = this.request.sent.get(path)
     const isOtherKind = seen !== undefined && (seen.kind === 'folder') !== (kind === 'folder')
-    const ifProtected = this.placer.isProtected(path) ? 'protected' : undefined
+    const ifProtected = this.placer.isProtected(path)
+      ? 'protected'
+      : this.placer.isOpen(path)
+        ? 'open'
+        : undefined
     const because = steers ? 'steers' : isUnseen ? 'unseen' : isOtherKind ? 'kind' : ifProtected
     if (steers) home.beside.unshift({ path, as, because })
     else home.beside.push({ path, as, ...(because && { because }) })

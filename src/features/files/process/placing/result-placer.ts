@@ -3,7 +3,6 @@ import {
   chmodSync,
   copyFileSync,
   existsSync,
-  lchownSync,
   lstatSync,
   readdirSync,
   readlinkSync,
@@ -16,11 +15,12 @@ import {
 } from 'node:fs'
 import { posix } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { loadAttributeCopier } from '../../../../os/native/index.ts'
+import { filesOpenForWriting, type WriteModeByPath } from '../../../../os/index.ts'
 import { conflictName, decideHowToSaveResult, isReadOnly, modeOf, WAL_SUFFIX } from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
 import { chooseFileMode } from '../transfer/file-placer.ts'
 import { isPrivate } from '../walk.ts'
+import { inheritProperties, setOwner } from './inheritance.ts'
 import type { AtomicFileMover } from './moves.ts'
 import { compareFileContents, isUnchangedSinceUpload, isUntouched, type SentEntry } from './versions.ts'
 
@@ -33,6 +33,10 @@ interface Init {
   readonly isHeldBack: (result: string, path: string) => boolean
   /** Whether the command saw the modes in `sent`. */
   readonly hasModes: boolean
+  /** The results that have already inherited from the file that they were renamed from. */
+  readonly renamed: ReadonlyMap<string, string>
+  /** May move a deleted file elsewhere. */
+  readonly onDeleted?: ((location: string, path: string) => void) | undefined
   readonly isByRoot?: boolean | undefined
   /** Whether the command has changed the mode of a file. Otherwise a result gets the mode of the file that it replaces. */
   readonly hasChangedMode: (path: string) => boolean
@@ -40,7 +44,6 @@ interface Init {
 
 /** The name suffix of an incomplete copy. */
 const PART = 'part'
-const copyAttributes = loadAttributeCopier()
 
 /**
  * Places single files. A file that replaces another one first moves to a *shelf*, a folder on the same disk, and is
@@ -54,6 +57,7 @@ export class ResultPlacer {
   private readonly device: number
   /** Files that an interrupted run left in the swap folders (shelves): shelf → path hash → inode of the result. */
   private readonly shelves = new Map<string, Map<string, string>>()
+  private open: WriteModeByPath | undefined
   /** Caches the last result of `shelfOf`. */
   private newest: { readonly folder: string; readonly shelf: string } | undefined
 
@@ -78,13 +82,14 @@ export class ResultPlacer {
     this.finishInterrupted(path)
     const here = this.stat(path)
     if (here === undefined || here.isDirectory()) return true
-    if (this.isProtected(path, here) || !this.isAsSent(path)) return false
+    if (this.isProtected(path, here) || !this.isAsSent(path) || this.isOpen(path)) return false
     const moved = this.archivePathFor(path, 0)
     this.moves.makeFolder(posix.dirname(moved))
     this.moves.move(this.at(path), moved)
     const isUseless = this.mayGo(moved, path)
-    if (isUseless) this.moves.remove(moved)
-    else this.settle(moved, path)
+    if (isUseless) this.init.onDeleted?.(moved, path)
+    if (!isUseless) this.settle(moved, path)
+    else if (statIfExists(moved) !== undefined) this.moves.remove(moved)
     return isUseless
   }
 
@@ -104,6 +109,12 @@ export class ResultPlacer {
     const seen = hadSameRights ? sent.get(path) : undefined
     if (seen?.kind === 'file' && isReadOnly(modeOf(seen))) return false
     return here?.isFile() === true && isReadOnly(here.mode)
+  }
+
+  /** Whether a local program has a file open for writing. What it wrote after a replacement would be lost. */
+  isOpen(path: string): boolean {
+    this.open ??= filesOpenForWriting(this.init.folder)
+    return this.open.has(this.at(path))
   }
 
   besideName(path: string, count: number): string {
@@ -138,9 +149,9 @@ export class ResultPlacer {
       if (here && this.hasUnseenJournal(path)) break
       const placing = decideHowToSaveResult(
         here && {
-          isAsSent: () => this.isAsSent(path),
+          isAsSent: () => this.isAsSent(path) && !this.isOpen(path),
           relation: () => compareFileContents(this.at(path), result),
-          mayHaveGrown: this.mayHaveGrown(path, here),
+          mayHaveGrown: this.mayHaveGrown(path, here) && !this.isOpen(path),
         },
       )
       if (placing === 'beside') break
@@ -181,8 +192,7 @@ export class ResultPlacer {
   private name(from: string, path: string): boolean {
     // A new file gets the group of a folder with setgid.
     const parent = statIfExists(this.at(posix.dirname(path)), statSync)
-    if (parent !== undefined && (parent.mode & 0o2000) !== 0)
-      setOwner(from, lstatSync(from), { uid: -1, gid: parent.gid })
+    if (parent !== undefined && (parent.mode & 0o2000) !== 0) setOwner(from, { uid: -1, gid: parent.gid })
     const done = this.moves.name(from, this.at(path))
     if (done === 'linked') this.moves.remove(from)
     return done !== 'taken'
@@ -191,10 +201,8 @@ export class ResultPlacer {
   /** Replaces the local file with the result. Rolls back and returns false if the local file changed concurrently. */
   private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
     const own = lstatSync(result)
-    setOwner(result, own, here)
     if (here.isFile() && own.isFile()) {
-      copyAttributes(this.at(path), result)
-      // An access list sets the mode too.
+      if (!this.init.renamed.has(path)) tryOrUndefined(() => inheritProperties(this.at(path), result))
       setFileMode(
         result,
         this.init.hasChangedMode(path)
@@ -270,12 +278,6 @@ export class ResultPlacer {
     }
     return shelf
   }
-}
-
-/** Ignores errors: only root may give a file away, and only members may give it to a group. */
-function setOwner(path: string, own: Stats, { uid, gid }: Pick<Stats, 'uid' | 'gid'>): void {
-  if (own.gid !== gid) tryOrUndefined(() => lchownSync(path, -1, gid))
-  if (own.uid !== uid) tryOrUndefined(() => lchownSync(path, uid, -1))
 }
 
 /** @param hasModes otherwise the result can only tell whether it is executable and private. */
