@@ -169,6 +169,8 @@ const LOST: Readonly<Record<string, string>> = {
   mode: 'folders arrive writable, and files arrive readable and without setuid or setgid',
   pipe: 'named pipes are not downloaded',
 }
+const LEFT_FILES_WARNING =
+  'warning: until then, other tasks from this folder run without those files, also tasks that already wait'
 const STAYS: Readonly<Record<string, string>> = {
   leads_out: 'a link that leads out of the folder',
   too_deep: 'its folders are nested too deeply',
@@ -263,6 +265,9 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
   if (unfetched !== undefined)
     remarks.push(
       `${unfetched.node} keeps ${formatFileCountAndSize(unfetched)} that the command has made; \`populi files ${taskId} --get\` brings ${unfetched.files === 1 ? 'it' : 'them'}`,
+      ...(task.state === 'cancelled' && unfetched.files > (checkpoint?.home?.files ?? 0)
+        ? [LEFT_FILES_WARNING]
+        : []),
     )
   const first =
     ((unfetched ?? home)?.files ?? 0) > (checkpoint?.home?.files ?? 0)
@@ -312,11 +317,7 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   if (state === 'kept' && !hasOnlyCheckpoints)
     remarks.push(
       `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + LIMITS.cancelledResultsKeptMs)}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,
-      ...(endedUnixMs === undefined
-        ? []
-        : [
-            'warning: until then, other tasks from this folder run without those files, also tasks that already wait',
-          ]),
+      ...(endedUnixMs === undefined ? [] : [LEFT_FILES_WARNING]),
     )
   if (state === 'waiting') {
     const how =
