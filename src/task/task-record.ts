@@ -106,6 +106,8 @@ const downloadStateSchema = z.object({
   deduplicated: z.array(z.string()).optional(),
   /** Files that were deleted or moved here after the submission, and that the results have brought back. */
   recreated: z.array(z.string()).optional(),
+  /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */
+  stale: z.array(z.string()).optional(),
   /** Files that `--delete` has deleted, unless they are also in `stayed`. */
   removed: z.array(z.string()).optional(),
   /** The folder was made after the submission, so it is not the one that the command saw. */

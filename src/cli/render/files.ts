@@ -196,6 +196,7 @@ export function conflictRemarks({
   merged = [],
   deduplicated = [],
   recreated = [],
+  stale = [],
   isFolderReplaced,
 }: DownloadStateView): string[] {
   const collisions = beside.filter(({ isCollision, because }) => isCollision && because !== 'steers')
@@ -222,6 +223,10 @@ export function conflictRemarks({
   if (recreated.length > 0)
     remarks.push(
       `the command changed files that were deleted or moved here meanwhile, so they are back: ${formatTruncatedList(recreated)}`,
+    )
+  if (stale.length > 0)
+    remarks.push(
+      `a program here has ${formatTruncatedList(stale)} open, and sees the result only if it opens that again, as \`tail -F\` does`,
     )
   if (moreBeside !== undefined)
     remarks.push(`${moreBeside} more results lie beside files of yours, with \`.from-\` in their names`)

@@ -2,6 +2,7 @@
 
 export { loadAttributeCopier } from './attributes.ts'
 export { CLibrary, type Pipe, type ProcessExit, SystemCallError } from './c-library.ts'
+export { type FileUse, loadFileUseProbe } from './file-use.ts'
 export { FolderWatch } from './folder-watch.ts'
 export { SystemdNotifySocket } from './notify-socket.ts'
 export { CurrentProcessSyscalls } from './own-process.ts'

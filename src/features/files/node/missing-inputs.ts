@@ -23,6 +23,7 @@ const PROPERTY_USE = new RegExp(
     .join('|'),
   'g',
 )
+const LOCK = /\b(?:flock|lockf|FileLock)\b/g
 /** The lookbehind and the bounds keep these searches linear in a long word. */
 const SCRIPT = /(?<![\w./-])[\w./-]{1,1000}\.(?:py|sh|R|jl|m?js|ya?ml|toml|json|ini|cfg)\b/g
 const PYTHON_IMPORT = /(?:\b(?:from|import)|(?<!\S)-m) \.?(\w[\w.]{0,200})/g
@@ -84,7 +85,11 @@ export function warnAboutMissingInputs(
   })
   const calls = lacksRepository ? sources.flatMap(({ text }) => text.match(GIT_CALL) ?? []) : []
   const uses = sources.flatMap(({ text }) => text.match(PROPERTY_USE) ?? [])
+  const locks = sources.flatMap(({ text }) => text.match(LOCK) ?? [])
   return formatPathsByCause({
+    'the command seems to lock a file, but a lock in its copy is not seen here or in other copies': [
+      ...new Set(locks),
+    ],
     'the command seems to use owners, inode numbers, or times of access or change, which are others in the copy and do not come home; a named path (`--path`) lets it work on the files themselves':
       [...new Set(uses)],
     'the command seems to use paths above this folder, which are not uploaded; an empty populi.project.toml in the outer folder makes that the uploaded one':

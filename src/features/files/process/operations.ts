@@ -121,6 +121,8 @@ export const downloadSummarySchema = z.strictObject({
   /** Text files in which equal lines from the command and from a local writer were kept only once. */
   deduplicated: paths.optional(),
   recreated: paths.optional(),
+  /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */
+  stale: paths.optional(),
   /** Files that `--delete` has deleted, unless they are also in `stayed`. */
   removed: paths.optional(),
   /** The folder was made after the submission, so it is not the one that the command saw. */

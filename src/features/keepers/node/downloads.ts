@@ -121,12 +121,14 @@ export class KeeperResultDownloader {
           hasNewResults(one) ||
           (one.state === 'kept' &&
             (home.beside.length + home.stayed.length > 0 ||
-              (home.merged ?? home.deduplicated ?? home.recreated) !== undefined))
+              (home.merged ?? home.deduplicated ?? home.recreated ?? home.stale) !== undefined))
         for (const entry of entries) {
           if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
           const earlier = entry.folder?.home
           const beside = [...(earlier?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
-          const join = (list: 'names' | 'merged' | 'deduplicated' | 'recreated' | 'stayed'): string[] =>
+          const join = (
+            list: 'names' | 'merged' | 'deduplicated' | 'recreated' | 'stale' | 'stayed',
+          ): string[] =>
             [...new Set([...(earlier?.[list] ?? []), ...(home[list] ?? [])])].slice(0, LIMITS.placedNamesMax)
           await change(entry.taskId, {
             downloaded: resultsFingerprint(entry.task),
@@ -138,6 +140,7 @@ export class KeeperResultDownloader {
               merged: join('merged'),
               deduplicated: join('deduplicated'),
               recreated: join('recreated'),
+              stale: join('stale'),
               stayed: join('stayed'),
               isFolderReplaced: earlier?.isFolderReplaced ?? home.isFolderReplaced,
               atUnixMs: hasNewResults(entry) || home.files > 0 ? clock.wall() : earlier?.atUnixMs,

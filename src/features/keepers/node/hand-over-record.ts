@@ -103,6 +103,7 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
     folder.home?.beside.filter((one) => isOwn(one) && ids.includes(one.task ?? entry.taskId)) ?? []
   const merged = folder.home?.merged?.filter((path) => isOwn({ path }))
   const deduplicated = folder.home?.deduplicated?.filter((path) => isOwn({ path }))
+  const stale = folder.home?.stale?.filter((path) => isOwn({ path }))
   const recreated = folder.home?.recreated?.filter((path) => isOwn({ path }))
   const home: DownloadStateView | undefined =
     there?.state !== 'home'
@@ -122,6 +123,7 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
             refused: refused ?? there.refused,
             ...(merged?.length && { merged }),
             ...(deduplicated?.length && { deduplicated }),
+            ...(stale?.length && { stale }),
             ...(recreated?.length && { recreated }),
             ...(folder.home?.isFolderReplaced && { isFolderReplaced: true }),
           }

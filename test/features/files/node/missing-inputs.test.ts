@@ -39,6 +39,7 @@ it.each([
   ['ls --sort=time --time=atime', '', ['ls --sort=time --time=a']],
   ['python3 -c max(all,key=os.path.getctime)', '', ['getctime']],
   ['make clean', '', ['find . -cmin']],
+  ['flock -n lock true', '', ['flock']],
   ['chgrp staff a', '', ['chgrp']],
   ['ls -lt; find . -mtime +7; tar czf a-g.tgz b; sort -u', '', []],
   ['node src/main.js', '', []],

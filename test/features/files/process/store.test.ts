@@ -1,7 +1,8 @@
 /** The store of desk and of its keeper nas, and what the worker attic finds on its own disk. */
 
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import {
   appendFileSync,
   chmodSync,
@@ -560,3 +561,23 @@ test('a deleted file that was too large for the snapshot can be restored', async
   expect([removed, existsSync(join(mesh.folder, 'dump'))]).toEqual([['dump'], false])
   expect(copied).toMatchObject({ files: 1, missing: [] })
 })
+
+test.runIf(process.platform === 'linux')(
+  'a reader of a replaced file is named, and so is a renamed folder in which a program works',
+  async () => {
+    const mesh = new Household()
+    write(mesh.folder, { log: '1\n', 'spool/a': 'waiting' })
+    const file = openSync(join(mesh.folder, 'log'), 'r')
+    const program = spawn('cat', { cwd: join(mesh.folder, 'spool') })
+    onTestFinished(() => void program.kill())
+    await once(program, 'spawn')
+    utimesSync(join(mesh.folder, 'spool/a'), 1000, 1000)
+    const begun = await mesh.begin('attic', await mesh.submit())
+    execFileSync('sh', ['-c', 'echo 2 >>log; mv spool spool.1; mkdir spool'], { cwd: begun.folder })
+    await mesh.end(begun)
+
+    const { stale } = await mesh.fetch(begun, { deletes: true }).finally(() => closeSync(file))
+
+    expect([stale, read(mesh.folder, 'log')]).toEqual([['log', 'spool'], '1\n2\n'])
+  },
+)

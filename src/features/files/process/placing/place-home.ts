@@ -1,6 +1,7 @@
 import { chmodSync, lstatSync, readdirSync, rmdirSync, utimesSync } from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { listWorkingFolders } from '../../../../os/index.ts'
 import {
   type Entry,
   findDatabaseOfJournal,
@@ -139,10 +140,23 @@ class Placement {
       return as === undefined ? [] : [[as, chooseFolderTime(ms, timesBefore.get(as) ?? 0, submittedMs)]]
     })
     setFolderTimes(folder, times, () => true)
-    if (this.failure === undefined) return { ...this.home, names: this.largest() }
+    const stale = [...this.placer.stale, ...this.listLeftWorkingFolders()].slice(0, LIMITS.placedNamesMax)
+    if (this.failure === undefined)
+      return { ...this.home, names: this.largest(), ...(stale.length > 0 && { stale }) }
     const { path, cause } = this.failure
     const details = { path: posix.join(folder, path), reason: describeFileError(cause) }
     throw new CodedError('files.not_placed', details, { cause })
+  }
+
+  /** The folders that the command seems to have renamed, and in which a local program works. At home it would have moved along. */
+  private listLeftWorkingFolders(): string[] {
+    const gone = new Set(this.request.deletes ? this.request.deleted : [])
+    const left = [...this.renamed].flatMap(([to, from]) =>
+      gone.has(from) && parentOf(from) !== parentOf(to) ? parentOf(from) : [],
+    )
+    const emptied = [...new Set(left)].filter((path) => path !== '')
+    const used = emptied.length === 0 ? [] : listWorkingFolders(this.request.folder)
+    return emptied.filter((path) => used.some((one) => isAtOrBelow(one, path)))
   }
 
   /** The names of the largest results, largest first: users look for the model, not for the logs next to it. */

@@ -15,9 +15,9 @@ import {
 } from 'node:fs'
 import { posix } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { filesOpenForWriting, type WriteModeByPath } from '../../../../os/index.ts'
 import { conflictName, decideHowToSaveResult, isReadOnly, modeOf, WAL_SUFFIX } from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
+import { OpenFiles } from '../open-files.ts'
 import { chooseFileMode } from '../transfer/file-placer.ts'
 import { isPrivate } from '../walk.ts'
 import { inheritProperties, setOwner } from './inheritance.ts'
@@ -51,19 +51,22 @@ const PART = 'part'
  * which allows recovery after an interruption.
  */
 export class ResultPlacer {
+  /** The replaced files that a local program has open for reading. */
+  readonly stale: string[] = []
   private readonly init: Init
   private readonly moves: AtomicFileMover
   private readonly roots: readonly string[]
   private readonly device: number
   /** Files that an interrupted run left in the swap folders (shelves): shelf → path hash → inode of the result. */
   private readonly shelves = new Map<string, Map<string, string>>()
-  private open: WriteModeByPath | undefined
+  private readonly open: OpenFiles
   /** Caches the last result of `shelfOf`. */
   private newest: { readonly folder: string; readonly shelf: string } | undefined
 
   constructor(init: Init, moves: AtomicFileMover) {
     this.init = init
     this.moves = moves
+    this.open = new OpenFiles(init.folder)
     this.roots = [init.folder, realpathSync(init.folder)]
     this.device = statSync(init.staging).dev
   }
@@ -113,8 +116,7 @@ export class ResultPlacer {
 
   /** Whether a local program has a file open for writing. What it wrote after a replacement would be lost. */
   isOpen(path: string): boolean {
-    this.open ??= filesOpenForWriting(this.init.folder)
-    return this.open.has(this.at(path))
+    return this.stat(path)?.isFile() === true && this.open.useOf(this.at(path)) === 'writes'
   }
 
   besideName(path: string, count: number): string {
@@ -160,7 +162,10 @@ export class ResultPlacer {
         this.moves.remove(result)
         return path
       }
-      if (here ? this.replace(result, path, here, statAtMs) : this.name(result, path)) return path
+      const isRead = here?.isFile() === true && this.open.useOf(this.at(path)) === 'reads'
+      if (!(here ? this.replace(result, path, here, statAtMs) : this.name(result, path))) continue
+      if (isRead) this.stale.push(path)
+      return path
     }
     return this.placeBeside(result, path)
   }

@@ -29,6 +29,7 @@ import {
   type WantedFile,
 } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
+import { OpenFiles } from '../open-files.ts'
 import type { CopyRequest, CopySummary } from '../operations.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { hashedName } from './blocks.ts'
@@ -95,6 +96,8 @@ export async function copyTree(
     ),
     'these files were replaced, and their other hard links keep the old content': copy.unlinked,
     'these files were replaced although they are read-only': copy.readOnly,
+    'a program has the old version of these files open, and what it writes is lost until it opens them again':
+      copy.inUse,
   })
   const copied = {
     files: changed.length,
@@ -128,6 +131,8 @@ class Copy {
   /** The replaced files that `cp` would have written through, or refused. */
   readonly unlinked: string[] = []
   readonly readOnly: string[] = []
+  readonly inUse: string[] = []
+  private open: OpenFiles | undefined
   private readonly transfer: IncomingTreeTransfer
   private readonly to: string
   private readonly old: TransferredTreeRecord | undefined
@@ -267,6 +272,8 @@ class Copy {
         chmodSync(isSame ? location : staged, chooseFileMode({ ...entry, isExecutable }, here.mode))
         if (!isSame && here.nlink > 1) this.unlinked.push(location)
         if (!isSame && isReadOnly(here.mode)) this.readOnly.push(location)
+        this.open ??= new OpenFiles(this.transfer.told.isFile ? dirname(this.to) : this.to)
+        if (!isSame && this.open.useOf(location) !== 'none') this.inUse.push(location)
       }
       if (entry.kind === 'file' && isSame)
         utimesSync(location, new Date(), Math.min(entry.mtimeMs, Date.now()) / 1000)
