@@ -11,6 +11,7 @@ import {
   linkSync,
   openSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   utimesSync,
@@ -581,3 +582,20 @@ test.runIf(process.platform === 'linux')(
     expect([stale, read(mesh.folder, 'log')]).toEqual([['log', 'spool'], '1\n2\n'])
   },
 )
+
+test('a renamed result that git ignores is named at every upload, and a renamed folder when a result brings it back', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': '*.pt\n', 'd/x': '1' })
+  await mesh.run('attic', (copy) => write(copy, { 'last.pt': 'trained' }))
+  renameSync(join(mesh.folder, 'last.pt'), join(mesh.folder, 'best.pt'))
+
+  const { sent, home } = await mesh.run('attic', (copy) => {
+    write(copy, { 'd/y': '2' })
+    renameSync(join(mesh.folder, 'd'), join(mesh.folder, 'e'))
+  })
+
+  for (const { warnings } of [sent, await mesh.submit()])
+    expect(warnings).toEqual([expect.stringMatching(/were renamed.*: best.pt$/)])
+  expect(home.recreated).toEqual(['d'])
+  expect((await mesh.submit({ also: ['best.pt'] })).warnings).toBeUndefined()
+})

@@ -13,6 +13,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { basename, dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
@@ -264,6 +265,16 @@ describe('a copy to a path of the user', () => {
       `these files were replaced, and their other hard links keep the old content: ${to}/linked`,
       `these files were replaced although they are read-only: ${to}/locked`,
     ])
+  })
+
+  test.runIf(process.platform === 'linux')('names a replaced file that a program has open', async () => {
+    const pair = new Pair()
+    const to = temporaryFolder()
+    write(pair.folder, { log: 'new text' })
+    write(to, { log: 'old' })
+    await using _file = await open(join(to, 'log'), 'a')
+    const { warnings } = await pair.copy(await pair.offer({ kind: 'path', path: pair.folder }), to)
+    expect(warnings).toEqual([expect.stringMatching(/has the old version.*log$/)])
   })
 
   test('names the hard links of the source, which become separate files', async () => {

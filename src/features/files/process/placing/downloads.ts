@@ -6,6 +6,7 @@ import { cp } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
+  areNested,
   decodeManifest,
   type Entry,
   encodeManifest,
@@ -384,6 +385,13 @@ export class Downloads {
         deduplicated.push(path)
     }
     for (const { kind, path } of entries) {
+      const isBack = kind === 'folder' && sent.get(path)?.kind === kind && !existsSync(join(folder, path))
+      if (
+        isBack &&
+        recreated.length < LIMITS.placedNamesMax &&
+        !recreated.some((one) => areNested(one, path))
+      )
+        recreated.push(path)
       const maker = kind === 'folder' && NUMBERED.test(path) && !sent.has(path) ? resultAt(path) : undefined
       if (maker && Math.abs(maker.task) !== Number(task) && existsSync(join(folder, path)))
         deduplicated.push(path)

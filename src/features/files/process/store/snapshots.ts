@@ -24,6 +24,7 @@ import { compareFileContents, mergeFiles, type SentEntry } from '../placing/vers
 import { EarlierResults } from '../scan/earlier-results.ts'
 import { usesMtimeBasedBuilds } from '../scan/file-times.ts'
 import { readGitView } from '../scan/git-view.ts'
+import { findLeftOutRenames } from '../scan/renamed-results.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { sizeOf } from '../walk.ts'
@@ -76,7 +77,9 @@ export class Snapshots {
         git: view,
       })
       using _held = store.hold(entries)
+      const renames = findLeftOutRenames(folder, placed, entries)
       const causes = {
+        'these results were renamed, and are now uploaded only with `--with PATH`': [...renames.values()],
         'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
           results.leftOut,
         'for the command, read-only folders are writable, and files have no setuid or setgid': lostModes,
@@ -88,7 +91,7 @@ export class Snapshots {
       }
       const tree = request.isDryRun
         ? undefined
-        : await this.take(request, entries, placed, state, results.leftOut)
+        : await this.take(request, entries, placed, state, [...results.leftOut, ...renames.keys()])
       return {
         ...(tree ? this.keep(request, tree, causes) : summarize({ entries }, request)),
         leftOut,
