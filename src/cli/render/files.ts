@@ -160,7 +160,7 @@ const BESIDE: Readonly<Record<string, string>> = {
   unseen: 'exists here and the command has not seen it',
   kind: 'is a folder on one machine and not on the other',
   protected: 'is read-only here',
-  open: 'is open in a program here, whose later writes would be lost',
+  open: 'is open or mounted in a program here, whose later writes would be lost',
   name: 'and another result have the same name on this disk',
   steers: 'decides what populi or git do',
 }
@@ -226,7 +226,7 @@ export function conflictRemarks({
     )
   if (stale.length > 0)
     remarks.push(
-      `a program here has ${formatTruncatedList(stale)} open, and sees the result only if it opens that again, as \`tail -F\` does`,
+      `a program here has ${formatTruncatedList(stale)} open or mounted, and sees the result only if it opens that again, as \`tail -F\` does`,
     )
   if (moreBeside !== undefined)
     remarks.push(`${moreBeside} more results lie beside files of yours, with \`.from-\` in their names`)

@@ -23,6 +23,9 @@ const PROPERTY_USE = new RegExp(
     .join('|'),
   'g',
 )
+/** Questions about processes and mounts, as in a guard with a pid file. */
+const MACHINE_STATE =
+  /\b(?:kill -0|pgrep|pidof|ps -p|pid_exists|mountpoint|findmnt|ismount)\b|\/proc\/[$`{]|(?<!\S)(?:-xdev|-mount|--one-file-system)\b/g
 const LOCK = /\b(?:flock|lockf|FileLock)\b/g
 /** The lookbehind and the bounds keep these searches linear in a long word. */
 const SCRIPT = /(?<![\w./-])[\w./-]{1,1000}\.(?:py|sh|R|jl|m?js|ya?ml|toml|json|ini|cfg)\b/g
@@ -86,7 +89,10 @@ export function warnAboutMissingInputs(
   const calls = lacksRepository ? sources.flatMap(({ text }) => text.match(GIT_CALL) ?? []) : []
   const uses = sources.flatMap(({ text }) => text.match(PROPERTY_USE) ?? [])
   const locks = sources.flatMap(({ text }) => text.match(LOCK) ?? [])
+  const questions = sources.flatMap(({ text }) => text.match(MACHINE_STATE) ?? [])
   return formatPathsByCause({
+    'the command seems to look at processes or mounts, and sees those of its worker, where the copy has no mounts':
+      [...new Set(questions)],
     'the command seems to lock a file, but a lock in its copy is not seen here or in other copies': [
       ...new Set(locks),
     ],

@@ -40,6 +40,7 @@ it.each([
   ['python3 -c max(all,key=os.path.getctime)', '', ['getctime']],
   ['make clean', '', ['find . -cmin']],
   ['flock -n lock true', '', ['flock']],
+  ['kill -0 1; find . -xdev', '', ['kill -0, -xdev']],
   ['chgrp staff a', '', ['chgrp']],
   ['ls -lt; find . -mtime +7; tar czf a-g.tgz b; sort -u', '', []],
   ['node src/main.js', '', []],

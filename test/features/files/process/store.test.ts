@@ -599,3 +599,21 @@ test('a renamed result that git ignores is named at every upload, and a renamed 
   expect(home.recreated).toEqual(['d'])
   expect((await mesh.submit({ also: ['best.pt'] })).warnings).toBeUndefined()
 })
+
+test('a file that is bind-mounted in another namespace is not replaced', async ({ skip }) => {
+  const mesh = new Household()
+  write(mesh.folder, { 'my log': '1\n' })
+  write(mesh.root, { view: '' })
+  const script = 'mount --bind "project/my log" view && echo mounted && read _ && echo 3 >>view'
+  const program = spawn('sh', ['-c', 'unshare -rm sh -c "$0" || echo refused', script], { cwd: mesh.root })
+  onTestFinished(() => void program.stdin.destroy())
+  const [said] = await once(program.stdout, 'data')
+  skip(String(said) !== 'mounted\n', 'this account cannot mount')
+
+  const { home } = await mesh.run('attic', (copy) => appendFileSync(join(copy, 'my log'), '2\n'))
+  program.stdin.end('\n')
+  await once(program, 'exit')
+
+  expect(home.beside).toMatchObject([{ path: 'my log', because: 'open' }])
+  expect(read(mesh.folder, 'my log')).toBe('1\n3\n')
+})

@@ -3,6 +3,7 @@ import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { listWorkingFolders } from '../../../../os/index.ts'
 import {
+  ancestorFoldersOf,
   type Entry,
   findDatabaseOfJournal,
   hasChangedMode,
@@ -148,7 +149,7 @@ class Placement {
     throw new CodedError('files.not_placed', details, { cause })
   }
 
-  /** The folders that the command seems to have renamed, and in which a local program works. At home it would have moved along. */
+  /** The folders that the command seems to have renamed, and in which a local program works or which it has mounted. At home it would have moved along. */
   private listLeftWorkingFolders(): string[] {
     const gone = new Set(this.request.deletes ? this.request.deleted : [])
     const left = [...this.renamed].flatMap(([to, from]) =>
@@ -156,7 +157,12 @@ class Placement {
     )
     const emptied = [...new Set(left)].filter((path) => path !== '')
     const used = emptied.length === 0 ? [] : listWorkingFolders(this.request.folder)
-    return emptied.filter((path) => used.some((one) => isAtOrBelow(one, path)))
+    const around = ancestorFoldersOf(left)
+    const bound = emptied.length === 0 ? [] : [...this.placer.open.bound]
+    return [
+      ...emptied.filter((path) => used.some((one) => isAtOrBelow(one, path))),
+      ...bound.filter((path) => emptied.includes(path) || around.has(path)),
+    ]
   }
 
   /** The names of the largest results, largest first: users look for the model, not for the logs next to it. */
@@ -322,6 +328,7 @@ class Placement {
     if (this.results.get(path)?.kind === 'folder') return
     if (path === '.' || this.placer.stat(path)?.isDirectory() !== true || readdirSync(folder).length > 0)
       return
+    if (this.placer.open.bound.has(path)) return
     rmdirSync(folder)
     this.removeEmpty(posix.dirname(path))
   }

@@ -59,7 +59,7 @@ export class ResultPlacer {
   private readonly device: number
   /** Files that an interrupted run left in the swap folders (shelves): shelf → path hash → inode of the result. */
   private readonly shelves = new Map<string, Map<string, string>>()
-  private readonly open: OpenFiles
+  readonly open: OpenFiles
   /** Caches the last result of `shelfOf`. */
   private newest: { readonly folder: string; readonly shelf: string } | undefined
 

@@ -96,7 +96,7 @@ export async function copyTree(
     ),
     'these files were replaced, and their other hard links keep the old content': copy.unlinked,
     'these files were replaced although they are read-only': copy.readOnly,
-    'a program has the old version of these files open, and what it writes is lost until it opens them again':
+    'a program has the old version of these files open or mounted, and what it writes is lost until it opens them again':
       copy.inUse,
   })
   const copied = {
