@@ -8,6 +8,7 @@ import {
   isFile,
   parentOf,
 } from './entry.ts'
+import { withKeptMode } from './modes.ts'
 
 /** How a task relates to the other tasks submitted from the same folder: its sequence number, dependencies and the user's edits. */
 interface Submitted {
@@ -34,6 +35,8 @@ interface Layer {
   /** Merges two versions of a file if both only had lines appended. Otherwise returns `undefined`. */
   merge(current: FileEntry, result: FileEntry): FileEntry | undefined
   hasSeen(current: Entry): boolean
+  /** The versions that the command started with. */
+  readonly seen?: ReadonlyMap<string, Entry>
   /** Whether the folder at `path` replaces the `current` one, or its absence. By default it only replaces its absence. */
   changesFolder?(path: string, current: Entry | undefined): boolean
 }
@@ -94,7 +97,7 @@ export class LayeredFolder {
       if (hidesResult && !hasSeen(current)) this.collisions.add(path)
       if (isEdited && (current || isFile(entry)) && !merged) this.hiddenEdits.add(path)
       if (isNamed && entry?.kind !== 'folder') this.pinned.add(path)
-      this.set(revision, path, merged ?? entry)
+      this.set(revision, path, entry && withKeptMode(merged ?? entry, current, layer.seen?.get(path)))
     }
     const folders = new Set(deleted.filter((path) => this.at(path)?.kind === 'folder'))
     for (const path of deleted) if (!folders.has(path)) put(path, undefined)

@@ -29,6 +29,15 @@ export const isReadOnly = (mode: number): boolean => (mode & 0o200) === 0
 export const hasChangedMode = (result: Entry, seen: Entry | undefined): boolean =>
   result.kind !== 'link' && seen?.kind === result.kind && modeOf(seen) !== modeOf(result)
 
+/** A result whose command has not changed the mode gets that of the file that it replaces, which the user may have changed since. */
+export function withKeptMode(result: Entry, current: Entry | undefined, seen: Entry | undefined): Entry {
+  if (result.kind !== 'file' || current?.kind !== 'file' || seen?.kind !== 'file') return result
+  if (hasChangedMode(result, seen) || !hasChangedMode(current, seen)) return result
+  const { isPrivate: _, mode: _mode, ...rest } = result
+  const { isExecutable, isPrivate, mode } = current
+  return { ...rest, isExecutable, ...(isPrivate && { isPrivate }), ...(mode && { mode }) }
+}
+
 /** The uploaded folders among the results that have nothing new below them. If the user has deleted one, it does not come back. */
 export function listOnlyTouchedFolders(
   results: readonly Entry[],
