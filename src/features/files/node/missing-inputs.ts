@@ -25,7 +25,7 @@ const PROPERTY_USE = new RegExp(
 )
 /** Questions about processes and mounts, as in a guard with a pid file. */
 const MACHINE_STATE =
-  /\b(?:kill -0|pgrep|pidof|ps -p|pid_exists|mountpoint|findmnt|ismount)\b|\/proc\/[$`{]|(?<!\S)(?:-xdev|-mount|--one-file-system)\b/g
+  /\b(?:kill -0|pgrep|pidof|ps -p|pid_exists|mountpoint|findmnt|ismount)\b|\bcat [\w./-]{0,200}?pid\b|(?<!\S)(?:-xdev|-mount|--one-file-system)\b/g
 const LOCK = /\b(?:flock|lockf|FileLock)\b/g
 /** The lookbehind and the bounds keep these searches linear in a long word. */
 const SCRIPT = /(?<![\w./-])[\w./-]{1,1000}\.(?:py|sh|R|jl|m?js|ya?ml|toml|json|ini|cfg)\b/g

@@ -110,6 +110,27 @@ test('named pipes and unreadable results are named', async () => {
   ])
 })
 
+test('a chmod between two submissions reaches the second task, although the first changes that file', async () => {
+  const mesh = new Household()
+  sh(mesh.folder, 'echo 1 >s')
+  const first = await mesh.begin('attic', await mesh.submit())
+  sh(mesh.folder, 'chmod 750 s')
+  const second = await mesh.submit({ after: [[1, 1]] })
+  sh(first.folder, 'echo 2 >>s')
+  await mesh.end(first)
+  await mesh.fetch(first)
+  expect(sh((await mesh.begin('attic', second)).folder, 'cat s; stat -c %a s')).toBe('1\n2\n750\n')
+})
+
+test('an ignored copy of a result gets a warning', async () => {
+  const mesh = new Household()
+  sh(mesh.folder, 'echo "*.pt" >.gitignore')
+  const { begun } = await mesh.run('attic', (copy) => sh(copy, 'echo trained >last.pt'))
+  await tick(begun.folder)
+  sh(mesh.folder, 'cp last.pt best.pt')
+  expect((await mesh.submit()).warnings).toEqual([expect.stringMatching(/since the last task.*: best.pt$/)])
+})
+
 test('a cache that a command leaves in a folder is no result', async () => {
   const mesh = new Household()
   sh(mesh.folder, SETUP)

@@ -41,6 +41,8 @@ interface ScanOptions {
   readonly keep?: readonly string[] | undefined
   readonly git?: GitView | undefined
   readonly results?: EarlierResults | undefined
+  /** Lists the ignored paths that were made or changed after this time in `newlyIgnored`. */
+  readonly sinceUnixMs?: number | undefined
 }
 
 const KEPT: UploadExclusionReason = { because: 'machine', by: '--keep' }
@@ -55,7 +57,13 @@ export function scanFolder(
   folder: string,
   also: readonly string[],
   options: ScanOptions = {},
-): { entries: Entry[]; leftOut: LeftOutPath[]; lostModes: string[]; ofOthers: string[] } {
+): {
+  entries: Entry[]
+  leftOut: LeftOutPath[]
+  lostModes: string[]
+  ofOthers: string[]
+  newlyIgnored: string[]
+} {
   const { alsoIfThere = [], git, results = new EarlierResults(new Map(), []) } = options
   const walk = new FolderScan(folder, { ...options, results })
   const lines = [
@@ -77,6 +85,7 @@ export function scanFolder(
     leftOut: [...above, ...optional, ...walk.leftOut.list(folder)],
     lostModes: walk.lostModes,
     ofOthers: walk.ofOthers,
+    newlyIgnored: walk.newlyIgnored,
   }
 }
 
@@ -103,6 +112,8 @@ class FolderScan {
   readonly lostModes: string[] = []
   /** The files whose owner or group is neither the user's nor that of the folder. */
   readonly ofOthers: string[] = []
+  readonly newlyIgnored: string[] = []
+  private readonly sinceUnixMs: number | undefined
   readonly leftOut = new ExcludedPathCollector()
   private readonly folder: string
   private readonly roots: readonly string[]
@@ -114,10 +125,14 @@ class FolderScan {
   private readonly top: Stats
   private readonly beganMs = Date.now()
 
-  constructor(folder: string, { keep, git, results }: ScanOptions & { readonly results: EarlierResults }) {
+  constructor(
+    folder: string,
+    { keep, git, results, sinceUnixMs }: ScanOptions & { readonly results: EarlierResults },
+  ) {
     this.folder = folder
     this.keep = new Set(keep)
     this.git = git
+    this.sinceUnixMs = sinceUnixMs
     this.results = results
     try {
       this.roots = [folder, realpathSync(folder)]
@@ -171,6 +186,7 @@ class FolderScan {
       this.addLeaf(path, found)
     else {
       if (!isFolder) this.results.leave(path, reason)
+      if (this.isNewlyIgnored(path, reason)) this.newlyIgnored.push(path)
       this.leave(
         path,
         isFolder && statIfExists(`${path}/${CACHE_TAG}`) && !isKept && reason !== MACHINE_SPECIFIC_REASON
@@ -178,6 +194,12 @@ class FolderScan {
           : reason,
       )
     }
+  }
+
+  private isNewlyIgnored(path: string, { because, by }: UploadExclusionReason): boolean {
+    if (this.sinceUnixMs === undefined || because !== 'ignored' || by?.endsWith('.populiignore') !== false)
+      return false
+    return (statIfExists(path)?.ctimeMs ?? 0) > this.sinceUnixMs
   }
 
   /** Files that git tracks are uploaded, unless `.populiignore` or `--keep` excludes them. */

@@ -2,6 +2,7 @@ import { existsSync, lstatSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
+  ancestorFoldersOf,
   type Entry,
   encodeManifest,
   type FileEntry,
@@ -70,7 +71,10 @@ export class Snapshots {
     return await store.turns.run(folder, async () => {
       const placed = store.placed.of(folder)
       const results = new EarlierResults(placed, after)
-      const { entries, leftOut, lostModes, ofOthers } = scanFolder(folder, also, {
+      // Between tasks, a new ignored file is often made from a result and meant for the next one, as by `cp last.pt best.pt`.
+      const sinceUnixMs = placed.size === 0 ? undefined : store.log.newest(folder)?.order
+      const { entries, leftOut, lostModes, ofOthers, newlyIgnored } = scanFolder(folder, also, {
+        sinceUnixMs,
         alsoIfThere,
         keep,
         results,
@@ -78,7 +82,11 @@ export class Snapshots {
       })
       using _held = store.hold(entries)
       const renames = findLeftOutRenames(folder, placed, entries)
+      const named = ancestorFoldersOf([...renames.values()].map((path) => `${path}/`))
+      for (const path of results.leftOut) named.add(path)
       const causes = {
+        'git ignores these paths, which were made or changed here since the last task, so they are uploaded only with `--with PATH`':
+          newlyIgnored.filter((path) => !named.has(path) && !placed.has(path)),
         'these results were renamed, and are now uploaded only with `--with PATH`': [...renames.values()],
         'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
           results.leftOut,
