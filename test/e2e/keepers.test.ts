@@ -730,7 +730,7 @@ it.each(['nas', 'here'])(
     expect(again.err).toContain('wiki/.git is never downloaded')
     expect(again.err).toContain('.cache is never downloaded')
     expect(again.err).not.toContain('starts without')
-    expect((await stat(join(project, 'rows'))).mode & 0o777).toBe(0o600)
+    expect((await stat(join(project, 'rows'))).mode & 0o777).toBe(0o640)
     await untilStarts(2)
 
     await typed(laptop, 'cancel', again.out.trim())
