@@ -62,8 +62,9 @@ export function warnAboutOpenTasks(
     .findLast(
       (one) =>
         hasLeftFiles(one) &&
-        (Number(one.taskId) === newest ||
-          ((resumes || hasOnlyLeftCheckpoints(one)) && one.cancelled?.checkpoint === checkpoint)),
+        (checkpoint !== undefined && one.cancelled?.checkpoint === checkpoint
+          ? resumes || hasOnlyLeftCheckpoints(one)
+          : Number(one.taskId) === newest),
     )?.taskId
   return [
     resumed &&
