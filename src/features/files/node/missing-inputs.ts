@@ -25,7 +25,7 @@ const PROPERTY_USE = new RegExp(
 )
 /** Questions about processes and mounts, as in a guard with a pid file. */
 const MACHINE_STATE =
-  /\b(?:kill -0|pgrep|pidof|ps -p|pid_exists|mountpoint|findmnt|ismount)\b|\bcat [\w./-]{0,200}?pid\b|(?<!\S)(?:-xdev|-mount|--one-file-system)\b/g
+  /\b(?:kill -(?:s )?0|pgrep|pkill|pidof|ps -p|pid_exists|pid_?file|mountpoint|findmnt|ismount|is_mount|st_dev|fuser|lsof)\b|\bkill\([^\n]{1,80}?, ?0\)|\b(?:cp|du|rsync)(?: -[\w-]{1,30}){0,4} -[a-zA-Z]{0,9}x|\bcat [\w./-]{0,200}?pid\b|(?<!\S)(?:-xdev|-mount|--one-file-system)\b/g
 const LOCK = /\b(?:flock|lockf|FileLock)\b/g
 /** The lookbehind and the bounds keep these searches linear in a long word. */
 const SCRIPT = /(?<![\w./-])[\w./-]{1,1000}\.(?:py|sh|R|jl|m?js|ya?ml|toml|json|ini|cfg)\b/g

@@ -41,6 +41,7 @@ it.each([
   ['make clean', '', ['find . -cmin']],
   ['flock -n lock true', '', ['flock']],
   ['kill -0 1; find . -xdev', '', ['kill -0, -xdev']],
+  ['cp -ax a b; python3 -c os.kill(int(n),0)', '', ['cp -ax, kill(int(n),0)']],
   ['chgrp staff a', '', ['chgrp']],
   ['ls -lt; find . -mtime +7; tar czf a-g.tgz b; sort -u', '', []],
   ['node src/main.js', '', []],
