@@ -1,6 +1,6 @@
 /** `submit`, `logs` and `wait`: tasks that go on without their user. */
 import { expect, test } from 'vitest'
-import { CodedError, taskId, unixMs } from '../../src/base/index.ts'
+import { CodedError, type NodeId, taskId, unixMs } from '../../src/base/index.ts'
 import { abortOf, DONE, FakeControl, NOW, QUEUED } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 
@@ -160,4 +160,20 @@ test('submit: a task that waits for its session is not said to wait for a free n
   const control = new FakeControl()
   control.submit = async () => ({ ...QUEUED, needsThisNode: 'waits_here', reason: 'session_busy' })
   expect((await cli(['submit', 'x'], { control })).err).toContain('starts the work in its turn')
+})
+
+test('wait warns that a command without a folder has started twice', async () => {
+  const control = new FakeControl()
+  control.onWait = async () => ({ ...DONE, restarts: { count: 1, atUnixMs: unixMs(NOW) } })
+  const { code, err } = await cli(['wait', '-q', '81'], { control })
+  expect([code, err]).toEqual([0, expect.stringContaining('task 81 started more than once')])
+})
+
+test.each([
+  ['nas', true],
+  ['attic', false],
+])('submit --on %s, kept by nas, says that a reboot repeats the command: %s', async (on, isSaid) => {
+  const control = new FakeControl()
+  control.submit = async () => ({ ...QUEUED, submitter: 'nas' as NodeId })
+  expect((await cli(['submit', '--on', on, 'x'], { control })).err.includes('starts again')).toBe(isSaid)
 })

@@ -27,7 +27,12 @@ function keeperText(task: TaskView, request: RunRequest): string | undefined {
       ? `${need}\npopuli: no other machine keeps it (${noKeeper})`
       : need
   }
-  return formatKeeperNote(task)
+  const isUnasked =
+    request.folder === undefined && !repeats(request) && (request.on ?? submitter) === submitter
+  const again = isUnasked
+    ? '\npopuli: if its machine reboots, the command starts again from the beginning'
+    : ''
+  return `${formatKeeperNote(task)}${again}`
 }
 
 const repeats = ({ retries = 0, folder, demand }: RunRequest): boolean =>

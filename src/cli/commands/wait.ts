@@ -9,6 +9,7 @@ import { conflictRemarks, formatDownloadRemarks, formatPathsKeptOnWorker } from 
 import { formatTruncatedList } from '../render/index.ts'
 import { formatLeftoverProcesses, formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
 import { printable } from '../render/text.ts'
+import { warnAboutRepeatedStarts } from '../repeated-starts.ts'
 import {
   addEndedTaskSelection,
   addTaskSelection,
@@ -105,6 +106,7 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: b
             ? [...(cli.json || home === undefined ? [] : conflictRemarks(home)), ...warnings]
             : [...listRemarks(task), ...(await listEarlierRemarks(cli, task, found))]
         for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
+        await warnAboutRepeatedStarts(cli, task)
         hasFolderless ||= task.folder === undefined
         return exitCodeOfTask(task)
       }),
