@@ -559,10 +559,9 @@ it.each(['nas', 'here'])(
 
     expect((await readdir(project)).filter((name) => /^(mon|tue|wed|thu|fri|locked)$/.test(name))).toEqual([
       'fri',
-      'locked',
       'thu',
     ])
-    expect(err).toContain('are read-only here')
+    expect(err).toContain('`--delete` has deleted locked, ')
   },
 )
 
