@@ -158,3 +158,11 @@ export function renderSchedule(schedule: ScheduleView, display: Display): string
     ...(olderVersions.length === 0 ? [] : [renderTable(versionColumns, olderVersions, whole)]),
   ].join('\n')
 }
+
+/** Cron does not repeat an interrupted run, and a rotation that runs twice loses a generation. */
+export async function sayThatRunsRepeat(cli: Cli): Promise<void> {
+  if (!cli.json)
+    await cli.say(
+      'populi: unlike with cron, a run that a reboot interrupts starts again, so the command must be safe to repeat\n',
+    )
+}

@@ -37,6 +37,7 @@ import {
   formatScheduleRunResult,
   renderSchedule,
   renderSchedules,
+  sayThatRunsRepeat,
   warnOfUndeliveredChange,
 } from './render.ts'
 import { addScheduleOptions, buildScheduleFromOptions, type ScheduleOptions } from './schedule-options.ts'
@@ -83,6 +84,7 @@ function addAdd(cli: Cli, group: Command): void {
       const replaces = options.replace === true
       await ask(cli, { does: 'add', name, settings, replaces }, formatNextRuns)
       await warnAboutUnreplacedPaths(cli, settings)
+      await sayThatRunsRepeat(cli)
       if (settings.argv.some((word) => word.includes('\\%')))
         await cli.say(
           'populi: warning: cron turns \\% into %, and a schedule does not; if this line is from a crontab, write a plain %\n',

@@ -7,7 +7,7 @@ import { type Colour, printable, type TextColourizer } from '../../../../cli/ren
 import type { Client } from '../../../../node/control/index.ts'
 import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
 import { cronWarning } from '../../timetable.ts'
-import { warnOfUndeliveredChange } from '../render.ts'
+import { sayThatRunsRepeat, warnOfUndeliveredChange } from '../render.ts'
 import type { DeclaredSchedule } from './read-mesh-file.ts'
 
 export interface ApplyOptions {
@@ -42,6 +42,7 @@ export async function applySchedules(
     if (!cli.json && paused === undefined && change.before?.paused === true)
       await cli.say(`populi: ${name} stays paused; \`paused = false\` in the file resumes it\n`)
   }
+  if (changes.some(({ action }) => action === 'add')) await sayThatRunsRepeat(cli)
   if (yes) await makeChanges(cli, changes)
   return { changes: changes.filter(isDue).length, applied: yes, schedules }
 }
