@@ -40,7 +40,8 @@ it('2 machines: commands and schedules get the path of the machine that has its 
   await expect(desk.cli(['run', '--on', 'attic', 'ls', '@photos'])).rejects.toThrow(
     '`--path photos` is missing',
   )
-  await desk.cli(['apply', '--yes', meshFile(`${FILE}paused = true`)])
+  const applied = await desk.call(['apply', '--yes', meshFile(`${FILE}paused = true`)])
+  expect(applied).toMatchObject({ code: 0, err: expect.stringContaining('must be safe to repeat') })
   expect(await desk.cli(['schedule', 'run', '-f', 'note'])).toBe(`${photos}\n`)
 })
 
