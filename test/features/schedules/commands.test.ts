@@ -16,7 +16,11 @@ it('add says when and where, can be repeated, and never shows the value of a var
   const out = `Fotos-ü runs next on Wed 2023-11-15 02:30 (Europe/Berlin), on one of attic and desk.
 Then on Thu 2023-11-16 02:30, Fri 2023-11-17 02:30, Sat 2023-11-18 02:30 and Sun 2023-11-19 02:30.\n`
   for (const at of ['desk', 'desk', 'attic'])
-    expect(await scene.type(at, line)).toEqual({ code: 0, out, err: '' })
+    expect(await scene.type(at, line)).toEqual({
+      code: 0,
+      out,
+      err: expect.stringMatching(/^populi: unlike with cron.*\n$/),
+    })
   const shown = await scene.type('attic', 'show fotos-Ü --json')
   expect(JSON.parse(shown.out)).toMatchObject({
     version: 1,
