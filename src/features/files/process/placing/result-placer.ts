@@ -114,7 +114,7 @@ export class ResultPlacer {
     return here?.isFile() === true && isReadOnly(here.mode)
   }
 
-  /** Whether a local program has a file open for writing. What it wrote after a replacement would be lost. */
+  /** Whether the file is open for writing or bind-mounted. Replacing it would send later writes to an unlinked inode. */
   isOpen(path: string): boolean {
     return this.stat(path)?.isFile() === true && this.open.useOf(this.at(path)) === 'writes'
   }
