@@ -67,12 +67,14 @@ function leftOutText({ path, bytes, because, by, madeOn }: ExcludedPathView, sta
     madeOn === undefined
       ? `${by === undefined ? 'second versions of results' : `${printable(by)} names it`}, ${takes}`
       : `results${madeOn.length === 0 ? '' : ` made on ${formatTruncatedList(madeOn)}`}, ${takes} to another machine`
+  const ofOuterFolder = path.startsWith('../')
+    ? 'the rest of the repository; an empty populi.project.toml there uploads it'
+    : undefined
   const ofMachine =
     path === '.git'
       ? `git finds no repository without \`--with ${relative(`/${start}`, '/.git')}\``
-      : undefined
+      : ofOuterFolder
   const why = {
-    above: 'the rest of the repository; an empty populi.project.toml there uploads it',
     machine: by === undefined ? ofMachine : by === '--keep' ? 'each machine keeps its own' : 'a cache',
     ignored,
     leads_out: 'a link that leads out of the folder',

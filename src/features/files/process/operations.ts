@@ -72,7 +72,7 @@ export type Progress = z.infer<typeof progressSchema>
 const leftOutSchema = z.strictObject({
   path: z.string(),
   bytes: count.optional(),
-  because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name', 'above']),
+  because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
   /** The ignore file that excludes the path, such as `.gitignore`. */
   by: z.string().optional(),
   /** Set if the path holds large results of earlier commands: the workers that produced them and have a copy. */

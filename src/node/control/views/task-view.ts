@@ -84,7 +84,7 @@ export type DownloadStateView = z.infer<typeof downloadStateSchema>
 const leftOutSchema = z.object({
   path: text,
   bytes: optional(count),
-  because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name', 'above']),
+  because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
   /** The ignore file that excludes the path. */
   by: optional(text),
   /** Set if the path is a large result of an earlier command: the machines that have it. Commands can use it only there. */

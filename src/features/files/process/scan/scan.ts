@@ -79,7 +79,7 @@ export function scanFolder(
     throw toReadError(cause, String(cause.path))
   }
   const { entries, optional } = results.chooseOptional(walk.entries)
-  const above = names.length === 0 ? [] : [{ path: '../'.repeat(names.length), because: 'above' as const }]
+  const above = names.length === 0 ? [] : [{ path: '../'.repeat(names.length), because: 'machine' as const }]
   return {
     entries,
     leftOut: [...above, ...optional, ...walk.leftOut.list(folder)],
