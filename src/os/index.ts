@@ -1,9 +1,10 @@
 /** os: everything that the program asks of the operating system beyond the API of Node.js. `linux/` reads the kernel's files, `macos/` asks programs, and `native/` calls the C library. */
 
 export { availableMemoryBytes, readCpuQuotaTimes, usableCores, usableMemoryBytes } from './capacity.ts'
-export { listBoundPaths } from './linux/bind-mounts.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
+export { listLockedInodes } from './linux/locks.ts'
+export { listBoundPaths, listMountPoints } from './linux/mounts.ts'
 export {
   isFolderMountedInProcess,
   isInOtherNamespace,

@@ -25,7 +25,9 @@ import { compareFileContents, mergeFiles, type SentEntry } from '../placing/vers
 import { EarlierResults } from '../scan/earlier-results.ts'
 import { usesMtimeBasedBuilds } from '../scan/file-times.ts'
 import { readGitView } from '../scan/git-view.ts'
+import { findMachineState } from '../scan/machine-state.ts'
 import { findLeftOutRenames } from '../scan/renamed-results.ts'
+import { findReplacedFolders } from '../scan/replaced-folders.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { sizeOf } from '../walk.ts'
@@ -84,7 +86,10 @@ export class Snapshots {
       const renames = findLeftOutRenames(folder, placed, entries)
       const named = ancestorFoldersOf([...renames.values()].map((path) => `${path}/`))
       for (const path of results.leftOut) named.add(path)
+      const previous = tryOrUndefined(() => store.newest.find(hashedName(folder))) as Snapshot | undefined
       const causes = {
+        ...this.warnAboutReplacedFolders(request, previous),
+        ...findMachineState(folder, entries, placed),
         'git ignores these paths, which were made or changed here since the last task, so they are uploaded only with `--with PATH`':
           newlyIgnored.filter((path) => !named.has(path) && !placed.has(path)),
         'these results were renamed, and are now uploaded only with `--with PATH`': [...renames.values()],
@@ -99,12 +104,25 @@ export class Snapshots {
       }
       const tree = request.isDryRun
         ? undefined
-        : await this.take(request, entries, placed, state, [...results.leftOut, ...renames.keys()])
+        : await this.take(request, previous, entries, placed, state, [...results.leftOut, ...renames.keys()])
       return {
         ...(tree ? this.keep(request, tree, causes) : summarize({ entries }, request)),
         leftOut,
       }
     })
+  }
+
+  /** At home, the earlier task may have ended before the user tidied up, as he cannot see while he is offline. */
+  private warnAboutReplacedFolders(
+    request: ScanRequest,
+    last: Snapshot | undefined,
+  ): Record<string, string[]> {
+    const [task] = this.filterOpenTasks(last?.snapshot.open ?? [], request).at(-1) ?? []
+    if (last === undefined || task === undefined) return {}
+    return {
+      [`task ${task} has not delivered its results yet, and this task can overwrite them (\`populi files ${task} --to FOLDER\` restores them), although you have moved or deleted these folders`]:
+        findReplacedFolders(request.folder, last.entries, last.snapshot.order),
+    }
   }
 
   /** The order of a retry at a keeper, which must see the results of earlier retries. The owner's orders are whole numbers, so 1,024 fit in. */
@@ -147,6 +165,7 @@ export class Snapshots {
 
   private async take(
     request: ScanRequest,
+    last: Snapshot | undefined,
     entries: Entry[],
     placed: PlacedResultsByPath,
     state: GitAnswer['state'],
@@ -155,7 +174,6 @@ export class Snapshots {
     const { store } = this
     const { task, folder, keep = [], also, alsoIfThere = [] } = request
     const id = hashedName(folder)
-    const last = tryOrUndefined(() => store.newest.find(id)) as Snapshot | undefined
     const marker = join(store.newest.folderOf(id), 'stored')
     const scanned = encodeManifest(entries)
     const isSame = last !== undefined && Buffer.compare(last.manifest, scanned) === 0

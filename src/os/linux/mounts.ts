@@ -1,4 +1,4 @@
-/** The files and folders that are mounted elsewhere too, as by `podman run -v`. Such a mount keeps the old one after a replacement. */
+/** The mounts in a folder, and its paths that are mounted elsewhere too, as by `podman run -v`. Such a mount keeps the old file after a replacement. */
 
 import { readFileSync, readlinkSync, realpathSync } from 'node:fs'
 import { posix } from 'node:path'
@@ -42,5 +42,13 @@ export function listBoundPaths(folder: string): Set<string> {
       .flatMap(readMounts)
       .filter(({ device, source }) => device === own.device && source.startsWith(prefix) && source !== prefix)
       .map(({ source }) => source.slice(prefix.length)),
+  )
+}
+
+/** The mount points below `folder`, relative to it. Empty on other systems than Linux. */
+export function listMountPoints(folder: string): Set<string> {
+  const real = withSlash(realpathSync(folder))
+  return new Set(
+    readMounts('self').flatMap(({ point }) => (point.startsWith(real) ? point.slice(real.length) : [])),
   )
 }
