@@ -56,6 +56,7 @@ export {
   IMAGE_NAME_PATTERN,
   imageCommandPlaceholder,
   needsNvidia,
+  neverRestarts,
   QUEUE_MODES,
   type Resources,
   resourcesSchema,

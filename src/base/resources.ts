@@ -59,6 +59,10 @@ export type Resources = Readonly<z.output<typeof declaredResourcesSchema>>
 export const restartsAlways = (resources: Resources | undefined): boolean =>
   resources?.extra?.['restart'] === 'always'
 
+/** Whether a task has `--restart never`. */
+export const neverRestarts = (resources: Resources | undefined): boolean =>
+  resources?.extra?.['restart'] === 'never'
+
 /** Whether a task runs with the entry point, user and stop signal of its image. */
 export const usesImageDefaults = (resources: Resources | undefined): boolean =>
   resources?.extra?.['image_defaults'] === true

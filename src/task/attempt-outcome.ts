@@ -13,6 +13,7 @@ import {
   isExemptFromAttemptLimit,
   mayStartNewAttempt,
   recordMeshCausedStop,
+  withRestartRefusal,
 } from './beginning-again.ts'
 import type { FallbackStateHandler } from './fallback-wait.ts'
 import { beginRestartPause, planNextRetry } from './holds.ts'
@@ -90,7 +91,7 @@ export class AttemptResultHandler {
     if (this.beginsRetry(outcome)) return
     const isOutdated =
       outcome.errorCode === 'files.changed' && recorder.record.folder?.followsChanges === true
-    if (isOutdated && !recorder.record.cancelRequested && mayStartNewAttempt(recorder.record))
+    if (isOutdated && !recorder.record.cancelRequested && mayStartNewAttempt(recorder.record, outcome))
       return this.placeAgain(outcome, 'its folder has changed before it arrived')
     if (this.triesAnotherEngine(outcome)) return
     recorder.update({ outcome })
@@ -106,7 +107,12 @@ export class AttemptResultHandler {
   private triesAnotherEngine(outcome: Outcome): boolean {
     const { recorder, attempt } = this.parts
     const { on, cancelRequested, refusedBy } = recorder.record
-    if (on !== undefined || cancelRequested || !mayStartNewAttempt(recorder.record) || !outcome.quiet)
+    if (
+      on !== undefined ||
+      cancelRequested ||
+      !mayStartNewAttempt(recorder.record, outcome) ||
+      !outcome.quiet
+    )
       return false
     if (!isContainerProblem(outcome)) return false
     const { peer, nodeId } = attempt.current
@@ -202,7 +208,7 @@ export class AttemptResultHandler {
     if (attached && isAccident && mayGoOn) return fallback.begin('local_execution_ended', detail)
     if ((!attached || outcome.isYielded === true) && mayGoOn) return place({ detail })
     const reason = outcome.cause === 'worker-restarted' ? 'submitter_restarted' : 'local_execution_ended'
-    recorder.finish('failed', { reason, error: detail })
+    recorder.finish('failed', { reason, error: withRestartRefusal(recorder.record, detail) })
   }
 
   private describeStop(outcome: Outcome): string {

@@ -3,7 +3,7 @@
  * its owner says little about the next attempt. But when the mesh has ended a task three times for the same reason, a
  * fourth attempt would most likely end in the same way.
  */
-import { type ErrorCode, LIMITS, type Reason, restartsAlways } from '../base/index.ts'
+import { type ErrorCode, LIMITS, neverRestarts, type Reason, restartsAlways } from '../base/index.ts'
 import { beginRestartPause } from './holds.ts'
 import type { EndCause, Outcome } from './messages.ts'
 import { hasEndlessAttempts, type TaskRecord } from './task-record.ts'
@@ -42,7 +42,22 @@ export const isLastingContainerProblem = (outcome: Outcome | undefined): boolean
   outcome.errorCode !== 'container.pull_failed' &&
   outcome.errorCode !== 'container.engine_failed'
 
-export function mayStartNewAttempt(record: TaskRecord): boolean {
+/**
+ * Whether `--restart never` forbids another attempt. An attempt counts as begun until the opposite is proved, because a crash can keep
+ * its start out of the journal.
+ */
+export const isRestartForbidden = ({ demand, attempt }: TaskRecord, outcome = attempt?.outcome): boolean =>
+  neverRestarts(demand.resources) &&
+  attempt?.number !== undefined &&
+  attempt.isUnbegun !== true &&
+  outcome?.cause !== 'spawn-failed'
+
+export const RESTART_FORBIDDEN =
+  'it may have done a part of its work, and --restart never does not let it begin again'
+
+/** @param outcome that of the newest attempt, if it is not in the record yet. */
+export function mayStartNewAttempt(record: TaskRecord, outcome?: Outcome): boolean {
+  if (isRestartForbidden(record, outcome)) return false
   const { work, attempts, declined = 0, stops, retries, inputRead = 0 } = record
   if (isInteractiveOrNested(work) || isGroupRankWork(work) || inputRead > 0) return false
   if (hasEndlessAttempts(record)) return true
@@ -92,6 +107,9 @@ export function recordMeshCausedStop(recorder: TaskRecorder, outcome: Outcome, i
   } else if (counts) beginRestartPause(recorder, outcome)
   else recorder.update({ restartPause: undefined })
 }
+
+export const withRestartRefusal = (record: TaskRecord, error: string | undefined): string | undefined =>
+  isRestartForbidden(record) ? `${error}; ${RESTART_FORBIDDEN}` : error
 
 /** A suffix for the error text that says why the task is not restarted. Empty while it may still restart. */
 export function explainNoRestart({ stops, inputRead = 0 }: TaskRecord, { cause }: Outcome): string {

@@ -8,7 +8,12 @@
  * is over. A detached task runs locally without a lease only if it is bound (ADR 0013, ADR 0070).
  */
 import type { Reason } from '../base/index.ts'
-import { mayStartNewAttempt, restartsOnRequestedNode, wasEndedByWorkerRestart } from './beginning-again.ts'
+import {
+  mayStartNewAttempt,
+  restartsOnRequestedNode,
+  wasEndedByWorkerRestart,
+  withRestartRefusal,
+} from './beginning-again.ts'
 import { BIND_CAUSES, type BindDecision } from './binding.ts'
 import { formatMayStillRunWarning } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
@@ -153,7 +158,7 @@ export class FallbackStateHandler {
     const isPlaced =
       needsNewPlacement(record, this.home) || (isBack && bound !== undefined && !record.attached)
     if (mayGoOn && fallback === 'local' && !isPlaced) return false
-    if (!mayGoOn) this.recorder.finish('failed', { reason, error })
+    if (!mayGoOn) this.recorder.finish('failed', { reason, error: withRestartRefusal(record, error) })
     else {
       // Exclude this worker from the next placement, unless it is back from a restart. It is eligible again after the task has waited in the queue.
       const returnsTo = isRestart && fallback === 'wait' && !record.attached ? nodeId : undefined

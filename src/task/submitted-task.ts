@@ -28,7 +28,12 @@ import {
 import { attributeLossToSleep } from './after-sleep.ts'
 import { type AttemptName, isSameAttempt, readAttemptName } from './attempt-name.ts'
 import { AttemptResultHandler } from './attempt-outcome.ts'
-import { isContainerProblem, mayStartNewAttempt, waitsForRequestedNode } from './beginning-again.ts'
+import {
+  isContainerProblem,
+  isRestartForbidden,
+  mayStartNewAttempt,
+  waitsForRequestedNode,
+} from './beginning-again.ts'
 import { BoundAttempt } from './bound-attempt.ts'
 import { archiveAttempt, handleStaleAttemptMessage, recordAttemptDownload } from './earlier-attempts.ts'
 import { FallbackStateHandler } from './fallback-wait.ts'
@@ -360,7 +365,7 @@ export class SubmittedTask {
     const isLate = detail === 'lease_unavailable' || detail === 'lease_expired'
     if (this.attempt.isAtHome && isLate && mayStartNewAttempt(this.record))
       return this.fallback.begin(detail, 'its lease was too old to begin it here')
-    if (isFirst || this.attempt.isAtHome)
+    if (isFirst || (this.attempt.isAtHome && !isRestartForbidden(this.record)))
       return this.tryWithout('offer_refused', `refused: ${detail}`, this.waitsAfter(detail))
     this.fallback.begin('worker_lost', `${nodeId} knows nothing of it any more: ${detail}`)
   }

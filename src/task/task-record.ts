@@ -2,6 +2,7 @@ import { z } from 'zod'
 import {
   type LeaseId,
   type NodeId,
+  neverRestarts,
   type PeerId,
   type Reason,
   restartsAlways,
@@ -349,8 +350,9 @@ export function minJournalledOutputEnd(record: TaskRecord): number {
 /** Whether the task asks for resources. If so, its submitter is an ordinary placement candidate, not an automatic fallback. */
 export function asksForResources({ demand }: Pick<TaskRecord, 'demand'>): boolean {
   const { extra, ...declared } = demand.resources ?? {}
-  // Any machine can give a grace period, so it must not change where a lost task goes.
-  return Object.keys({ ...declared, ...extra }).some((name) => name !== 'grace')
+  // Any machine can serve these options, so they must not change where a task goes.
+  const neutral = neverRestarts(demand.resources) ? ['grace', 'restart'] : ['grace']
+  return Object.keys({ ...declared, ...extra }).some((name) => !neutral.includes(name))
 }
 
 /** `--restart always` takes effect with the first start, so that a mistyped command fails at once. */

@@ -38,7 +38,7 @@ test('submit: takes the options of run and prints the id, for a script', async (
 })
 
 test('submit on a terminal says how to see the output; --json gives the task', async () => {
-  const { out, err } = await cli(['submit', 'x'], { columns: 80 })
+  const { out, err } = await cli(['submit', '--on', 'attic', 'x'], { columns: 80 })
   expect([out, err]).toStrictEqual(['82\n', 'populi: `populi logs -f 82` shows its output\n'])
   const json = await cli(['submit', '--json', 'x'], { columns: 80 })
   expect(JSON.parse(json.out)).toMatchObject({ taskId: '82', attached: false, state: 'queued' })
@@ -170,10 +170,15 @@ test('wait warns that a command without a folder has started twice', async () =>
 })
 
 test.each([
-  ['nas', true],
-  ['attic', false],
-])('submit --on %s, kept by nas, says that a reboot repeats the command: %s', async (on, isSaid) => {
+  ['--on nas', 'nas', true],
+  ['--on attic', 'nas', false],
+  ['--on nas --restart never', 'nas', false],
+  ['--on attic --gpus 1', undefined, true],
+  ['--name anywhere', undefined, true],
+])('submit %s, kept by %s, says that a reboot repeats the command: %s', async (flags, keeper, isSaid) => {
   const control = new FakeControl()
-  control.submit = async () => ({ ...QUEUED, submitter: 'nas' as NodeId })
-  expect((await cli(['submit', '--on', on, 'x'], { control })).err.includes('starts again')).toBe(isSaid)
+  control.submit = async () => ({ ...QUEUED, submitter: keeper as NodeId })
+  expect((await cli(['submit', ...flags.split(' '), 'x'], { control })).err.includes('starts again')).toBe(
+    isSaid,
+  )
 })

@@ -141,7 +141,7 @@ it('submit warns of a laptop that alone decides about leases', async () => {
     needsThisNode: 'only_voter',
     endsWithinMs: 120_000,
   })
-  expect((await cli(['submit', 'x'], { control })).err).toBe(
+  expect((await cli(['submit', '--on', 'attic', 'x'], { control })).err).toBe(
     'populi: the task needs a lease, and the voters have no majority without this machine: when it sleeps, attic has to end the task within 2 min\n',
   )
 })

@@ -356,6 +356,47 @@ describe('3 voters: the worker restarts', () => {
     expect(await scene.finish(task)).toMatchObject({ state: 'completed', retries: { failedOn: [] } })
   })
 
+  it.each([
+    ['with --on', { on: 'b' }, {}, 1],
+    ['with --on and a requirement', { on: 'b' }, { labels: ['nas'] }, 2],
+    [
+      'with --on, a requirement and --restart never',
+      { on: 'b' },
+      { labels: ['nas'], extra: { restart: 'never' } },
+      1,
+    ],
+    ['on its submitter', { on: 'a' }, {}, 2],
+    ['on its submitter, with --restart never', { on: 'a' }, { extra: { restart: 'never' } }, 1],
+    ['without --on', {}, {}, 2],
+    ['without --on, with --restart never', {}, { extra: { restart: 'never' } }, 1],
+    ['with --retries and --restart never', { on: 'b', retries: 2 }, { extra: { restart: 'never' } }, 1],
+  ])('how often a task starts %s', async (name, options, resources, starts) => {
+    await start()
+    for (const one of 'abc')
+      scene.mesh.facts.set(one, {
+        capabilities: { labels: ['nas'] },
+        features: [...LOG_FEATURES.known, 'option:restart'],
+      })
+    await run(2000)
+    const request = { ...options, demand: { resources } }
+    const task = scene.submit(['sleep', '5000'], {
+      attached: false,
+      ...request,
+      ...resolveFallbackPolicy(request, A),
+    })
+    await scene.untilState(task, 'running')
+    await run(500)
+    const [worker = ''] = places(task)
+    scene.mesh.kill(worker)
+    await run(20_000)
+    await scene.mesh.boot(worker)
+    const { state, error = '' } = await scene.finish(
+      scene.mesh.get('a').node.submitter.find(task.task.taskId),
+    )
+    expect([places(task).length, state]).toEqual([starts, starts === 1 ? 'failed' : 'completed'])
+    expect(error.includes('--restart never')).toBe(name.includes('never'))
+  })
+
   it('a bound task does not wait for a lease that its worker has failed to release', async () => {
     scene = await TaskScene.start({ leaseTtlMs: 120_000 })
     await scene.leadByC()

@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
-import { CodedError, reservationOf, restartsAlways, type TaskId } from '../../base/index.ts'
+import { CodedError, neverRestarts, reservationOf, restartsAlways, type TaskId } from '../../base/index.ts'
 import { findControlSocket, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import type { Dependencies } from '../../node/task-options/index.ts'
+import { asksForResources } from '../../task/index.ts'
 import { applyArrayOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
@@ -21,18 +22,28 @@ import { buildNoCheckpointWarning } from './run-session.ts'
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
   const { submitter, needsThisNode, noKeeper, endedUnixMs } = task
   if (endedUnixMs !== undefined) return undefined
-  if (submitter === undefined) {
-    const need = needText(task, request)
-    return need && noKeeper && (needsThisNode || repeats(request))
-      ? `${need}\npopuli: no other machine keeps it (${noKeeper})`
-      : need
-  }
-  const isUnasked =
-    request.folder === undefined && !repeats(request) && (request.on ?? submitter) === submitter
-  const again = isUnasked
-    ? '\npopuli: if its machine reboots, the command starts again from the beginning'
-    : ''
-  return `${formatKeeperNote(task)}${again}`
+  if (submitter !== undefined) return formatKeeperNote(task)
+  const need = needText(task, request)
+  return need && noKeeper && (needsThisNode || repeats(request))
+    ? `${need}\npopuli: no other machine keeps it (${noKeeper})`
+    : need
+}
+
+/** A command that works on the real files of its machine may not be safe to repeat, such as a rotation of backups. */
+function restartText(
+  { submitter, needsThisNode, endedUnixMs }: TaskView,
+  request: RunRequest,
+): string | undefined {
+  const { folder, demand, on, fallback, machines } = request
+  const usesRealFiles = folder === undefined || demand?.resources?.paths !== undefined
+  if (!usesRealFiles || endedUnixMs !== undefined || machines !== undefined) return undefined
+  if (repeats(request) || neverRestarts(demand?.resources)) return undefined
+  const isAtSubmitter = needsThisNode === 'runs_here' || (on !== undefined && on === submitter)
+  const isPlacedAgain =
+    on === undefined || (fallback === undefined && asksForResources({ demand: demand ?? {} }))
+  return isAtSubmitter || fallback === 'local' || (isPlacedAgain && fallback !== 'none')
+    ? 'if its machine reboots, the command starts again from the beginning, unless it has `--restart never`'
+    : undefined
 }
 
 const repeats = ({ retries = 0, folder, demand }: RunRequest): boolean =>
@@ -44,7 +55,7 @@ function needText(task: TaskView, request: RunRequest): string | undefined {
   if (state === 'leasing' && members === undefined)
     return 'the task waits on this machine for a lease, which needs a majority of the voters; `populi status` shows which are missing'
   if (needsThisNode === 'runs_here')
-    return 'the task runs on this machine, so it stops while the machine is suspended or off, and begins again after a restart'
+    return `the task runs on this machine, so it stops while the machine is suspended or off${neverRestarts(request.demand?.resources) ? '' : ', and begins again after a restart'}`
   if (needsThisNode === 'waits_here')
     return waits !== undefined || members !== undefined || reason === 'session_busy'
       ? 'this machine starts the work in its turn, so nothing starts while it is suspended or off'
@@ -170,6 +181,7 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
         ...(sent ? formatUploadWarnings(sent, request) : []),
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
         (await failedDependencyText(cli, request)) ?? keeperText(task, request),
+        restartText(task, request),
         volumesText(request),
         await buildNoCheckpointWarning(cli, request, task.taskId),
         // Suggest how to follow the task only on a terminal. Scripts need just the id.

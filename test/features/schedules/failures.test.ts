@@ -1,6 +1,7 @@
 /** What becomes of runs when machines and clocks fail. The virtual wall clock shows 22:13:25 UTC when a test begins. */
 
 import { expect, it } from 'vitest'
+import { LOG_FEATURES } from '../../../src/authority/index.ts'
 import { present, taskId } from '../../../src/base/index.ts'
 import { done, expel } from '../../node/support/expelling.ts'
 import { SizedMesh } from '../../node/support/sized-mesh.ts'
@@ -123,6 +124,31 @@ it('1 machine: a run that a restart interrupts begins again', async () => {
   await scene.blackout(1000)
   await scene.untilResults(1)
   expect([scene.results(), scene.starts.length]).toEqual([['completed'], 2])
+})
+
+it.each([
+  ['a reboot', ['desk'], '--on desk'],
+  ['a reboot, without --on', ['desk'], ''],
+  ['the loss of its machine', THREE, ''],
+])('with --restart never, a run fails after %s, and the next one takes place', async (_, machines, on) => {
+  const scene = await Scene.start(machines)
+  for (const name of machines)
+    scene.mesh.facts.set(name, { features: [...LOG_FEATURES.known, 'option:restart'] })
+  await scene.mesh.time.run(2000)
+  const added = await scene.type(
+    'desk',
+    `add job --cron '30 13,14 * * * *' --zone UTC --restart never ${on} -- sleep 6000`,
+  )
+  expect([added.code, added.err.includes('starts again')]).toEqual([0, false])
+  await scene.untilStarts(1)
+  if (machines.length === 1) await scene.blackout(1000)
+  else scene.mesh.kill(scene.starts[0]?.on ?? '')
+  await scene.untilResults(1)
+  expect(scene.row().ended).toMatchObject([{ result: { why: expect.stringContaining('--restart never') } }])
+  await scene.mesh.time.run(20_000)
+  expect(scene.starts).toHaveLength(1)
+  await scene.untilResults(2)
+  expect(scene.results()).toEqual(['failed', 'completed'])
 })
 
 it('2 machines: a restarted leader waits for the only machine of a run, which it has not seen yet', async () => {

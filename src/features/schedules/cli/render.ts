@@ -1,6 +1,6 @@
 /** Renders schedules and their runs. All times are in the zone of their schedule. */
 
-import { LIMITS, quoteForShell } from '../../../base/index.ts'
+import { LIMITS, neverRestarts, quoteForShell } from '../../../base/index.ts'
 import { formatDuration as duration } from '../../../base/values/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import {
@@ -131,6 +131,7 @@ export function renderSchedule(schedule: ScheduleView, display: Display): string
     ['variables', variables.join(', ') || undefined],
     ['secrets', settings?.secrets?.join(', ')],
     ['retries', settings?.retries],
+    ['restart', neverRestarts(settings?.demand.resources) ? 'never' : undefined],
     ['timeout', timeoutMs && duration(timeoutMs)],
     ['version', `${version}, written on ${author} on ${timeText(schedule, atUnixMs)}`],
   ] as const
@@ -160,9 +161,12 @@ export function renderSchedule(schedule: ScheduleView, display: Display): string
 }
 
 /** Cron does not repeat an interrupted run, and a rotation that runs twice loses a generation. */
-export async function sayThatRunsRepeat(cli: Cli): Promise<void> {
-  if (!cli.json)
+export async function sayThatRunsRepeat(
+  cli: Cli,
+  settings: readonly ScheduleView['settings'][],
+): Promise<void> {
+  if (!cli.json && settings.some((one) => !neverRestarts(one?.demand.resources)))
     await cli.say(
-      'populi: unlike with cron, a run that a reboot interrupts starts again, so the command must be safe to repeat\n',
+      'populi: unlike with cron, a run that a reboot interrupts starts again, so the command must be safe to repeat, or the schedule needs `--restart never`\n',
     )
 }

@@ -48,6 +48,10 @@ const OVERRIDES: Readonly<Record<string, Partial<TaskOption>>> = {
   secret: {
     help: 'set this variable to the value that `populi secret set` has stored on the machine of --on; can be repeated',
   },
+  restart: {
+    help: 'with `never`, a run that a reboot or the loss of its machine interrupts fails instead of starting again',
+    choices: ['never'],
+  },
   timeout: { help: 'end a run after this time' },
 }
 

@@ -82,9 +82,9 @@ function addAdd(cli: Cli, group: Command): void {
       const settings = buildScheduleFromOptions(cli, options, words)
       refuseWhatWouldFail(settings, options)
       const replaces = options.replace === true
-      await ask(cli, { does: 'add', name, settings, replaces }, formatNextRuns)
+      const added = await ask(cli, { does: 'add', name, settings, replaces }, formatNextRuns)
       await warnAboutUnreplacedPaths(cli, settings)
-      await sayThatRunsRepeat(cli)
+      await sayThatRunsRepeat(cli, [added.settings])
       if (settings.argv.some((word) => word.includes('\\%')))
         await cli.say(
           'populi: warning: cron turns \\% into %, and a schedule does not; if this line is from a crontab, write a plain %\n',
@@ -176,6 +176,7 @@ function addRuns(cli: Cli, group: Command): void {
           ? ''
           : `${newestRun(one)} has begun. \`populi schedule logs -f ${one.name}\` shows its output.\n`,
       )
+      await sayThatRunsRepeat(cli, [begun.settings])
       if (follow) await followRun(cli, begun)
     },
   )

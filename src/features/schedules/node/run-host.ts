@@ -10,7 +10,7 @@ import { CodedError, LIMITS, type PeerId, taskId, type UnixMs, unixMs } from '..
 import { buildBatchTaskFields, buildTaskWork, type Submission } from '../../../node/index.ts'
 import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { hasSecrets, type TaskRecord } from '../../../task/index.ts'
+import { hasSecrets, isRestartForbidden, type TaskRecord } from '../../../task/index.ts'
 import { deriveRunTaskId, startDeadlineOf, truncateRunReason } from './due-times.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { listMissingLocalSecrets, QUERY_MISSING_SECRETS } from './schedule-secrets.ts'
@@ -162,17 +162,11 @@ export class ScheduleRunHost {
 const isOfDueTime = ({ name, dueUnixMs, taskId: id }: Omit<HostRunRequest, 'cancels'>): boolean =>
   id === deriveRunTaskId(name, dueUnixMs)
 
-export function buildHostRunResponse({
-  state,
-  outcome,
-  reason,
-  error,
-  runs,
-  work,
-}: TaskRecord): Exclude<HostRunResponse, { type: 'unfinished' }> {
+export function buildHostRunResponse(record: TaskRecord): Exclude<HostRunResponse, { type: 'unfinished' }> {
+  const { state, outcome, reason, error, runs, work } = record
   // A missing secret fails the run. A run with secrets cannot move to another machine, so it would otherwise wait unnoticed.
   const lacksSecret = reason === 'cannot_start' && hasSecrets(work)
-  if (outcome === undefined && state !== 'cancelled' && !lacksSecret)
+  if (outcome === undefined && state !== 'cancelled' && !lacksSecret && !isRestartForbidden(record))
     return { type: 'given-up', why: truncateRunReason(error ?? state) }
   const { exitCode, signal, errorCode } = outcome ?? {}
   const start = runs.findLast((run) => run.state === 'start')

@@ -12,7 +12,8 @@ import {
   type Schedule,
   type UnfinishedScheduleRun,
 } from '../../../authority/index.ts'
-import { CodedError, LIMITS, type PeerId, type TaskId } from '../../../base/index.ts'
+import { CodedError, LIMITS, neverRestarts, type PeerId, type TaskId } from '../../../base/index.ts'
+import { RESTART_FORBIDDEN } from '../../../task/index.ts'
 import { startDeadlineOf, truncateRunReason } from './due-times.ts'
 import { type HostRunRequest, type HostRunResponse, START_OR_POLL_RUN } from './run-host.ts'
 import { explainRunPlacement, findAuthorGoneError, placeScheduleRun } from './run-placement.ts'
@@ -78,6 +79,8 @@ export class ScheduleRunMonitor {
     if (reading instanceof CodedError) return failed(name, run, reading.message)
     const wish = { name, settings: reading.settings, author: run.text.author }
     const place = placeScheduleRun(this.context, { ...wish, exclude: this.avoided(run.place) })
+    if (place !== undefined && run.leases > 0 && neverRestarts(reading.settings.demand?.resources))
+      return failed(name, run, `it was interrupted; ${RESTART_FORBIDDEN}`)
     if (place !== undefined && run.leases > 0 && this.isPastLate(run))
       return failed(name, run, 'it was interrupted, and --late does not let it begin again')
     if (place !== undefined) {

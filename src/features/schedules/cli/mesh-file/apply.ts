@@ -42,7 +42,10 @@ export async function applySchedules(
     if (!cli.json && paused === undefined && change.before?.paused === true)
       await cli.say(`populi: ${name} stays paused; \`paused = false\` in the file resumes it\n`)
   }
-  if (changes.some(({ action }) => action === 'add')) await sayThatRunsRepeat(cli)
+  await sayThatRunsRepeat(
+    cli,
+    changes.flatMap((change) => ('plan' in change && change.action === 'add' ? change.plan.settings : [])),
+  )
   if (yes) await makeChanges(cli, changes)
   return { changes: changes.filter(isDue).length, applied: yes, schedules }
 }
@@ -150,7 +153,8 @@ function textsOf(settings: SchedulePlanView['settings'] | undefined, changed: re
   if (settings === undefined) return {}
   const { argv, cron, zone, lateMs, on, cwd, demand, variables, retries, timeoutMs } = settings
   const names = variables.toSorted().map((name) => (changed.includes(name) ? `${name} (new value)` : name))
-  const demands = Object.entries(demand.resources ?? {}).map(([key, value]) => [
+  const { extra, ...declared } = demand.resources ?? {}
+  const demands = Object.entries({ ...declared, ...extra }).map(([key, value]) => [
     key.replaceAll('_', '-'),
     [value].flat().join(', '),
   ])
