@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { tryOrUndefined } from '../../../../base/index.ts'
 import { listLockedInodes, listMountPoints, readProcess } from '../../../../os/index.ts'
 import { type Entry, isFile } from '../../core/index.ts'
+import { statIfExists } from '../disk.ts'
 import type { PlacedResultsByPath } from '../store/placed-results.ts'
 
 const PID_FILE = /(?:^|[/._-])pid(?:file)?$|\.lock$/i
@@ -21,9 +22,10 @@ export function findMachineState(
   placed: PlacedResultsByPath,
 ): Record<string, string[]> {
   const [locked, mounts] = [listLockedInodes(), listMountPoints(folder)]
-  // A result has the `stat` values that it had on its worker.
+  // The entry of a result has the inode number that it had on its worker.
   const isLocked = (path: string, ino: number): boolean =>
-    locked.has(ino) || locked.has(placed.get(path)?.local.ino ?? ino)
+    (locked.has(ino) || locked.has(placed.get(path)?.local.ino ?? ino)) &&
+    locked.has(statIfExists(`${folder}/${path}`)?.ino ?? 0)
   const inUse = entries
     .filter(isFile)
     .filter(
