@@ -33,6 +33,7 @@ import {
   isHandOverAbandoned,
   markEndedLocally,
   toLocalTaskView,
+  withLateResults,
 } from './hand-over-record.ts'
 import {
   GET_KEEPER_TASK_STATES,
@@ -380,7 +381,9 @@ export class KeeperHandOverSender {
       ({ taskId, anyEnd }) => !anyEnd && this.entries.get(taskId)?.task.state === 'cancelled',
     )
     if (entry.state === 'withdrawn')
-      await this.change(taskId, (now) => markEndedLocally(now, 'cancelled', 'cancelled', clock.wall()))
+      await this.change(taskId, (now) =>
+        withLateResults(markEndedLocally(now, 'cancelled', 'cancelled', clock.wall()), undefined),
+      )
     else if (cancelled !== undefined)
       await this.change(taskId, (now) => {
         const why = `task ${cancelled.taskId} in --after was cancelled`
