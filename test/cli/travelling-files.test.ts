@@ -182,3 +182,13 @@ it.each([
     }
   },
 )
+
+it.each([
+  [undefined, 'it was interrupted, so nothing is deleted here'],
+  [1, '`--delete` would delete it'],
+])('a deletion by a failed task with the exit code %s: %s', async (exitCode, text) => {
+  const control = new FakeControl()
+  const folder = { path: '/home/anna/dir', home: { ...HOME, stayed: ['old'] } }
+  control.wait = async () => ({ ...DONE, state: 'failed', exitCode, folder })
+  expect((await cli(['wait', '81'], { control })).err).toContain(text)
+})

@@ -36,7 +36,7 @@ export const HEALTH_PROBLEM_ERRORS = {
     'the schedule {name} {result}',
     503,
     1,
-    '`populi schedule show {name}` lists its runs, and `populi schedule run -f {name}` tries it now',
+    '`populi schedule show {name}` lists its runs; if the command is safe to repeat, `populi schedule run -f {name}` tries it now',
   ),
   'problem.schedule_stuck': entry(
     'the schedule {name} cannot run: {why}',

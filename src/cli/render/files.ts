@@ -309,7 +309,12 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
       `\`--delete\` has deleted ${named}; \`populi files ${taskId} --to FOLDER\` restores them while the store has space`,
     )
   }
-  if (stayed.length > 0 && task.folder?.deletes)
+  const wasInterrupted = task.state === 'failed' && (task.array ?? task.exitCode ?? task.signal) === undefined
+  if (stayed.length > 0 && removed.length === 0 && wasInterrupted)
+    remarks.push(
+      `the command deleted ${formatTruncatedList(stayed)}, but it was interrupted, so nothing is deleted here`,
+    )
+  else if (stayed.length > 0 && task.folder?.deletes)
     remarks.push(
       `the command deleted ${formatTruncatedList(stayed)}, but \`--delete\` spares files that were not uploaded, were changed, are open or read-only here, and those that steer populi or git`,
     )

@@ -43,7 +43,7 @@ import type { FolderSnapshotStore, Snapshot } from './store.ts'
 export const RESULT_COLLISION_WARNING =
   'commands that ran at the same time have written the same file, and this one gets only the version of the one that ended last'
 export const HIDDEN_EDITS_WARNING =
-  'unless you leave out --after, the task gets the versions that the tasks in --after have made, and not those in the folder'
+  'unless you cancel the task and submit its command without --after, it gets the versions that the tasks in --after have made, and not those in the folder'
 export const SPARED_WARNING =
   'the task still gets these files, because the task in --after that deleted them had no --delete'
 export const NOT_IN_SNAPSHOT_WARNING = 'not in the snapshot of the task, and taken as it is now'
