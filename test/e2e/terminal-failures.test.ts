@@ -118,7 +118,11 @@ describe.skipIf(!isInstalled('tmux'))('2 machines, a shell from desk on attic', 
     ['no longer lends itself', () => attic.cli(['lend', 'off']), () => attic.cli(['lend', 'on'])],
     [
       'is quarantined',
-      () => desk.cli(['admin', 'quarantine', 'attic']),
+      async () => {
+        await desk.cli(['admin', 'quarantine', 'attic'])
+        // A quarantine that is lifted before attic has acted on it ends nothing.
+        await nothingIsLeft()
+      },
       () => desk.cli(['admin', 'quarantine', 'attic', '--off']),
     ],
     [

@@ -6,8 +6,8 @@ import { z } from 'zod'
 
 const MAIN = fileURLToPath(new URL('../../../bootstrap/bench/main.ts', import.meta.url))
 
-/** Time after which a bench counts as hung. On a slow machine one takes half a minute. */
-const HUNG_MS = 180_000
+/** Time after which a bench counts as hung. Some build the program first, which takes minutes on a busy machine. */
+const HUNG_MS = 600_000
 
 const positive = z.number().positive()
 const machine = z.looseObject({ cores: positive, fsyncP50Ms: positive })
