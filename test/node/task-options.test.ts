@@ -53,7 +53,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
     path: ['data', ['data']],
     grace: ['1s', 1000],
     greet: ['all', 'all'],
-    restart: ['always', 'always'],
+    restart: ['never', 'never'],
     'work-type': ['agent', 'agent', 'task.demand.workType'],
     priority: ['7', 7, 'worker.priority'],
     'no-wait': [true, true, 'task.demand.noWait'],
