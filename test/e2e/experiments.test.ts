@@ -100,6 +100,42 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     await user.type(`populi files ${advice?.match(/\d+/)} --delete`)
   })
 
+  describe('a training with checkpoints and a log is cancelled', () => {
+    const cancelled = (exitCode: number, options = '') => {
+      write(
+        'train.sh',
+        `trap 'exit ${exitCode}' TERM
+        mkdir -p ck; step=$(($(cat ck/last || echo 0) + 1)); echo $step >> log
+        echo $step > ck/last; touch ${outside}/began; ${until('go')}`,
+      )
+      return `id=$(${S} ${options} --checkpoint ck -- sh train.sh); ${until('began')}
+        populi cancel $id >&2; touch ${outside}/go`
+    }
+
+    it.each(['', '--array 1-1'])(
+      'after exit code 0, the next submission continues its log %s',
+      async (options) => {
+        const { out, err } = await user.does(`${cancelled(0, options)}; xargs < log
+        populi wait -q $(${S} --checkpoint ck -- sh train.sh); xargs < log; ls | xargs`)
+        expect(out.trim()).toBe('1\n1 2\nck log train.sh')
+        expect(err).not.toContain('starts without')
+      },
+    )
+
+    it('after exit code 1, a retry continues its log', async () => {
+      const { out, err } = await user.does(`${cancelled(1)}; ls | xargs
+        populi wait -q $(populi retry $id); xargs < log; ls | xargs`)
+      expect(out.trim()).toBe('ck train.sh\n1 2\nck log train.sh')
+      expect(err).not.toContain('the new task starts without')
+    })
+
+    it('a retry starts afresh when the checkpoints were deleted', async () => {
+      const out = await user.out(`${cancelled(1)}; rm ck/*
+        populi wait -q $(populi retry $id); xargs < log; populi files $id --delete >&2`)
+      expect(out).toBe('1')
+    })
+  })
+
   it('a database that was also fetched while it was open has all rows, and a deleted file is named', async () => {
     write(
       'serve.py',

@@ -52,7 +52,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
           // A name can mean the small array that `retry --failed` has made.
           size === undefined ? undefined : `the new array has ${size} ${size === 1 ? 'member' : 'members'}`,
           id === task ? undefined : otherFolderText(again, cli.io.cwd),
-          ...(old ? listServerRemarks(old, begunUnixMs) : []),
+          ...(old ? listDownloadRemarks(old, begunUnixMs) : []),
           sent?.leftOut.length ? formatUploadSummary(sent, inside) : undefined,
           ...formatUploadWarnings(sent ?? {}, undefined),
           old && unfetchedText(old, again, onlyFailed, cli.io.now()),
@@ -109,13 +109,13 @@ function unfetchedText(
   return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}${newest}; to continue from them, type \`${commands}\``
 }
 
-/** Lists the files that the retry of a server has downloaded, and warns of those that are never downloaded. */
-function listServerRemarks(old: TaskView, begunUnixMs: number): readonly (string | undefined)[] {
+/** Lists the files that the retry has downloaded, and warns of a server's files that are never downloaded. */
+function listDownloadRemarks(old: TaskView, begunUnixMs: number): readonly (string | undefined)[] {
   const { folder, restartsAlways } = old
-  if (restartsAlways !== true || folder?.home?.state !== 'home') return []
+  if (folder?.home?.state !== 'home') return []
   if ((folder.home.atUnixMs ?? 0) >= begunUnixMs)
     return [formatDownloadSummary(old), ...formatDownloadRemarks(old)]
-  return formatDownloadRemarks({ ...old, folder: { ...folder, home: undefined } })
+  return restartsAlways ? formatDownloadRemarks({ ...old, folder: { ...folder, home: undefined } }) : []
 }
 
 /** Warns of files on an unreachable worker or keeper, which has not reported them. */

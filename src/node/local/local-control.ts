@@ -76,6 +76,7 @@ import type { Scheduler } from '../transport/ports.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
 import { SecretRestorer } from '../worker/secret-placeholders.ts'
 import { errorToBanner, listProblemBanners } from './banners.ts'
+import { resumesWithLeftFiles } from './resumed-tasks.ts'
 import {
   buildLeaseViews,
   buildLocalAuthorityView,
@@ -575,6 +576,7 @@ export class CoreControlHandlers implements CoreHandlers {
     const repeated = buildRetryRequest(task.record, request)
     await resultDownload.getServerFiles()
     await resultDownload.checkpoints(true)
+    if (resumesWithLeftFiles(buildTaskView(task.record))) await resultDownload.try(true)
     return this.submit(repeated)
   }
 

@@ -10,7 +10,7 @@ import {
   type RunRequest,
   type TaskView,
 } from '../../../node/control/index.ts'
-import { type Host, sleep } from '../../../node/index.ts'
+import { type Host, resumesWithLeftFiles, sleep } from '../../../node/index.ts'
 import { withLateResultsWarning } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
@@ -226,7 +226,8 @@ export class KeeperTaskCallProxy {
     const entry = this.findHandOver(id)
     if (entry === undefined) return
     const { folder, restartsAlways: isServer } = entry.task
-    if (folder?.checkpoint?.home === undefined && !(isServer && hasNewResults(entry))) return
+    const saves = isServer || entry.request?.folder?.checkpoint !== undefined
+    if (folder?.checkpoint?.home === undefined && !(saves && hasNewResults(entry))) return
     await Promise.race([
       downloads.now(entry).then(() => handOvers.sync(entry.keeper.peer)),
       sleep(host.scheduler, LIMITS.cancelledCheckpointsMsMax),
@@ -244,8 +245,9 @@ export class KeeperTaskCallProxy {
     const { keeper, folder } = entry
     const isThere = describeKeeperCandidate(host, keeper.peer).isThere
     const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
-    if (isThere && folder !== undefined && restartsAlways(repeated.demand?.resources))
-      await this.downloadServerFiles(id, entry)
+    const continues =
+      restartsAlways(repeated.demand?.resources) || resumesWithLeftFiles(toLocalTaskView(entry, entry.task))
+    if (isThere && folder !== undefined && continues) await this.downloadLeftFiles(id, entry)
     // Download the old task's results and checkpoints first, so that the retry starts with them.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
     const request = {
@@ -261,7 +263,7 @@ export class KeeperTaskCallProxy {
   }
 
   /** If the files cannot be fetched, the command line says that the new task lacks them. */
-  private async downloadServerFiles(id: TaskId, entry: HandOverRecord): Promise<void> {
+  private async downloadLeftFiles(id: TaskId, entry: HandOverRecord): Promise<void> {
     if (toLocalTaskView(entry, entry.task).folder?.home?.state === 'home') return
     await this.forward(FILES_CALLS.results, [id, { does: 'get' }])
       .then((fetched) => this.withResults(id, fetched))
