@@ -129,6 +129,12 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
       expect(err).not.toContain('the new task starts without')
     })
 
+    it('the retry of an array warns of the log, and its advice fetches the missing rows', async () => {
+      const { err } = await user.does(`${cancelled(1, '--array 1-1')}; populi wait -q $(populi retry $id)`)
+      const advice = /after its end, `(.*?)`/.exec(err)?.[1]
+      expect(await user.out(`${advice} >&2; cat ck/last log log.from-* | xargs`)).toBe('2 2 1')
+    })
+
     it('a retry starts afresh when the checkpoints were deleted', async () => {
       const out = await user.out(`${cancelled(1)}; rm ck/*
         populi wait -q $(populi retry $id); xargs < log; populi files $id --delete >&2`)

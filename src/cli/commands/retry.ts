@@ -106,7 +106,12 @@ function unfetchedText(
   const except = checkpoints === undefined ? '' : ', except the checkpoints that are in this folder'
   const newest = recent === undefined ? '' : `, and without its newest checkpoint ${recent}`
   const commands = `populi cancel ${again.taskId}; populi files ${id} --get && populi retry ${onlyFailed ? '--failed ' : ''}${id}`
-  return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}${newest}; to continue from them, type \`${commands}\``
+  // Another cancel would bring newer checkpoints, and leave the log of those steps on the worker in turn.
+  const advice =
+    checkpoints === undefined
+      ? `to continue from them, type \`${commands}\``
+      : `after its end, \`populi files ${id} --get\` puts them beside its results, such as the earlier rows of a log`
+  return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}${newest}; ${advice}`
 }
 
 /** Lists the files that the retry has downloaded, and warns of a server's files that are never downloaded. */
