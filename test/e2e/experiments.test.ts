@@ -142,6 +142,13 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     })
   })
 
+  it('a command writes into an empty folder that git ignores, also after that was emptied again', async () => {
+    const out = await user.out(`echo out > .gitignore; mkdir out
+      populi wait -q $(${S} -- touch out/a); ls out; rm out/a
+      populi wait -q $(${S} -- sh -c 'touch out/b; ls out > seen'); cat seen; ls out`)
+    expect(out).toBe('a\nb\nb')
+  })
+
   it('a database that was also fetched while it was open has all rows, and a deleted file is named', async () => {
     write(
       'serve.py',

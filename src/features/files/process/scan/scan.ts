@@ -8,7 +8,7 @@ import {
   statSync,
 } from 'node:fs'
 import { posix } from 'node:path'
-import { CodedError, describeFileError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
   buildUnignoreLine,
@@ -177,7 +177,9 @@ class FolderScan {
     const isTracked = this.isTracked(path, reason)
     const mayBeResult = reason.because === 'ignored' && this.results.mayHave(path)
     const isAsked = reason.because === 'ignored' ? rules.leadsToMore(name) : rules.isSpelledOut(name, true)
-    if (isFolder && name !== STATE_FOLDER_NAME && (isTracked || mayBeResult || isAsked))
+    if (isFolder && within === undefined && isIgnoredByGit(reason) && isEmptyFolder(path))
+      this.add(folderEntry(statSync(path), path))
+    else if (isFolder && name !== STATE_FOLDER_NAME && (isTracked || mayBeResult || isAsked))
       this.enter(path, rules, { reason, root })
     else if (
       !isFolder &&
@@ -196,9 +198,8 @@ class FolderScan {
     }
   }
 
-  private isNewlyIgnored(path: string, { because, by }: UploadExclusionReason): boolean {
-    if (this.sinceUnixMs === undefined || because !== 'ignored' || by?.endsWith('.populiignore') !== false)
-      return false
+  private isNewlyIgnored(path: string, reason: UploadExclusionReason): boolean {
+    if (this.sinceUnixMs === undefined || !isIgnoredByGit(reason)) return false
     return (statIfExists(path)?.ctimeMs ?? 0) > this.sinceUnixMs
   }
 
@@ -301,6 +302,12 @@ class FolderScan {
     return new Set(names.filter((name) => Buffer.from(name.toString()).equals(name)).map(String))
   }
 }
+
+const isIgnoredByGit = ({ because, by }: UploadExclusionReason): boolean =>
+  because === 'ignored' && by?.endsWith('.populiignore') === false
+
+/** An empty folder has nothing to leave out, and a command may expect it for its output. */
+const isEmptyFolder = (path: string): boolean => tryOrUndefined(() => readdirSync(path).length) === 0
 
 const isNodeFolder = (names: readonly string[]): boolean =>
   NODE_IDENTITY_FILES.every((name) => names.includes(name))
