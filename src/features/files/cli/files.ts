@@ -86,7 +86,11 @@ async function showKeptResults(
   { on = '', get, attempt, delete: deletes }: FilesOptions,
 ): Promise<void> {
   if (get || deletes || attempt !== undefined)
-    throw refused('--on', on, 'a task only without --get, --delete and --attempt')
+    throw refused(
+      '--on',
+      on,
+      `no --get, --delete or --attempt beside it; \`populi files ${id} --on ${on}\` says how to copy the results`,
+    )
   const { node, results } = await cli.clientOf(FILES_CALLS).kept({ on, deletes: false })
   await cli.answer({ node, results: results.filter(({ taskId }) => taskId === id) }, (view) =>
     formatKeptResults(view, id),
