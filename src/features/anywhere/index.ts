@@ -5,6 +5,7 @@ import { filterTasks } from './cli/filter-tasks.ts'
 import { findTask, listRunningMeshTasks } from './cli/find-task.ts'
 import { addQueueCommand } from './cli/queue.ts'
 import { addTasksCommand } from './cli/tasks.ts'
+import { listTasksKeptBy } from './cli/tasks-of-expelled.ts'
 import { ANYWHERE_CALLS } from './spec.ts'
 
 export const anywhereFeature = defineFeature({
@@ -12,6 +13,7 @@ export const anywhereFeature = defineFeature({
   calls: ANYWHERE_CALLS,
   load: () => import('./node/index.ts'),
   commands: { tasks: addTasksCommand, queue: addQueueCommand },
+  endsWith: listTasksKeptBy,
   filterTasks,
   findTask,
   tasksOfMesh: listRunningMeshTasks,

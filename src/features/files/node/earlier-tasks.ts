@@ -7,6 +7,11 @@ import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 export interface OpenTask {
   readonly taskId: TaskId
   readonly path: string
+  /** Absent if the task does not count in the order of the folder's tasks. Ids are random, and give no order. */
+  readonly createdUnixMs?: number
+  readonly isServer?: boolean
+  /** Its keeper was lost before its files had arrived. */
+  readonly orphaned?: { readonly worker: string | undefined } | undefined
   /** It has ended, and its results are not in its folder yet. */
   readonly isArriving?: boolean
   readonly isUnfinishedArray?: boolean
@@ -55,7 +60,11 @@ export function warnAboutOpenTasks(
   // The results of a server are the data that its retry is meant to get.
   const isServerRetry = restartsAlways(demand?.resources) && folderSeen?.retried !== undefined
   const arrived = open.findLast((one) => !isServerRetry && one.arrivesLate)?.taskId
-  const newest = open.reduce((most, { taskId }) => Math.max(most, Number(taskId)), 0)
+  const inOrder = open.toSorted((one, other) => (one.createdUnixMs ?? 0) - (other.createdUnixMs ?? 0))
+  const newest = inOrder.at(-1)
+  const lastServer = inOrder.findLast((one) => one.isServer && restartsAlways(demand?.resources))
+  const retried = open.find(({ taskId }) => taskId === folderSeen?.retried)
+  const orphan = [retried, lastServer, newest].find((one) => one?.orphaned)
   // `populi retry` has a warning of its own for the task that it repeats.
   const resumed = open
     .filter(({ taskId }) => taskId !== folderSeen?.retried)
@@ -64,9 +73,11 @@ export function warnAboutOpenTasks(
         hasLeftFiles(one) &&
         (checkpoint !== undefined && one.cancelled?.checkpoint === checkpoint
           ? resumes || hasOnlyLeftCheckpoints(one)
-          : Number(one.taskId) === newest),
+          : one === newest),
     )?.taskId
   return [
+    orphan &&
+      `the keeper of task ${orphan.taskId} was lost, so the files of that task were not downloaded, and this task starts without them unless you have copied them here; to continue from them, cancel this one, copy them as \`populi files ${orphan.taskId} --on ${orphan.orphaned?.worker ?? 'WORKER'}\` says, and start it again`,
     resumed &&
       `the task starts without the files that task ${resumed} has left on its worker${resumes ? ', except the checkpoints in this folder, which may be older' : ''}; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`populi files ${resumed} --delete\` discards them`,
     arrived &&

@@ -27,7 +27,7 @@ export class OwnTasks {
   /** Lists the tasks of the folder at `place`, and of those above or below it. */
   listOpen(place: string): OpenTask[] {
     return this.host.node.submitter.all().flatMap(({ task: { record }, isEnded, resultDownload }) => {
-      const { taskId, partOf, folder, array, work } = record
+      const { taskId, partOf, folder, array, work, createdUnixMs } = record
       if (folder === undefined || !areOverlapping(folder.path, place)) return []
       const { path } = folder
       if (partOf !== undefined)
@@ -35,11 +35,14 @@ export class OwnTasks {
       const arrivesLate = folder.isLate === true || (resultDownload.isExpected && hasLateResults(record))
       const checkpoint = uploadedFolderOf(work)?.checkpoint
       const cancelled = record.state === 'cancelled' ? { checkpoint, folder } : undefined
+      const isServer = hasEndlessAttempts(record)
       if (isEnded && !resultDownload.isExpected && !folder.unfetched?.expected)
-        return { taskId, path, arrivesLate, cancelled }
+        return { taskId, path, createdUnixMs, isServer, arrivesLate, cancelled }
       return {
         taskId,
         path,
+        createdUnixMs,
+        isServer,
         arrivesLate,
         isArriving: isEnded,
         isUnfinishedArray: array !== undefined && !isEnded,

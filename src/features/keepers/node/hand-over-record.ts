@@ -29,6 +29,8 @@ export const handOverSchema = z.object({
   state: z.enum(['offered', 'withdrawn', 'kept', 'over']),
   /** `cancel --force` has ended the task locally, and the keeper has not been notified yet. */
   isGivenUp: optional(z.boolean()),
+  /** The keeper was lost before it had delivered the task's files, so only a worker can still have them. */
+  isOrphaned: optional(z.boolean()),
   /** The user cancelled the task while the keeper was unreachable. */
   isCancelPending: optional(z.boolean()),
   /** The stored secrets of the task that were set or removed since the keeper got their values. */

@@ -482,11 +482,11 @@ export class KeeperHandOverSender {
   ): Promise<void> {
     const { clock, onFailed } = this.init
     const hasEnded = this.entries.get(taskId)?.task.endedUnixMs !== undefined
-    const entry = await this.change(taskId, (now) =>
-      hasEnded
-        ? { ...now, state: 'over' }
-        : { ...markEndedLocally(now, 'failed', error, clock.wall()), ...more },
-    )
+    const entry = await this.change(taskId, (now) => ({
+      ...(hasEnded ? now : { ...markEndedLocally(now, 'failed', error, clock.wall()), ...more }),
+      state: 'over',
+      ...(!now.isUnsent && { isOrphaned: true }),
+    }))
     if (entry !== undefined && !hasEnded) onFailed?.(entry.task)
   }
 }

@@ -1,4 +1,4 @@
-import { CodedError, type PeerId, present } from '../../../base/index.ts'
+import { CodedError, type PeerId, present, restartsAlways } from '../../../base/index.ts'
 import { findNewWorkBlocker } from '../../../membership/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
@@ -185,10 +185,15 @@ function informFiles(
       if (isHandOverAbandoned(entry)) return { taskId, path, isOutOfReach: true }
       const checkpoint = request?.folder?.checkpoint
       const cancelled = task.state === 'cancelled' ? { checkpoint, folder: task.folder } : undefined
-      if (state === 'over') return { taskId, path, arrivesLate, cancelled }
+      const createdUnixMs = entry.atUnixMs
+      const orphaned = entry.isOrphaned ? { worker: task.node ?? request?.on } : undefined
+      const isServer = restartsAlways(request?.demand?.resources)
+      if (state === 'over') return { taskId, path, createdUnixMs, isServer, arrivesLate, cancelled, orphaned }
       return {
         taskId,
         path,
+        createdUnixMs,
+        isServer,
         arrivesLate,
         isArriving: hasNewResults(entry) || (task.state === 'completed' && task.folder?.home === undefined),
         isUnfinishedArray: (task.array ?? request?.array) !== undefined && task.endedUnixMs === undefined,

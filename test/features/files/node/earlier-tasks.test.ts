@@ -15,11 +15,18 @@ it.each([
 })
 
 it('only the first task after a cancel is warned of the other files that it has left', () => {
-  const cancelled = { taskId: '7', path: '/a', cancelled: { folder: { home: { state: 'kept', files: 1 } } } }
+  const cancelled = {
+    taskId: '7',
+    createdUnixMs: 2,
+    path: '/a',
+    cancelled: { folder: { home: { state: 'kept', files: 1 } } },
+  }
   const warn = (...open: object[]) =>
     warnAboutOpenTasks({ folder: { path: '/a' } } as never, open as never, false)
-  expect(warn(cancelled)).toEqual([expect.stringContaining('`populi files 7 --get`')])
-  expect(warn(cancelled, { taskId: '8', path: '/a' })).toEqual([])
+  expect(warn(cancelled, { taskId: '8', createdUnixMs: 1, path: '/a' })).toEqual([
+    expect.stringContaining('`populi files 7 --get`'),
+  ])
+  expect(warn(cancelled, { taskId: '6', createdUnixMs: 3, path: '/a' })).toEqual([])
 })
 
 it.each([
