@@ -45,6 +45,7 @@ import { isArrayRunning, onArrayEvent } from './task-array.ts'
 import { updateTaskFolderState } from './task-folder.ts'
 import { beginGroupRound, hasActiveGroupRound, onGroupRoundEvent } from './task-group.ts'
 import type { TaskRecord } from './task-record.ts'
+import { hasEndlessAttempts } from './task-record.ts'
 import { TaskRecorder } from './task-recorder.ts'
 import { isGroupRankWork, readGroupRankInfo } from './work.ts'
 
@@ -198,9 +199,21 @@ export class SubmittedTask {
     const { state } = this.record
     if ((state !== 'placing' && state !== 'queued') || this.recorder.endsAtDeadline()) return
     if (group !== undefined) return beginGroupRound(this.recorder, group, reason)
+    const { folder, attempt } = this.record
+    if (hasEndlessAttempts(this.record) && folder !== undefined && peer !== (attempt?.peer ?? peer))
+      return this.onServerDataLost(nodeId)
     this.attempt.begin(peer, nodeId)
     this.recorder.enter('leasing', { reason, detail })
     this.requestLease(false)
+  }
+
+  /** The successor of a server's machine would start from the submitted folder, and its results would replace newer downloads. */
+  private onServerDataLost(nodeId: string): void {
+    updateTaskFolderState(this.recorder, {
+      home: { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] },
+    })
+    const error = `${nodeId} was replaced, and the new machine lacks the server's data; \`populi retry ${this.record.taskId}\` starts it with the data that is in your folder`
+    this.recorder.finish('failed', { reason: 'worker_lost', error })
   }
 
   private onUnplaceable(reason: Reason, detail: string): void {
