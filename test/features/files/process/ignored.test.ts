@@ -1,8 +1,8 @@
 /** Our reading of `.gitignore` against that of git itself, on random folders and patterns. */
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { scanFolder } from '../../../../src/features/files/process/scan/scan.ts'
@@ -99,7 +99,7 @@ function write({ files, folders, ignored }: Tree, prefix = ''): string[] {
   ]
 }
 
-test('a folder goes along without exactly what git ignores', () => {
+test('a folder goes along without exactly what git ignores, except empty folders', () => {
   fc.assert(
     fc.property(treeOf(2), ignored, (tree, excluded) => {
       for (const name of readdirSync(folder))
@@ -107,9 +107,11 @@ test('a folder goes along without exactly what git ignores', () => {
       writeFileSync(join(folder, '.git/info/exclude'), excluded)
       const paths = write(tree)
       const ignoredPaths = new Set(git(['check-ignore', '-z', '--stdin'], paths.join('\0')).split('\0'))
+      const isEmptyFolder = (path: string) =>
+        statSync(join(folder, path)).isDirectory() && readdirSync(join(folder, path)).length === 0
       const { entries } = scanFolder(folder, [])
       expect(entries.map(({ path }) => path).sort()).toEqual(
-        paths.filter((path) => !ignoredPaths.has(path)).sort(),
+        paths.filter((path) => !ignoredPaths.has(isEmptyFolder(path) ? dirname(path) : path)).sort(),
       )
     }),
     { numRuns: 100 },
