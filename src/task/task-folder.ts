@@ -27,7 +27,7 @@ export function withLateResultsWarning<
   View extends { folder?: { warnings?: readonly string[] | undefined } | undefined },
 >(view: View, late: readonly TaskId[]): View {
   if (view.folder === undefined || late.length === 0) return view
-  const warning = `the results of task ${late.slice(-LIMITS.namedPathsMax).join(', ')} arrived late; if you have cleaned the folder or moved files aside meanwhile, repeat that now, or the next task gets them and can overwrite them; \`populi files ${late.length === 1 ? late[0] : 'ID'} --to FOLDER\` restores overwritten ones`
+  const warning = `the results of task ${late.slice(-LIMITS.namedPathsMax).join(', ')} arrived late; if you have cleaned the folder or moved files aside since that submission, repeat that now, or the next task gets them and can overwrite them; \`populi files ${late.length === 1 ? late[0] : 'ID'} --to FOLDER\` restores overwritten ones`
   return { ...view, folder: { ...view.folder, warnings: [...(view.folder.warnings ?? []), warning] } }
 }
 
