@@ -101,10 +101,11 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
   })
 
   describe('a training with checkpoints and a log is cancelled', () => {
+    /** A file's time can be a tick behind the clock, so the handler waits before it saves. */
     const cancelled = (exitCode: number, options = '') => {
       write(
         'train.sh',
-        `trap 'exit ${exitCode}' TERM
+        `trap 'sleep 0.1; touch ck/last; exit ${exitCode}' TERM
         mkdir -p ck; step=$(($(cat ck/last || echo 0) + 1)); echo $step >> log
         echo $step > ck/last; touch ${outside}/began; ${until('go')}`,
       )
@@ -113,30 +114,30 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     }
 
     it.each(['', '--array 1-1'])(
-      'after exit code 0, the next submission continues its log %s',
+      'after exit code 1, the next submission continues its log %s',
       async (options) => {
-        const { out, err } = await user.does(`${cancelled(0, options)}; xargs < log
+        const { out, err } = await user.does(`${cancelled(1, options)}; xargs < log
         populi wait -q $(${S} --checkpoint ck -- sh train.sh); xargs < log; ls | xargs`)
         expect(out.trim()).toBe('1\n1 2\nck log train.sh')
         expect(err).not.toContain('starts without')
       },
     )
 
-    it('after exit code 1, a retry continues its log', async () => {
-      const { out, err } = await user.does(`${cancelled(1)}; ls | xargs
+    it('after exit code 143, a retry continues its log', async () => {
+      const { out, err } = await user.does(`${cancelled(143)}; ls | xargs
         populi wait -q $(populi retry $id); xargs < log; ls | xargs`)
       expect(out.trim()).toBe('ck train.sh\n1 2\nck log train.sh')
       expect(err).not.toContain('the new task starts without')
     })
 
     it('the retry of an array warns of the log, and its advice fetches the missing rows', async () => {
-      const { err } = await user.does(`${cancelled(1, '--array 1-1')}; populi wait -q $(populi retry $id)`)
+      const { err } = await user.does(`${cancelled(143, '--array 1-1')}; populi wait -q $(populi retry $id)`)
       const advice = /after its end, `(.*?)`/.exec(err)?.[1]
       expect(await user.out(`${advice} >&2; cat ck/last log log.from-* | xargs`)).toBe('2 2 1')
     })
 
     it('a retry starts afresh when the checkpoints were deleted', async () => {
-      const out = await user.out(`${cancelled(1)}; rm ck/*
+      const out = await user.out(`${cancelled(143)}; rm ck/*
         populi wait -q $(populi retry $id); xargs < log; populi files $id --delete >&2`)
       expect(out).toBe('1')
     })

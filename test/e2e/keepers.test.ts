@@ -661,7 +661,7 @@ it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: a task that resumes names the files that a cancelled one has left',
   async (keeper) => {
     const options = ['--files', '--keeper', keeper, '--on', 'desk', '--checkpoint', 'ck']
-    const script = `mkdir ck; touch ck/last; echo 1 > loss; trap 'exit 1' TERM; echo >> "$0/starts"; ${until('never')}`
+    const script = `mkdir ck; touch ck/last; echo 1 > loss; trap 'sleep 0.1; touch ck/last; exit 143' TERM; echo >> "$0/starts"; ${until('never')}`
     const old = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
     await untilStarts(1)
     await typed(laptop, 'cancel', old)

@@ -276,8 +276,11 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
         ? [LEFT_FILES_WARNING]
         : []),
     )
+  const recent = findRecentCheckpoint(task)
+  const retryFetches =
+    task.state === 'cancelled' && home?.state === 'kept' && (task.array ?? recent) === undefined
   const first =
-    ((unfetched ?? home)?.files ?? 0) > (checkpoint?.home?.files ?? 0)
+    !retryFetches && ((unfetched ?? home)?.files ?? 0) > (checkpoint?.home?.files ?? 0)
       ? ', and only after `--get` with the other files'
       : ''
   if (checkpoint?.home !== undefined && home?.state !== 'home')
@@ -285,7 +288,6 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
       `its checkpoints came home: ${formatTruncatedList(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them${first}`,
       ...conflictRemarks(checkpoint.home),
     )
-  const recent = findRecentCheckpoint(task)
   if (recent !== undefined)
     remarks.push(
       `its newest checkpoint ${recent} is from the last seconds and may be incomplete, so only \`populi files ${taskId} --get\` brings it`,

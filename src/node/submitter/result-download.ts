@@ -275,8 +275,11 @@ function chooseStateWithoutDownload(record: TaskRecord, isAsked: boolean): 'home
   // A cancel skips the download, so that the prompt returns at once. Small results still come after Ctrl-C, because the command may have saved its work, and from a server, which ends in no other way.
   const cancelledMax =
     isInterrupted === true || hasEndlessAttempts(record) ? LIMITS.interruptedResultsBytesMax : -1
-  // A command with checkpoints that exits with 0 has saved its work, and its logs belong to those checkpoints.
-  const hasSaved = outcome.exitCode === 0 && uploadedFolderOf(work)?.checkpoint !== undefined
+  // A command with checkpoints that handles SIGTERM has saved its work, and its logs belong to those checkpoints. Codes from 128 stand for signals.
+  const hasSaved =
+    outcome.exitCode !== undefined &&
+    outcome.exitCode < 128 &&
+    uploadedFolderOf(work)?.checkpoint !== undefined
   const isKept =
     bytes > (outcome.cause === 'cancelled' && !hasSaved ? cancelledMax : LIMITS.resultDownloadBytesMax)
   return isKept && !isAsked && uploadedFolderOf(work)?.shared === undefined ? 'kept' : undefined

@@ -338,7 +338,7 @@ export class WorkerCopies {
     const completeUntilMs =
       hasExited || hasSaved
         ? Date.now() + LIMITS.checkpointSettledMs
-        : (statIfExists(workspace.stateFile('alive'))?.mtimeMs ?? 0)
+        : Math.max(statIfExists(workspace.stateFile('alive'))?.mtimeMs ?? 0, saving?.termUnixMs ?? 0)
     const named = [
       ...(saving ? listRecentCheckpoints({ folder, entries }, saving.below, completeUntilMs) : []),
       ...writtenBeside(workspace, before.beganMs),
