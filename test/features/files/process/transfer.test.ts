@@ -296,9 +296,10 @@ describe('a copy to a path of the user', () => {
     write(pair.folder, { locked: 'a', shared: 'b' })
     chmodSync(join(pair.folder, 'locked'), 0o444)
     chmodSync(join(pair.folder, 'shared'), 0o640)
+    mkdirSync(join(pair.folder, 'empty'), 0o750)
     const { warnings } = await pair.copy(await pair.offer({ kind: 'path', path: pair.folder }), to)
     expect(['locked', 'shared'].map((name) => lstatSync(join(to, name)).mode & 0o777)).toEqual([0o444, 0o600])
-    expect(warnings).toEqual(['groups are not copied, so only the owner may use these paths: shared'])
+    expect(warnings).toEqual(['groups are not copied, so only the owner may use these paths: empty, shared'])
   })
 
   test('of a folder keeps the other files that are there', async () => {

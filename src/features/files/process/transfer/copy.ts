@@ -84,7 +84,13 @@ export async function copyTree(
   const unchanged = sizeOf(told.placed.entries).files - changed.length
   const { skipped = [] } = told.about ?? {}
   const changedPaths = changed.map(({ path }) => path)
-  const touched = new Set([...changedPaths, ...ancestorFoldersOf(changedPaths)])
+  const filled = ancestorFoldersOf(
+    told.placed.entries.flatMap(({ kind, path }) => (kind === 'folder' ? [] : path)),
+  )
+  const empty = told.placed.entries.flatMap(({ kind, path }) =>
+    kind === 'folder' && !filled.has(path) ? path : [],
+  )
+  const touched = new Set([...changedPaths, ...ancestorFoldersOf(changedPaths), ...empty])
   const ifChanged = (paths: readonly string[] = []): string[] => paths.filter((path) => touched.has(path))
   const warnings = formatPathsByCause({
     'these links lead out of the folder, so they were copied with their content': ifChanged(
