@@ -27,7 +27,10 @@ beforeAll(async () => {
     laptop: { VOX_MESH_DEVICE_CLASS: 'laptop' },
     nas: { POPULI_NODE_ROLE: 'production' },
   }
-  mesh = await TestMesh.form(['nas', 'laptop', 'desk'], (name) => kinds[name] ?? {})
+  mesh = await TestMesh.form(['nas', 'laptop', 'desk'], (name) => ({
+    POPULI_PLACEMENT_GROUPS: 'true',
+    ...kinds[name],
+  }))
   nas = mesh.get('nas')
   laptop = mesh.get('laptop')
   desk = mesh.get('desk')
@@ -326,6 +329,27 @@ it(
 
     await untilTask(laptop, evaluation, { state: 'completed' })
     expect((await typed(laptop, 'logs', evaluation)).out).toBe('new\n')
+  },
+)
+
+it.each([
+  ['an array', ['--array', '1-2%1']],
+  ['a group', ['--machines', '2']],
+])(
+  '3 real nodes: a step that is queued while its keeper is away gets what %s has rewritten',
+  async (_, options) => {
+    const first = await submit(['--files'], 'echo old > model')
+    await typed(laptop, 'wait', first)
+    const wake = sleeps(nas)
+    const step = async (...args: string[]) =>
+      (await typed(laptop, 'submit', '--files', '--keeper', 'nas', ...args)).out.trim()
+    const second = await step(...options, '--', 'sh', '-c', 'echo new > model')
+    const third = await step('--after', `${first},${second}`, '--', 'cp', 'model', 'report')
+    wake()
+    await untilConnected(mesh.nodes)
+
+    expect(await typed(laptop, 'wait', third)).toMatchObject({ code: 0 })
+    expect(await read('report')).toBe('new\n')
   },
 )
 

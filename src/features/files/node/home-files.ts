@@ -366,13 +366,19 @@ function originOf(
   }
 }
 
+/** Each round of a group gives its ranks the next ids, and it is not known beforehand which round will deliver the results. */
+const GROUP_IDS_MAX = (LIMITS.groupRoundsMax + LIMITS.taskAttemptsMax) * LIMITS.groupMachinesMax
+
 /** Returns inclusive id ranges that cover the tasks, their array members or group ranks, and their `--after` dependencies. */
 function rangesOf(tasks: readonly TaskView[]): readonly (readonly [number, number])[] {
-  const ranges = tasks.flatMap(({ taskId, folder, array, members = [] }) => [
-    ...(folder?.after ?? []),
-    [Number(taskId), Number(taskId) + (array?.size ?? 0)] as const,
-    ...members.map((one) => [Number(one.taskId), Number(one.taskId)] as const),
-  ])
+  const ranges = tasks.flatMap(({ taskId, folder, array, members, endedUnixMs }) => {
+    const isOpenGroup = members !== undefined && endedUnixMs === undefined
+    return [
+      ...(folder?.after ?? []),
+      [Number(taskId), Number(taskId) + (isOpenGroup ? GROUP_IDS_MAX : (array?.size ?? 0))] as const,
+      ...(members ?? []).map((one) => [Number(one.taskId), Number(one.taskId)] as const),
+    ]
+  })
   return [...new Map(ranges)].slice(-LIMITS.resultsNeededTasksMax)
 }
 

@@ -11,6 +11,7 @@ import {
   restartsAlways,
   type TaskId,
 } from '../../../base/index.ts'
+import { countNumbersInRanges } from '../../../base/values/index.ts'
 import { supportsProtocolFeature } from '../../../membership/index.ts'
 import { CORE_CALLS, type RunRequest, type TaskView } from '../../../node/control/index.ts'
 import {
@@ -72,6 +73,16 @@ export function describeKeeperCandidate({ node, registry }: Host, peer: PeerId):
     isAdmin: registry.isAdmin(peer),
     isThere: self || (status === 'alive' && node.membership.isThere(peer)),
     adminState: node.orders.adminState(peer),
+  }
+}
+
+/** Until its keeper has reported a task, only the request shows that it is an array or group, whose members make its results. */
+function withRequestedMembers(task: TaskView, { request }: HandOverRecord): TaskView {
+  const size = request?.array && countNumbersInRanges(request.array.indices)
+  return {
+    ...task,
+    ...(size && { array: task.array ?? { size, completed: 0, failed: 0, unfinished: 0 } }),
+    ...(request?.machines && { members: task.members ?? [] }),
   }
 }
 
@@ -211,7 +222,12 @@ export class HandOverStarter {
     const find = async ({ taskId, anyEnd }: Omit<Dependency, 'peer' | 'task'>): Promise<Dependency> => {
       const entry = handOvers.get(taskId)
       if (entry !== undefined && entry.state !== 'over')
-        return { taskId, anyEnd, peer: entry.keeper.peer, task: handOvers.viewOf(entry) }
+        return {
+          taskId,
+          anyEnd,
+          peer: entry.keeper.peer,
+          task: withRequestedMembers(handOvers.viewOf(entry), entry),
+        }
       const { holder } = await anywhere.mesh.locate(taskId)
       if (holder === undefined) throw new CodedError('task.unknown', { taskId })
       const { task } = holder
