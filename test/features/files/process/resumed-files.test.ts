@@ -10,6 +10,13 @@ test.for<[string, string[], string[], string[], RegExp]>([
   ['gives way to its complete version', ['last'], ['last'], ['last complete'], /earlier ones.*ck.last/],
   ['gives way to its predecessor', ['e9'], ['e10'], ['e9 complete'], /earlier ones.*ck.e10/],
   ['gives way with its whole folder', ['s1/a'], ['s2/a', 's2/b.tmp'], ['s1/a complete'], /earlier ones/],
+  [
+    'is used beside that of another run',
+    ['seed1'],
+    ['seed2'],
+    ['seed1 complete', 'seed2 recent'],
+    /no earlier one/,
+  ],
 ])('a checkpoint from just before a reboot %s', async ([, complete, recent, expected, warning]) => {
   const root = mkdtempSync(join(tmpdir(), 'resumed-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
@@ -19,7 +26,8 @@ test.for<[string, string[], string[], string[], RegExp]>([
       mkdirSync(dirname(path), { recursive: true })
       writeFileSync(path, kind)
     }
-  cpSync(`${copy}/ck/config`, `${folder}/ck/config`, { preserveTimestamps: true })
+  const isOwn = (path: string) => !path.endsWith('seed1')
+  cpSync(copy, folder, { recursive: true, force: false, preserveTimestamps: true, filter: isOwn })
 
   const warnings = await restoreRecentCheckpoints(copy, { folder, entries: walk(folder), deleted: [] }, 'ck')
 

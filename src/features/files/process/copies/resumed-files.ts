@@ -55,7 +55,8 @@ export async function restoreRecentCheckpoints(
   const root = join(folder, below)
   const restored = statIfExists(root)?.isDirectory() ? walk(root).filter(isFile) : []
   const byPath = new Map(restored.map((entry) => [`${below}/${entry.path}`, entry]))
-  const series = new Set([...byPath.keys()].map(seriesOf))
+  // Only paths that this task has written count: `seed1.pt` of another run does not precede `seed2.pt`.
+  const series = new Set(left.entries.flatMap(({ path }) => (byPath.has(path) ? seriesOf(path) : [])))
   const recent = left.entries
     .filter(isFile)
     .filter((entry) => {
@@ -74,7 +75,7 @@ export async function restoreRecentCheckpoints(
   const used = recent.filter(isUsed)
   for (const path of used) await cp(join(left.folder, path), join(folder, path), { preserveTimestamps: true })
   return formatPathsByCause({
-    'these checkpoints were written just before the interruption and may be incomplete, but there is no earlier one':
+    'these checkpoints were written just before the interruption and may be incomplete, but the task has made no earlier one':
       used,
     'these checkpoints were written just before the interruption and may be incomplete, so the command gets the earlier ones':
       recent.filter((path) => !isUsed(path)),
