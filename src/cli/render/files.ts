@@ -171,6 +171,8 @@ const LOST: Readonly<Record<string, string>> = {
   mode: 'folders arrive writable, and files arrive readable and without setuid or setgid',
   pipe: 'named pipes are not downloaded',
 }
+/** Unlike a cache, these folders hold no state of a server. */
+const INSTALLED_CODE = /(^|\/)(\.?venv|node_modules|__pycache__)$/
 const LEFT_FILES_WARNING =
   'warning: until then, other tasks from this folder run without those files, also tasks that already wait'
 const STAYS: Readonly<Record<string, string>> = {
@@ -259,7 +261,7 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
       return [
         `warning: ${printable(path)} is never downloaded, and a later task may start without it; keep a server's repository in a named path (\`--path\`)`,
       ]
-    if (task.restartsAlways && because === 'machine')
+    if (task.restartsAlways && because === 'machine' && !INSTALLED_CODE.test(path))
       return [
         `warning: ${printable(path)} is never downloaded, so a later task may start without it or with an old one, whatever you do in this folder; keep a server's state elsewhere`,
       ]

@@ -77,7 +77,7 @@ export function warnAboutOpenTasks(
     )?.taskId
   return [
     orphan &&
-      `the keeper of task ${orphan.taskId} was lost, so the files of that task were not downloaded, and this task starts without them unless you have copied them here; to continue from them, cancel this one, copy them as \`populi files ${orphan.taskId} --on ${orphan.orphaned?.worker ?? 'WORKER'}\` says, and start it again`,
+      `the keeper of task ${orphan.taskId} was lost, so this task gets only those of its files that you have fetched or copied here; if its worker still exists and you need the rest, cancel this one, copy them as \`populi files ${orphan.taskId} --on ${orphan.orphaned?.worker ?? 'WORKER'}\` says, and start it again`,
     resumed &&
       `the task starts without the files that task ${resumed} has left on its worker${resumes ? ', except the checkpoints in this folder, which may be older' : ''}; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`populi files ${resumed} --delete\` discards them`,
     arrived &&
