@@ -29,7 +29,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
       group: 'tasks',
       summary: 'submit a task again, or the failed members of an array',
       description:
-        'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. Secrets are read again from this shell, their env file or the store.',
+        'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. The results of the tasks that the old one came after still replace newer files. Secrets are read again from this shell, their env file or the store.',
       examples: ['populi retry 4711', 'populi retry --failed 4711'],
       run: async (options, [id = '']) => {
         const { failed: onlyFailed = false, force } = options

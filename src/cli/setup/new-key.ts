@@ -69,7 +69,7 @@ async function archiveAndSetUp(cli: Cli, setUp: () => Promise<void>): Promise<vo
   if (moved === undefined) return setUp()
   try {
     await cli.say(
-      `The former data of this machine are in ${moved.path}. They contain its former key, so delete them when you need nothing of them.\n`,
+      `The former data of this machine are in ${moved.path}. They contain its former key, so delete them when you need nothing of them. Results and data of servers that were not downloaded are in its folder \`files\`.\n`,
     )
     await setUp()
   } catch (thrown) {
