@@ -125,7 +125,13 @@ export class KeeperResultDownloader {
         for (const entry of entries) {
           if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
           const earlier = entry.folder?.home
-          const beside = [...(earlier?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
+          // The user is told to restore a server's files from this list, so it must not name a version that a later download has superseded.
+          const current = earlier?.beside.filter(
+            (old) =>
+              !entry.task.restartsAlways ||
+              !home.beside.some((one) => one.path === old.path && one.task === old.task),
+          )
+          const beside = [...(current ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
           const join = (
             list: 'names' | 'merged' | 'deduplicated' | 'recreated' | 'stale' | 'stayed',
           ): string[] =>
