@@ -133,6 +133,13 @@ it('submit stays on a terminal until this machine may sleep', async () => {
   expect(script.err).not.toContain('may sleep now')
 })
 
+it('submit names what was left out also if the command has failed already', async () => {
+  const control = new FakeControl()
+  const folder = { path: '/home/anna/dir', sent: FOLDER }
+  control.submit = async () => ({ ...DONE, state: 'failed', exitCode: 1, folder })
+  expect((await cli(['submit', '--files', 'x'], { control })).err).toMatch(/--with data.*failed/s)
+})
+
 it('submit warns of a laptop that alone decides about leases', async () => {
   const control = new FakeControl()
   control.submit = async () => ({

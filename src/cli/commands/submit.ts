@@ -93,6 +93,10 @@ const watchText = (id: TaskId, { array }: RunRequest): string =>
     ? `\`populi logs -f ${id}\` shows its output`
     : `\`populi wait ${id}\` shows its progress, and \`populi logs --members ${id}\` the output of its members`
 
+async function sayRemarks(cli: Cli, remarks: readonly (string | undefined)[]): Promise<void> {
+  for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
+}
+
 const idLine = (task: TaskView): string => `${task.taskId}\n`
 
 type SubmitOptions = TaskFlags & { readonly after?: Dependencies }
@@ -173,21 +177,24 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
       if (isUnplaced && reservationOf(request.demand?.resources) !== undefined)
         cli.exitCode = exitCodeOfTask(task)
       if (cli.json) return
-      if (task.state === 'failed') return cli.say(`populi: task ${formatTaskEndClause(task)}\n`)
       const { sent } = task.folder ?? {}
-      const remarks = [
+      const aboutInputs = [
         sent && formatUploadSummary(sent, request.folder?.inside),
         sent && formatSnapshotSpaceWarning(sent),
         ...(sent ? formatUploadWarnings(sent, request) : []),
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
+      ]
+      // A command may have failed already, for the lack of these very inputs.
+      if (!isUnplaced) await sayRemarks(cli, aboutInputs)
+      if (task.state === 'failed') return cli.say(`populi: task ${formatTaskEndClause(task)}\n`)
+      await sayRemarks(cli, [
         (await failedDependencyText(cli, request)) ?? keeperText(task, request),
         restartText(task, request),
         volumesText(request),
         await buildNoCheckpointWarning(cli, request, task.taskId),
         // Suggest how to follow the task only on a terminal. Scripts need just the id.
         cli.io.stdout.isTerminal ? watchText(task.taskId, request) : undefined,
-      ]
-      for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
+      ])
       if (!cli.io.stderr.isTerminal) return
       if (task.submitter !== undefined) await followHandOver(cli, task, request)
       else if (sent !== undefined && task.members === undefined) await followFiles(cli, task)
