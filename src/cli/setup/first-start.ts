@@ -268,6 +268,13 @@ async function readFileOrWords(cli: Cli, source: string): Promise<string> {
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
     if ((await import('../../words/index.ts')).looksLikeJoinWords(source)) return source
+    if ((await import('../../contract/index.ts')).findInvitesInText(source).length > 0)
+      throw new CodedError('input.invalid', {
+        field: '--join',
+        got: '(an invite)',
+        accepts:
+          'the invite in a file or, with -, on standard input, because other users can read a command line',
+      })
     const accepts = `three words, a file with an invite, or - for standard input (${describeFileError(cause)})`
     throw new CodedError('input.invalid', { field: '--join', got: path, accepts }, { cause })
   }

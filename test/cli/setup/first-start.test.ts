@@ -313,6 +313,7 @@ test('--no-service: the node runs in the foreground', async () => {
 
 test.each([
   ['both', ['--new', '--join', '-'], 'invalid options "--join --new": expected one of them'],
+  ['an invite, which is a secret,', ['--join', 'populi1.AAAAsecret'], 'invalid --join "(an invite)"'],
   [
     'a missing file',
     ['--join', '/no/such/file'],
