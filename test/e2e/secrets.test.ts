@@ -299,6 +299,7 @@ it('3 real nodes: a schedule stores only the name, and its machine has the value
   await attic.cli(['secret', 'remove', 'D'])
   await desk.cli(['schedule', 'run', 'sync'])
   await expect.poll(() => desk.cli(['schedule', 'show', 'sync'])).toMatch(/failed.*has no secret D/)
+  expect((await typed(attic, 'schedule', 'adopt', 'sync')).err).toMatch(/will fail: .*has no secret D/)
 })
 
 it.each([

@@ -121,6 +121,8 @@ const schedulesSchema = z.lazy(() =>
     plan: optional(planSchema),
     /** In the response to a change: an unreachable machine that missed the change and may be running the schedule on its own. */
     unheardBy: optional(text),
+    /** In the response to `adopt`: why the runs will fail, and what to do. */
+    warning: optional(text),
     /** Present while this node cannot reach a leader. The schedules then come from its local replica. */
     noLeaderSinceUnixMs: absent(unixMsField),
   }),

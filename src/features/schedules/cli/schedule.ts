@@ -257,6 +257,7 @@ async function ask(
   const { noLeaderSinceUnixMs, unheardBy } = view
   await cli.answer({ ...schedule, noLeaderSinceUnixMs, unheardBy }, render)
   await warnOfUndeliveredChange(cli, schedule.name, unheardBy)
+  if (view.warning !== undefined) await cli.say(`populi: warning: ${printable(view.warning)}\n`)
   await sayBlockers(cli, view)
   return schedule
 }

@@ -32,7 +32,7 @@ import {
   findUnreachableAnchor,
 } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { checkScheduleSecretsExist } from './schedule-secrets.ts'
+import { checkScheduleSecretsExist, warnOfMissingSecret } from './schedule-secrets.ts'
 import {
   parseScheduleSettings,
   parseSignedSchedule,
@@ -95,12 +95,13 @@ export class ScheduleRequestHandler {
     const unheard = unheardBy === undefined ? {} : { unheardBy }
     if (request.does === 'remove') return { ...this.view([], true), ...unheard }
     if (!(await this.catchUp())) throw new CodedError('authority.no_leader')
-    return { ...this.viewAfter(request, true), ...unheard }
+    return { ...(await this.viewAfter(request, true)), ...unheard }
   }
 
-  private viewAfter({ does, name }: Change, isCurrent: boolean): SchedulesView {
+  private async viewAfter({ does, name }: Change, isCurrent: boolean): Promise<SchedulesView> {
     const row = this.find(name)
     const view = this.view([row], isCurrent)
+    if (does === 'adopt') return { ...view, ...(await warnOfMissingSecret(this.context, row)) }
     return does === 'add'
       ? { ...view, schedules: view.schedules.map((one) => withNextDueTimes(one, row)) }
       : view

@@ -1,6 +1,7 @@
 /** A schedule stores only the names of its secrets. The machine named by `--on` reads the values from its own store. */
 
 import { z } from 'zod'
+import type { Schedule } from '../../../authority/index.ts'
 import { CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
 import { secretNameSchema } from '../../../node/control/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
@@ -8,6 +9,7 @@ import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import type { ScheduleInput } from '../spec.ts'
 import type { ScheduleContext } from './schedule-context.ts'
+import { parseScheduleSettings } from './schedule-text.ts'
 
 const TIMEOUT_MS = 2000
 
@@ -48,4 +50,18 @@ export async function checkScheduleSecretsExist(
       : (await node.rpc.request(peer, QUERY_MISSING_SECRETS, { names }, TIMEOUT_MS).catch(unanswered)).names
   const name = names.find((one) => missing.includes(one))
   if (name !== undefined) throw new CodedError('secret.unknown', { name, node: nodeId })
+}
+
+/** A machine that has taken over the name of another one lacks its secrets. */
+export async function warnOfMissingSecret(
+  context: ScheduleContext,
+  { versions }: Schedule,
+): Promise<{ warning?: string }> {
+  try {
+    await checkScheduleSecretsExist(context, parseScheduleSettings(versions[0].text))
+    return {}
+  } catch (thrown) {
+    const { message, hint } = toCodedError(thrown).toShape()
+    return { warning: `its runs will fail: ${message}; ${hint}` }
+  }
 }
