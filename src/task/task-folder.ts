@@ -39,12 +39,13 @@ export function mergeDownloadStates(one: DownloadState, other: DownloadState): D
   const more =
     (one.moreBeside ?? 0) + (other.moreBeside ?? 0) + Math.max(0, beside.length - LIMITS.namedPathsMax)
   const refused = [...(one.refused ?? []), ...(other.refused ?? [])].slice(0, LIMITS.namedPathsMax)
-  const join = (list: 'merged' | 'deduplicated' | 'recreated' | 'removed' | 'stale'): string[] =>
+  const join = (list: 'merged' | 'deduplicated' | 'recreated' | 'removed' | 'stale' | 'setAside'): string[] =>
     union(one[list] ?? [], other[list] ?? []).slice(0, LIMITS.placedNamesMax)
   const [merged, deduplicated, recreated] = [join('merged'), join('deduplicated'), join('recreated')]
-  const [removed, stale] = [join('removed'), join('stale')]
+  const [removed, stale, setAside] = [join('removed'), join('stale'), join('setAside')]
   return {
     ...other,
+    ...(setAside.length > 0 && { setAside }),
     ...(stale.length > 0 && { stale }),
     ...(removed.length > 0 && { removed }),
     ...(merged.length > 0 && { merged }),

@@ -107,6 +107,8 @@ const downloadStateSchema = z.object({
   deduplicated: z.array(z.string()).optional(),
   /** Files that were deleted or moved here after the submission, and that the results have brought back. */
   recreated: z.array(z.string()).optional(),
+  /** Where files fetched from another attempt were saved before these results replaced them. */
+  setAside: z.array(z.string()).optional(),
   /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */
   stale: z.array(z.string()).optional(),
   /** Files that `--delete` has deleted, unless they are also in `stayed`. */

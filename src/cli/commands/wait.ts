@@ -128,8 +128,8 @@ async function listEarlierRemarks(cli: Cli, last: TaskView, told: readonly TaskI
   return steps.flatMap((step) => {
     if (step === undefined || step.partOf !== undefined) return []
     const { warnings = [], home } = step.folder ?? {}
-    const { beside = [], deduplicated, atUnixMs = 0 } = home ?? {}
-    const once = home && deduplicated ? conflictRemarks({ ...home, beside: [] }) : []
+    const { beside = [], deduplicated, setAside, atUnixMs = 0 } = home ?? {}
+    const once = home && (deduplicated ?? setAside) ? conflictRemarks({ ...home, beside: [] }) : []
     const conflict =
       beside.length === 0 || atUnixMs < last.createdUnixMs
         ? []

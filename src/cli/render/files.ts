@@ -200,6 +200,7 @@ export function conflictRemarks({
   merged = [],
   deduplicated = [],
   recreated = [],
+  setAside = [],
   stale = [],
   isFolderReplaced,
 }: DownloadStateView): string[] {
@@ -227,6 +228,10 @@ export function conflictRemarks({
   if (recreated.length > 0)
     remarks.push(
       `the command changed files that were deleted or moved here meanwhile, so they are back: ${formatTruncatedList(recreated)}`,
+    )
+  if (setAside.length > 0)
+    remarks.push(
+      `the task was restarted, and these results replace files that you had fetched from another attempt; those are saved as ${formatTruncatedList(setAside)}`,
     )
   if (stale.length > 0)
     remarks.push(

@@ -349,13 +349,25 @@ export class SubmitterFiles implements ResultDownloadService {
 
 const statAt = (path: string): Stats | undefined => tryOrUndefined(() => statSync(path))
 
+/** The first attempt whose files `attempt` has. On one machine, servers, shared copies and tasks with checkpoints keep their files. */
+function findFirstContinued(record: TaskRecord, attempt: Pick<EarlierAttempt, 'number' | 'peer'>): number {
+  const { checkpoint, shared } = uploadedFolderOf(record.work) ?? {}
+  if ((checkpoint ?? shared) === undefined && !restartsAlways(record.demand.resources)) return attempt.number
+  const elsewhere = record.earlier?.findLast(
+    ({ number, peer }) => number < attempt.number && peer !== attempt.peer,
+  )
+  return (elsewhere?.number ?? 0) + 1
+}
+
 function originOf(
-  { taskId: task, folder, partOf = folder?.snapshot, work }: TaskRecord,
-  attempt: Pick<EarlierAttempt, 'nodeId' | 'leaseId' | 'serial'>,
+  record: TaskRecord,
+  attempt: EarlierAttempt | NonNullable<TaskRecord['attempt']>,
 ): Omit<ResultDownloadRequest, 'execution' | 'from' | 'deletes'> {
-  const { nodeId: node } = attempt
+  const { taskId: task, folder, partOf = folder?.snapshot, work } = record
+  const { nodeId: node, peer, number = record.attempts } = attempt
   return {
     task,
+    attempts: { first: findFirstContinued(record, { number, peer }), last: number },
     partOf,
     ...(folder?.snapshot && { poolCopy: `${uploadedFolderOf(work)?.shared ?? task} ${node}` }),
     // A restarted group must not see the results of its previous round, unless it uses checkpoints.

@@ -25,7 +25,9 @@ export type TaskFilesLocation = Pick<
   TaskRecord,
   'taskId' | 'idempotencyKey' | 'state' | 'work' | 'group' | 'folder'
 > & {
-  readonly attempt?: Pick<Attempt, 'peer' | 'nodeId' | 'started' | 'leaseId' | 'serial'> | undefined
+  readonly attempt?:
+    | Pick<Attempt, 'peer' | 'nodeId' | 'started' | 'number' | 'leaseId' | 'serial'>
+    | undefined
   readonly submitter?: PeerId
   readonly demand?: TaskRecord['demand']
 }
@@ -116,7 +118,7 @@ export function createTaskPathResolver({
         to === posix.resolve(folder, path) &&
         !path.startsWith('../')
       )
-        await client.call('recordCopied', { task: name, folder, to })
+        await client.call('recordCopied', { task: name, attempt: attempt.number, folder, to })
     }
     return { node, path: found + end, onCopiedHere }
   }

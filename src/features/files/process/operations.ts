@@ -121,6 +121,7 @@ export const downloadSummarySchema = z.strictObject({
   /** Text files in which equal lines from the command and from a local writer were kept only once. */
   deduplicated: paths.optional(),
   recreated: paths.optional(),
+  setAside: paths.optional(),
   /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */
   stale: paths.optional(),
   /** Files that `--delete` has deleted, unless they are also in `stayed`. */
@@ -134,6 +135,7 @@ export const downloadSummarySchema = z.strictObject({
 })
 
 const homeRequest = {
+  attempts: z.strictObject({ first: count, last: count }).optional(),
   /** Identifies the folder copy of a pool process, from which results are downloaded repeatedly. */
   poolCopy: z.string().optional(),
   /** The id of the array or group whose later commands get these results as input. */
@@ -342,7 +344,12 @@ export const FILES_PROCESS_OPERATIONS = {
   },
   /** Marks the files that `copy` wrote to `to` as interim results of a running task, so that its later results may overwrite them. */
   recordCopied: {
-    request: z.strictObject({ task: z.string(), folder: z.string(), to: z.string() }),
+    request: z.strictObject({
+      task: z.string(),
+      attempt: count.optional(),
+      folder: z.string(),
+      to: z.string(),
+    }),
     result: z.null(),
   },
   copy: {

@@ -121,7 +121,8 @@ export class KeeperResultDownloader {
           hasNewResults(one) ||
           (one.state === 'kept' &&
             (home.beside.length + home.stayed.length > 0 ||
-              (home.merged ?? home.deduplicated ?? home.recreated ?? home.stale) !== undefined))
+              (home.merged ?? home.deduplicated ?? home.recreated ?? home.stale ?? home.setAside) !==
+                undefined))
         for (const entry of entries) {
           if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
           const earlier = entry.folder?.home
@@ -133,7 +134,7 @@ export class KeeperResultDownloader {
           )
           const beside = [...(current ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
           const join = (
-            list: 'names' | 'merged' | 'deduplicated' | 'recreated' | 'stale' | 'stayed',
+            list: 'names' | 'merged' | 'deduplicated' | 'recreated' | 'stale' | 'stayed' | 'setAside',
           ): string[] =>
             [...new Set([...(earlier?.[list] ?? []), ...(home[list] ?? [])])].slice(0, LIMITS.placedNamesMax)
           await change(entry.taskId, {
@@ -146,6 +147,7 @@ export class KeeperResultDownloader {
               merged: join('merged'),
               deduplicated: join('deduplicated'),
               recreated: join('recreated'),
+              setAside: join('setAside'),
               stale: join('stale'),
               stayed: join('stayed'),
               isFolderReplaced: earlier?.isFolderReplaced ?? home.isFolderReplaced,

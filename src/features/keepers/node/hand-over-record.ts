@@ -107,6 +107,7 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
   const deduplicated = folder.home?.deduplicated?.filter((path) => isOwn({ path }))
   const stale = folder.home?.stale?.filter((path) => isOwn({ path }))
   const recreated = folder.home?.recreated?.filter((path) => isOwn({ path }))
+  const setAside = folder.home?.setAside?.filter((path) => view.array || ids.some((id) => path.includes(id)))
   const home: DownloadStateView | undefined =
     there?.state !== 'home'
       ? there
@@ -126,6 +127,7 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
             ...(merged?.length && { merged }),
             ...(deduplicated?.length && { deduplicated }),
             ...(stale?.length && { stale }),
+            ...(setAside?.length && { setAside }),
             ...(recreated?.length && { recreated }),
             ...(folder.home?.isFolderReplaced && { isFolderReplaced: true }),
           }

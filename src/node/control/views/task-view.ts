@@ -61,6 +61,8 @@ const downloadStateSchema = z.object({
   deduplicated: optional(list(text)),
   /** Files that were deleted or moved here after the submission, and that the results have brought back. */
   recreated: optional(list(text)),
+  /** Where files fetched from another attempt were saved before these results replaced them. */
+  setAside: optional(list(text)),
   /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */
   stale: optional(list(text)),
   /** Files that `--delete` has deleted, unless they are also in `stayed`. */

@@ -36,6 +36,7 @@ import { downloadTree, withLocalEntryNames } from '../transfer/pull.ts'
 import { DownloadStagingArea } from '../transfer/staging.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
+import { setFetchedVersionsAside } from './fetched-versions.ts'
 import { placeDownloadedResults } from './place-home.ts'
 import { type DeliveredEntries, omitDownloadedChanges, PoolDownloadTracker } from './pool-copies.ts'
 import { ResultBackdater } from './unseen-edits.ts'
@@ -47,7 +48,15 @@ type Target = Pick<ResultDownloadRequest, 'folder' | 'label'>
 type Placing = Target &
   Pick<
     TaskResultMetadata,
-    'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap' | 'folderTimes' | 'topMode' | 'isByRoot'
+    | 'task'
+    | 'attempts'
+    | 'node'
+    | 'deletes'
+    | 'isInterim'
+    | 'mayOverlap'
+    | 'folderTimes'
+    | 'topMode'
+    | 'isByRoot'
   > & {
     readonly order?: number
   }
@@ -177,7 +186,10 @@ export class Downloads {
   }
 
   /** Records manually copied files as interim results of a running task. @param entries the tree that was copied. */
-  recordCopied({ task, folder, to }: FilesOpRequest<'recordCopied'>, entries: readonly Entry[]): null {
+  recordCopied(
+    { task, attempt, folder, to }: FilesOpRequest<'recordCopied'>,
+    entries: readonly Entry[],
+  ): null {
     const root = relative(folder, to)
     const files = entries.filter(({ kind }) => kind === 'file')
     const paths =
@@ -185,6 +197,7 @@ export class Downloads {
     this.store.placed.track(folder, new Map(paths.map((path) => [path, NO_STAMPS])), {
       task: -Number(task),
       node: '',
+      attempt,
     })
     // The log entry lets a later merge know that some of this task's lines are already in the local file.
     const facts = this.describe({ task, folder, label: '', deletes: false, isLayer: false }, randomUUID(), {
@@ -238,6 +251,7 @@ export class Downloads {
       isInterim,
       isLayer,
       mayOverlap: false,
+      ...(request.attempts && { attempts: request.attempts }),
       ...(about?.folderTimes && { folderTimes: about.folderTimes }),
       ...(about?.topMode !== (folder?.tree.about?.topMode ?? about?.topMode) && { topMode: about?.topMode }),
       ...(about?.isByRoot && { isByRoot: true }),
@@ -330,6 +344,10 @@ export class Downloads {
     const resultAt = (path: string) => this.store.placed.of(folder, [path]).get(path)
     const own = -Number(task)
     const deleted = came.deleted.filter((path) => sent.has(path) || resultAt(path)?.task === own)
+    const replaced = [...entries.map(({ path }) => path), ...(deletes ? deleted : [])]
+    const setAside = request.mayOverlap
+      ? setFetchedVersionsAside(request, staging.folder, this.store.placed.of(folder, replaced))
+      : []
     const orders = new Map<number, number>()
     const isSubmittedLater = (id: number): boolean => {
       const order = orders.get(id) ?? this.store.log.ofTasks(folder, [[id, id]])[0]?.order ?? 0
@@ -436,10 +454,15 @@ export class Downloads {
         ...(request.order && wasMadeAfter(folder, request.order) && { isFolderReplaced: true }),
         ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }),
         ...(deduplicated.length > 0 && { deduplicated: deduplicated.slice(0, LIMITS.placedNamesMax) }),
+        ...(setAside.length > 0 && { setAside: setAside.slice(0, LIMITS.placedNamesMax) }),
         ...(back.length > 0 && { recreated: back.slice(0, LIMITS.placedNamesMax) }),
       }
     } finally {
-      this.store.placed.track(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })
+      this.store.placed.track(folder, placed, {
+        task: (isInterim ? own : Number(task)) || 0,
+        node,
+        attempt: request.attempts?.last,
+      })
       // Track merged files without a worker version: they contain other writers' lines, so no single task's result may replace them.
       if (joint.size > 0) this.store.placed.track(folder, joint, { task: Number(task) || 0, node })
     }

@@ -16,6 +16,7 @@ interface PlacedResult {
   /** The id of the task, negated for a file that was fetched before the task had succeeded. */
   readonly task: number
   readonly node: string
+  readonly attempt?: number | undefined
   /** The result arrived after the latest snapshot of its folder was taken. */
   readonly isNew?: boolean
 }
@@ -58,7 +59,7 @@ export class DownloadedResultIndex {
   track(
     folder: string,
     placed: ReadonlyMap<string, FileStamps>,
-    by: Pick<PlacedResult, 'task' | 'node'>,
+    by: Pick<PlacedResult, 'task' | 'node' | 'attempt'>,
   ): void {
     const results = Array.from(placed, ([path, origin]): [string, PlacedResult] => {
       const now = statIfExists(join(folder, path))

@@ -110,6 +110,8 @@ export const resultSchema = z.object({
   isLayer: z.boolean(),
   isInterim: z.boolean(),
   mayOverlap: z.boolean(),
+  /** Attempt `last` made the result, and had the files of the attempts since `first`. */
+  attempts: z.object({ first: number, last: number }).optional(),
   /** For a pool's results: the folder copy that they came from (see `../placing/pool-copies.ts`). */
   poolCopy: z.string().optional(),
   /** `seen` is a manifest of the file versions that the command started with. `hashes` adds SHA-256 where `stat` values are not enough. */

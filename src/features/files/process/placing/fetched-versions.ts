@@ -1,0 +1,42 @@
+/** Saves files that were fetched from one attempt of a task, before the results of an attempt that never had them replace them. */
+
+import { constants, copyFileSync, linkSync, mkdirSync, mkdtempSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { tryOrUndefined } from '../../../../base/index.ts'
+import { statIfExists } from '../disk.ts'
+import { isUneditedResult, type PlacedResultsByPath } from '../store/placed-results.ts'
+import type { TaskResultMetadata } from '../store/result-log.ts'
+import { compareFileContents } from './versions.ts'
+
+/**
+ * The versions go into a new folder, because a pattern such as `runs/*.json` would also match them next to the results.
+ * @param placed the earlier downloads at the paths that are about to be replaced or deleted.
+ * @returns the paths of the saved versions, relative to `folder`.
+ */
+export function setFetchedVersionsAside(
+  { task, attempts, folder }: Pick<TaskResultMetadata, 'task' | 'attempts'> & { readonly folder: string },
+  staging: string,
+  placed: PlacedResultsByPath,
+): string[] {
+  if (attempts === undefined) return []
+  let aside: string | undefined
+  return [...placed].flatMap(([path, fetched]) => {
+    const { attempt = attempts.last } = fetched
+    if (fetched.task !== -Number(task) || (attempts.first <= attempt && attempt <= attempts.last)) return []
+    const [here, result] = [join(folder, path), join(staging, path)]
+    const now = tryOrUndefined(() => statIfExists(here))
+    // A second link keeps the content, and an interrupted download may have made it.
+    if (now?.isFile() !== true || now.nlink > 1 || !isUneditedResult(fetched, now)) return []
+    const relation = tryOrUndefined(() => compareFileContents(here, result))
+    if (relation === 'same' || relation === 'beginning_of_result') return []
+    aside ??= mkdtempSync(join(folder, `fetched-${task}-`))
+    const to = join(aside, path)
+    mkdirSync(dirname(to), { recursive: true })
+    try {
+      linkSync(here, to)
+    } catch {
+      copyFileSync(here, to, constants.COPYFILE_FICLONE)
+    }
+    return relative(folder, to)
+  })
+}
