@@ -98,6 +98,7 @@ export { type EmbeddableNode, startNode } from './start-node.ts'
 export { addRunningMembers } from './submitter/array-members.ts'
 export { parseKnownReason } from './submitter/candidates.ts'
 export { describeTaskState } from './submitter/explaining.ts'
+export { withArrayLine } from './submitter/member-task.ts'
 export { buildBatchTaskFields, type NewTask } from './submitter/new-task.ts'
 export { PlacementQueue } from './submitter/placement-queue.ts'
 export {

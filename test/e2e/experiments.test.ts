@@ -66,6 +66,13 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     expect(out).toBe('results.csv\n1 2 3 4 5 6')
   })
 
+  it('one member of --each is retried with its line', async () => {
+    const out = await user.out(`printf 'a\\nb\\n' > names; echo first > a
+      id=$(${S} --each names -- cp {} {}.out); populi wait -q $id || echo second > b
+      populi wait -q $(populi retry $((id + 2))); cat *.out`)
+    expect(out).toBe('first\nsecond')
+  })
+
   it('a report that does not wait for a sweep from its folder is warned', async () => {
     const sweep = await user.out(`${S} --array 1-2 -- sh -c '${until('go')}'`)
     const warning = `the array ${sweep} from this folder has not ended`

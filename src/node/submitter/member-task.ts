@@ -25,7 +25,7 @@ export function buildArrayMemberTask(
   const array = present(whole.array, 'the members of an array')
   const index = arrayIndexAt(array, position)
   const machine = array.machines?.[index - 1]
-  const command = withLine(
+  const command = withArrayLine(
     present(commandOf(whole.work), 'the command of an array'),
     array.lines?.[index - 1],
     index,
@@ -62,12 +62,14 @@ export function buildArrayMemberTask(
 }
 
 /** Substitutes the array member's input line into the command. Without a placeholder, appends it as the last argument, like `xargs`. */
-function withLine(command: Command, line: string | undefined, index: number): Command {
+export function withArrayLine<Whole extends Pick<Command, 'env'> & { readonly argv: readonly string[] }>(
+  command: Whole,
+  line: string | undefined,
+  index: number,
+): Whole {
   if (line === undefined) return command
-  const [program, ...rest] = command.argv
-  const filled = (word: string): string => expandPlaceholders(word, line, index)
-  const argv: Command['argv'] = command.argv.some(hasPlaceholder)
-    ? [filled(program), ...rest.map(filled)]
-    : [program, ...rest, line]
+  const argv = command.argv.some(hasPlaceholder)
+    ? command.argv.map((word) => expandPlaceholders(word, line, index))
+    : [...command.argv, line]
   return { ...command, argv, env: { ...command.env, POPULI_ARRAY_LINE: line } }
 }

@@ -10,7 +10,7 @@ import {
   type RunRequest,
   type TaskView,
 } from '../../../node/control/index.ts'
-import { type Host, resumesWithLeftFiles, sleep } from '../../../node/index.ts'
+import { type Host, resumesWithLeftFiles, sleep, withArrayLine } from '../../../node/index.ts'
 import { withLateResultsWarning } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
@@ -281,12 +281,13 @@ export class KeeperTaskCallProxy {
       { ...own, ...index },
     ]
     const { handOvers } = this.init
-    const typed = [...handOvers.all(), this.findHandOver(taskId)].findLast(
-      (entry) =>
-        entry?.request &&
-        entry.folder?.path === folder &&
-        isDeepStrictEqual(commandOf(entry.request), commandOf(repeated)),
-    )?.request
+    const member = Number(index[INDEX])
+    const typed = [...handOvers.all(), this.findHandOver(taskId)]
+      .flatMap((entry) => (entry?.request && entry.folder?.path === folder ? entry.request : []))
+      .map((request) =>
+        array ? request : withArrayLine(request, request.array?.lines?.[member - 1], member),
+      )
+      .findLast((request) => isDeepStrictEqual(commandOf(request), commandOf(repeated)))
     if (typed === undefined)
       throw new CodedError('task.no_retry', { taskId, why: 'this machine no longer has its command' })
     return { ...typed, name, array, env: { ...typed.env, ...index } }
