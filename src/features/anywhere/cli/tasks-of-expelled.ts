@@ -17,6 +17,6 @@ export async function listTasksKeptBy(
   const names = kept.map(({ taskId, name }) => (name === undefined ? taskId : `${taskId} (${name})`))
   return {
     fields: { keptTasks: kept.map(({ taskId }) => taskId) },
-    text: `These tasks of yours lose their keeper and fail, also on other machines: ${formatTruncatedList(names)}. \`populi files ID --on WORKER\` says how to copy what they have made.\n`,
+    text: `These tasks of yours lose their keeper and fail, also on other machines: ${formatTruncatedList(names)}. \`populi files ID --on WORKER\` says how to copy what they have made. On an expelled worker, that stays under files/ in its data directory.\n`,
   }
 }
