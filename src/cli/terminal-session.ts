@@ -6,6 +6,7 @@ import { RunSession } from './commands/run-session.ts'
 import { exitCodeOfTask } from './exit-code.ts'
 import type { RawModeTerminal } from './home-terminal.ts'
 import { type ForwardedStdin, forwardStdinAsStream } from './passed-input.ts'
+import { formatDownloadRemarks } from './render/files.ts'
 import { formatTaskEndClause } from './render/task.ts'
 import { type EscapeAction, interceptEscapeKeys, KeystrokeBuffer } from './typed-keys.ts'
 
@@ -89,6 +90,7 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
       window.close(result.exitCode === undefined)
       if (result.exitCode === undefined || result.mayBeRunning === true)
         await cli.say(`populi: task ${formatTaskEndClause(result)}\n`)
+      for (const remark of formatDownloadRemarks(result)) await cli.say(`populi: ${remark}\n`)
       return exitCodeOfTask(result)
     } catch (thrown) {
       if (left.signal.aborted) {

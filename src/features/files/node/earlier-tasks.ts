@@ -14,6 +14,8 @@ export interface OpenTask {
   readonly orphaned?: { readonly worker: string | undefined } | undefined
   /** It has ended, and its results are not in its folder yet. */
   readonly isArriving?: boolean
+  /** It is a shell or a server that has not ended, so its changes are still in its own copy. */
+  readonly running?: 'shell' | 'server' | undefined
   readonly isUnfinishedArray?: boolean
   readonly checkpoint?: string | undefined
   /** Its keeper or worker has not reported lately, so it may have ended long ago. */
@@ -76,12 +78,16 @@ export function warnAboutOpenTasks(
           : one === newest),
     )?.taskId
   return [
+    warnAboutRunning(
+      open.filter(({ running }) => running === 'shell'),
+      'this command',
+    ),
     orphan &&
       `the keeper of task ${orphan.taskId} was lost, so this task gets only those of its files that you have fetched or copied here; if its worker still exists and you need the rest, cancel this one, copy them as \`populi files ${orphan.taskId} --on ${orphan.orphaned?.worker ?? 'WORKER'}\` says, and start it again`,
     resumed &&
       `the task starts without the files that task ${resumed} has left on its worker${resumes ? ', except the checkpoints in this folder, which may be older' : ''}; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`populi files ${resumed} --delete\` discards them`,
     arrived &&
-      `the results of task ${arrived} arrive late, so this task gets them and can overwrite them, even if you have cleaned the folder or moved files aside before they came; to avoid that, cancel this task and tidy up after \`populi wait ${arrived}\`; \`populi files ${arrived} --to FOLDER\` restores them later too`,
+      `the results of task ${arrived} arrive late, so this task gets them and can overwrite them, even if you have cleaned the folder or moved files aside before they came; only if you did, cancel this task and tidy up after \`populi wait ${arrived}\`; \`populi files ${arrived} --to FOLDER\` restores them later too`,
     sweep &&
       `the array ${sweep} from this folder has not ended, so this task may see only a part of its results; \`populi submit --after ${sweep}\` waits for all`,
     sharing &&
@@ -91,14 +97,22 @@ export function warnAboutOpenTasks(
   ].flatMap((warning) => warning ?? [])
 }
 
-export const warnAboutMissingResults = (open: readonly OpenTask[]): string[] =>
-  open
-    .filter(({ isArriving, isOutOfReach }) => isArriving || isOutOfReach)
-    .slice(-1)
-    .map(
-      ({ taskId }) =>
-        `the copy may lack results of task ${taskId}, which had not arrived when it began; copy again after \`populi wait ${taskId}\``,
-    )
+function warnAboutRunning(open: readonly OpenTask[], reader: string): string | undefined {
+  const { taskId, running } = open.findLast((one) => one.running) ?? {}
+  return (
+    running &&
+    `the ${running} of task ${taskId} works in another copy of this folder, so ${reader} has only those of its changes that \`populi files ${taskId} --get\` has fetched`
+  )
+}
+
+export function warnAboutMissingResults(open: readonly OpenTask[]): string[] {
+  const late = open.findLast(({ isArriving, isOutOfReach }) => isArriving || isOutOfReach)?.taskId
+  return [
+    late &&
+      `the copy may lack results of task ${late}, which had not arrived when it began; copy again after \`populi wait ${late}\``,
+    warnAboutRunning(open, 'the new copy'),
+  ].flatMap((warning) => warning ?? [])
+}
 
 /** Warns of the tasks in `--after` whose files are still on their worker, as after a cancel or a reboot. */
 export const warnAboutLeftFiles = (before: readonly TaskView[], path: string | undefined): string[] =>

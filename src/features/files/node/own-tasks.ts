@@ -2,7 +2,13 @@
 
 import type { PeerId, UnixMs } from '../../../base/index.ts'
 import { buildTaskView, type Host, type Transport } from '../../../node/index.ts'
-import { hasEndlessAttempts, hasLateResults, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
+import {
+  hasEndlessAttempts,
+  hasLateResults,
+  hasTerminal,
+  type TaskRecord,
+  uploadedFolderOf,
+} from '../../../task/index.ts'
 import { areOverlapping } from '../core/index.ts'
 import type { EarlierServer } from './earlier-servers.ts'
 import type { OpenTask } from './earlier-tasks.ts'
@@ -45,6 +51,7 @@ export class OwnTasks {
         isServer,
         arrivesLate,
         isArriving: isEnded,
+        ...(!isEnded && (isServer || hasTerminal(work)) && { running: isServer ? 'server' : 'shell' }),
         isUnfinishedArray: array !== undefined && !isEnded,
         checkpoint,
         isOutOfReach: this.isOutOfReach(record),

@@ -196,6 +196,7 @@ function informFiles(
         isServer,
         arrivesLate,
         isArriving: hasNewResults(entry) || (task.state === 'completed' && task.folder?.home === undefined),
+        running: isServer && task.endedUnixMs === undefined ? 'server' : undefined,
         isUnfinishedArray: (task.array ?? request?.array) !== undefined && task.endedUnixMs === undefined,
         checkpoint,
         isOutOfReach: !isUnsent && (stale.includes(keeper.peer) || !isThere(keeper.peer)),
