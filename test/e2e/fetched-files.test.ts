@@ -1,8 +1,9 @@
-/** Files that were fetched from a running task survive its restart (P11). */
+/** Files that were fetched from a running task give way to its results, and survive its restart (P11). */
 
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { TestMesh } from './support/mesh.ts'
 import { UserShell } from './support/user-shell.ts'
+import { isInstalled, TestWindow } from './support/window.ts'
 
 let mesh: TestMesh
 
@@ -18,6 +19,7 @@ const SCRIPT = `echo 1 > grown
 it.each([
   ['--keeper here', 'files ID --get', ['notes']],
   ['--keeper here', 'cp ID:notes .', ['notes']],
+  ['--keeper nas', 'cp ID:notes .', ['notes']],
   ['--keeper nas --delete', 'files ID --get', ['notes', 'only']],
   ['--keeper here --checkpoint ck', 'files ID --get', []],
 ])('3 real nodes, %s: after `%s` and a restart, %j is set aside', async (options, fetch, aside) => {
@@ -41,3 +43,71 @@ it.each([
     expect(err).toContain(path)
   }
 })
+
+it.each([
+  ['here', 'files $id --get'],
+  ['nas', 'files $id --get'],
+  ['nas', 'cp $((id + 2)):out .'],
+])(
+  '3 real nodes, keeper %s: any member of a shared copy replaces what `%s` has fetched',
+  async (keeper, fetch) => {
+    const user = new UserShell(mesh.get('laptop'))
+    const script = `n=$POPULI_ARRAY_INDEX; mkdir -p out; echo early | tee out/$n
+    until [ -e "$0$n" ]; do sleep 0.1; done; echo final > out/$n`
+    const id = await user.out(
+      `populi submit --files --on desk --keeper ${keeper} --shared-folder --array 1-2%2 -- sh -c '${script}' "$PWD/../go"`,
+    )
+    for (const member of [1, 2]) await user.until(`populi logs ${Number(id) + member}`, /early/)
+
+    const { out, err } = await user.does(`id=${id}; populi ${fetch} >&2; cat out/*
+    touch ../go2; populi wait -q $((id + 2)); touch ../go1; populi wait -q $id; cat out/*
+    populi files $id --to ../stored >&2; diff -r . ../stored`)
+
+    expect(out).toBe('early\nearly\nfinal\nfinal')
+    expect(err).not.toContain('--shared-folder')
+  },
+)
+
+it.skipIf(!isInstalled('tmux'))(
+  '3 real nodes: run and cp name an open shell, and attach names its conflicts',
+  async () => {
+    const laptop = mesh.get('laptop')
+    const user = new UserShell(laptop)
+    const window = await TestWindow.open(mesh.folder, 'shell', laptop.dataDir)
+    onTestFinished(() => window.end())
+    await user.does('echo old > notes')
+    await window.enter(
+      `cd ${user.folder}; $POPULI run -t --files --on nas -- sh -c 'echo fixed | tee notes; read _; read _'`,
+    )
+    await window.shows(/^fixed$/m)
+    await window.press('Enter')
+    await window.type('~d')
+    await window.shows('it stays open')
+
+    const { err } = await user.does('populi run --files --on nas -- true')
+    const id = /the shell of task (\d+)/.exec(err)?.[1]
+    expect((await user.does('populi cp . "nas:$PWD.bak"')).err).toContain(`\`populi files ${id} --get\``)
+    expect(await user.out(`populi files ${id} --get >&2; populi run --files --on nas -- cat notes`)).toBe(
+      'fixed',
+    )
+
+    await user.does('echo mine > notes')
+    await window.enter(`clear; echo again; $POPULI attach ${id}`)
+    await window.shows(/^again\nfixed$/m)
+    await window.press('Enter')
+    await window.shows('notes was changed here as well')
+  },
+)
+
+it.each(['here', 'nas'])(
+  '3 real nodes, keeper %s: a copy of the folder of a running server is warned',
+  async (keeper) => {
+    const user = new UserShell(mesh.get('laptop'))
+    const id = await user.out(
+      `touch data; populi submit --files --on desk --keeper ${keeper} --restart always -- sleep 999`,
+    )
+    const copy = 'populi cp data "nas:$PWD.bak"'
+    expect((await user.does(copy)).err).toContain(`the server of task ${id}`)
+    expect((await user.does(`populi cancel ${id}; ${copy}`)).err).not.toContain('the server of task')
+  },
+)

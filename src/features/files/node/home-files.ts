@@ -349,10 +349,10 @@ export class SubmitterFiles implements ResultDownloadService {
 
 const statAt = (path: string): Stats | undefined => tryOrUndefined(() => statSync(path))
 
-/** The first attempt whose files `attempt` has. On one machine, servers, shared copies and tasks with checkpoints keep their files. */
+/** The first attempt whose files `attempt` has. On one machine, servers and tasks with checkpoints keep their files. */
 function findFirstContinued(record: TaskRecord, attempt: Pick<EarlierAttempt, 'number' | 'peer'>): number {
-  const { checkpoint, shared } = uploadedFolderOf(record.work) ?? {}
-  if ((checkpoint ?? shared) === undefined && !restartsAlways(record.demand.resources)) return attempt.number
+  const checkpoint = uploadedFolderOf(record.work)?.checkpoint
+  if (checkpoint === undefined && !restartsAlways(record.demand.resources)) return attempt.number
   const elsewhere = record.earlier?.findLast(
     ({ number, peer }) => number < attempt.number && peer !== attempt.peer,
   )
@@ -369,6 +369,7 @@ function originOf(
     task,
     attempts: { first: findFirstContinued(record, { number, peer }), last: number },
     partOf,
+    ...(uploadedFolderOf(work)?.shared && record.partOf && { sharedBy: record.partOf }),
     ...(folder?.snapshot && { poolCopy: `${uploadedFolderOf(work)?.shared ?? task} ${node}` }),
     // A restarted group must not see the results of its previous round, unless it uses checkpoints.
     submission: isGroupRankWork(work) && uploadedFolderOf(work)?.checkpoint === undefined ? task : partOf,

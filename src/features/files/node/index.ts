@@ -46,7 +46,12 @@ import { handleSnapshotRequest } from './pool-snapshots.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
 import { TaskInputs } from './task-inputs.ts'
-import { createTaskPathResolver, type TaskFilesLocation, type TaskPathResolver } from './task-paths.ts'
+import {
+  createTaskPathResolver,
+  recordIfCopiedToOwnPath,
+  type TaskFilesLocation,
+  type TaskPathResolver,
+} from './task-paths.ts'
 import { WorkerFiles } from './worker-files.ts'
 
 /** Lets other features transfer single files. The calling feature is responsible for access control. */
@@ -140,8 +145,13 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const inTask: TaskPathResolver = async (name, path, use) => {
     const id = await findTaskIdByName(host.control, name)
     if (id === undefined) return undefined
-    if (submitter.get(id) !== undefined) return pathIn(id, path, use)
-    return host.control.as('node', FILES_CALLS).taskPath(id, { path, use })
+    const [endpoint, task] = await Promise.all([
+      submitter.get(id)
+        ? pathIn(id, path, use)
+        : host.control.as('node', FILES_CALLS).taskPath(id, { path, use }),
+      host.control.as('node', CORE_CALLS).task(id),
+    ])
+    return { ...endpoint, onCopiedHere: (to) => recordIfCopiedToOwnPath(client, task, path, to) }
   }
   const awaitResults = async (path: string): Promise<readonly string[]> => {
     const open = await listOpenTasks(path)

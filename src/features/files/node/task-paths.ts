@@ -2,6 +2,7 @@
 
 import { posix } from 'node:path'
 import { CodedError, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
+import type { TaskDetailView } from '../../../node/control/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import { type Attempt, commandOf, type TaskRecord } from '../../../task/index.ts'
 import type { FilesClient, FilesOpRequest } from '../process/index.ts'
@@ -21,13 +22,8 @@ interface TaskPathsInit {
 }
 
 /** The task fields needed to locate its files, from the submitter's or the worker's journal. `submitter` is set only on the worker. */
-export type TaskFilesLocation = Pick<
-  TaskRecord,
-  'taskId' | 'idempotencyKey' | 'state' | 'work' | 'group' | 'folder'
-> & {
-  readonly attempt?:
-    | Pick<Attempt, 'peer' | 'nodeId' | 'started' | 'number' | 'leaseId' | 'serial'>
-    | undefined
+export type TaskFilesLocation = Pick<TaskRecord, 'taskId' | 'idempotencyKey' | 'state' | 'work' | 'group'> & {
+  readonly attempt?: Pick<Attempt, 'peer' | 'nodeId' | 'started' | 'leaseId' | 'serial'> | undefined
   readonly submitter?: PeerId
   readonly demand?: TaskRecord['demand']
 }
@@ -70,7 +66,7 @@ export function createTaskPathResolver({
       throw new CodedError('files.not_running', { taskId: name, state })
     const { peer, nodeId: node } = attempt
     const { files, cwd = '~' } = commandOf(work) ?? {}
-    const isAbsolute = /^(\/|~$|~\/)/.test(typed)
+    const isAbsolute = isOutsideCopy(typed)
     // Refuse paths inside a container: the worker would wrongly resolve them on its host.
     if (record.demand?.resources?.image !== undefined && (isAbsolute || files === undefined))
       throw new CodedError('container.no_copy', { taskId: name, node })
@@ -109,17 +105,21 @@ export function createTaskPathResolver({
         what: 'path of a task',
         reason: `${found} does not end with ${last}`,
       })
-    // If a running task's file is copied to the matching path in the local folder, record that, so that later results may overwrite it.
-    const onCopiedHere = async (to: string): Promise<void> => {
-      const folder = record.folder?.path
-      if (
-        state === 'running' &&
-        folder !== undefined &&
-        to === posix.resolve(folder, path) &&
-        !path.startsWith('../')
-      )
-        await client.call('recordCopied', { task: name, attempt: attempt.number, folder, to })
-    }
-    return { node, path: found + end, onCopiedHere }
+    return { node, path: found + end }
   }
 }
+
+/** If a running task's file was copied to its own path in the local folder, records that, so that later results may replace it. */
+export async function recordIfCopiedToOwnPath(
+  client: TaskPathsInit['client'],
+  { taskId: task, state, folder, node, attempts: attempt }: TaskDetailView,
+  typed: string,
+  to: string,
+): Promise<void> {
+  const path = posix.join(folder?.inside ?? '', typed)
+  if (state !== 'running' || folder === undefined || isOutsideCopy(typed) || path.startsWith('../')) return
+  if (to === posix.resolve(folder.path, path))
+    await client.call('recordCopied', { task, node: node ?? '', attempt, folder: folder.path, to })
+}
+
+const isOutsideCopy = (typed: string): boolean => /^(\/|~$|~\/)/.test(typed)

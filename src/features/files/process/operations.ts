@@ -135,6 +135,8 @@ export const downloadSummarySchema = z.strictObject({
 })
 
 const homeRequest = {
+  /** The array whose members share the copy. */
+  sharedBy: z.string().optional(),
   attempts: z.strictObject({ first: count, last: count }).optional(),
   /** Identifies the folder copy of a pool process, from which results are downloaded repeatedly. */
   poolCopy: z.string().optional(),
@@ -346,7 +348,8 @@ export const FILES_PROCESS_OPERATIONS = {
   recordCopied: {
     request: z.strictObject({
       task: z.string(),
-      attempt: count.optional(),
+      node: z.string(),
+      attempt: count,
       folder: z.string(),
       to: z.string(),
     }),

@@ -36,7 +36,7 @@ import { downloadTree, withLocalEntryNames } from '../transfer/pull.ts'
 import { DownloadStagingArea } from '../transfer/staging.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
-import { setFetchedVersionsAside } from './fetched-versions.ts'
+import { isOwnInterim, setFetchedVersionsAside } from './fetched-versions.ts'
 import { placeDownloadedResults } from './place-home.ts'
 import { type DeliveredEntries, omitDownloadedChanges, PoolDownloadTracker } from './pool-copies.ts'
 import { ResultBackdater } from './unseen-edits.ts'
@@ -50,6 +50,7 @@ type Placing = Target &
     TaskResultMetadata,
     | 'task'
     | 'attempts'
+    | 'sharedCopy'
     | 'node'
     | 'deletes'
     | 'isInterim'
@@ -187,7 +188,7 @@ export class Downloads {
 
   /** Records manually copied files as interim results of a running task. @param entries the tree that was copied. */
   recordCopied(
-    { task, attempt, folder, to }: FilesOpRequest<'recordCopied'>,
+    { task, node, attempt, folder, to }: FilesOpRequest<'recordCopied'>,
     entries: readonly Entry[],
   ): null {
     const root = relative(folder, to)
@@ -196,7 +197,7 @@ export class Downloads {
       statIfExists(to)?.isDirectory() === true ? files.map(({ path }) => join(root, path)) : [root]
     this.store.placed.track(folder, new Map(paths.map((path) => [path, NO_STAMPS])), {
       task: -Number(task),
-      node: '',
+      node,
       attempt,
     })
     // The log entry lets a later merge know that some of this task's lines are already in the local file.
@@ -243,7 +244,9 @@ export class Downloads {
     return {
       ...seen,
       id,
-      task,
+      // Any member may deliver the final results of a shared copy, so it must find the interim ones without reading the whole array's.
+      task: isInterim && !isLayer ? (request.sharedBy ?? task) : task,
+      ...(request.sharedBy && { sharedCopy: { array: request.sharedBy, basis: about?.basis } }),
       submission: request.submission ?? task,
       order,
       node,
@@ -251,7 +254,7 @@ export class Downloads {
       isInterim,
       isLayer,
       mayOverlap: false,
-      ...(request.attempts && { attempts: request.attempts }),
+      ...(request.attempts && !request.sharedBy && { attempts: request.attempts }),
       ...(about?.folderTimes && { folderTimes: about.folderTimes }),
       ...(about?.topMode !== (folder?.tree.about?.topMode ?? about?.topMode) && { topMode: about?.topMode }),
       ...(about?.isByRoot && { isByRoot: true }),
@@ -269,9 +272,7 @@ export class Downloads {
     const { store } = this
     this.accepting.add(staging.folder)
     const accepted = store.turns.run(folder, async () => {
-      const earlier = facts.poolCopy
-        ? []
-        : store.log.ofTasks(folder, [[Number(facts.task), Number(facts.task)]])
+      const earlier = facts.poolCopy ? [] : this.listEarlier(folder, facts)
       let home = earlier.find(({ id }) => id === facts.id)?.home
       if (home === undefined) {
         const result = {
@@ -303,6 +304,20 @@ export class Downloads {
       return home
     })
     return accepted.finally(() => this.accepting.delete(staging.folder))
+  }
+
+  /** The logged results of the same task, and the interim ones of its shared copy. */
+  private listEarlier(folder: string, { task, node, sharedCopy }: TaskResultMetadata): LoggedResult[] {
+    const ids = [task, sharedCopy?.array ?? []].flat().map(Number)
+    return this.store.log
+      .ofTasks(
+        folder,
+        ids.map((id) => [id, id]),
+      )
+      .filter(
+        (one) =>
+          one.task !== sharedCopy?.array || (one.node === node && one.sharedCopy?.basis === sharedCopy.basis),
+      )
   }
 
   /** Adds downloaded files to the content store. A file that does not fit is later read from the user's folder, if unchanged. */
@@ -342,8 +357,7 @@ export class Downloads {
     const { task, folder, node, deletes, label, isInterim } = request
     const entries = withLocalEntryNames(staging.folder, came.entries, label)
     const resultAt = (path: string) => this.store.placed.of(folder, [path]).get(path)
-    const own = -Number(task)
-    const deleted = came.deleted.filter((path) => sent.has(path) || resultAt(path)?.task === own)
+    const deleted = came.deleted.filter((path) => sent.has(path) || isOwnInterim(resultAt(path), request))
     const replaced = [...entries.map(({ path }) => path), ...(deletes ? deleted : [])]
     const setAside = request.mayOverlap
       ? setFetchedVersionsAside(request, staging.folder, this.store.placed.of(folder, replaced))
@@ -369,16 +383,14 @@ export class Downloads {
       if (isBack && findDatabaseOfJournal(path) === undefined) recreated.push(path)
       if (now?.isFile() !== true) continue
       const result = [resultAt(path)].find((one) => one && isUneditedResult(one, now))
+      const isOwn = isOwnInterim(result, request)
       if (result !== undefined && !came.about?.unseen?.includes(path)) ofOthers.add(path)
       // The local file may be replaced if it is this task's own interim result, or an earlier result that the command saw.
-      if (result?.task === own || (result && isFile(seen) && haveSameStamps(result.origin, seen))) {
+      if (result && (isOwn || (isFile(seen) && haveSameStamps(result.origin, seen)))) {
         const local = { ...fileEntry(now, path, 0), isFresh: false }
         // The command has not seen a later `chmod`.
         const seenMode = isFile(seen) ? modeOf(seen) : modeOf(local) | 0o200
-        sent.set(
-          path,
-          result.task === own && haveSameStamps(result.local, now) ? local : { ...local, mode: seenMode },
-        )
+        sent.set(path, isOwn && haveSameStamps(result.local, now) ? local : { ...local, mode: seenMode })
       }
       // A later command has written the old content again. That is its result, and not the version that this command saw.
       else if (result && isFile(seen) && now.size === seen.size && isSubmittedLater(result.task))
@@ -393,7 +405,7 @@ export class Downloads {
         renameSync(`${staging.folder}.merged`, staged)
         merged.push(path)
       }
-      const isOfOther = result !== undefined && Math.abs(result.task) !== Number(task) && ofOthers.has(path)
+      const isOfOther = result !== undefined && !isOwn && result.task !== Number(task) && ofOthers.has(path)
       if (
         isOfOther &&
         entry.kind === 'file' &&
@@ -411,7 +423,12 @@ export class Downloads {
       )
         recreated.push(path)
       const maker = kind === 'folder' && NUMBERED.test(path) && !sent.has(path) ? resultAt(path) : undefined
-      if (maker && Math.abs(maker.task) !== Number(task) && existsSync(join(folder, path)))
+      if (
+        maker &&
+        !isOwnInterim(maker, request) &&
+        maker.task !== Number(task) &&
+        existsSync(join(folder, path))
+      )
         deduplicated.push(path)
     }
     const [placed, joint] = [new Map<string, FileStamps>(), new Map<string, FileStamps>()]
@@ -459,7 +476,7 @@ export class Downloads {
       }
     } finally {
       this.store.placed.track(folder, placed, {
-        task: (isInterim ? own : Number(task)) || 0,
+        task: (isInterim ? -Number(task) : Number(task)) || 0,
         node,
         attempt: request.attempts?.last,
       })

@@ -1,15 +1,27 @@
-/** Saves files that were fetched from one attempt of a task, before the results of an attempt that never had them replace them. */
+/** What later results do to the files that were fetched from a running task. */
 
 import { constants, copyFileSync, linkSync, mkdirSync, mkdtempSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { tryOrUndefined } from '../../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { statIfExists } from '../disk.ts'
-import { isUneditedResult, type PlacedResultsByPath } from '../store/placed-results.ts'
+import { isUneditedResult, type PlacedResult, type PlacedResultsByPath } from '../store/placed-results.ts'
 import type { TaskResultMetadata } from '../store/result-log.ts'
 import { compareFileContents } from './versions.ts'
 
+/** Whether a file was fetched earlier from the same task, or from the copy that it shares with other members of its array. */
+export function isOwnInterim(
+  placed: PlacedResult | undefined,
+  { task, node, sharedCopy }: Pick<TaskResultMetadata, 'task' | 'node' | 'sharedCopy'>,
+): boolean {
+  if (placed === undefined) return false
+  if (sharedCopy === undefined) return placed.task === -Number(task)
+  const position = -placed.task - Number(sharedCopy.array)
+  return placed.node === node && position >= 0 && position <= LIMITS.arrayMembersMax
+}
+
 /**
- * The versions go into a new folder, because a pattern such as `runs/*.json` would also match them next to the results.
+ * Saves the files from another attempt, before the results of one that never had them replace them.
+ * They go into a new folder, because a pattern such as `runs/*.json` would also match them next to the results.
  * @param placed the earlier downloads at the paths that are about to be replaced or deleted.
  * @returns the paths of the saved versions, relative to `folder`.
  */

@@ -66,7 +66,9 @@ function listDeleted({ deletes, deleted, seen }: LoggedResult): Entry[] {
 function withoutReplaced(results: readonly LoggedResult[]): LoggedResult[] {
   return [...Map.groupBy(results, ({ task }) => task).values()].flatMap((all) => {
     const final = all.filter(({ isLayer, isInterim }) => isLayer && !isInterim)
-    return final.length > 0 ? final : all.slice(-1)
+    return final.length > 0
+      ? final
+      : all.filter(({ task, sharedCopy }) => task !== sharedCopy?.array).slice(-1)
   })
 }
 

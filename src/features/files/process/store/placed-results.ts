@@ -8,7 +8,7 @@ import { hashedName } from '../transfer/blocks.ts'
 import type { Database } from './database.ts'
 
 /** A file, link or folder that was downloaded into the user's folder as a command's result. */
-interface PlacedResult {
+export interface PlacedResult {
   /** The file's `stat` values right after it was written locally. All zero for a folder. */
   readonly local: FileStamps
   /** The `stat` values that the file had on the worker. All zero if unknown. */

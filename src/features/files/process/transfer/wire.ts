@@ -110,6 +110,8 @@ export const resultSchema = z.object({
   isLayer: z.boolean(),
   isInterim: z.boolean(),
   mayOverlap: z.boolean(),
+  /** For results from the copy that the members of an array share: the array, and the tree hash that the copy was filled with. */
+  sharedCopy: z.object({ array: id, basis: z.string().optional() }).optional(),
   /** Attempt `last` made the result, and had the files of the attempts since `first`. */
   attempts: z.object({ first: number, last: number }).optional(),
   /** For a pool's results: the folder copy that they came from (see `../placing/pool-copies.ts`). */
