@@ -8,6 +8,7 @@ import { formatPopuliCommand, printPermissionAdvice } from '../setup/introductio
 import { type NodeReadinessReport, waitUntilReady } from '../setup/readiness.ts'
 import { resolveInviteOrWords } from '../setup/typed-words.ts'
 import { renderEnrolledNode } from './init.ts'
+import { formatLingerAdvice } from './service.ts'
 
 /** The description of `--at`, also for `populi up`. */
 export const INVITER_ADDRESS_HELP =
@@ -76,7 +77,7 @@ async function join(cli: Cli, options: JoinOptions, given: string): Promise<void
     onWait: createJoinRetryReporter(cli),
     ...((on || lend) && { settings }),
   })
-  if (service) await deps.service.install(dataDir)
+  if (service) await cli.say(formatLingerAdvice(cli, await deps.service.install(dataDir)))
   else if (waitReady)
     await deps.startDetached(['up', '--json', '--data-dir', dataDir], nodeLogPath(dataDir), cli.untilEnd)
   const ready = waitReady && (await waitUntilReady(cli, READY_WITHIN_MS))

@@ -91,3 +91,11 @@ it('join --wait-ready fails with its trial task, and does without one on a worke
   expect(out).toContain('Its role allows no trial task.')
   expect(service.calls).toEqual(['install /d'])
 })
+
+it('join --service warns if the service stops at logout', async () => {
+  const service = new FakeService()
+  const view = await service.install('/d')
+  service.install = async () => ({ ...view, startsAtBoot: false })
+  const { err } = await cli(['join', INVITE.invite, '--service'], { deps: { service } })
+  expect(err).toContain('sudo loginctl enable-linger')
+})
