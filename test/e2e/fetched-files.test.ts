@@ -42,6 +42,8 @@ it.each([
     expect(await user.out(`cat ${path}`)).toBe('first')
     expect(err).toContain(path)
   }
+  if (aside.length > 0)
+    expect(await user.out(`populi files ${id} --get --attempt 1`)).toContain('notes.from-')
 })
 
 it.each([

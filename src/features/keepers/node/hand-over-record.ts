@@ -9,6 +9,7 @@ import {
   optional,
   peerIdField,
   runRequestSchema,
+  type TaskDetailView,
   type TaskView,
   taskIdField,
   taskSchema,
@@ -84,7 +85,10 @@ export const withLateResults = (entry: HandOverRecord, isLate: true | undefined)
 })
 
 /** Adapts the keeper's view of a task for this machine: the folder is the local one, and results count only once downloaded. */
-export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, reported: View): View {
+export function toLocalTaskView<View extends TaskView & Pick<TaskDetailView, 'earlierAttempts'>>(
+  entry: HandOverRecord,
+  reported: View,
+): View {
   const { folder, keeper, request } = entry
   // Use the locally stored secret sources, not the keeper's: a retry reads them on this machine, so the keeper must not control them.
   const view = request?.secrets || reported.secrets ? { ...reported, secrets: request?.secrets } : reported
@@ -101,8 +105,8 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
     there !== undefined &&
     (there.files > there.names.length || there.names.some((name) => `${name}/`.startsWith(`${path}/`)))
   const ids: string[] = [entry, view, ...(view.members ?? [])].map(({ taskId }) => taskId)
-  const beside =
-    folder.home?.beside.filter((one) => isOwn(one) && ids.includes(one.task ?? entry.taskId)) ?? []
+  const conflicts = folder.home?.beside.filter((one) => ids.includes(one.task ?? entry.taskId)) ?? []
+  const beside = conflicts.filter(isOwn)
   const merged = folder.home?.merged?.filter((path) => isOwn({ path }))
   const deduplicated = folder.home?.deduplicated?.filter((path) => isOwn({ path }))
   const stale = folder.home?.stale?.filter((path) => isOwn({ path }))
@@ -135,8 +139,24 @@ export function toLocalTaskView<View extends TaskView>(entry: HandOverRecord, re
   return {
     ...view,
     submitter,
+    ...(view.earlierAttempts && {
+      earlierAttempts: view.earlierAttempts.map((one) => ({
+        ...one,
+        home: one.home && withLocalConflicts(one.home, conflicts),
+      })),
+    }),
     folder: { ...view.folder, path: folder.path, home, isCopy: home?.state === 'waiting' },
   }
+}
+
+/** The keeper does not know which files of an earlier attempt have got other names here. */
+function withLocalConflicts(
+  home: DownloadStateView,
+  conflicts: DownloadStateView['beside'],
+): DownloadStateView {
+  const beside = conflicts.filter(({ path }) => home.names.includes(path))
+  const names = home.names.map((name) => beside.findLast(({ path }) => path === name)?.as ?? name)
+  return { ...home, names, beside: [...home.beside, ...beside] }
 }
 
 /** Marks a task as ended locally, without a report from its keeper. */
