@@ -93,7 +93,7 @@ export function warnAboutOpenTasks(
     sharing &&
       `task ${sharing} also saves into ${checkpoint}, so this task may resume from its checkpoints, even if you have cancelled it and deleted ${checkpoint} here; to start from the beginning, use another folder for the checkpoints`,
     away &&
-      `task ${away} from this folder is out of reach; if it has ended, this task can get and overwrite its results, even if you have cancelled it, cleaned the folder or moved files aside since; to avoid that, cancel this task and tidy up after \`populi wait ${away}\``,
+      `task ${away} from this folder is out of reach; if it has ended, this task can get and overwrite its results, even if you have cancelled it, cleaned the folder or moved files aside since; only if you did, cancel this task and tidy up after \`populi wait ${away}\``,
   ].flatMap((warning) => warning ?? [])
 }
 
