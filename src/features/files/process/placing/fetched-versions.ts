@@ -1,4 +1,4 @@
-/** What later results do to the files that were fetched from a running task. */
+/** Decides which interim downloads a result may replace, and backs up those of other attempts. */
 
 import { constants, copyFileSync, linkSync, mkdirSync, mkdtempSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
