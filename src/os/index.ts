@@ -1,6 +1,7 @@
 /** os: everything that the program asks of the operating system beyond the API of Node.js. `linux/` reads the kernel's files, `macos/` asks programs, and `native/` calls the C library. */
 
 export { availableMemoryBytes, readCpuQuotaTimes, usableCores, usableMemoryBytes } from './capacity.ts'
+export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync } from './durable.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
 export { listLockedInodes } from './linux/locks.ts'
