@@ -187,6 +187,14 @@ export const LIMITS = {
   driftRatioMax: 0.1,
   /** How long a boot clock counts as unreliable after it has disagreed with other machines' clocks: long enough to last from one night to the next. */
   clockFaultKeptMs: 48 * 3_600_000,
+  /** How often a node checks whether its wall clock has jumped. A jump adds nothing to the age of stored data. */
+  clockPollMs: 10_000,
+  /** How often a node saves its running time, by which stored data ages. A crash postpones every expiry by at most this. */
+  clockSaveMs: 3_600_000,
+  /** The starts and clock jumps that a node remembers: 90 days with ten a day. The time before them adds nothing to an age. */
+  clockSpansMax: 1000,
+  /** How much of one suspend adds to an age: a night. Its length can come from the hardware clock, which may be wrong. */
+  countedSleepMsMax: 12 * 3_600_000,
 
   // membership
   /** The record in which a node describes itself has about 2 KiB with 16 addresses and all fields. The node refuses to publish a larger one, with `limit.exceeded`. */

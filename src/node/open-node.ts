@@ -8,6 +8,7 @@ import { type MetaStore, type NodeStores, openStores } from '../store/index.ts'
 import { createLogger } from '../telemetry/index.ts'
 import { AuditRecorder } from './audit/audit.ts'
 import { type FullNodeConfig, warnAboutUnusedVariables } from './config/index.ts'
+import { ClockHistory } from './data-dir/clock-history.ts'
 import { eventsPath, readMeshCredential, storePath } from './data-dir/folder.ts'
 import { DataDirWatch } from './data-dir/folder-watch.ts'
 import { EventLog } from './events/event-log.ts'
@@ -30,6 +31,8 @@ export interface OpenNodeResources {
   readonly hooks: HookSet
   readonly isolation: MeshIsolationStatus
   readonly clock: Clock
+  /** Whatever deletes by age asks this, and not the wall clock. */
+  readonly clockHistory: ClockHistory
   readonly scheduler: Scheduler
   readonly random: Random
   readonly logger: Logger
@@ -86,6 +89,8 @@ export async function openNode(
   const scheduler = new SystemScheduler()
   const stopWatch = watch.start(scheduler, fatal)
   lifecycle.onStop(async () => stopWatch())
+  const clockHistory = new ClockHistory({ clock, meta: stores.meta, logger })
+  lifecycle.onStop(clockHistory.start(scheduler))
   const switches = new KillSwitches(dataDir, config)
   const hooks = new HookSet()
   return {
@@ -98,6 +103,7 @@ export async function openNode(
       warnings: () => [...switches.warnings(), ...(hooks.one('absence')?.warnings() ?? [])],
     },
     clock,
+    clockHistory,
     scheduler,
     random: new Random(randomBytes(4).readUInt32LE()),
     logger,

@@ -15,7 +15,7 @@ export interface CachedFolderCopy {
 interface KeptResults {
   readonly id: string
   readonly bytes: number
-  readonly untilUnixMs: number
+  readonly leftMs: number
 }
 
 interface Disk {
@@ -32,10 +32,9 @@ interface Kept {
 /** Picks expired results and, if space is short, idle folder copies to delete. @param copiesMin how many copies to delete even if there is space. */
 export function chooseDeletions(
   { copies, results, disk }: Kept,
-  nowUnixMs: number,
   copiesMin = 0,
 ): { readonly copies: readonly string[]; readonly results: readonly string[] } {
-  const due = results.filter(({ untilUnixMs }) => untilUnixMs <= nowUnixMs)
+  const due = results.filter(({ leftMs }) => leftMs <= 0)
   let excess = excessBytes({ copies, results, disk }) - sizeOf(due)
   const chosen: string[] = []
   const idle = copies.filter(({ isTaken }) => !isTaken).sort((a, b) => a.usedUnixMs - b.usedUnixMs)

@@ -136,6 +136,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const kept = new KeptFilesManager({
     ...parts,
     peers: () => registry.list().map(({ peer }) => peer),
+    clockSpans: host.clockHistory.spans,
     needs: () => taskFiles.needs(),
     openTasks,
     unfinishedTasks: () => [...submitter.unfinished().map(({ task }) => task.taskId), ...offered()],

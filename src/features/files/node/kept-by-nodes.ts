@@ -1,6 +1,6 @@
 /** Manages the folder copies and results stored on nodes: lists them for `populi files`, and periodically deletes this node's expired ones. */
 
-import { type Logger, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
+import { type ClockSpan, type Logger, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import { type EventSink, findInboundAccessError, type Scheduler } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { FilesClient, StoredFilesListing } from '../process/index.ts'
@@ -22,6 +22,7 @@ const MEASURE_AGAIN_MS = 30_000
 interface KeptByNodesInit extends FilePeersInit {
   readonly client: Pick<FilesClient, 'kept' | 'cleanUp' | 'spaceWhenEmpty'>
   readonly rpc: Rpc
+  readonly clockSpans: () => ClockSpan[]
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly events: EventSink
@@ -73,6 +74,7 @@ export class KeptFilesManager {
       unfinished: unfinishedTasks(),
       folders: this.init.foldersInUse?.(),
       copiesMin,
+      clockSpans: this.init.clockSpans(),
     })
     for (const execution of done?.results ?? [])
       events.record({
@@ -99,7 +101,7 @@ export class KeptFilesManager {
   }
 
   private async measure(): Promise<StoredFilesListing> {
-    const kept = await this.init.client.kept()
+    const kept = await this.init.client.kept({ clockSpans: this.init.clockSpans() })
     this.mayGrow = kept.results.length > 0 || kept.copies.some(({ isTaken }) => isTaken)
     this.advertise(kept.roomBytes)
     return kept
@@ -135,13 +137,13 @@ export class KeptFilesManager {
         const of = owner && this.nodes.nameOf(owner)
         return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken }
       }),
-      results: results.map(({ execution, path, files, bytes, sinceUnixMs, untilUnixMs }) => ({
+      results: results.map(({ execution, path, files, bytes, sinceUnixMs, leftMs }) => ({
         taskId: taskIdFromResultsId(execution),
         path,
         files,
         bytes,
         ageMs: since(sinceUnixMs),
-        leftMs: Math.max(0, untilUnixMs - clock.wall()),
+        leftMs,
       })),
       roomBytes,
       ...(stored?.files && { stored }),

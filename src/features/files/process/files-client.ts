@@ -154,8 +154,8 @@ export class FilesClient {
     await this.call('forget', what)
   }
 
-  kept(): Promise<StoredFilesListing> {
-    return this.call('kept', {})
+  kept(request: FilesOpRequest<'kept'>): Promise<StoredFilesListing> {
+    return this.call('kept', request)
   }
 
   /** The free bytes for task files, computed without starting the files process. `undefined` once the node has stored any files. */

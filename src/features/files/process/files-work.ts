@@ -94,7 +94,7 @@ export class FilesOperationRunner {
     settled: ({ folder }) => listSettledCheckpoints(folder, Date.now()),
     keepCheckpoint: (request, running) => this.checkpoints.keep(request, running),
     forget: (what) => this.forget(what),
-    kept: () => this.list(),
+    kept: (request) => this.list(request),
     cleanUp: (request) => this.cleanUp(request),
   }
 
@@ -222,8 +222,8 @@ export class FilesOperationRunner {
     return null
   }
 
-  private async list(): Promise<FilesOpResult<'kept'>> {
-    const kept = await this.kept.list()
+  private async list({ clockSpans = [] }: FilesOpRequest<'kept'>): Promise<FilesOpResult<'kept'>> {
+    const kept = await this.kept.list(clockSpans)
     for (const { id, name, place, usedUnixMs, hasResults } of this.keeperCopies.list())
       kept.copies.push({
         id,
@@ -242,8 +242,9 @@ export class FilesOperationRunner {
   private async cleanUp(request: CleanUpRequest): Promise<CleanUpSummary> {
     this.copies.collectAllBut(request.executions)
     removeUnusedPacks(this.folder, request.unfinished ?? request.tasks)
-    const ofKeeper = await this.keeperCopies.cleanUp(request.folders ?? [], request.copiesMin > 0)
+    const ofKeeper = await this.keeperCopies.cleanUp(request)
     const cleaned = await this.kept.cleanUp(request)
+    this.store.expireResults(request.clockSpans ?? [])
     // Stored results are evicted last, because unlike folder copies they cannot be uploaded again.
     const bytes = this.store.evict(
       cleaned.copies + ofKeeper < request.copiesMin ? Number.POSITIVE_INFINITY : 0,

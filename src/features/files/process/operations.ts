@@ -3,8 +3,11 @@
  * process boundary and parts of them come from other machines.
  */
 import { z } from 'zod'
-import { isErrorCode } from '../../../base/index.ts'
+import { clockSpanSchema, isErrorCode } from '../../../base/index.ts'
 import { gitStateSchema } from './transfer/wire.ts'
+
+/** What ages are measured by. Without it, nothing is old. */
+const clockSpans = z.array(clockSpanSchema).optional()
 
 const ofTask = { task: z.string(), partOf: z.string().optional() }
 
@@ -164,7 +167,7 @@ const keptSchema = z.strictObject({
       path: z.string().optional(),
       ...size,
       sinceUnixMs: count,
-      untilUnixMs: count,
+      leftMs: count,
     }),
   ),
   stored: z.strictObject(size).optional(),
@@ -408,7 +411,7 @@ export const FILES_PROCESS_OPERATIONS = {
     result: z.null(),
   },
   /** Lists the stored folder copies and results. Each `id` is a directory name on disk. */
-  kept: { request: z.strictObject({}), result: keptSchema },
+  kept: { request: z.strictObject({ clockSpans }), result: keptSchema },
   /** Deletes expired files, and evicts copies if space is short. */
   cleanUp: {
     request: z.strictObject({
@@ -423,6 +426,7 @@ export const FILES_PROCESS_OPERATIONS = {
       folders: paths.optional(),
       /** The number of copies to delete even if there is enough free space. */
       copiesMin: count,
+      clockSpans,
     }),
     /** The number and size of the deleted copies, the repositories in them, and the executions whose results expired unfetched. */
     result: z.strictObject({ copies: count, bytes: count, results: paths, repositories: paths }),

@@ -41,6 +41,7 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptFilesManager {
     transport,
     scheduler: life,
     clock: life,
+    clockSpans: () => [],
     logger: silentLogger,
     rpc: new Rpc(transport, life, silentLogger),
     remote: {
@@ -69,9 +70,7 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptFilesManager {
       },
       kept: async () => ({
         copies: [{ id: `${DESK.slice(-12)}-1f`, name: 'thesis', ...size, usedUnixMs: at, isTaken: false }],
-        results: [
-          { id: 'x', execution: '4711-3-secret', ...size, sinceUnixMs: at, untilUnixMs: at + 60_000 },
-        ],
+        results: [{ id: 'x', execution: '4711-3-secret', ...size, sinceUnixMs: at, leftMs: 55_000 }],
         disk: { totalBytes: 100, freeBytes: 50 },
         roomBytes: space,
       }),

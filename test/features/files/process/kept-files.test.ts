@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { LIMITS } from '../../../../src/base/index.ts'
+import { DAY_MS, LIMITS } from '../../../../src/base/index.ts'
 import { TaskFileStorage } from '../../../../src/features/files/process/copies/kept-files.ts'
 
 let folder: string
@@ -32,7 +32,13 @@ function writeCopy(id: string): void {
 
 const exists = (path: string): boolean => existsSync(join(folder, path))
 
-const NOTHING = { executions: [], workspaces: [], tasks: [], copiesMin: 0 }
+const NOTHING = {
+  executions: [],
+  workspaces: [],
+  tasks: [],
+  copiesMin: 0,
+  clockSpans: [{ fromUnixMs: 0, toUnixMs: Date.now() }],
+}
 
 it('lists copies and results with their sizes', async () => {
   write('workspaces/desk-1/thesis/a/notes.md', 'x'.repeat(10_000))
@@ -40,11 +46,11 @@ it('lists copies and results with their sizes', async () => {
   write('workspaces/desk-1/.populi/execution', '4711-3-key')
   write('held/4712-4-key/manifest')
   write('held/4712-4-key/tree/model.pt')
-  const { copies, results, roomBytes } = await kept.list()
+  const { copies, results, roomBytes } = await kept.list([])
   expect(copies).toMatchObject([{ id: 'desk-1', name: 'thesis', files: 3, isTaken: true }])
   expect(copies[0]?.bytes).toBeGreaterThanOrEqual(10_000)
   expect(results).toMatchObject([{ execution: '4712-4-key', files: 1 }])
-  expect(results[0]?.untilUnixMs).toBe((results[0]?.sinceUnixMs ?? 0) + LIMITS.resultsKeptMs)
+  expect(results[0]?.leftMs).toBe(LIMITS.resultsKeptMs)
   expect(roomBytes).toBeGreaterThanOrEqual(0)
 })
 
@@ -58,7 +64,7 @@ it('names the repositories in the copies that it deletes', async () => {
 
 it('a node that never had files keeps nothing', async () => {
   rmSync(folder, { recursive: true })
-  expect(await kept.list()).toMatchObject({ copies: [], results: [] })
+  expect(await kept.list([])).toMatchObject({ copies: [], results: [] })
 })
 
 it('keeps results whose date a full disk has left empty', async () => {
@@ -73,7 +79,8 @@ it('deletes results that nobody has fetched in time, and not the others', async 
     write(`held/${id}/manifest`)
     write(`held/${id}/tree/model.pt`)
   }
-  makeOld('held/1-1-a/manifest', LIMITS.resultsKeptMs + 1000)
+  makeOld('held/1-1-a/manifest', LIMITS.resultsKeptMs + DAY_MS)
+  for (const id of ['2-2-b', '3-3-c']) makeOld(`held/${id}/manifest`, LIMITS.cancelledResultsKeptMs + DAY_MS)
   kept.keepUntil('2-2-b', Date.now() - 1)
   expect((await kept.cleanUp(NOTHING)).results.sort()).toEqual(['1-1-a', '2-2-b'])
   expect(['1-1-a', '2-2-b', '3-3-c'].map((id) => exists(`held/${id}`))).toEqual([false, false, true])
@@ -97,7 +104,16 @@ it('makes room by the copy that has been unused longest, but not while a command
 
 it('deletes the descriptions of sent folders whose tasks are over', async () => {
   for (const id of ['1', '2', '3']) write(`sent/${id}/manifest`)
-  for (const id of ['1', '2']) makeOld(`sent/${id}`, LIMITS.sentFolderUnknownMsMax + 1000)
+  for (const id of ['1', '2']) makeOld(`sent/${id}`, LIMITS.sentFolderUnknownMsMax + DAY_MS)
   await kept.cleanUp({ ...NOTHING, tasks: ['1'] })
   expect(['1', '2', '3'].map((id) => exists(`sent/${id}`))).toEqual([true, false, true])
+})
+
+it('deletes nothing that only the wall clock calls old', async () => {
+  const paths = ['held/1-1-a/manifest', 'held/2-2-b/manifest', 'sent/1', 'checkpoints/1', 'copies/a']
+  for (const path of paths) write(path)
+  for (const path of paths) makeOld(path, 3000 * DAY_MS)
+  kept.keepUntil('2-2-b', 1)
+  await kept.cleanUp({ ...NOTHING, clockSpans: [{ fromUnixMs: Date.now() - 60_000, toUnixMs: Date.now() }] })
+  expect(paths.filter(exists)).toEqual(paths)
 })

@@ -1,9 +1,18 @@
 /** Lists and cleans up what the files process stores: folder copies, results that await download, and manifests of uploaded folders. */
 
-import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { type ClockSpan, LIMITS, measureAge, tryOrUndefined } from '../../../../base/index.ts'
 import { chooseDeletions, freeBytesForTaskFiles, isRepositoryName } from '../../core/index.ts'
 import {
   escapeIdAsFolderName,
@@ -17,7 +26,7 @@ import type { CleanUpRequest, CleanUpSummary, StoredFilesListing } from '../oper
 
 /** The names of a workspace's state folder and of two files in it. They must match the layout in `Workspaces`. */
 const [STATE_FOLDER, HOLDER, NAME] = ['.populi', 'execution', 'name']
-/** A file in a results folder that holds the expiry time. Without it, the results are kept for the default time. */
+/** This file marks the results of a cancelled task. Only versions up to 0.4 read the expiry time in it. */
 const UNTIL = 'until'
 
 export class TaskFileStorage {
@@ -29,7 +38,10 @@ export class TaskFileStorage {
   }
 
   /** @param onRepository is called with the id of a copy and the path of each repository in it. */
-  async list(onRepository?: (id: string, path: string) => void): Promise<StoredFilesListing> {
+  async list(
+    clockSpans: readonly ClockSpan[],
+    onRepository?: (id: string, path: string) => void,
+  ): Promise<StoredFilesListing> {
     mkdirSync(this.folder, { recursive: true })
     const copies: StoredFilesListing['copies'] = []
     for (const id of listFolderIfExists(this.at('workspaces'))) {
@@ -47,36 +59,40 @@ export class TaskFileStorage {
     for (const id of listFolderIfExists(this.at('held'))) {
       const sinceUnixMs = changedAt(this.at('held', id, 'manifest'))
       if (sinceUnixMs === undefined) continue
-      const untilUnixMs = this.untilOf(id) ?? sinceUnixMs + LIMITS.resultsKeptMs
+      const keptMs = existsSync(this.at('held', id, UNTIL))
+        ? LIMITS.cancelledResultsKeptMs
+        : LIMITS.resultsKeptMs
+      const leftMs = Math.max(0, Math.ceil(keptMs - measureAge(clockSpans, sinceUnixMs)))
       const path = this.at('held', id, 'tree')
       const size = await sizeOnDisk(path)
-      results.push({ id, execution: decodeURIComponent(id), path, sinceUnixMs, untilUnixMs, ...size })
+      results.push({ id, execution: decodeURIComponent(id), path, sinceUnixMs, leftMs, ...size })
     }
     const disk = readDiskSpace(this.folder)
     return { copies, results, disk, roomBytes: Math.floor(freeBytesForTaskFiles({ copies, results, disk })) }
   }
 
   /** Deletes expired files, and evicts copies if space is short. */
-  async cleanUp({ workspaces, tasks, copiesMin }: CleanUpRequest): Promise<CleanUpSummary> {
+  async cleanUp({ workspaces, tasks, copiesMin, clockSpans = [] }: CleanUpRequest): Promise<CleanUpSummary> {
+    const ageMs = (stampUnixMs = 0): number => measureAge(clockSpans, stampUnixMs)
     for (const id of listFolderIfExists(this.at('copies')))
-      if ((changedAt(this.at('copies', id)) ?? 0) < Date.now() - LIMITS.reusedRecordsKeptMs)
+      if (ageMs(changedAt(this.at('copies', id))) > LIMITS.reusedRecordsKeptMs)
         rmSync(this.at('copies', id), { recursive: true })
     for (const id of listFolderIfExists(this.at('workspaces'))) {
       const spare = this.at('workspaces', id, STATE_FOLDER, 'spare')
       for (const file of listFolderIfExists(spare).map((name) => join(spare, name)))
-        if (copiesMin > 0 || lstatSync(file).ctimeMs < Date.now() - LIMITS.reusedRecordsKeptMs) rmSync(file)
+        if (copiesMin > 0 || ageMs(lstatSync(file).ctimeMs) > LIMITS.reusedRecordsKeptMs) rmSync(file)
     }
     const sent = new Set(tasks.map(escapeIdAsFolderName))
     for (const kind of ['sent', 'checkpoints'] as const)
       for (const id of listFolderIfExists(this.at(kind)))
-        if (!sent.has(id) && (changedAt(this.at(kind, id)) ?? 0) < Date.now() - LIMITS.sentFolderUnknownMsMax)
+        if (!sent.has(id) && ageMs(changedAt(this.at(kind, id))) > LIMITS.sentFolderUnknownMsMax)
           this.discard(kind, id)
     const repositories: { id: string; path: string }[] = []
-    const kept = await this.list((id, path) => repositories.push({ id, path }))
+    const kept = await this.list(clockSpans, (id, path) => repositories.push({ id, path }))
     // After a lost connection, no execution holds a partly uploaded copy, but the retry still needs it.
     const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
     const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
-    const chosen = chooseDeletions({ ...kept, copies }, Date.now(), copiesMin)
+    const chosen = chooseDeletions({ ...kept, copies }, copiesMin)
     // Check again that each copy is unused: a command may have claimed it while the sizes were measured.
     const gone = copies.filter(({ id }) => chosen.copies.includes(id) && this.holderOf(id) === undefined)
     for (const { id } of gone) this.discard('workspaces', id)
@@ -92,14 +108,9 @@ export class TaskFileStorage {
     }
   }
 
-  /** Overrides the expiry time of an execution's results. Used for cancelled tasks, whose results expire sooner. */
+  /** Marks the results of a cancelled task, which expire sooner. */
   keepUntil(execution: string, unixMs: number): void {
     writeFileSync(this.at('held', escapeIdAsFolderName(execution), UNTIL), String(unixMs))
-  }
-
-  private untilOf(id: string): number | undefined {
-    const text = readNonEmptyText(this.at('held', id, UNTIL))
-    return text === undefined ? undefined : Number(text)
   }
 
   private holderOf(id: string): string | undefined {

@@ -13,7 +13,7 @@
 import { mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, type Stats } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { z } from 'zod'
-import { CodedError, decode, encode, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { CodedError, decode, encode, LIMITS, measureAge, tryOrUndefined } from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
   conflictName,
@@ -168,11 +168,15 @@ export class KeeperCopies {
     })
   }
 
-  /** Deletes expired, unused copies. @param isUrgent also delete recent ones without results, for space or on request. @returns the count. */
-  async cleanUp(inUse: readonly string[], isUrgent: boolean): Promise<number> {
+  /** Deletes expired, unused copies. With `copiesMin`, also recent ones without results. @returns the count. */
+  async cleanUp({
+    folders: inUse = [],
+    copiesMin,
+    clockSpans = [],
+  }: FilesOpRequest<'cleanUp'>): Promise<number> {
     const idle = this.list().filter(({ id, folder, usedUnixMs, hasResults }) => {
-      const keptMs = hasResults ? LIMITS.gatheredResultsKeptMs : isUrgent ? 0 : LIMITS.keeperCopyKeptMs
-      return !inUse.includes(folder) && !inUse.includes(id) && Date.now() - usedUnixMs >= keptMs
+      const keptMs = hasResults ? LIMITS.gatheredResultsKeptMs : copiesMin > 0 ? 0 : LIMITS.keeperCopyKeptMs
+      return !inUse.includes(folder) && !inUse.includes(id) && measureAge(clockSpans, usedUnixMs) >= keptMs
     })
     const bin = join(dirname(this.root), 'deleted')
     if (idle.length > 0) mkdirSync(bin, { recursive: true })

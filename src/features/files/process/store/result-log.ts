@@ -1,7 +1,7 @@
 /** A log of the command results for each folder, in order of arrival. The file contents are in the content store. */
 import type { SQLInputValue } from 'node:sqlite'
 import { z } from 'zod'
-import { bytesSchema, decode, encode, LIMITS } from '../../../../base/index.ts'
+import { bytesSchema, type ClockSpan, decode, encode, LIMITS, measureAge } from '../../../../base/index.ts'
 import { decodeManifest, indexByPath } from '../../core/index.ts'
 import { downloadSummarySchema } from '../operations.ts'
 import type { SentEntry } from '../placing/versions.ts'
@@ -64,13 +64,19 @@ export class ResultLog {
       this.database.query("UPDATE results SET state = 'relayed' WHERE revision = ?", next.revision)
   }
 
-  /** Deletes the rows that exceed the age and count limits. @returns the results that their owners have yet to download. */
+  /** Deletes the results that their owners have not downloaded in time. */
+  expire(clockSpans: readonly ClockSpan[]): void {
+    const pending = this.database.query<{ revision: number; atUnixMs: number }>(
+      "SELECT revision, atUnixMs FROM results WHERE state = 'pending'",
+    )
+    for (const { revision, atUnixMs } of pending)
+      if (measureAge(clockSpans, atUnixMs) > LIMITS.gatheredResultsKeptMs)
+        this.database.query('DELETE FROM results WHERE revision = ?', revision)
+  }
+
+  /** Deletes the rows that exceed the count limits. @returns the results that their owners have yet to download. */
   trim(): LoggedResult[] {
     const { database } = this
-    database.query(
-      "DELETE FROM results WHERE state = 'pending' AND atUnixMs < ?",
-      Date.now() - LIMITS.gatheredResultsKeptMs,
-    )
     database.query(
       "DELETE FROM results WHERE state != 'pending' AND revision <= (SELECT max(revision) FROM results) - ?",
       LIMITS.loggedResultsMax,

@@ -10,7 +10,7 @@
 
 import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { type ClockSpan, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   decodeManifest,
   type Entry,
@@ -123,6 +123,10 @@ export class FolderSnapshotStore {
     const granted = isSmall ? bytes : Math.max(0, Math.min(bytes, this.spaceLeft()))
     if (this.usedBytes !== undefined) this.usedBytes += granted
     return granted
+  }
+
+  expireResults(clockSpans: readonly ClockSpan[]): void {
+    if (existsSync(this.content.root)) this.log.expire(clockSpans)
   }
 
   /** Deletes the oldest content that no task needs until `bytes` fit and `filesMax` files are left. @returns the number of deleted bytes. */
