@@ -11,6 +11,7 @@ import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { SINCE_0_2 } from '../../bootstrap/testbeds/released/releases.ts'
 import { untilLeader } from '../e2e/support/conditions.ts'
 import { Receiver } from '../features/reactions/support.ts'
+import { isShortRun } from '../nightly.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
@@ -43,7 +44,10 @@ const rulesShape = z.looseObject({
   rules: z.array(z.looseObject({ name: z.string(), counts: z.record(z.string(), z.number()) })),
 })
 
-describe.each(SINCE_0_2)('what version $version has stored, after SIGKILL and an upgrade', (release) => {
+/** The default stage has the oldest and the newest writer of these formats. */
+const TESTED = isShortRun ? SINCE_0_2.toSpliced(1, SINCE_0_2.length - 2) : SINCE_0_2
+
+describe.each(TESTED)('what version $version has stored, after SIGKILL and an upgrade', (release) => {
   const phone = new Receiver()
   let released: ReleasedMachines
   /** The submitter and the only voter. */

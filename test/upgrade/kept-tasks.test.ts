@@ -3,12 +3,15 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
-import { SINCE_0_3 } from '../../bootstrap/testbeds/released/releases.ts'
+import { SINCE_0_3, SINCE_0_4 } from '../../bootstrap/testbeds/released/releases.ts'
 import { PATIENT, untilAllSee, untilConnected } from '../e2e/support/conditions.ts'
+import { isShortRun } from '../nightly.ts'
 import type { Machine } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
-describe.each(SINCE_0_3)('3 real nodes: a laptop, its keeper and a worker of version $version', (release) => {
+const TESTED = isShortRun ? SINCE_0_3.slice(0, 1) : SINCE_0_3
+
+describe.each(TESTED)('3 real nodes: a laptop, its keeper and a worker of version $version', (release) => {
   let released: ReleasedMachines
   let desk: Machine
   let laptop: Machine
@@ -57,8 +60,9 @@ describe.each(SINCE_0_3)('3 real nodes: a laptop, its keeper and a worker of ver
     await upgrade(laptop)
     await submit('mixed', 'desk')
     await vi.waitUntil(async () => (await desk.cli(['tasks', 'mixed'])).includes('queued'), PATIENT)
-    for (const line of ['queue mixed --hold', 'submit --keeper desk --array 1-2 --max-failures 1 -- true'])
-      refusals.push(await laptop.cli(line.split(' ')).catch(String))
+    if (!SINCE_0_4.includes(release))
+      for (const line of ['queue mixed --hold', 'submit --keeper desk --array 1-2 --max-failures 1 -- true'])
+        refusals.push(await laptop.cli(line.split(' ')).catch(String))
     await upgrade(desk)
     await desk.cli(['admin', 'maintenance', 'attic', '--off'])
   })
@@ -69,10 +73,11 @@ describe.each(SINCE_0_3)('3 real nodes: a laptop, its keeper and a worker of ver
     expect(JSON.parse(await desk.cli(['tasks', 'ended', '--json']))).toMatchObject([{ state: 'completed' }])
   })
 
-  it('a hold and --max-failures are refused for the old keeper', () => {
-    expect(refusals[0]).toContain('older than 0.4')
-    expect(refusals[1]).toContain('needs an update')
-  })
+  if (!SINCE_0_4.includes(release))
+    it('a hold and --max-failures are refused for the old keeper', () => {
+      expect(refusals[0]).toContain('older than 0.4')
+      expect(refusals[1]).toContain('needs an update')
+    })
 
   it('a task that waited at the keeper has its files and its secret', () => expectResult('kept'))
   it('a task that waited on the laptop has its snapshot and its secret', () => expectResult('snapshot'))

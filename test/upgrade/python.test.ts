@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { PYTHON, pathWithProgram } from '../../bootstrap/python/environment.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
-import { RELEASES, SINCE_0_3 } from '../../bootstrap/testbeds/released/releases.ts'
+import { RELEASES, SINCE_0_3, SINCE_0_4 } from '../../bootstrap/testbeds/released/releases.ts'
 import { untilConnected } from '../e2e/support/conditions.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
@@ -65,10 +65,9 @@ it.runIf(hasPython).each(SINCE_0_3)(
       return promisify(execFile)(PYTHON, ['-B', '-c', POOL], { env, cwd })
     }
 
-    expect(await run()).toEqual({
-      stdout: 'False\n',
-      stderr: expect.stringContaining('older than version 0.4'),
-    })
+    const stdout = SINCE_0_4.includes(release) ? 'True\n' : 'False\n'
+    const stderr = SINCE_0_4.includes(release) ? '' : expect.stringContaining('older than version 0.4')
+    expect(await run()).toEqual({ stdout, stderr })
     await desk.end('SIGTERM')
     desk.install(TODAY)
     await desk.up()
@@ -78,6 +77,6 @@ it.runIf(hasPython).each(SINCE_0_3)(
     const archive = execFileSync('git', ['archive', release.commit, 'bootstrap/python/populi'])
     execFileSync('tar', ['-x', '-C', released.folder], { input: archive })
     env.PYTHONPATH = join(released.folder, 'bootstrap/python')
-    expect((await run()).stdout).toBe('False\n')
+    expect((await run()).stdout).toBe(stdout)
   },
 )

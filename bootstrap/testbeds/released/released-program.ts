@@ -35,6 +35,18 @@ export async function unpackProgram(
   return join(folder, 'src/cli/main.ts')
 }
 
+/**
+ * Bundles an unpacked release with its own build, as its users have it.
+ * @returns the file that starts it.
+ */
+export async function bundleRelease(folder: string): Promise<string> {
+  // Version 0.1 has no bundle.
+  if (!(await exists(join(folder, 'bootstrap/build/program.ts')))) return join(folder, 'src/cli/main.ts')
+  const script = `(await import('./bootstrap/build/program.ts')).bundleProgram(process.cwd() + '/', process.cwd() + '/dist')`
+  await run(process.execPath, ['--input-type=module', '-e', script], { cwd: folder })
+  return join(folder, 'dist/cli/main.js')
+}
+
 async function expectInHistory(version: string, commit: string, repository: string): Promise<void> {
   const git = (...args: string[]) => run('git', args, { cwd: repository })
   const isThere = await git('cat-file', '-e', `${commit}^{commit}`).then(

@@ -22,3 +22,6 @@ export const SINCE_0_2 = RELEASES.filter((release) => !BEFORE_0_2.includes(relea
 /** Version 0.3 adds AMD GPUs, and stores a task history, snapshots, kept tasks and secrets. */
 export const BEFORE_0_3 = RELEASES.filter(({ version }) => /^0\.[12]\./.test(version))
 export const SINCE_0_3 = RELEASES.filter((release) => !BEFORE_0_3.includes(release))
+
+/** Version 0.4 stores file contents and a result log, and its guardian keeps detached tasks running without a node. */
+export const SINCE_0_4 = SINCE_0_3.filter(({ version }) => !version.startsWith('0.3.'))
