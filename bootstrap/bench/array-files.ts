@@ -7,18 +7,16 @@ import { setTimeout as rest } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
-import { rsyncVersion } from './files.ts'
+import { REST_MS, rsyncVersion, syncFileSystem } from './files.ts'
 import { packagedMesh } from './packaged-cluster.ts'
 import { SshServer } from './ssh-server.ts'
 import { median, rounded } from './stats.ts'
 
 const FILES = 500
 const FILE_BYTES = 50_000
-/** Younger files are compared by their content. */
-const REST_MS = 2500
-const PEER_SCRIPT = `rsync -a -e "$1" ./ "$2:$PWD.copy/"
+const PEER_SCRIPT = `rsync -a $3 -e "$1" ./ "$2:$PWD.copy/"
 ls in/*.jpg | $1 "$2" "cd '$PWD.copy' && xargs -P2 -n1 gzip -k"
-rsync -a -e "$1" "$2:$PWD.copy/" ./`
+rsync -a $3 -e "$1" "$2:$PWD.copy/" ./`
 
 type Way = (folder: string, list: string) => Promise<unknown>
 
@@ -28,7 +26,8 @@ async function measure(parent: string, files: number, way: Way): Promise<number>
   const paths = Array.from({ length: files }, (_, at) => `in/${folder.slice(-6)}-${at}.jpg`)
   mkdirSync(join(folder, 'in'))
   for (const path of paths) writeFileSync(join(folder, path), randomBytes(FILE_BYTES))
-  await Promise.all([rest(REST_MS), promisify(execFile)('sync')])
+  syncFileSystem(folder)
+  await rest(REST_MS)
   const begin = performance.now()
   await way(folder, paths.join('\n'))
   const tookMs = Math.round(performance.now() - begin)
@@ -45,22 +44,25 @@ export async function reportArrayFiles(bench: Bench): Promise<Report> {
   const run = (cwd: string, list: string, ...where: string[]): Promise<string> =>
     submitter.cli(['run', '--each', '-', '--on', 'n2', ...where, '--', 'gzip', '-k'], list, cwd)
   const withFiles: Way = (cwd, list) => run(cwd, list, '--files')
-  const byHand: Way = (cwd) =>
-    promisify(execFile)(
-      'sh',
-      ['-ec', PEER_SCRIPT, 'sh', `${ssh?.slice(0, -1).join(' ')}`, `${ssh?.at(-1)}`],
-      { cwd },
-    )
+  const byHand =
+    (flag: string): Way =>
+    (cwd) =>
+      promisify(execFile)(
+        'sh',
+        ['-ec', PEER_SCRIPT, 'sh', `${ssh?.slice(0, -1).join(' ')}`, `${ssh?.at(-1)}`, flag],
+        { cwd },
+      )
   const rounds: number[][] = []
   for (let round = 0; round <= options.rounds; round++) {
     const own = await measure(folder, files, withFiles)
     const plain = await measure(folder, files, (cwd, list) => run(cwd, list, '--cwd', cwd))
     const shared = await measure(folder, files, (cwd, list) => run(cwd, list, '--shared-folder'))
-    const peer = ssh ? await measure(folder, files, byHand) : 0
+    const peer = ssh ? await measure(folder, files, byHand('')) : 0
+    const fsync = ssh ? await measure(folder, files, byHand('--fsync')) : 0
     say(
-      `round ${round}: --files ${own} ms, without ${plain} ms, --shared-folder ${shared} ms${ssh ? `, rsync and ssh ${peer} ms` : ''}`,
+      `round ${round}: --files ${own} ms, without ${plain} ms, --shared-folder ${shared} ms${ssh ? `, rsync and ssh ${peer} ms, with --fsync ${fsync} ms` : ''}`,
     )
-    if (round > 0) rounds.push([own, plain, shared, peer])
+    if (round > 0) rounds.push([own, plain, shared, peer, fsync])
   }
   const middle = (at: number): number => median(rounds.map((round) => round[at] ?? 0))
   const [timeMs, withoutFilesMs] = [middle(0), middle(1)]
@@ -69,12 +71,16 @@ export async function reportArrayFiles(bench: Bench): Promise<Report> {
   say(
     `--files takes ${ratio.withoutFiles} times as long; ${10 * files} files take ${tenfoldMs} ms, ${ratio.tenfold} times as long as ${files}`,
   )
+  const ratioTo = (peerMs: number) => ({
+    time: rounded(timeMs / peerMs),
+    sharedTime: rounded(middle(2) / peerMs),
+  })
   return {
     ours: { files, timeMs, withoutFilesMs, sharedMs: middle(2), tenfoldMs },
-    peer: ssh ? { name: 'rsync', version, timeMs: middle(3) } : null,
+    peer: ssh ? { name: 'rsync', version, timeMs: middle(3), fsync: { timeMs: middle(4) } } : null,
     ratio: {
       ...ratio,
-      ...(ssh && { time: rounded(timeMs / middle(3)), sharedTime: rounded(middle(2) / middle(3)) }),
+      ...(ssh && { ...ratioTo(middle(3)), toFsync: ratioTo(middle(4)) }),
     },
   }
 }

@@ -68,10 +68,12 @@ export class PopuliEnds implements FileEnds {
 export class RsyncEnds implements FileEnds {
   private readonly folder: string
   private readonly ssh: SshServer
+  private readonly flags: readonly string[]
 
-  constructor(folder: string, ssh: SshServer) {
+  constructor(folder: string, ssh: SshServer, ...flags: readonly string[]) {
     this.folder = folder
     this.ssh = ssh
+    this.flags = flags
   }
 
   async transfer(folder: string, place: string): Promise<void> {
@@ -79,7 +81,7 @@ export class RsyncEnds implements FileEnds {
     const [ssh = '', ...options] = this.ssh.argv()
     const host = options.pop()
     const shell = [ssh, ...options].join(' ')
-    const args = ['-a', '-e', shell, `${folder}/`, `${host}:${join(this.folder, place)}/`]
+    const args = ['-a', ...this.flags, '-e', shell, `${folder}/`, `${host}:${join(this.folder, place)}/`]
     const [code] = await once(spawn('rsync', args, { stdio: ['ignore', 'ignore', 'inherit'] }), 'exit')
     if (code !== 0) throw new BenchFailure(`rsync ended with ${code}`)
   }

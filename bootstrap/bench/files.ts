@@ -19,7 +19,7 @@ const FILES_IN_FOLDER = 100
 /** Source code and texts: 4 KiB on average. */
 const SMALL_BYTES_MAX = 8192
 /** Files that were changed within the last two seconds are compared by their content, so a change rests for this long. */
-const REST_MS = 2500
+export const REST_MS = 2500
 
 interface Case {
   readonly name: 'smallFiles' | 'largeFile' | 'unchanged' | 'oneByte' | 'copyAgain'
@@ -73,37 +73,40 @@ type Statistics = Record<Case['name'], number>
 export async function reportFiles({ options, folder, say, started }: Bench): Promise<Report> {
   const ours = await started(new PopuliEnds(join(folder, 'populi')))
   const version = options.peer === undefined ? undefined : rsyncVersion()
-  const peer =
-    version === undefined
-      ? undefined
-      : new RsyncEnds(join(folder, 'rsync'), await started(new SshServer(folder)))
-  const [own, other] = [{} as Statistics, {} as Statistics]
+  const ssh = version === undefined ? undefined : await started(new SshServer(folder))
+  const peers = ssh
+    ? [new RsyncEnds(join(folder, 'rsync'), ssh), new RsyncEnds(join(folder, 'fsync'), ssh, '--fsync')]
+    : []
+  const [own, plain, fsync] = [{} as Statistics, {} as Statistics, {} as Statistics]
   for (const one of CASES) {
     const source = join(folder, one.name)
     mkdirSync(source)
     one.make(source, options.percent / 100)
-    const [ownMs, otherMs] = await measure(
-      one,
-      source,
-      [ours, peer],
-      options.rounds * (one.isShort === true ? SHORT_ROUNDS : 1),
-    )
-    own[one.name] = rounded(median(ownMs ?? []), 0)
-    if (peer !== undefined) other[one.name] = rounded(median(otherMs ?? []), 0)
+    const rounds = options.rounds * (one.isShort === true ? SHORT_ROUNDS : 1)
+    const times = await measure(one, source, [ours, ...peers], rounds)
+    const [ownMs = 0, plainMs = 0, fsyncMs = 0] = times.map((all) => rounded(median(all), 0))
+    own[one.name] = ownMs
+    plain[one.name] = plainMs
+    fsync[one.name] = fsyncMs
     say(
-      `${one.what.padEnd(36)} populi ${own[one.name]} ms${peer === undefined ? '' : `   rsync ${other[one.name]} ms`}`,
+      `${one.what.padEnd(36)} populi ${ownMs} ms${ssh ? `   rsync ${plainMs} ms   rsync --fsync ${fsyncMs} ms` : ''}`,
     )
   }
-  if (peer === undefined) return { ours: own, peer: null, ratio: null }
-  const ratio = Object.fromEntries(CASES.map(({ name }) => [name, rounded(own[name] / other[name])]))
-  return { ours: own, peer: { name: 'rsync', version, ...other }, ratio }
+  if (ssh === undefined) return { ours: own, peer: null, ratio: null }
+  const ratioTo = (peer: Statistics) =>
+    Object.fromEntries(CASES.map(({ name }) => [name, rounded(own[name] / peer[name])]))
+  return {
+    ours: own,
+    peer: { name: 'rsync', version, ...plain, fsync },
+    ratio: { ...ratioTo(plain), toFsync: ratioTo(fsync) },
+  }
 }
 
 /** @returns the times of each contestant in milliseconds. The first round does not count: it fills the caches and compiles the programs. */
 async function measure(
   { name, change, way }: Case,
   source: string,
-  contestants: readonly (FileEnds | undefined)[],
+  contestants: readonly FileEnds[],
   rounds: number,
 ): Promise<readonly (readonly number[])[]> {
   const times = contestants.map((): number[] => [])
@@ -116,17 +119,20 @@ async function measure(
     if (round % 2 === 1) order.reverse()
     for (const [index, contestant] of order) {
       // Nobody pays for what another one has written.
-      execFileSync('sync')
+      syncFileSystem(source)
       const from = performance.now()
-      await contestant?.[way ?? 'transfer'](source, place)
+      await contestant[way ?? 'transfer'](source, place)
       if (round > 0) times[index]?.push(performance.now() - from)
-      if (change === undefined || round === rounds) await contestant?.remove(place)
+      if (change === undefined || round === rounds) await contestant.remove(place)
     }
   }
   return times
 }
 
-function writeSmallFiles(folder: string, count: number): void {
+/** Writes back what the file system of `folder` has in the page cache. */
+export const syncFileSystem = (folder: string): void => void execFileSync('sync', ['--file-system', folder])
+
+export function writeSmallFiles(folder: string, count: number): void {
   const content = randomFillSync(Buffer.allocUnsafe(2 * SMALL_BYTES_MAX))
   for (let index = 0; index < count; index += 1) {
     const inside = join(folder, `folder-${Math.floor(index / FILES_IN_FOLDER)}`)

@@ -6,6 +6,7 @@ import { reportArrayFiles } from './array-files.ts'
 import { reportBackup } from './backup.ts'
 import type { Bench, Report } from './bench.ts'
 import { reportCompanion } from './companion.ts'
+import { reportEditRun } from './edit-run.ts'
 import { reportFacade } from './facade.ts'
 import { reportFiles } from './files.ts'
 import { reportInterrupt } from './interrupt.ts'
@@ -48,6 +49,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   page: reportPage,
   companion: reportCompanion,
   files: reportFiles,
+  'edit-run': reportEditRun,
   schedules: reportSchedules,
   backup: reportBackup,
   scrape: reportScrape,

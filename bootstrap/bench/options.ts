@@ -21,6 +21,7 @@ export const USAGE = `npm run bench -- NAME [options]
   placement time to place 100 waiting tasks again in a mesh of many nodes
   shell     time from a key to its echo on another node, time of a short command, and speed of input, output and a port
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
+  edit-run  time of \`run --files\` after one edit, on a quiet and on a busy disk, compared with the last release
   interrupt time until a task is quiet that a newer one of its session has replaced
   companion time until the dashboard is live again after its link was broken
   page      time until Chromium shows the first rows of the dashboard, beside a static page
@@ -35,22 +36,22 @@ export const USAGE = `npm run bench -- NAME [options]
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000
   --clients N   concurrent clients (leases, facade, history 64, tasks, tracing 48, failover, models 16)
-  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup, python 5, task-history 15, failover 25, start, detect, shell, page, companion 10, files, model-copy 3, placement 50, interrupt 1000, scrape 500, models 300)
+  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup, python 5, task-history 15, failover 25, edit-run 30, start, detect, shell, page, companion 10, files, model-copy 3, placement 50, interrupt 1000, scrape 500, models 300)
   --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60) and task-history (300)
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10) and soak (90)
   --stream-gib N  tasks: measures instead one command that prints this much
-  --percent N   size of the arrays, the folders of files, the model of model-copy, the streams of shell and the history of task-history, compared with the usual one (100)
+  --percent N   size of the arrays, the folders of files and edit-run, the model of model-copy, the streams of shell and the history of task-history, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
   --peer dask   compares with dask.distributed (python)
   --peer etcd   compares with etcd (leases, facade, failover, backup)
   --peer hyperqueue  compares with HyperQueue, which is installed from PyPI (array)
   --peer serf   compares with serf (detect)
   --peer ssh    compares with OpenSSH (shell)
-  --peer rsync  compares with rsync over ssh (files, model-copy)
+  --peer rsync  compares with rsync over ssh (model-copy), and also with rsync --fsync (files, array-files)
   --peer litellm  compares with LiteLLM's proxy (models)
   --peer http   the comparison that tasks makes by default
-  --peer release  compares with the last release (leases, tasks); start always does
+  --peer release  compares with the last release (leases, tasks); start and edit-run always do
   --tuned       failover: also measures etcd with an election timeout like ours
   --dir PATH    folder for the data directories; must be on a disk (${tmpdir()})
   --json        prints the result as one line of JSON; all other output goes to standard error
@@ -74,6 +75,7 @@ const BENCHES = [
   'array-files',
   'shell',
   'files',
+  'edit-run',
   'interrupt',
   'companion',
   'page',
@@ -142,6 +144,7 @@ const SHAPES: Record<BenchName, Shape> = {
   'array-files': { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
+  'edit-run': { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'release', clients: 0, rounds: 30 },
   interrupt: { size: 'nodes', nodes: 3, nodesMin: 2, peer: undefined, clients: 0, rounds: 1000 },
   companion: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },
   page: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },

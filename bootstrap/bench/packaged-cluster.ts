@@ -29,17 +29,23 @@ export class PackagedCluster extends PopuliCluster {
   }
 }
 
-/** Starts the nodes `n1`, `n2` and so on, which end with the bench. @returns the first one. */
-export async function packagedMesh(
-  { options, folder, started }: Bench,
-  env: Record<string, string> = {},
-): Promise<DemoNode> {
+/** Builds the program, and starts a mesh of it. @returns the first node. */
+export async function packagedMesh(bench: Bench, env: Record<string, string> = {}): Promise<DemoNode> {
   await buildProgram()
-  const first = new PackagedNode(folder, 'n1', env)
-  const others = Array.from(
-    { length: options.nodes - 1 },
-    (_, at) => new PackagedNode(folder, `n${at + 2}`, env),
-  )
+  return startMesh(bench, PROGRAM, env)
+}
+
+/** Starts the nodes `n1`, `n2` and so on, which end with the bench. @returns the first one. */
+export async function startMesh(
+  { options, folder, started }: Bench,
+  program: string,
+  env: Record<string, string>,
+): Promise<DemoNode> {
+  class Node extends DemoNode {
+    protected override readonly program = program
+  }
+  const first = new Node(folder, 'n1', env)
+  const others = Array.from({ length: options.nodes - 1 }, (_, at) => new Node(folder, `n${at + 2}`, env))
   await started({
     start: async () => void (await formMesh(first, others, () => undefined)),
     end: async () => void (await Promise.all([first, ...others].map((node) => node.end('SIGTERM')))),

@@ -105,6 +105,11 @@ const files = z.strictObject({
   machine,
 })
 
+const editRun = z.looseObject({
+  ours: z.looseObject({ writtenMiB: positive }),
+  ratio: z.strictObject({ quiet: positive, busy: positive }),
+})
+
 const scraped = z.strictObject({ p50Ms: positive, p95Ms: positive, kib: positive })
 const scrape = z.strictObject({
   bench: z.literal('scrape'),
@@ -140,6 +145,7 @@ test.each([
   ['2 nodes', taskHistory, 'task-history --rounds 1 --seconds 0.1 --percent 1'],
   ['2 nodes', shell, 'shell --rounds 1 --percent 10'],
   ['2 nodes', scrape, 'scrape --rounds 5'],
+  ['2 nodes of each version', editRun, 'edit-run --rounds 1 --percent 1'],
   ['2 files processes', files, 'files --rounds 1 --percent 1'],
 ])(
   '%s: a bench with --json ends with one line that holds the figures: %#',
