@@ -69,7 +69,7 @@ const PACKAGES = 'test/packages/**/*.test.ts'
 /** The page of `populi dashboard`, in Chromium. */
 const PAGE = 'test/page/**/*.test.ts'
 
-const BUNDLE = 'test/e2e/support/bundle.ts'
+const BUNDLE = 'bootstrap/testbeds/bundle.ts'
 
 const REAL_NODES = {
   ...NATIVE,

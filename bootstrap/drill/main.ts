@@ -19,6 +19,8 @@ import { judge, type Verdict } from './judge.ts'
 import { readOptions } from './options.ts'
 import { readOverlayOptions } from './overlay/overlay-options.ts'
 import { drillOverlay, measure } from './overlay/run-overlay.ts'
+import { readPowerOptions } from './power/options.ts'
+import { drillPower } from './power/run-power.ts'
 import { drillRebirth } from './rebirth.ts'
 import { type CellPlan, runCells } from './run-cells.ts'
 import { drillTrip } from './trip/run-trip.ts'
@@ -142,6 +144,10 @@ async function run(what: string | undefined, argv: readonly string[]): Promise<n
       return (await facade(argv)) ? 0 : 1
     case 'overlay':
       return overlay(argv)
+    case 'power': {
+      const options = readPowerOptions(argv)
+      return drillPower(options, sayer(options.json))
+    }
     case 'trip':
       return drillTrip(argv, sayer(false))
     default:

@@ -1,4 +1,4 @@
-export const USAGE = `npm run drill -- tasks|files|absence|crowd|facade|overlay|rebirth|trip [options]
+export const USAGE = `npm run drill -- tasks|files|power|absence|crowd|facade|overlay|rebirth|trip [options]
 
   Tests real nodes with real faults (docs/internals/drills.md).
 
@@ -17,6 +17,15 @@ tasks: causes each fault at each step of a task's life. The default is 12 steps 
 files: causes each fault at each step of a folder that goes along with a task. Has the options above except --engine, and
 
   --seed N      seed for the files, and for the one at which a transfer is interrupted (random)
+
+power: cuts the power of a laptop, its keeper and a worker while they write to real ext4 disks; needs root
+
+  --cuts N      number of cuts (14, which has every scene)
+  --seed N      seed of the first cut; each further cut takes the next number (random)
+  --scene S     only upload, checkpoint, end, download, array, run, copy-out, copy-in, backup, setting or secret
+  --fixed       first plays four fixed cuts, each right after an acknowledgement; without --cuts, only these
+  --without-sync TEXT   skips the syncs of all paths that contain TEXT, such as nas/system/populi/files; the drill should then fail
+  --json        as above
 
 absence: a laptop is away and works offline, while schedules run every ten seconds and the leader is killed
 

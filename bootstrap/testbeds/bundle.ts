@@ -1,11 +1,13 @@
 /**
- * Bundles the present sources before the tests that start nodes as processes. The bundle is what users run, and a command
+ * Bundles the present sources before the tests and drills that start nodes as processes. The bundle is what users run, and a command
  * of it needs less than half the CPU time.
  */
 import { chmod, copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { bundleProgram } from '../../../bootstrap/build/program.ts'
-import { ROOT } from '../../tidy/repository.ts'
+import { fileURLToPath } from 'node:url'
+import { bundleProgram } from '../build/program.ts'
+
+const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
 export async function setup(): Promise<() => Promise<void>> {
   const cache = join(ROOT, 'node_modules/.cache')
