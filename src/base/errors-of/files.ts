@@ -63,6 +63,18 @@ export const FILE_TRANSFER_ERRORS = {
     3,
     '`populi tasks` shows the tasks whose files are kept',
   ),
+  'files.damaged': entry(
+    '{what} is damaged or missing in the store of {node}, as after a power cut',
+    410,
+    6,
+    '`populi retry` on the machine where the task was typed uploads its files and runs it again',
+  ),
+  'files.log_damaged': entry(
+    'the list of results in {path} is damaged',
+    500,
+    6,
+    'run `populi down`, delete that file, and run `populi up`; `populi retry` repeats the tasks with files that had not delivered their results',
+  ),
   'files.changed': entry(
     '{path} was changed or deleted while it was sent',
     409,

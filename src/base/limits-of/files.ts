@@ -6,6 +6,10 @@ export const FILES_LIMITS = {
   filesCallsMax: 512,
   /** The files process ends when it has had nothing to do for this long. It takes 60 MiB, and a new one starts within 100 ms. */
   filesIdleMs: 60_000,
+  /** Files and folders of one batch that are synced one by one. Above the limit, their whole file system is synced, which also waits for the writes of other programs. */
+  singleSyncsMax: 512,
+  /** Syncs of one batch that run at a time. The others wait. */
+  concurrentSyncsMax: 16,
   /** Files and folders in one uploaded folder. Above the limit, it is refused with `files.too_many`. */
   folderEntriesMax: 500_000,
   /** A file that changed less than this before a scan is compared by content, because some file systems keep times in steps of two seconds. */

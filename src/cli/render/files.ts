@@ -151,7 +151,9 @@ function partOf(bytes: number, total: number): string {
 /** Describes the downloaded results: `3 files (1.2 GB) came home: a, b, c`. @param now if given, the age of the download is added: `came home 3 h ago`. */
 export function formatDownloadSummary({ folder, typedOn }: TaskView, now?: number): string | undefined {
   if (folder?.home?.state !== 'home' || folder.home.files === 0) return undefined
-  const { files, bytes, names, atUnixMs } = folder.home
+  const { files, bytes, names, atUnixMs, beside } = folder.home
+  const isLost = beside.some(({ path, as, because }) => because === 'damaged' && as === path)
+  if (isLost) return undefined
   const came = folder.isCopy ? `reached the keeper for ${typedOn}` : 'came home'
   const passedMs = now === undefined || atUnixMs === undefined ? 0 : now - atUnixMs
   const when = passedMs < MINUTE_MS ? '' : ` ${ago(passedMs)}`
@@ -205,11 +207,16 @@ export function conflictRemarks({
   isFolderReplaced,
 }: DownloadStateView): string[] {
   const collisions = beside.filter(({ isCollision, because }) => isCollision && because !== 'steers')
+  const damaged = beside.filter(({ because }) => because === 'damaged')
   const remarks = beside
-    .filter((one) => !collisions.includes(one))
+    .filter((one) => !collisions.includes(one) && !damaged.includes(one))
     .map(
       ({ path, as, because = '' }) =>
         `${printable(path)} ${Object.hasOwn(BESIDE, because) ? BESIDE[because] : 'was changed here as well'}, so the result lies beside it: ${printable(as)}`,
+    )
+  if (damaged.length > 0)
+    remarks.unshift(
+      `these results were missing, cut short or filled with NUL bytes, as after a power cut, and have replaced no file here: ${formatTruncatedList(damaged.map(({ as }) => as))}; \`populi retry\` makes them again`,
     )
   if (collisions.length > 0)
     remarks.push(

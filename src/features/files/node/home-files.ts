@@ -149,6 +149,8 @@ export class SubmitterFiles implements ResultDownloadService {
       awaited: this.init.listAwaited(),
       delivered: delivered.map(({ taskId }) => taskId),
       startsAtOnce: request.attached !== false && request.array === undefined,
+      // An attached task ends with this machine.
+      syncsLater: request.attached !== false,
       alsoIfThere: [
         ...alsoIfThere,
         ...(isLater ? also : []),

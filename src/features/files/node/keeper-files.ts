@@ -8,6 +8,7 @@ import {
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
+import type { TaskView } from '../../../node/control/index.ts'
 import { workspaceIdOf } from '../../../node/index.ts'
 import { type DownloadState, mergeDownloadStates } from '../../../task/index.ts'
 import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
@@ -113,6 +114,15 @@ export class KeeperFiles {
       all = mergeDownloadStates(all, { ...came.home, state: 'home' })
     }
     return all
+  }
+
+  /** After a download: the files that the keeper has reported for a task, and has lost. Before version 0.5, a power cut could do that. */
+  async listLost(folder: string, task: TaskView): Promise<DownloadState['beside']> {
+    const { state, names = [] } = task.folder?.home ?? {}
+    if (task.state !== 'completed' || task.array || task.members || state !== 'home' || names.length === 0)
+      return []
+    if (await this.init.client.call('hasResult', { folder, task: Number(task.taskId) })) return []
+    return names.map((path) => ({ path, as: path, because: 'damaged', task: task.taskId }))
   }
 
   /** On the keeper: whether `receive` created this folder for a snapshot. */

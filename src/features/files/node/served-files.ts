@@ -72,9 +72,9 @@ export function serveFiles(init: ServedFilesInit): void {
   /** Serves a tree. Missing results are collected first: a crash can leave them in the folder copy before the execution is journaled. */
   const serve = (tree: FileTreeDescriptor): Promise<ServedTreeAccess> =>
     client.serve(tree).catch(async (thrown: unknown) => {
-      if (tree.kind !== 'held' || toCodedError(thrown).code !== 'files.forgotten' || isAtWork(tree.execution))
-        throw thrown
-      await client.collect(tree.execution)
+      const isUnlisted = ['files.forgotten', 'files.damaged'].includes(toCodedError(thrown).code)
+      if (tree.kind !== 'held' || !isUnlisted || isAtWork(tree.execution)) throw thrown
+      await client.collect(tree.execution, undefined, { isInterrupted: true })
       return client.serve(tree)
     })
   rpc.handle(SERVE_FILE_TREE, async (tree, from) => {

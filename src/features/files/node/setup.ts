@@ -24,6 +24,7 @@ import { SETUP_RUNNING_MARKER, setupFileOf } from '../core/index.ts'
 const SCRIPT = `${CONTAINER_CHANGES_SCRIPT}
 printf 'populi: setup: %s\\n' "$POPULI_SETUP" >&2
 echo ${SETUP_RUNNING_MARKER} > "$POPULI_SETUP_FILE"
+sync "$POPULI_SETUP_FILE" 2>/dev/null
 [ -z "$POPULI_SETUP_REPEAT" ] || mark_start 2>/dev/null
 (cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP") </dev/null >&2 || {
   code=$?
@@ -35,7 +36,10 @@ if [ -n "$POPULI_SETUP_REPEAT" ] && list_changes "$POPULI_SETUP_FOLDER" 2>/dev/n
   echo 'populi: the setup will run before every command, because a container keeps nothing outside the folder' >&2
   POPULI_SETUP_STATE=$POPULI_SETUP_REPEAT
 fi
+# After a power cut, an installer would take its empty files for installed packages.
+sync -f "$POPULI_SETUP_FOLDER" 2>/dev/null || sync 2>/dev/null
 { echo "$POPULI_SETUP_STATE"; ls -A "$POPULI_SETUP_FOLDER"; } > "$POPULI_SETUP_FILE"
+sync "$POPULI_SETUP_FILE" 2>/dev/null
 # File times have steps of up to 10 ms, and tell the files of the setup from those of the command.
 sleep 0.02 2>/dev/null
 unset POPULI_SETUP POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE

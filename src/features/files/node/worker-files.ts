@@ -1,7 +1,6 @@
 /** The worker's side: receives the folders of commands, and collects their results. */
 
 import { addAbortListener } from 'node:events'
-import { writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import {
   type CodedError,
@@ -45,7 +44,7 @@ const FULL_MS_MAX = 10_000
 const RETRY_MS = 2000
 /** How often to try an upload whose source changes. A file that is not in the snapshot can shrink while it is read. */
 const CHANGED_TRIES_MAX = 3
-const ALIVE_EVERY_MS = 5000
+const SAVE_EVERY_MS = 5000
 /** The interval of progress reports to the submitter. */
 const REPORT_MS = 250
 
@@ -159,13 +158,20 @@ export class WorkerFiles implements TaskFiles {
     const below = this.checkpoints.get(results)?.below
     const { termUnixMs } = end
     const saving = below === undefined || termUnixMs === undefined ? undefined : { below, termUnixMs }
+    // The node has lost sight of the command, as after a power cut.
+    const isInterrupted = !this.folders.has(executionIdOf(record))
     this.endCheckpoints(results)
     const since = scheduler.now()
     try {
       for (;;) {
         try {
           const { deleted, ...held } = await this.shared.leave(record, async () => {
-            const collected = await client.collect(results, keptMs, hasExited, saving)
+            const collected = await client.collect(results, keptMs, {
+              hasExited,
+              saving,
+              isInterrupted,
+              hasCheckpoints: below !== undefined,
+            })
             if (collected.files > 0) this.unreleased.set(results, originOf(record))
             for (const old of [...this.unreleased.keys()].slice(0, -LIMITS.workspaceCopiesMax))
               this.unreleased.delete(old)
@@ -222,13 +228,22 @@ export class WorkerFiles implements TaskFiles {
     return watched?.isOfGuest === true ? watched.copy : undefined
   }
 
-  /** Registers the checkpoint folder and touches the file `alive` periodically. After a power failure, its mtime shows which checkpoints were complete. */
+  /** Registers the checkpoint folder and syncs it periodically, also while no submitter asks for it. */
   private watchCheckpoints(execution: string, copy: string, below: string, isOfGuest: boolean): void {
-    const alive = join(dirname(copy), '.populi', 'alive')
-    const stop = this.init.scheduler.every(
-      ALIVE_EVERY_MS,
-      () => void writeFile(alive, '').catch(() => undefined),
-    )
+    const { client, scheduler, logger } = this.init
+    let isSaving = false
+    const stop = scheduler.every(SAVE_EVERY_MS, () => {
+      if (isSaving) return
+      isSaving = true
+      void client
+        .call('saveCheckpoints', { execution, below })
+        .catch((thrown: unknown) =>
+          logger.info({ err: toCodedError(thrown) }, 'checkpoints could not be synced yet'),
+        )
+        .finally(() => {
+          isSaving = false
+        })
+    })
     this.endCheckpoints(execution)
     this.checkpoints.set(execution, { copy, below, isOfGuest, stop })
   }
@@ -262,7 +277,7 @@ export class WorkerFiles implements TaskFiles {
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { client } = this.init
-    const { name, checkpoint } = present(record.work && uploadedFolderOf(record.work), 'the folder')
+    const { name, checkpoint, shared } = present(record.work && uploadedFolderOf(record.work), 'the folder')
     const id = this.reserve(record)
     const results = resultsIdOf(record, record)
     const filled = await this.shared.enter(record, signal, async () => {
@@ -276,7 +291,9 @@ export class WorkerFiles implements TaskFiles {
       const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
       const isMember = isArrayMember(record)
-      const request = { workspace: id, name, execution: results, from, isMember, resumes }
+      // Only these tasks go on with their copy after a power cut.
+      const syncsLater = (checkpoint ?? shared) === undefined && !restartsAlways(record.resources)
+      const request = { workspace: id, name, execution: results, from, isMember, resumes, syncsLater }
       const copy = await client.fill(request, report, signal)
       releaseFiles(this.init, record.submitter, tree)
       if (checkpoint !== undefined) await this.restore(record, checkpoint, report, signal)

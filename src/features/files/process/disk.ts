@@ -47,12 +47,13 @@ export const systemErrorCode = (thrown: unknown): string =>
 export const listFolderIfExists = (folder: string): string[] =>
   statIfExists(folder) === undefined ? [] : readdirSync(folder)
 
-/** Reads a text file. Returns undefined if it is missing or empty, because a write to a full disk leaves an empty file. */
+/** Reads a text file. Returns undefined if it is missing or empty, as a full disk or a power cut leaves it, or has only NULs. */
 export function readNonEmptyText(path: string): string | undefined {
-  return (statIfExists(path) && readFileSync(path, 'utf8')) || undefined
+  const text = statIfExists(path) && readFileSync(path, 'utf8')
+  return text !== undefined && /[^\0]/.test(text) ? text : undefined
 }
 
-/** Writes atomically: a crash of this process leaves either the old or the new content. */
+/** Writes atomically: a crash of this process leaves either the old or the new content. It does not sync. */
 export function writeViaRename(path: string, content: string | Uint8Array): void {
   writeFileSync(`${path}.new`, content)
   renameSync(`${path}.new`, path)
@@ -135,6 +136,9 @@ export function toReadError(cause: unknown, path: string): CodedError {
   const reason = typeof cause === 'string' ? cause : describeFileError(cause)
   return new CodedError('files.unreadable', { path, node: machine, reason }, { cause })
 }
+
+export const toDamageError = (what: string): CodedError =>
+  new CodedError('files.damaged', { what, node: machine })
 
 /** Runs `read` and adds `path` to its errors, since errors on a file descriptor name no path. @throws CodedError `files.unreadable` */
 export function wrapReadErrors<Result>(path: string, read: () => Result): Result {

@@ -119,10 +119,9 @@ export class FilesClient {
   collect(
     execution: string,
     keptMs: number = LIMITS.resultsKeptMs,
-    hasExited = false,
-    saving?: FilesOpRequest<'collect'>['saving'],
+    end: Omit<FilesOpRequest<'collect'>, 'execution' | 'keptMs'> = {},
   ): Promise<CollectedResults> {
-    return this.call('collect', { execution, keptMs, hasExited, ...(saving && { saving }) })
+    return this.call('collect', { execution, keptMs, ...end })
   }
 
   /** Downloads an execution's results into the user's folder. */
@@ -285,6 +284,7 @@ class FilesProcess {
     this.child = spawn(process.execPath, [PROGRAM, folder, node], {
       // Start a separate session, so that the child does not receive a Ctrl-C meant for the node.
       detached: true,
+      env: { ...process.env, UV_THREADPOOL_SIZE: String(2 * LIMITS.concurrentSyncsMax) },
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       serialization: 'json',
     })

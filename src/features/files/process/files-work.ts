@@ -1,5 +1,6 @@
 import { join } from 'node:path'
-import { validateDecoded } from '../../../base/index.ts'
+import { tryOrUndefined, validateDecoded } from '../../../base/index.ts'
+import { makeFolderSync } from '../../../os/index.ts'
 import { formatPathsByCause } from '../core/index.ts'
 import { sizeOnDisk, TaskFileStorage } from './copies/kept-files.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
@@ -69,13 +70,15 @@ export class FilesOperationRunner {
     join: (request) => this.copies.join(request),
     receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),
     bringPending: (request, running) => this.downloads.bringPending(request, running),
-    serve: async (tree) => ({ ...(tree.kind === 'sent' && this.update(tree)), ...(await this.serve(tree)) }),
+    hasResult: ({ folder, task }) => this.store.log.ofTasks(folder, [[task, task]]).length > 0,
+    serve: (tree) => this.offer(tree),
     stopServing: ({ id }) => this.stopServing(id),
     fill: (request, running) => this.copies.fill(request, running),
     updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
     bringGathered: (request, running) => downloadGatheredResults(this.downloads, request, running),
     recordDownloaded: (request) => this.keeperCopies.recordDownloaded(request),
     restore: (request, running) => this.copies.restore(request, running),
+    saveCheckpoints: (request) => this.copies.saveCheckpoints(request),
     collect: (request) => this.copies.collect(request),
     locate: (request) => this.copies.locate(request),
     bringHome: (request, running) => this.downloads.bring(request, running),
@@ -101,6 +104,8 @@ export class FilesOperationRunner {
   /** @param folder the `files` subfolder of the node's data directory. */
   constructor(folder: string) {
     this.folder = folder
+    // On a full disk, the first write reports the error.
+    tryOrUndefined(() => makeFolderSync(folder))
     this.kept = new TaskFileStorage(folder)
     this.store = new FolderSnapshotStore(folder)
     this.folders = new TaskFolders(this.store)
@@ -135,14 +140,33 @@ export class FilesOperationRunner {
     if (!request.isDryRun) await this.downloads.finishInterrupted(request.folder)
     const summary = await new Snapshots(this.store).scan(request, this.keeperCopies.gitOf(request.folder))
     this.folders.forget(request.task)
+    const synced = this.store.barrier.sync()
+    // After a failure the content has no seal, and the next scan stores it again.
+    if (request.syncsLater) synced.catch(() => undefined)
+    else await synced
     return summary
+  }
+
+  private async offer(tree: FileTreeDescriptor): Promise<FilesOpResult<'serve'>> {
+    // Otherwise a power cut could leave the worker with an older checkpoint than its submitter has.
+    if (tree.kind === 'complete') await this.copies.saveCheckpoints(tree)
+    const served = { ...(tree.kind === 'sent' && this.update(tree)), ...(await this.serve(tree)) }
+    // The request has acknowledged a result, which the owner's next snapshot will include.
+    if (tree.kind === 'pending') await this.store.barrier.sync()
+    return served
   }
 
   private update(
     tree: Extract<FileTreeDescriptor, { kind: 'sent' }>,
   ): Pick<FilesOpResult<'serve'>, 'warnings' | 'newer'> {
     const folder = this.folders.of(tree)
-    const warnings = folder.update(tree.round)
+    const warnings = [
+      ...folder.update(tree.round),
+      ...formatPathsByCause({
+        'a power cut has damaged the stored copy of these checkpoints, so the command gets them only if its last worker still has them':
+          this.checkpoints.setDamagedAside(tree.task),
+      }),
+    ]
     const { unasked } = folder
     const newer = formatPathsByCause({ [NOT_IN_SNAPSHOT_WARNING]: folder.tree.about?.newer ?? [] })
     // The user may have cleaned the folder for this task, which cannot remove what had not arrived.
@@ -240,7 +264,7 @@ export class FilesOperationRunner {
   }
 
   private async cleanUp(request: CleanUpRequest): Promise<CleanUpSummary> {
-    this.copies.collectAllBut(request.executions)
+    await this.copies.collectAllBut(request.executions)
     removeUnusedPacks(this.folder, request.unfinished ?? request.tasks)
     const ofKeeper = await this.keeperCopies.cleanUp(request)
     const cleaned = await this.kept.cleanUp(request)

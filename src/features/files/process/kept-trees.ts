@@ -4,8 +4,10 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode, tryOrUndefined } from '../../../base/index.ts'
+import { replaceFileSync } from '../../../os/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
-import { escapeIdAsFolderName, removeTree, writeViaRename } from './disk.ts'
+import { isBlank } from './damage.ts'
+import { escapeIdAsFolderName, removeTree, statIfExists, toDamageError, writeViaRename } from './disk.ts'
 import { pathLeftOnWorkerSchema } from './operations.ts'
 import { submissionOrderSchema, treeMetadataSchema } from './transfer/wire.ts'
 
@@ -29,6 +31,8 @@ const noticesSchema = z.object({
   completeUntilMs: z.number().optional(),
   /** The paths that the command wrote but that are left on the worker, not downloaded. */
   stays: z.array(pathLeftOnWorkerSchema).optional(),
+  /** The results that had already lost their content when they were listed. Absent up to version 0.4, which did not sync results. */
+  damaged: z.array(z.string()).optional(),
 })
 type Notices = Readonly<z.infer<typeof noticesSchema>>
 
@@ -49,7 +53,7 @@ export interface StoredFileTree extends Notices {
 
 /** Stores tree manifests on disk, in one folder per task or execution id. */
 export class TreeManifestStore {
-  private readonly root: string
+  protected readonly root: string
   /** Caches the last stored tree, which is usually needed right away. */
   private newest: { readonly id: string; readonly tree: StoredFileTree } | undefined
 
@@ -61,33 +65,50 @@ export class TreeManifestStore {
     return join(this.root, escapeIdAsFolderName(id))
   }
 
+  fileOf(id: string): string {
+    return join(this.folderOf(id), 'manifest')
+  }
+
+  /** Stores a tree. The caller syncs `fileOf(id)` with the rest of its batch. */
   keep(
     id: string,
     tree: Omit<StoredFileTree, 'manifest'>,
     manifest = encodeManifest(tree.entries),
+    write = writeViaRename,
   ): StoredFileTree {
     const { entries: _, ...rest } = tree
     mkdirSync(this.folderOf(id), { recursive: true })
-    const path = join(this.folderOf(id), 'manifest')
-    writeViaRename(path, encode({ hashes: [], ...rest, manifest }))
+    write(this.fileOf(id), encode({ hashes: [], ...rest, manifest }))
     this.newest = { id, tree: { ...tree, manifest } }
     return this.newest.tree
   }
 
-  find(id: string): StoredFileTree | undefined {
-    const path = join(this.folderOf(id), 'manifest')
-    if (this.newest?.id === id && existsSync(path)) return this.newest.tree
-    const bytes = tryOrUndefined(() => readFileSync(path))
-    if (bytes === undefined) return undefined
-    const tree = decode(treeSchema, bytes, 'kept manifest')
-    return { ...tree, entries: decodeManifest(tree.manifest) }
+  /** Like `keep`, for a tree that was acknowledged: a power cut leaves its old or its new version. */
+  replace(id: string, tree: Omit<StoredFileTree, 'manifest'>): StoredFileTree {
+    return this.keep(id, tree, undefined, replaceFileSync)
   }
 
-  /** Loads the tree stored under `id`. @throws CodedError `files.forgotten` if none is stored. */
+  /** A quick test, which does not decode the manifest. */
+  has(id: string): boolean {
+    return Boolean(statIfExists(this.fileOf(id))?.size) && !isBlank(this.fileOf(id))
+  }
+
+  /** @returns `undefined` if the manifest is missing or damaged. */
+  find(id: string): StoredFileTree | undefined {
+    if (this.newest?.id === id && existsSync(this.fileOf(id))) return this.newest.tree
+    return tryOrUndefined(() => {
+      const tree = decode(treeSchema, readFileSync(this.fileOf(id)), 'kept manifest')
+      return { ...tree, entries: decodeManifest(tree.manifest) }
+    })
+  }
+
+  /** @throws CodedError `files.forgotten`, `files.damaged` */
   get(id: string): StoredFileTree {
     const tree = this.find(id)
-    if (tree === undefined) throw new CodedError('files.forgotten', { id })
-    return tree
+    if (tree !== undefined) return tree
+    throw existsSync(this.fileOf(id))
+      ? toDamageError('the list of files')
+      : new CodedError('files.forgotten', { id })
   }
 
   forget(id: string): void {

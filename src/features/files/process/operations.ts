@@ -111,7 +111,7 @@ export const downloadSummarySchema = z.strictObject({
     z.strictObject({
       path: z.string(),
       as: z.string(),
-      because: z.enum(['unseen', 'kind', 'steers', 'name', 'protected', 'open']).optional(),
+      because: z.enum(['unseen', 'kind', 'steers', 'name', 'protected', 'open', 'damaged']).optional(),
       isCollision: z.boolean().optional(),
       /** The task or array that made the file, in a download from a keeper, which covers several. */
       task: z.string().optional(),
@@ -152,6 +152,9 @@ const homeRequest = {
   /** The name of the worker that produced the results. */
   node: z.string().optional(),
 }
+
+/** The answer does not wait for the disk, because nothing relies on these files after a power cut. */
+const syncsLater = z.boolean().optional()
 
 const idRanges = z.array(z.tuple([z.number(), z.number()]))
 const size = { files: count, bytes: count }
@@ -196,6 +199,7 @@ export const FILES_PROCESS_OPERATIONS = {
       awaited: z.object({ tasks: paths, atUnixMs: z.number() }).optional(),
       /** The task is expected to start immediately, so large files are not copied into the snapshot. */
       startsAtOnce: z.boolean().optional(),
+      syncsLater,
       /** The folder of `--checkpoint`. */
       checkpoint: z.string().optional(),
       followsEdits: z.boolean().optional(),
@@ -235,6 +239,7 @@ export const FILES_PROCESS_OPERATIONS = {
       execution: z.string(),
       from: sourceSchema,
       isMember: z.boolean().optional(),
+      syncsLater,
       /** The earlier execution from whose files this attempt resumes. */
       resumes: z.strictObject({ execution: z.string(), checkpoint: z.string() }).optional(),
     }),
@@ -269,6 +274,8 @@ export const FILES_PROCESS_OPERATIONS = {
     request: z.strictObject({ ...homeRequest, from: sourceSchema }),
     result: z.strictObject({ home: downloadSummarySchema, id: z.string() }).nullable(),
   },
+  /** Whether any result of the task has been downloaded into the folder. */
+  hasResult: { request: z.strictObject({ folder: z.string(), task: count }), result: z.boolean() },
   /** Brings a keeper's copy up to date with a snapshot. Results that were not downloaded stay. */
   updateKeeperCopy: {
     request: z.strictObject({
@@ -299,12 +306,20 @@ export const FILES_PROCESS_OPERATIONS = {
     request: z.strictObject({ execution: z.string(), below: z.string(), previous: z.string() }),
     result: z.array(z.string()),
   },
+  /** On the worker: syncs the checkpoints that a running command has written into the subfolder `below`. */
+  saveCheckpoints: {
+    request: z.strictObject({ execution: z.string(), below: z.string() }),
+    result: z.null(),
+  },
   collect: {
     /** `hasExited`: the command exited by itself instead of being killed, so its files are complete. */
     request: z.strictObject({
       execution: z.string(),
       keptMs: count,
       hasExited: z.boolean().optional(),
+      hasCheckpoints: z.boolean().optional(),
+      /** The machine may have lost its power while the command ran. */
+      isInterrupted: z.boolean().optional(),
       /** The checkpoint folder of a command that ended after TERM and needed no KILL. */
       saving: z.strictObject({ below: z.string(), termUnixMs: count }).optional(),
     }),

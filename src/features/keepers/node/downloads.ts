@@ -21,7 +21,7 @@ import type { KeeperHandOverSender } from './hand-overs.ts'
 const RETRY_MS = 30_000
 
 interface DownloadsInit {
-  readonly files: Pick<KeeperFiles, 'download'>
+  readonly files: Pick<KeeperFiles, 'download' | 'listLost'>
   readonly handOvers: KeeperHandOverSender
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -132,7 +132,8 @@ export class KeeperResultDownloader {
               !entry.task.restartsAlways ||
               !home.beside.some((one) => one.path === old.path && one.task === old.task),
           )
-          const beside = [...(current ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
+          const lost = isSnapshot && hasNewResults(entry) ? await files.listLost(path, entry.task) : []
+          const beside = [...lost, ...(current ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
           const join = (
             list: 'names' | 'merged' | 'deduplicated' | 'recreated' | 'stale' | 'stayed' | 'setAside',
           ): string[] =>

@@ -18,6 +18,7 @@ import {
   parentOf,
   type TransferredFileStamps,
 } from '../../core/index.ts'
+import type { WriteBarrier } from '../barrier.ts'
 import { readNonEmptyText, statIfExists } from '../disk.ts'
 import { TransferredTreeRecord } from '../transfer/placed.ts'
 import type { Workspace } from './workspaces.ts'
@@ -28,6 +29,7 @@ export class FolderCopyIndex {
   /** The record of the last full transfer; `undefined` once a delta was added. */
   whole: TransferredTreeRecord | undefined
   hash: string | undefined
+  readonly barrier: WriteBarrier
   private readonly workspace: Workspace
   private placed: Map<string, Placed> | undefined
   private readonly lacking = new Set<string>()
@@ -36,14 +38,15 @@ export class FolderCopyIndex {
   /** The paths in watched folders that may differ from the record. */
   private readonly doubted = new Set<string>()
 
-  constructor(workspace: Workspace) {
+  constructor(workspace: Workspace, barrier: WriteBarrier) {
+    this.barrier = barrier
     this.workspace = workspace
     this.reset(TransferredTreeRecord.read(workspace.record))
     for (const line of readNonEmptyText(workspace.stateFile('changes'))?.split('\n') ?? []) {
       // Skip a line that does not parse: a full disk may have truncated it.
       const [bytes, deleted] = tryOrUndefined(() => JSON.parse(line) as [string, string[]]) ?? []
       const tree = bytes && TransferredTreeRecord.decode(new Uint8Array(Buffer.from(bytes, 'base64')))
-      if (tree && deleted) this.apply(tree, deleted)
+      if (tree && deleted) this.apply(tree.distrust(), deleted)
     }
   }
 

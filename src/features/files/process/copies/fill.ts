@@ -1,7 +1,17 @@
 /** Updates a worker's folder copy to match the user's folder, preserving machine-specific and `--keep` paths. */
 
-import { chmodSync, lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  lstatSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  type Stats,
+} from 'node:fs'
 import { CodedError, formatSize, MiB } from '../../../../base/index.ts'
+import { replaceFileSync } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
   compareFolder,
@@ -28,7 +38,6 @@ import {
   statIfExists,
   staysInsideFolder,
   withWorkingDirectory,
-  writeViaRename,
 } from '../disk.ts'
 import { setFolderTimes } from '../folder-times.ts'
 import type { SyncedWorkspace, TransferSource } from '../operations.ts'
@@ -62,7 +71,7 @@ export function readKeptPaths({ stateFile }: Workspace): Kept {
 
 export function writeKeptPaths({ stateFile }: Workspace, { keep, kept }: Kept): void {
   const text = `${keep.join('\0')}\0\0${[...new Set(kept)].join('\0')}`
-  if (text !== (readNonEmptyText(stateFile('kept')) ?? '\0\0')) writeViaRename(stateFile('kept'), text)
+  if (text !== (readNonEmptyText(stateFile('kept')) ?? '\0\0')) replaceFileSync(stateFile('kept'), text)
 }
 
 interface Filling {
@@ -108,6 +117,7 @@ export async function syncFolderCopy(
       folder,
       placed,
       record: isPartial ? undefined : workspace.record,
+      barrier: record.barrier,
       moveAway: copy.moveAway,
       copiesModes: true,
       mtimeOf: mtimesFor(workspace, changes),
@@ -178,7 +188,8 @@ class Copy {
     const { workspace } = this
     const before = old.list(focus?.paths)
     const returned = new RestoredResultsIndex(this.workspace)
-    const known = (path: string) => returned.find(path) ?? old.find(path)
+    const isTrusted = old.barrier.trusts(workspace.record) || !existsSync(workspace.record)
+    const known = (path: string) => (isTrusted ? returned.find(path) : undefined) ?? old.find(path)
     const wanted = new Set(placed.entries.map(({ path }) => path))
     const isKept = (path: string): boolean =>
       path !== '' && (this.keep.includes(path) || isKept(parentOf(path)))

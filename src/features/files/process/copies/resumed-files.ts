@@ -42,7 +42,7 @@ const seriesOf = (path: string): string => path.replace(/\d+/g, '0')
 
 /**
  * Handles the checkpoint files that were written so shortly before the interruption that they may be incomplete. An earlier, complete
- * checkpoint is safer. Without one they are used, because the command would otherwise start from zero.
+ * checkpoint is safer. Without one they are used unless they have lost their content, because the command would otherwise start from zero.
  * @param folder the copy, which already has the complete checkpoints.
  * @returns warnings that name these files.
  */
@@ -50,6 +50,7 @@ export async function restoreRecentCheckpoints(
   folder: string,
   left: Pick<StoredFileTree, 'folder' | 'entries' | 'deleted'>,
   below: string,
+  damaged: ReadonlySet<string> = new Set(),
 ): Promise<string[]> {
   if (!staysInsideFolder(folder, below)) return []
   const root = join(folder, below)
@@ -70,8 +71,13 @@ export async function restoreRecentCheckpoints(
     .map(({ path }) => path)
   // The files of a subfolder form one checkpoint, so none of them is used if one has an earlier version.
   const unitOf = (path: string): string => (parentOf(path) === below ? path : parentOf(path))
-  const replaced = new Set(recent.filter((path) => series.has(seriesOf(path))).map(unitOf))
-  const isUsed = (path: string): boolean => !replaced.has(unitOf(path)) && staysInsideFolder(folder, path)
+  const replaced = new Set(
+    recent.filter((path) => series.has(seriesOf(path)) || damaged.has(path)).map(unitOf),
+  )
+  // An empty file may be a marker, but not a whole checkpoint.
+  const filled = new Set(left.entries.flatMap((one) => (isFile(one) && one.size > 0 ? unitOf(one.path) : [])))
+  const isUsed = (path: string): boolean =>
+    !replaced.has(unitOf(path)) && filled.has(unitOf(path)) && staysInsideFolder(folder, path)
   const used = recent.filter(isUsed)
   for (const path of used) await cp(join(left.folder, path), join(folder, path), { preserveTimestamps: true })
   return formatPathsByCause({

@@ -1,6 +1,7 @@
 /** Post-processes a setup run (`../../node/setup.ts`): cleans up after an interrupted one, and records the files that a finished one created. */
-import { lstatSync, rmSync, writeFileSync } from 'node:fs'
+import { lstatSync, rmSync } from 'node:fs'
 import { LIMITS } from '../../../../base/index.ts'
+import { replaceFileSync } from '../../../../os/index.ts'
 import {
   type Entry,
   isFile,
@@ -54,8 +55,7 @@ export function recordWhatSetupMade(
   const made = results.filter(
     (entry) => isFile(entry) && entry.mtimeMs <= endedMs && !entry.path.includes('\n'),
   )
-  rmSync(file)
-  writeFileSync(
+  replaceFileSync(
     file,
     [state, ...own, ...made.slice(0, LIMITS.keptFolderProbesMax).map(({ path }) => path), ''].join('\n'),
   )

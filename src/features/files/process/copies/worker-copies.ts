@@ -17,17 +17,20 @@ import {
   STATE_FOLDER_NAME,
   setupFileOf,
 } from '../../core/index.ts'
+import { WriteBarrier } from '../barrier.ts'
+import { isBlank } from '../damage.ts'
 import {
   listFolderIfExists,
   readNonEmptyText,
   readTopMode,
   removeTree,
+  setOwnMtime,
   statIfExists,
   staysInsideFolder,
   systemErrorCode,
   toReadError,
 } from '../disk.ts'
-import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
+import type { StoredFileTree } from '../kept-trees.ts'
 import type {
   CollectedResults,
   FilesOpRequest,
@@ -50,7 +53,9 @@ import {
   listLostProperties,
 } from './changes.ts'
 import { FolderCopyIndex, type PartialScanScope } from './copy-record.ts'
+import { RunningCopySync } from './copy-sync.ts'
 import { readKeptPaths, syncFolderCopy, writeKeptPaths } from './fill.ts'
+import { findDamagedResults, HeldResults } from './held-results.ts'
 import type { TaskFileStorage } from './kept-files.ts'
 import { LocalFilePreloader, saveFileForReuse } from './local-content.ts'
 import { LOG_FILE_PATTERN, restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
@@ -58,28 +63,28 @@ import { restoreResultsToCopy } from './returned.ts'
 import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
 import { type Workspace, Workspaces } from './workspaces.ts'
 
-/** The name of the file, stored with an execution's results, that says which workspace they came from. */
-const PLACE = 'place'
-
 export class WorkerCopies {
   private readonly root: string
   private readonly workspaces: Workspaces
-  private readonly held: TreeManifestStore
+  private readonly held: HeldResults
   private readonly kept: TaskFileStorage
   private readonly local = new LocalFilePreloader()
   /** The records of recently used copies, keyed by `Workspace.place`. */
   private readonly records = new Map<string, FolderCopyIndex>()
+  /** A copy keeps its barrier when its record is dropped, or a late batch would seal a newer record. */
+  private readonly barriers = new Map<string, WriteBarrier>()
+  private readonly syncs = new WeakMap<FolderCopyIndex, RunningCopySync>()
 
   /** @param folder the `files` subfolder of the node's data directory. */
   constructor(folder: string, kept: TaskFileStorage) {
     this.root = folder
     this.workspaces = new Workspaces(join(folder, 'workspaces'))
-    this.held = new TreeManifestStore(join(folder, 'held'))
+    this.held = new HeldResults(join(folder, 'held'))
     this.kept = kept
   }
 
   async fill(request: WorkspaceSyncRequest, running: FilesOperationContext): Promise<SyncedWorkspace> {
-    const { workspace: id, name, execution, from, isMember = false, resumes } = request
+    const { workspace: id, name, execution, from, isMember = false, resumes, syncsLater = false } = request
     const workspace = this.workspaces.take(id, name, execution)
     try {
       const record = this.recordOf(workspace)
@@ -102,8 +107,17 @@ export class WorkerCopies {
         isOfAllAttempts(execution) ? JSON.stringify({ git: filled.git }) : '',
       )
       const isResumed = resumes && left && left.about?.basis === record.hash
-      if (isResumed) await restoreOtherFiles(workspace.folder, left, resumes.checkpoint)
+      if (isResumed) {
+        const isUploaded = (path: string): boolean => record.find(path) !== undefined
+        await restoreOtherFiles(workspace.folder, withoutDamaged(left, isUploaded), resumes.checkpoint)
+      }
+      this.syncs.delete(record)
+      if (!syncsLater) await record.barrier.sync()
       rmSync(workspace.stateFile('filling'))
+      this.workspaces.addState(workspace, record.barrier)
+      // After a failure, the record is read again without its seal.
+      if (syncsLater) record.barrier.sync().catch(() => this.dropRecord(workspace.place))
+      else await record.barrier.sync()
       const lost =
         'the files of the attempt before could not be put back, so this one has only its checkpoints'
       return resumes && !isResumed ? { ...filled, notices: [...(filled.notices ?? []), lost] } : filled
@@ -163,19 +177,38 @@ export class WorkerCopies {
 
   async restoreRecent({ execution, below, previous }: FilesOpRequest<'restoreRecent'>): Promise<string[]> {
     const left = this.held.find(previous)
-    return left ? await restoreRecentCheckpoints(this.workspaceOf(execution).folder, left, below) : []
+    if (left === undefined) return []
+    const workspace = this.workspaceOf(execution)
+    const warnings = await restoreRecentCheckpoints(workspace.folder, left, below, findDamagedResults(left))
+    await this.syncChanges(workspace)
+    return warnings
   }
 
-  collect({ execution, keptMs, hasExited = false, saving }: FilesOpRequest<'collect'>): CollectedResults {
-    const {
-      entries,
-      deleted,
-      stays = [],
-      about,
-    } = this.held.find(execution) ?? this.hold(execution, hasExited, saving)
+  /** Does nothing once the execution has ended. */
+  async saveCheckpoints({ execution, below }: FilesOpRequest<'saveCheckpoints'>): Promise<null> {
+    const workspace = this.workspaces.of(execution)
+    if (workspace)
+      await this.syncOf(workspace).syncCheckpoints(workspace, this.stateOf(workspace).before, below)
+    return null
+  }
+
+  async collect(request: FilesOpRequest<'collect'>): Promise<CollectedResults> {
+    const { execution, keptMs, isInterrupted, hasCheckpoints } = request
+    const workspace = this.workspaces.of(execution)
+    // A member's results stay in a shared copy. And a manifest that calls checkpoints complete must not reach the disk before them.
+    if (workspace && (hasCheckpoints || this.workspaces.holders(workspace.place).length > 1))
+      await this.syncChanges(workspace)
+    const held = this.held.find(execution) ?? this.hold(request)
+    const { entries, deleted, stays = [], about } = held
     if (keptMs !== LIMITS.resultsKeptMs) this.kept.keepUntil(execution, Date.now() + keptMs)
-    this.workspaces.giveBack(execution)
     const hasOnlyTopMode = about?.topMode !== undefined && entries.length + deleted.length === 0
+    if (hasOnlyTopMode || entries.length + deleted.length > 0) await this.held.sync(execution, held)
+    if (workspace && isInterrupted) {
+      // Breaks the seal: a write of the command may have reached the disk without the new stamps of its file.
+      setOwnMtime(workspace.record, Date.now())
+      this.dropRecord(workspace.place)
+    }
+    this.workspaces.giveBack(execution)
     const folders = hasOnlyTopMode ? 1 : countEmptyFolders(entries)
     return {
       files: entries.filter(({ kind }) => kind !== 'folder').length,
@@ -187,12 +220,13 @@ export class WorkerCopies {
   }
 
   /** Collects the results and frees the copies of all executions not listed. Those are orphans: the node stopped, or their end is unproven. */
-  collectAllBut(executions: readonly string[]): void {
+  async collectAllBut(executions: readonly string[]): Promise<void> {
     for (const execution of this.workspaces
       .holders()
       .filter((one) => !executions.includes(one) && !isOfAllAttempts(one))) {
       try {
-        if (this.collect({ execution, keptMs: LIMITS.resultsKeptMs }).files === 0) this.held.forget(execution)
+        const { files } = await this.collect({ execution, keptMs: LIMITS.resultsKeptMs, isInterrupted: true })
+        if (files === 0) this.held.forget(execution)
       } catch (thrown) {
         // Cleanup must continue on a full disk. The copy is left unchanged until the next cleanup.
         if (systemErrorCode(thrown) === '') throw thrown
@@ -202,7 +236,7 @@ export class WorkerCopies {
 
   forget(execution: string, isHome: boolean): void {
     this.workspaces.giveBack(execution)
-    const place = isHome ? readNonEmptyText(join(this.held.folderOf(execution), PLACE)) : undefined
+    const place = isHome ? this.held.placeOf(execution) : undefined
     const workspace = this.workspaces.at(place)
     const held = workspace && this.held.find(execution)
     if (workspace !== undefined && held !== undefined) {
@@ -215,7 +249,12 @@ export class WorkerCopies {
 
   /** Returns the stored results of a finished execution, ready to serve. @throws CodedError `files.forgotten` */
   heldTree(execution: string): ServedTree {
-    return new ServedTree(this.held.get(execution))
+    if (this.workspaces.of(execution) === undefined && this.held.find(execution) === undefined) {
+      const workspace = this.workspaces.at(this.held.placeOf(execution))
+      const isLast = workspace && this.workspaces.wasLastUsedBy(workspace.place, execution)
+      this.held.rebuild(execution, isLast ? this.stateOf(workspace).about : { folderTimes: [] })
+    }
+    return this.held.serve(execution)
   }
 
   /** Returns the files that a running execution has created or changed so far. @throws CodedError `files.forgotten` */
@@ -232,9 +271,13 @@ export class WorkerCopies {
     const held = this.held.find(execution)
     if (held !== undefined) {
       const entries = filterEntries(held.entries, ({ path }) => isAtOrBelow(path, below))
+      const damaged = findDamagedResults({ ...held, entries })
       return buildCheckpointTree({
         ...held,
-        entries,
+        // A damaged file counts as still being written, so the submitter keeps its own version.
+        entries: entries.map((one) =>
+          damaged.has(one.path) ? { ...one, mtimeMs: Number.POSITIVE_INFINITY } : one,
+        ),
         below,
         nowMs: held.completeUntilMs ?? 0,
         open: new Map(),
@@ -264,11 +307,27 @@ export class WorkerCopies {
   private recordOf(workspace: Workspace): FolderCopyIndex {
     // Discard the cached record if cleanup has deleted the folder copy.
     if (!existsSync(workspace.record)) this.dropRecord(workspace.place)
-    const record = this.records.get(workspace.place) ?? new FolderCopyIndex(workspace)
+    const barrier = this.barriers.get(workspace.place) ?? new WriteBarrier()
+    const record = this.records.get(workspace.place) ?? new FolderCopyIndex(workspace, barrier)
+    this.barriers.set(workspace.place, barrier)
     this.records.set(workspace.place, record)
     if (this.records.size > LIMITS.cachedFoldersMax)
       this.dropRecord([...this.records.keys()].find((place) => this.workspaces.holders(place).length === 0))
     return record
+  }
+
+  private syncOf(workspace: Workspace): RunningCopySync {
+    const record = this.recordOf(workspace)
+    const sync = this.syncs.get(record) ?? new RunningCopySync(record.barrier)
+    this.syncs.set(record, sync)
+    return sync
+  }
+
+  private syncChanges(workspace: Workspace): Promise<void> {
+    return this.syncOf(workspace).syncChanges(
+      workspace,
+      () => this.stateOf(workspace, this.recordOf(workspace).focus()).before,
+    )
   }
 
   private dropRecord(place = ''): void {
@@ -296,13 +355,9 @@ export class WorkerCopies {
     return workspace
   }
 
-  private hold(
-    execution: string,
-    hasExited: boolean,
-    saving: FilesOpRequest<'collect'>['saving'],
-  ): StoredFileTree {
+  private hold({ execution, hasExited, saving, isInterrupted }: FilesOpRequest<'collect'>): StoredFileTree {
     const workspace = this.workspaceOf(execution)
-    const folder = join(this.held.folderOf(execution), 'tree')
+    const folder = this.held.treeFolderOf(execution)
     // In a shared copy, only the last array member to leave collects the results of all.
     if (existsSync(workspace.stateFile('filling')) || this.workspaces.holders(workspace.place).length > 1)
       return this.held.keep(execution, { folder, entries: [], deleted: [] })
@@ -324,7 +379,7 @@ export class WorkerCopies {
     if (left.length > 0) writeKeptPaths(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
     recordWhatSetupMade(workspace, entries, this.recordOf(workspace), before.beganMs)
     writeFileSync(workspace.stateFile('ended'), '')
-    writeFileSync(join(this.held.folderOf(execution), PLACE), workspace.place)
+    this.held.setPlace(execution, workspace.place)
     // The exit code does not show a save after TERM if a shell around the program has died of that signal.
     const hasSaved =
       saving !== undefined &&
@@ -334,11 +389,11 @@ export class WorkerCopies {
           ({ path, mtimeMs }) =>
             mtimeMs > saving.termUnixMs && isAtOrBelow(path, saving.below) && !LOG_FILE_PATTERN.test(path),
         )
-    // The cutoff for judging checkpoints complete. A killed command may have been writing, so use the mtime of `alive`, which survives a power failure.
+    // The cutoff for judging checkpoints complete. A killed command may have been writing, and a power cut loses what was not synced.
     const completeUntilMs =
       hasExited || hasSaved
         ? Date.now() + LIMITS.checkpointSettledMs
-        : Math.max(statIfExists(workspace.stateFile('alive'))?.mtimeMs ?? 0, saving?.termUnixMs ?? 0)
+        : Math.max(statIfExists(workspace.stateFile('synced'))?.mtimeMs ?? 0, saving?.termUnixMs ?? 0)
     const named = [
       ...(saving ? listRecentCheckpoints({ folder, entries }, saving.below, completeUntilMs) : []),
       ...writtenBeside(workspace, before.beganMs),
@@ -354,14 +409,15 @@ export class WorkerCopies {
       about: { ...about, folderTimes, ...((hasChmod || entries.length + deleted.length > 0) && { topMode }) },
       completeUntilMs,
       stays: named,
+      damaged: isInterrupted ? listBlankFiles(folder, entries, before) : [],
     })
   }
 
   /** Moves stored results into the copy if the new upload lists them unchanged. That proves their download, even before it is acknowledged. */
   private returnWanted(id: string, workspace: Workspace, wanted: TransferredTreeRecord): void {
     for (const name of listFolderIfExists(join(this.root, 'held'))) {
-      const place = readNonEmptyText(join(this.root, 'held', name, PLACE))
       const execution = decodeURIComponent(name)
+      const place = this.held.placeOf(execution)
       const held =
         place !== undefined && this.workspaces.isCopyOf(place, id) ? this.held.find(execution) : undefined
       if (held === undefined) continue
@@ -374,6 +430,21 @@ export class WorkerCopies {
         this.held.keep(execution, { ...held, entries: held.entries.filter((entry) => !moved.has(entry)) })
     }
   }
+}
+
+/** The files of an interrupted command of which only the name or the size has reached the disk. */
+function listBlankFiles(folder: string, entries: readonly Entry[], { placed }: CopyBaseline): string[] {
+  const wasFilled = (path: string): boolean => placed.size === 0 || Boolean(placed.get(path)?.size)
+  return entries
+    .filter(isFile)
+    .flatMap(({ path, size }) => ((size === 0 ? wasFilled(path) : isBlank(`${folder}/${path}`)) ? path : []))
+}
+
+/** @param hasOtherVersion without one, what is left of a file stays, as it would at home. */
+function withoutDamaged(left: StoredFileTree, hasOtherVersion: (path: string) => boolean): StoredFileTree {
+  const damaged = findDamagedResults(left)
+  const isLeftOut = (path: string): boolean => hasOtherVersion(path) || !existsSync(`${left.folder}/${path}`)
+  return { ...left, entries: left.entries.filter(({ path }) => !damaged.has(path) || !isLeftOut(path)) }
 }
 
 /** The first checkpoint that was written too shortly before the end to count as complete. */

@@ -1,7 +1,9 @@
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { replaceFileSync } from '../../../../os/index.ts'
 import { STATE_FOLDER_NAME as STATE_FOLDER } from '../../core/index.ts'
+import type { WriteBarrier } from '../barrier.ts'
 import {
   escapeIdAsFolderName,
   listFolderIfExists,
@@ -22,7 +24,7 @@ export interface Workspace {
       | 'filled'
       | 'ended'
       | 'last'
-      | 'alive'
+      | 'synced'
       | 'changes'
       | 'spare'
       | 'part',
@@ -46,7 +48,7 @@ export interface Workspace {
  *   <id>/.populi/kept        paths that stay in the folder although they were not uploaded
  *   <id>/.populi/returned    results that were put back after their download
  *   <id>/.populi/filling     exists while files arrive; the times of `filled` and `ended` are those of the last command
- *   <id>/.populi/alive       is touched while a command with checkpoints runs
+ *   <id>/.populi/synced      at its time, the command was running and its complete checkpoints were on disk
  */
 export class Workspaces {
   private readonly root: string
@@ -85,9 +87,20 @@ export class Workspaces {
 
   join(place: string, execution: string): void {
     const holders = new Set([...this.holders(place), execution])
-    writeViaRename(this.statePath(place, 'execution'), [...holders].join('\n'))
+    // Once a copy is shared, its holders answer for the results of members that have completed.
+    const write = holders.size > 1 ? replaceFileSync : writeViaRename
+    write(this.statePath(place, 'execution'), [...holders].join('\n'))
     this.taken.set(execution, place)
     rmSync(this.statePath(place, 'last'), { force: true })
+  }
+
+  /** Adds what finds a running command's files after a power cut. */
+  addState({ place }: Workspace, barrier: WriteBarrier): void {
+    const names = ['name', 'execution', 'filled', 'changes']
+    barrier.add(dirname(this.root)).add(
+      this.root,
+      names.map((name) => join(place, STATE_FOLDER, name)),
+    )
   }
 
   /** Returns the workspace that an execution currently holds. */
@@ -97,7 +110,11 @@ export class Workspaces {
 
   /** The folder copy that an execution used, unless another execution has used it since. */
   lastOf(id: string, execution: string): Workspace | undefined {
-    return this.at(this.placesOf(id).find((one) => this.readState(one, 'last') === execution))
+    return this.at(this.placesOf(id).find((one) => this.wasLastUsedBy(one, execution)))
+  }
+
+  wasLastUsedBy(place: string, execution: string): boolean {
+    return this.readState(place, 'last') === execution
   }
 
   isCopyOf(place: string, id: string): boolean {
@@ -128,7 +145,7 @@ export class Workspaces {
     if (place === undefined) return
     const file = this.statePath(place, 'execution')
     const others = this.holders(place).filter((one) => one !== execution)
-    if (others.length > 0) writeViaRename(file, others.join('\n'))
+    if (others.length > 0) replaceFileSync(file, others.join('\n'))
     else if (existsSync(file)) renameSync(file, this.statePath(place, 'last'))
     this.taken.delete(execution)
   }

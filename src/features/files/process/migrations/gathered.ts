@@ -18,7 +18,7 @@ export async function downloadGatheredResults(
 ): Promise<FilesOpResult<'bringGathered'>> {
   const { folder, from, label, node = '' } = request
   const staging = openStagingFolder(folder, `keeper-${node}`)
-  const came = staging.complete ?? staging.finish(await downloadTree(from, staging, label, running))
+  const came = staging.complete ?? (await staging.finish(await downloadTree(from, staging, label, running)))
   const seen = new Map<string, SentEntry>()
   for (const one of came.about?.seen ?? []) {
     if (one.kind !== 'file') {
@@ -39,6 +39,7 @@ export async function downloadGatheredResults(
     came,
     seen,
   )
+  await downloads.store.barrier.sync()
   staging.remove()
   return {
     home,

@@ -14,6 +14,7 @@ import { mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, type Stats } fr
 import { dirname, join, relative } from 'node:path'
 import { z } from 'zod'
 import { CodedError, decode, encode, LIMITS, measureAge, tryOrUndefined } from '../../../../base/index.ts'
+import { makeFolderSync, replaceFileSync } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
   conflictName,
@@ -39,7 +40,6 @@ import {
   removeTreeAsync,
   requireFolderName,
   statIfExists,
-  writeViaRename,
 } from '../disk.ts'
 import type { FilesOpRequest } from '../operations.ts'
 import type { GitView } from '../scan/git-view.ts'
@@ -102,7 +102,7 @@ export class KeeperCopies {
     running: FilesOperationContext,
   ): Promise<{ folder: string }> {
     const folder = join(this.placeOf(copy), 'tree', requireFolderName(name))
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    makeFolderSync(folder, 0o700)
     const agreed = this.read(copy)?.agreed ?? new Map<string, Agreed>()
     const upload = new Upload(folder, agreed, spared, wanted)
     const { told } = await copyTree({ from, to: folder, records: this.placeOf(copy), merge: upload }, running)
@@ -229,7 +229,7 @@ export class KeeperCopies {
       [size, mtimeMs, ...(local ? stampsToNumbers(local) : [])],
       target,
     ])
-    writeViaRename(join(this.placeOf(copy), 'base'), encode({ ...base, agreed }))
+    replaceFileSync(join(this.placeOf(copy), 'base'), encode({ ...base, agreed }))
   }
 }
 

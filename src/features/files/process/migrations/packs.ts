@@ -40,7 +40,7 @@ export function unpackSnapshot(
     content.add(entry, (place) =>
       size === entry.size
         ? linkOrCopy(pack, place)
-        : writeFileSync(place, readPart(pack, places[2 * at + 1] ?? 0, entry.size)),
+        : writeFileSync(place, readPart(pack, places[2 * at + 1] ?? 0, entry.size), { flush: true }),
     )
   }
   // A migrated task sees no later results, unless its folder is scanned again.

@@ -69,7 +69,7 @@ const NUMBERED = /(^|\/)[^\d/]*\d+$/
 export class Downloads {
   /** The staging folders whose results are being placed, or wait for their turn. */
   private readonly accepting = new Set<string>()
-  private readonly store: FolderSnapshotStore
+  readonly store: FolderSnapshotStore
   private readonly folders: TaskFolders
   private readonly checkpoints: Checkpoints
   private readonly edits: ResultBackdater
@@ -86,6 +86,8 @@ export class Downloads {
   async bring(request: ResultDownloadRequest, running: FilesOperationContext): Promise<DownloadSummary> {
     if (request.poolCopy !== undefined)
       return this.store.turns.run(request.poolCopy, () => this.bringNew(request, running))
+    // An interrupted interim download has older files than the ones that are asked for now.
+    if (request.isInterim) await this.finishInterrupted(request.folder)
     const { task, earlierAttempt, isInterim, isLayer = !isInterim && earlierAttempt === undefined } = request
     const staging = openStagingFolder(
       request.folder,
@@ -142,8 +144,10 @@ export class Downloads {
     const staging = openStagingFolder(folder, task)
     const came = newIn(await downloadTree(from, staging, label, running, (told) => newIn(told).entries))
     const facts = { ...this.describe(request, id, came, came.delivered), poolCopy: came.poolCopy }
-    if (came.entries.length + came.deleted.length > 0)
+    if (came.entries.length + came.deleted.length > 0) {
+      await staging.sync()
       return this.accept(request, facts, staging, came, 'placed')
+    }
     staging.remove()
     return summarize([])
   }
@@ -178,6 +182,7 @@ export class Downloads {
     }
     await cp(kept, join(staging.folder, below), options)
     const came = { entries: walk(staging.folder), deleted: [] }
+    await staging.sync(came.entries)
     const facts = this.describe(
       { ...request, deletes: false, isInterim: true, isLayer: true },
       randomUUID(),
@@ -187,10 +192,10 @@ export class Downloads {
   }
 
   /** Records manually copied files as interim results of a running task. @param entries the tree that was copied. */
-  recordCopied(
+  async recordCopied(
     { task, node, attempt, folder, to }: FilesOpRequest<'recordCopied'>,
     entries: readonly Entry[],
-  ): null {
+  ): Promise<null> {
     const root = relative(folder, to)
     const files = entries.filter(({ kind }) => kind === 'file')
     const paths =
@@ -206,6 +211,7 @@ export class Downloads {
       deleted: [],
     })
     this.store.log.add(folder, { ...facts, manifest: facts.seen, deleted: [], home: summarize([]) }, 'placed')
+    await this.store.barrier.sync()
     return null
   }
 
@@ -216,7 +222,10 @@ export class Downloads {
     annotate = (told: SourceTreeInfo): SourceTreeInfo => told,
   ): Promise<Arrived> {
     try {
-      return staging.complete ?? staging.finish(annotate(await downloadTree(from, staging, label, running)))
+      return (
+        staging.complete ??
+        (await staging.finish(annotate(await downloadTree(from, staging, label, running))))
+      )
     } catch (thrown) {
       const mayHelp =
         systemErrorCode(thrown) === 'files.no_room_here' &&
@@ -297,9 +306,14 @@ export class Downloads {
           : this.place({ ...result, folder, label }, staging, { ...came, deleted }, seen)
         const removed = facts.deletes ? files.filter((path) => seen.has(path)) : []
         if (removed.length > 0) home = { ...home, removed: removed.slice(0, LIMITS.placedNamesMax) }
+        const damaged = (came.about?.damaged ?? []).map((one) => ({ ...one, because: 'damaged' as const }))
+        home = { ...home, beside: [...damaged, ...home.beside].slice(0, LIMITS.namedPathsMax) }
+        // A logged result is never placed again, so the log must not reach the disk before the files do.
+        await store.barrier.sync()
         const lists = { manifest: new Uint8Array(encodeManifest(entries)), deleted }
         store.log.add(folder, { ...result, ...lists, home }, isKept ? 'pending' : state)
       }
+      await store.barrier.sync()
       staging.remove()
       return home
     })
@@ -334,8 +348,11 @@ export class Downloads {
     )
     for (const [at, { path }] of withLocalEntryNames(folder, entries, label).entries()) {
       const [entry, from] = [entries[at], `${folder}/${path}`]
-      if (!isFile(entry) || statIfExists(from)?.size !== entry.size) continue
-      if (isKept) content.add(entry, (place) => renameSync(from, place))
+      if (!isFile(entry)) continue
+      if (statIfExists(from)?.size !== entry.size) {
+        // An interrupted run has moved the synced file, and may not have sealed it.
+        if (isKept) this.store.barrier.seal(content.placeOf(entry))
+      } else if (isKept) content.add(entry, (place) => renameSync(from, place))
       else await content.copy(entry, from, () => true, !fitting.has(entry))
     }
   }
@@ -401,7 +418,7 @@ export class Downloads {
         if (bytes && !request.mayOverlap && bytes.length < now.size + entry.size - seen.size)
           deduplicated.push(path)
         if (bytes === undefined || bytes.length === entry.size) continue
-        writeFileSync(`${staging.folder}.merged`, bytes, { mode: lstatSync(staged).mode })
+        writeFileSync(`${staging.folder}.merged`, bytes, { mode: lstatSync(staged).mode, flush: true })
         renameSync(`${staging.folder}.merged`, staged)
         merged.push(path)
       }
@@ -448,6 +465,7 @@ export class Downloads {
         deletes,
         label,
         onPlaced,
+        barrier: this.store.barrier,
         onDeleted: (location, path) => this.storeDeleted(location, sent.get(path)),
         deleted,
         isResult,

@@ -1,8 +1,9 @@
 /** Decides which interim downloads a result may replace, and backs up those of other attempts. */
 
-import { constants, copyFileSync, linkSync, mkdirSync, mkdtempSync } from 'node:fs'
+import { constants, copyFileSync, linkSync, mkdtempSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { makeFolderSync, syncPathSync } from '../../../../os/index.ts'
 import { statIfExists } from '../disk.ts'
 import { isUneditedResult, type PlacedResult, type PlacedResultsByPath } from '../store/placed-results.ts'
 import type { TaskResultMetadata } from '../store/result-log.ts'
@@ -43,12 +44,13 @@ export function setFetchedVersionsAside(
     if (relation === 'same' || relation === 'beginning_of_result') return []
     aside ??= mkdtempSync(join(folder, `fetched-${task}-`))
     const to = join(aside, path)
-    mkdirSync(dirname(to), { recursive: true })
+    makeFolderSync(dirname(to))
     try {
       linkSync(here, to)
     } catch {
       copyFileSync(here, to, constants.COPYFILE_FICLONE)
     }
+    for (const saved of [to, dirname(to), folder]) syncPathSync(saved)
     return relative(folder, to)
   })
 }

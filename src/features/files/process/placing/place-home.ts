@@ -19,6 +19,7 @@ import {
   toCopiedMode,
   toPortableFileName,
 } from '../../core/index.ts'
+import type { WriteBarrier } from '../barrier.ts'
 import { systemErrorCode } from '../disk.ts'
 import { chooseFolderTime, type FolderTimes, readFolderTimes, setFolderTimes } from '../folder-times.ts'
 import type { DownloadSummary } from '../operations.ts'
@@ -50,6 +51,8 @@ export interface PlaceResultsRequest {
   readonly isByRoot?: boolean | undefined
   /** The Unix time of the submission, in ms. */
   readonly submittedMs?: number | undefined
+  /** Gets the folders whose entries have changed. The staged files must be on disk already. */
+  readonly barrier?: WriteBarrier
   /** Called for each deleted file, which it may move from `location`. */
   readonly onDeleted?: (location: string, path: string) => void
   /** Called for each result that was saved under its original path. */
@@ -141,6 +144,11 @@ class Placement {
       return as === undefined ? [] : [[as, chooseFolderTime(ms, timesBefore.get(as) ?? 0, submittedMs)]]
     })
     setFolderTimes(folder, times, () => true)
+    this.request.barrier?.add(folder, [
+      ...this.folders.values(),
+      ...ancestorFoldersOf(others),
+      ...this.placer.equal,
+    ])
     const stale = [...this.placer.stale, ...this.listLeftWorkingFolders()].slice(0, LIMITS.placedNamesMax)
     if (this.failure === undefined)
       return { ...this.home, names: this.largest(), ...(stale.length > 0 && { stale }) }

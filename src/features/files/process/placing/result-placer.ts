@@ -15,6 +15,7 @@ import {
 } from 'node:fs'
 import { posix } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { syncPathSync } from '../../../../os/index.ts'
 import { conflictName, decideHowToSaveResult, isReadOnly, modeOf, WAL_SUFFIX } from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
 import { OpenFiles } from '../open-files.ts'
@@ -53,6 +54,8 @@ const PART = 'part'
 export class ResultPlacer {
   /** The replaced files that a local program has open for reading. */
   readonly stale: string[] = []
+  /** The local files that stand in for an equal result. Their writer may not have synced them. */
+  readonly equal: string[] = []
   private readonly init: Init
   private readonly moves: AtomicFileMover
   private readonly roots: readonly string[]
@@ -159,6 +162,7 @@ export class ResultPlacer {
       if (placing === 'beside') break
       if (placing !== 'drop' && (this.isProtected(path, here) || this.init.isHeldBack(result, path))) break
       if (placing === 'drop') {
+        this.equal.push(path)
         this.moves.remove(result)
         return path
       }
@@ -260,9 +264,11 @@ export class ResultPlacer {
     else {
       copyFileSync(result, copy)
       utimesSync(copy, mtime, mtime)
+      syncPathSync(copy)
     }
     const near = this.archivePathFor(path, lstatSync(copy).ino)
     this.moves.move(copy, near)
+    syncPathSync(shelf)
     this.moves.remove(result)
     return near
   }

@@ -5,6 +5,7 @@ import { chmodSync, constants, mkdirSync, statSync, utimesSync } from 'node:fs'
 import { copyFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
+import { makeFolderSync } from '../../../../os/index.ts'
 import { decodeManifest, type Entry, filterEntries } from '../../core/index.ts'
 import { makeLink, wrapWriteErrors } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
@@ -27,7 +28,7 @@ export async function copyStoredResults(
   ])
   for (const { to, task, entries } of trees.filter(({ to, entries }) => to === top || entries.length > 0)) {
     using _held = store.hold(entries)
-    wrapWriteErrors(to, () => mkdirSync(to, { recursive: true }))
+    wrapWriteErrors(to, () => makeFolderSync(to))
     const staging = new DownloadStagingArea(to, randomUUID())
     try {
       const staged: Entry[] = []
@@ -36,6 +37,7 @@ export async function copyStoredResults(
         if (await stage(store, folder, entries[at] ?? local, `${staging.folder}/${local.path}`))
           staged.push(local)
         else summary.missing.push(local.path)
+      await staging.sync(staged)
       const { files, bytes, beside } = placeDownloadedResults({
         folder: to,
         staging: staging.folder,
@@ -44,6 +46,7 @@ export async function copyStoredResults(
         deleted: [],
         deletes: false,
         label,
+        barrier: staging.barrier,
       })
       summary.files += files
       summary.bytes += bytes
@@ -51,6 +54,7 @@ export async function copyStoredResults(
     } finally {
       staging.remove()
     }
+    await staging.barrier.sync()
   }
   const named = (paths: string[]): string[] => paths.slice(0, LIMITS.namedPathsMax)
   return { ...summary, beside: named(summary.beside), missing: named(summary.missing) }

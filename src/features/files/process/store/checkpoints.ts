@@ -1,29 +1,35 @@
 /** Stores the checkpoints of running tasks on their submitter. Each file has one complete version, which is only ever replaced as a whole. */
 
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  renameSync,
-  rmdirSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, lstatSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { filesOpenForWriting, type WriteModeByPath } from '../../../../os/index.ts'
+import {
+  filesOpenForWriting,
+  makeFolderSync,
+  replaceFileSync,
+  syncPathSync,
+  type WriteModeByPath,
+} from '../../../../os/index.ts'
 import {
   classifyCheckpointFiles,
   type Entry,
   filterEntries,
   isAtOrBelow,
+  isFile,
   linkStaysInside,
 } from '../../core/index.ts'
-import { escapeIdAsFolderName, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
+import { endsInZeros } from '../damage.ts'
+import {
+  escapeIdAsFolderName,
+  listFolderIfExists,
+  readNonEmptyText,
+  removeTree,
+  statIfExists,
+} from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import { copyTree } from '../transfer/copy.ts'
 import { buildTreeFromPath } from '../transfer/path-tree.ts'
+import { TransferredTreeRecord } from '../transfer/placed.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { walk } from '../walk.ts'
@@ -89,8 +95,10 @@ export class Checkpoints {
     running: FilesOperationContext,
   ): Promise<string | null> {
     const folder = this.folderOf(task)
+    makeFolderSync(folder)
+    this.setDamagedAside(task)
     const to = join(folder, 'complete')
-    const { changed, told } = await copyTree({ from, to, records: folder, makesParents: true }, running)
+    const { changed, told } = await copyTree({ from, to, records: folder }, running)
     this.followDeletions(task, told)
     const newestFirst = changed.toSorted((one, other) => other.mtimeMs - one.mtimeMs)
     return newestFirst[0]?.path ?? null
@@ -113,7 +121,7 @@ export class Checkpoints {
     for (const { kind, path } of kept.toReversed())
       if (kind === 'folder' && readdirSync(join(folder, path)).length === 0) rmdirSync(join(folder, path))
     const [file, text] = [join(this.folderOf(task), 'deleted'), deleted.filter(isDue).join('\0')]
-    if ((readNonEmptyText(file) ?? '') !== text) writeFileSync(file, text)
+    if ((readNonEmptyText(file) ?? '') !== text) replaceFileSync(file, text)
   }
 
   /** Downloads one checkpoint from a version 0.2 worker, which serves each entry of the checkpoint folder separately. */
@@ -124,10 +132,12 @@ export class Checkpoints {
     const [complete, coming, old] = ['complete', 'coming', 'old'].map((state) =>
       join(this.folderOf(task), state),
     )
-    for (const folder of [complete, coming, old]) mkdirSync(`${folder}`, { recursive: true })
+    for (const folder of [complete, coming, old]) makeFolderSync(`${folder}`)
+    this.setDamagedAside(task)
     await copyTree({ from, to: `${coming}/${name}` }, running)
     if (existsSync(`${complete}/${name}`)) renameSync(`${complete}/${name}`, `${old}/${name}`)
     renameSync(`${coming}/${name}`, `${complete}/${name}`)
+    syncPathSync(`${complete}`)
     rmSync(`${old}/${name}`, { recursive: true, force: true })
     return null
   }
@@ -142,10 +152,35 @@ export class Checkpoints {
 
   /** Returns the folder with a task's complete checkpoints. @throws CodedError `files.forgotten` if it is missing or empty. */
   completeOf(task: string): string {
+    this.setDamagedAside(task)
     const folder = join(this.folderOf(task), 'complete')
     if (!existsSync(folder) || readdirSync(folder).length === 0)
       throw new CodedError('files.forgotten', { id: task })
     return folder
+  }
+
+  /**
+   * Checks once what a version before 0.5 has stored without syncing it. The worker then sends the damaged checkpoints again, if it can.
+   * @returns those that it has not sent yet.
+   */
+  setDamagedAside(task: string): string[] {
+    const at = (...names: string[]): string => join(this.folderOf(task), ...names)
+    if (existsSync(at()) && !existsSync(at('checked'))) {
+      const files = existsSync(at('complete')) ? walk(at('complete')).filter(isFile) : []
+      const record = TransferredTreeRecord.read(at('placed'))
+      const damaged = files.filter(
+        ({ path, size }) =>
+          size < (record?.find(path)?.source.size ?? 1) || endsInZeros(at('complete', path)),
+      )
+      // The files of a subfolder form one checkpoint.
+      for (const name of new Set(damaged.map(({ path }) => path.replace(/\/.*/s, '')))) {
+        makeFolderSync(at('damaged'))
+        renameSync(at('complete', name), at('damaged', name))
+        syncPathSync(at('complete'))
+      }
+      replaceFileSync(at('checked'), '')
+    }
+    return listFolderIfExists(at('damaged')).filter((name) => !existsSync(at('complete', name)))
   }
 
   forget(task: string): void {

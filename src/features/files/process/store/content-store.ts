@@ -1,14 +1,26 @@
 /**
  * The content of snapshots and results. Each stored file is immutable, and is named after its path and its original stamps. Identical
  * versions of a path, as in two worktrees, are hard links to one file. No command can write to a stored file.
+ * Content without a seal may be damaged. It is compared again whenever its source is at hand.
  */
 
 import { randomInt } from 'node:crypto'
-import { constants, copyFileSync, linkSync, lstatSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import {
+  constants,
+  copyFileSync,
+  existsSync,
+  linkSync,
+  lstatSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+} from 'node:fs'
 import { copyFile } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { MiB } from '../../../../base/index.ts'
 import type { FileEntry } from '../../core/index.ts'
+import type { WriteBarrier } from '../barrier.ts'
+import { endsInZeros } from '../damage.ts'
 import { listFolderIfExists, statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents } from '../placing/versions.ts'
 import { hashedName } from '../transfer/blocks.ts'
@@ -23,8 +35,11 @@ export class ContentStore {
   /** The index for `findSimilar`, per store subfolder: maps a path hash, with or without a size, to a stored file. */
   private readonly similar = new Map<string, Map<string, string>>()
 
-  constructor(root: string) {
+  private readonly barrier: WriteBarrier
+
+  constructor(root: string, barrier: WriteBarrier) {
     this.root = root
+    this.barrier = barrier
   }
 
   placeOf({ path, size, mtimeMs, ctimeMs, ino, isFresh }: FileEntry): string {
@@ -32,27 +47,43 @@ export class ContentStore {
     return `${this.root}/${name.slice(0, 2)}/${name}_${size}_${mtimeMs}_${ctimeMs}_${ino}${isFresh ? '~' : ''}`
   }
 
-  /** Returns the path of the stored content, if any. Verifies its size, because a power failure may have truncated it. */
-  find(entry: FileEntry): string | undefined {
+  /** Whether the content is stored, and needs no comparison with its source. */
+  isTrusted(entry: FileEntry): boolean {
     const place = this.placeOf(entry)
-    return statIfExists(place)?.size === entry.size ? place : undefined
+    const stats = statIfExists(place)
+    return stats?.size === entry.size && this.barrier.trusts(place, stats)
   }
 
-  /** Finds any stored version of the same path, preferring one of the same size. */
+  /** Returns the path of the stored content, unless it is missing or shows damage. */
+  find(entry: FileEntry): string | undefined {
+    const place = this.placeOf(entry)
+    const stats = statIfExists(place)
+    return stats?.size === entry.size && (this.barrier.trusts(place, stats) || !endsInZeros(place))
+      ? place
+      : undefined
+  }
+
+  /** Finds any stored version of the same path, preferring this one and then one of the same size. */
   findSimilar(entry: FileEntry): string | undefined {
     const place = this.placeOf(entry)
     const [ofPath = '', ofSize = ''] = keysOf(place)
     const known = this.indexOf(place)
-    return known.get(ofSize) ?? known.get(ofPath)
+    return existsSync(place) ? place : (known.get(ofSize) ?? known.get(ofPath))
   }
 
-  /** Stores an entry's content unless it is already stored. @param write creates the file at the given path. */
+  /** Stores an entry's content unless it is trusted already. The barrier syncs it. @param write creates the file at the given path. */
   add(entry: FileEntry, write: (place: string) => void): void {
-    if (this.find(entry) !== undefined) return
+    if (this.isTrusted(entry)) return
     const place = this.placeOf(entry)
     const known = this.indexOf(place)
-    rmSync(place, { force: true })
-    write(place)
+    if (existsSync(place)) {
+      // `write` may link to the old file, which a waiting task may need.
+      const part = `${this.root}/part-${randomInt(2 ** 47)}`
+      write(part)
+      renameSync(part, place)
+      rmSync(part, { force: true })
+    } else write(place)
+    this.barrier.seal(place)
     for (const key of keysOf(place)) known.set(key, place)
   }
 
@@ -110,6 +141,7 @@ export class ContentStore {
     const known = this.similar.get(folder) ?? new Map<string, string>()
     if (this.similar.has(folder)) return known
     mkdirSync(folder, { recursive: true, mode: 0o700 })
+    this.barrier.add(this.root).add(dirname(this.root))
     for (const name of listFolderIfExists(folder))
       for (const key of keysOf(name)) known.set(key, `${folder}/${name}`)
     this.similar.set(folder, known)

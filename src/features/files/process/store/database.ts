@@ -4,6 +4,7 @@ import { mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import { CodedError, MiB, tryOrUndefined } from '../../../../base/index.ts'
+import type { WriteBarrier } from '../barrier.ts'
 import { readDiskSpace, toWriteError } from '../disk.ts'
 
 const SCHEMA = `PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
@@ -13,16 +14,23 @@ CREATE INDEX IF NOT EXISTS of_task ON results (task);
 CREATE INDEX IF NOT EXISTS of_state ON results (state, folder);
 CREATE TABLE IF NOT EXISTS placed (folder, path, result, isNew, UNIQUE (folder, path))`
 
+/** SQLITE_CORRUPT and SQLITE_NOTADB. */
+const DAMAGE_CODES = [11, 26]
+
 export class Database {
   readonly file: string
   private readonly statements = new Map<string, StatementSync>()
   private open: DatabaseSync | undefined
 
-  constructor(file: string) {
+  private readonly barrier: WriteBarrier
+
+  /** @param barrier syncs the write-ahead log. With `synchronous = FULL`, SQLite would do that after each statement, and block the process. */
+  constructor(file: string, barrier: WriteBarrier) {
     this.file = file
+    this.barrier = barrier
   }
 
-  /** @throws CodedError `files.disk_full`, `files.unwritable` */
+  /** @throws CodedError `files.disk_full`, `files.unwritable`, `files.log_damaged` */
   query<Row>(sql: string, ...values: readonly SQLInputValue[]): Row[] {
     try {
       if (this.open === undefined) mkdirSync(dirname(this.file), { recursive: true })
@@ -30,8 +38,11 @@ export class Database {
       if (this.statements.size === 0) this.open.exec(SCHEMA)
       const statement = this.statements.get(sql) ?? this.open.prepare(sql)
       this.statements.set(sql, statement)
+      if (!sql.startsWith('SELECT')) this.barrier.add(`${this.file}-wal`)
       return statement.all(...values) as Row[]
     } catch (cause) {
+      if (DAMAGE_CODES.includes(Object(cause).errcode))
+        throw new CodedError('files.log_damaged', { path: this.file }, { cause })
       // Detect a full disk from the free space, because SQLite reports it with several different codes.
       const isFull = (tryOrUndefined(() => readDiskSpace(dirname(this.file)).freeBytes) ?? MiB) < MiB
       throw isFull

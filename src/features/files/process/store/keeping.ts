@@ -1,7 +1,7 @@
 /** The keeper's side of a handed-over task: stores the owner's snapshots, and serves the results back to the owner one at a time. */
 
 import { renameSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { CodedError } from '../../../../base/index.ts'
 import {
   decodeManifest,
@@ -11,6 +11,7 @@ import {
   isFile,
   type WantedFile,
 } from '../../core/index.ts'
+import { renameDamaged } from '../damage.ts'
 import { listFolderIfExists, requireFolderName, statIfExists } from '../disk.ts'
 import type { FilesOpRequest } from '../operations.ts'
 import { hashedName } from '../transfer/blocks.ts'
@@ -35,9 +36,14 @@ export async function receiveSnapshot(
   if (submitted === undefined) throw malformedTransferError('a snapshot without its place among the others')
   using _held = store.hold(placed.entries)
   const staging = new DownloadStagingArea(folder, 'snapshot')
-  const missing = placed.entries.filter(isFile).filter((entry) => content.find(entry) === undefined)
+  const missing = placed.entries.filter(isFile).filter((entry) => !content.isTrusted(entry))
   const lacking = new Set<Entry>(
-    missing.filter((one) => one.isOptional && !wanted.some((root) => isAtOrBelow(one.path, root))),
+    missing.filter(
+      (one) =>
+        one.isOptional &&
+        content.find(one) === undefined &&
+        !wanted.some((root) => isAtOrBelow(one.path, root)),
+    ),
   )
   const needed = new Set(missing.filter((entry) => !lacking.has(entry)))
   store.reserve(sizeOf([...needed].filter((entry) => content.findSimilar(entry) === undefined)).bytes)
@@ -63,14 +69,15 @@ export async function receiveSnapshot(
   log.acknowledge(folder, submitted.downloaded)
   const snapshot = { ...submitted, since: log.newest(folder, 'relayed')?.revision ?? 0, live: [], open: [] }
   const entries = placed.entries.filter((entry) => !lacking.has(entry))
-  const tree = store.sent.keep(task, {
+  const tree = store.keepSnapshot(task, {
     folder,
     entries,
     about: { keep, git, newer, folderTimes, topMode },
     snapshot,
     deleted: [],
   })
-  store.newest.keep(hashedName(folder), tree, tree.manifest)
+  store.keepNewest(tree, tree.manifest)
+  await store.barrier.add(store.root, [relative(store.root, folder)]).sync()
   return { folder }
 }
 
@@ -88,11 +95,12 @@ export function nextPendingResultTree(
   if (next === undefined) return new ServedTree({ folder: '', entries: [] })
   const locate = (entry: FileEntry): string => store.content.placeOf(entry)
   const about = { result: resultSchema.parse(next) }
+  const entries = decodeManifest(next.manifest)
+  const damaged = entries.filter(isFile).filter((entry) => store.content.find(entry) === undefined)
+  const remains = new Map(damaged.map((entry) => [entry.path, locate(entry)]))
   return new ServedTree({
     folder: '',
-    entries: decodeManifest(next.manifest),
     deleted: next.deleted,
-    about,
-    locate,
+    ...renameDamaged({ entries, about, locate }, remains),
   })
 }

@@ -17,6 +17,7 @@ import {
   listHardLinks,
   pickSmallestWithinBudget,
 } from '../../core/index.ts'
+import { endsInZeros } from '../damage.ts'
 import { readTopMode, statIfExists } from '../disk.ts'
 import { readFolderTimes } from '../folder-times.ts'
 import type { StoredFileTree } from '../kept-trees.ts'
@@ -37,6 +38,7 @@ import {
   buildResultLayer,
   HIDDEN_EDITS_WARNING,
   RESULT_COLLISION_WARNING,
+  requireUndamaged,
   SPARED_WARNING,
 } from './task-folder.ts'
 
@@ -86,9 +88,11 @@ export class Snapshots {
       const renames = findLeftOutRenames(folder, placed, entries)
       const named = ancestorFoldersOf([...renames.values()].map((path) => `${path}/`))
       for (const path of results.leftOut) named.add(path)
-      const previous = tryOrUndefined(() => store.newest.find(hashedName(folder))) as Snapshot | undefined
+      const previous = store.newest.find(hashedName(folder)) as Snapshot | undefined
       const causes = {
         ...this.warnAboutReplacedFolders(request, previous),
+        'these results of earlier tasks have NUL bytes in place of their content, as a power cut leaves them; `populi retry` makes them again':
+          this.findZeroedResults(folder, entries, placed),
         ...findMachineState(folder, entries, placed),
         'git ignores these paths, which were made or changed here since the last task, so they are uploaded only with `--with PATH`':
           newlyIgnored.filter((path) => !named.has(path) && !placed.has(path)),
@@ -109,6 +113,21 @@ export class Snapshots {
         ...(tree ? this.keep(request, tree, causes) : summarize({ entries }, request)),
         leftOut,
       }
+    })
+  }
+
+  /** Up to version 0.4, a result could replace a file before it was on disk. Only the first scan after such a version looks for that. */
+  private findZeroedResults(
+    folder: string,
+    entries: readonly Entry[],
+    placed: PlacedResultsByPath,
+  ): string[] {
+    if (this.store.isNewestTrusted(folder)) return []
+    return entries.filter(isFile).flatMap((entry) => {
+      const [result, here] = [placed.get(entry.path), `${folder}/${entry.path}`]
+      const isDoubted =
+        result && isUneditedResult(result, statIfExists(here)) && !this.store.content.isTrusted(entry)
+      return isDoubted && endsInZeros(here) ? entry.path : []
     })
   }
 
@@ -173,8 +192,7 @@ export class Snapshots {
   ): Promise<Snapshot> {
     const { store } = this
     const { task, folder, keep = [], also, alsoIfThere = [] } = request
-    const id = hashedName(folder)
-    const marker = join(store.newest.folderOf(id), 'stored')
+    const marker = join(store.newest.folderOf(hashedName(folder)), 'stored')
     const scanned = encodeManifest(entries)
     const isSame = last !== undefined && Buffer.compare(last.manifest, scanned) === 0
     const order = Math.max(Date.now(), (last?.snapshot.order ?? 0) + 1)
@@ -196,7 +214,7 @@ export class Snapshots {
       const isAppended = this.hasGrown(folder, before?.get(path), placed.get(path)?.local.size)
       edited.set(path, [path, order, isAppended ? (edited.get(path)?.[2] ?? 0) : order])
     }
-    const stored = existsSync(marker) ? last : undefined
+    const stored = existsSync(marker) && store.isNewestTrusted(folder) ? last : undefined
     const isStored = isSame && stored?.snapshot.live.length === 0
     const live = isStored ? [] : await this.storeContent(request, entries, stored)
     const snapshot: Snapshot['snapshot'] = {
@@ -222,8 +240,7 @@ export class Snapshots {
       folderTimes: readFolderTimes(folder, ['', ...folders]),
       topMode: readTopMode(folder),
     }
-    const tree = store.newest.keep(
-      id,
+    const tree = store.keepNewest(
       { folder, entries, about, snapshot, deleted: [] },
       isStored ? scanned : undefined,
     )
@@ -266,7 +283,9 @@ export class Snapshots {
     for (const path of last?.snapshot.live ?? []) known.delete(path)
     const isStored = (entry: FileEntry, old = known.get(entry.path)): boolean =>
       (isFile(old) && !old.isOptional && haveSameStamps(old, entry)) ||
-      store.content.find(entry) !== undefined
+      store.content.isTrusted(entry) ||
+      // If a power cut has hit the user's file instead, the store has the only good copy.
+      (store.content.find(entry) !== undefined && endsInZeros(`${folder}/${entry.path}`))
     const files = entries.filter(isFile).filter((entry) => !entry.isOptional)
     const missing = new Set(files.filter((entry) => entry.isFresh || !isStored(entry)))
     const small = pickSmallestWithinBudget(
@@ -317,6 +336,7 @@ export class Snapshots {
     const whole = new LayeredFolder(tree.entries, { ...snapshot, task })
     const seen = new Map<string, SentEntry | undefined>()
     for (const result of results.filter((one) => one.isLayer && one.revision <= snapshot.since)) {
+      requireUndamaged(result)
       const layer = buildResultLayer(store, result, tree)
       named.add(layer)
       for (const { path } of layer.entries) seen.set(path, layer.seen.get(path))
@@ -333,7 +353,7 @@ export class Snapshots {
     const isDeletedHere = (path: string): boolean =>
       isFile(named.at(path)) && whole.at(path, 0) === undefined && !existsSync(`${folder}/${path}`)
     const own = { ...tree, entries: whole.entries(), snapshot: { ...snapshot, pinned } }
-    const kept = store.sent.keep(task, own, whole.revision === 0 ? tree.manifest : undefined)
+    const kept = store.keepSnapshot(task, own, whole.revision === 0 ? tree.manifest : undefined)
     return summarize(kept, request, {
       [HIDDEN_EDITS_WARNING]: differing,
       ...ofScan,

@@ -9,8 +9,9 @@
  */
 
 import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
-import { type ClockSpan, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { basename, join, relative } from 'node:path'
+import { type ClockSpan, LIMITS } from '../../../../base/index.ts'
+import { syncPathSync } from '../../../../os/index.ts'
 import {
   decodeManifest,
   type Entry,
@@ -21,9 +22,11 @@ import {
   isFile,
   isInIdRanges,
 } from '../../core/index.ts'
+import { WriteBarrier } from '../barrier.ts'
 import { escapeIdAsFolderName, listFolderIfExists, readDiskSpace, statIfExists } from '../disk.ts'
 import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
 import { unpackSnapshot } from '../migrations/packs.ts'
+import { hashedName } from '../transfer/blocks.ts'
 import { KeyedSerialQueue } from '../turns.ts'
 import { fileEntry, sizeOf } from '../walk.ts'
 import { ContentStore } from './content-store.ts'
@@ -37,6 +40,8 @@ export type Snapshot = StoredFileTree & { readonly snapshot: NonNullable<StoredF
 
 export class FolderSnapshotStore {
   readonly root: string
+  /** Has every write to the store. An operation syncs it before it answers. */
+  readonly barrier = new WriteBarrier()
   readonly content: ContentStore
   readonly log: ResultLog
   readonly placed: DownloadedResultIndex
@@ -52,9 +57,9 @@ export class FolderSnapshotStore {
 
   /** @param root the `files` subfolder of the node's data directory. */
   constructor(root: string) {
-    const database = new Database(join(root, 'results.db'))
+    const database = new Database(join(root, 'results.db'), this.barrier)
     this.root = root
-    this.content = new ContentStore(join(root, 'content'))
+    this.content = new ContentStore(join(root, 'content'), this.barrier)
     this.log = new ResultLog(database)
     this.placed = new DownloadedResultIndex(database, join(root, 'results'))
     this.sent = new TreeManifestStore(join(root, 'sent'))
@@ -70,13 +75,31 @@ export class FolderSnapshotStore {
   }
 
   has(task: string): boolean {
-    return existsSync(join(this.sent.folderOf(task), 'manifest'))
+    return this.sent.has(task)
+  }
+
+  keepSnapshot(task: string, tree: Omit<StoredFileTree, 'manifest'>, manifest?: Uint8Array): StoredFileTree {
+    if (this.has(task)) return this.sent.replace(task, tree)
+    this.barrier.add(this.root, [relative(this.root, this.sent.fileOf(task))])
+    return this.sent.keep(task, tree, manifest)
+  }
+
+  keepNewest(tree: Omit<StoredFileTree, 'manifest'>, manifest?: Uint8Array): StoredFileTree {
+    const id = hashedName(tree.folder)
+    const kept = this.newest.keep(id, tree, manifest)
+    this.barrier.add(this.root, ['newest']).seal(this.newest.fileOf(id))
+    return kept
+  }
+
+  /** Whether the content of a folder's last scan was synced. */
+  isNewestTrusted(folder: string): boolean {
+    return this.barrier.trusts(this.newest.fileOf(hashedName(folder)))
   }
 
   /** Loads a task's snapshot, migrating a legacy one if necessary. @throws CodedError `files.forgotten` */
   snapshotOf(task: string): Snapshot {
     const tree = this.sent.get(task)
-    return (tree.snapshot ? tree : this.sent.keep(task, unpackSnapshot(this, task, tree))) as Snapshot
+    return (tree.snapshot ? tree : this.sent.replace(task, unpackSnapshot(this, task, tree))) as Snapshot
   }
 
   /** Loads a snapshot and postpones its expiry: one that no task uses is deleted by its folder's mtime. @throws CodedError `files.forgotten` */
@@ -139,8 +162,10 @@ export class FolderSnapshotStore {
     let excessFiles = files.length - filesMax
     if (excess <= 0 && excessFiles <= 0) return 0
     const needed = this.needed(pending)
-    for (const id of listFolderIfExists(join(this.root, 'newest')))
+    for (const id of listFolderIfExists(join(this.root, 'newest'))) {
       rmSync(join(this.newest.folderOf(id), 'stored'), { force: true })
+      syncPathSync(this.newest.folderOf(id))
+    }
     let deleted = 0
     for (const file of files) {
       const isWritten = basename(file.place).startsWith('part-') && this.held.size > 0
@@ -168,7 +193,7 @@ export class FolderSnapshotStore {
     for (const entries of this.held) add(entries)
     for (const { manifest } of pending) add(decodeManifest(manifest))
     for (const task of listFolderIfExists(join(this.root, 'sent')).map(decodeURIComponent)) {
-      const tree = tryOrUndefined(() => this.sent.find(task))
+      const tree = this.sent.find(task)
       if (tree?.snapshot === undefined) continue
       // Until the results of an ended task are downloaded, its small files are needed to tell whether the user has changed them.
       const hasEnded = existsSync(join(this.sent.folderOf(task), 'ended'))

@@ -29,7 +29,7 @@ import {
   parentOf,
   STATE_FOLDER_NAME,
 } from '../../core/index.ts'
-import { readNonEmptyText } from '../disk.ts'
+import { readNonEmptyText, toDamageError } from '../disk.ts'
 import { chooseFolderTime, type FolderTimes, limitFolderTimes } from '../folder-times.ts'
 import { compareFileContents, mergeFiles, type SentEntry, sha256Of } from '../placing/versions.ts'
 import { sha256 } from '../transfer/blocks.ts'
@@ -85,8 +85,9 @@ class TaskFolder {
     const results = round !== undefined && round === this.round ? [] : store.log.since(tree.folder, this.read)
     this.round = round ?? this.round
     for (const result of results) {
-      this.read = result.revision
       const isNeeded = isInIdRanges(result.task, tree.snapshot.after)
+      if (isNeeded) requireUndamaged(result)
+      this.read = result.revision
       if (!result.isLayer || (!isNeeded && result.order > tree.snapshot.order)) continue
       const layer = buildResultLayer(store, result, tree)
       const before = layers.revision
@@ -127,7 +128,8 @@ class TaskFolder {
       this.isDoubted ||= found === undefined
       // Serve the live file without checking for changes: the user was already warned about it, and a log may keep growing.
       if (typeof found !== 'string' && about?.newer?.includes(path)) return `${folder}/${path}`
-      if (found === undefined) throw new CodedError('files.changed', { path })
+      if (found === undefined)
+        throw this.store.isKept(folder) ? toDamageError(path) : new CodedError('files.changed', { path })
       return found
     }
     const timed = paths ? entries.map(({ path }) => path) : [...this.folderTimes.keys()]
@@ -196,7 +198,7 @@ class TaskFolder {
         : (!isOptional(entry) && store.current(tree.folder, entry.path)?.listed) || [],
     )
     const newer = [...new Set([...(tree.about?.newer ?? []), ...Array.from(changed, ({ path }) => path)])]
-    store.sent.keep(this.task, {
+    store.sent.replace(this.task, {
       ...tree,
       entries,
       hashes: [],
@@ -245,6 +247,13 @@ class TaskFolder {
     this.rules.set(folder, rules)
     return rules
   }
+}
+
+/** A task must not take an older file for a result of its `--after`. @throws CodedError `files.damaged` */
+export function requireUndamaged({ home, node, task, isLayer }: LoggedResult): void {
+  const { path } = home.beside.find(({ because }) => because === 'damaged') ?? {}
+  if (isLayer && path !== undefined)
+    throw new CodedError('files.damaged', { what: `${path} of task ${task}`, node })
 }
 
 /** Converts a logged result into a layer for `LayeredFolder`. Merged files get `stat` values derived from their content, to be reproducible. */

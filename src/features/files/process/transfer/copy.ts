@@ -16,6 +16,7 @@ import {
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { CodedError, tryOrUndefined } from '../../../../base/index.ts'
+import { makeFolderSync } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
   compareFolder,
@@ -26,8 +27,10 @@ import {
   isSameVersion,
   isUnchanged,
   listHardLinks,
+  parentOf,
   type WantedFile,
 } from '../../core/index.ts'
+import { WriteBarrier } from '../barrier.ts'
 import { readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
 import { OpenFiles } from '../open-files.ts'
 import type { CopyRequest, CopySummary } from '../operations.ts'
@@ -72,15 +75,16 @@ export async function copyTree(
   if (told.isFile && (told.placed.entries.length !== 1 || told.placed.entries[0]?.kind !== 'file'))
     throw malformedTransferError('a single file is a tree')
   if (order.mustRenew === true && !told.isFile) requireEarlierCopy(order, told.placed.entries)
-  if (order.makesParents === true) mkdirSync(dirname(to), { recursive: true })
+  if (order.makesParents === true) makeFolderSync(dirname(to))
   order.merge?.begin(told.placed.entries)
   const copy = new Copy(transfer, to, old, order.merge)
   const { changed, bytes } = await copy.run()
   if (records !== undefined && (told.placed !== old || copy.hasWritten)) {
     mkdirSync(records, { recursive: true })
-    told.placed.write(join(records, 'placed'))
     writeFileSync(join(records, 'source'), source)
+    told.placed.write(join(records, 'placed'), copy.barrier.add(records, ['source']))
   }
+  await copy.barrier.sync()
   const unchanged = sizeOf(told.placed.entries).files - changed.length
   const { skipped = [] } = told.about ?? {}
   const changedPaths = changed.map(({ path }) => path)
@@ -134,6 +138,8 @@ function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonl
 
 class Copy {
   hasWritten = false
+  /** Has the changes of the target, which are left to sync after `run`. */
+  readonly barrier = new WriteBarrier()
   /** The replaced files that `cp` would have written through, or refused. */
   readonly unlinked: string[] = []
   readonly readOnly: string[] = []
@@ -173,6 +179,7 @@ class Copy {
       `copy-${hashedName(basename(this.to)).slice(0, 16)}`,
     )
     const { basisBytes, asBasis } = await this.stage(staging, differing)
+    await staging.sync()
     const same = new Set(Array.from(asBasis, ({ entry }) => entry.path))
     const entries = this.placed.entries.filter(({ path }) => differing.has(path))
     // Two empty files are identical, but the block comparison cannot detect that because they have no blocks.
@@ -196,6 +203,11 @@ class Copy {
       this.placed.set(index, lstatSync(location), this.transfer.isSettled({ entry }))
     }
     staging.remove()
+    // A file that was found equal may come from a program that has not synced it.
+    const unsynced = entries.map(({ kind, path }) =>
+      kind === 'folder' || same.has(path) ? path : parentOf(path),
+    )
+    this.barrier.add(dirname(this.to)).add(this.to, unsynced)
     const changed = entries.filter((entry) => entry.kind === 'file').filter(({ path }) => !same.has(path))
     const sameBytes = sizeOf(entries).bytes - sizeOf(changed).bytes
     return { changed, bytes: sizeOf(changed).bytes - (basisBytes - sameBytes) }
@@ -244,7 +256,7 @@ class Copy {
   }
 
   private stage(
-    { folder, record }: DownloadStagingArea,
+    { folder, record, barrier }: DownloadStagingArea,
     differing: ReadonlyMap<string, Stats | undefined>,
   ): ReturnType<typeof applyChanges> {
     const begun = TransferredTreeRecord.read(record)
@@ -262,7 +274,7 @@ class Copy {
       links: all.links.filter(({ path }) => differing.has(path)),
       files: all.files.filter(({ entry }) => differing.has(entry.path)).map(withBasis),
     }
-    return applyChanges(this.transfer, changes, { folder, record, placed })
+    return applyChanges(this.transfer, changes, { folder, record, barrier, placed })
   }
 
   /** Moves one staged entry into the target. @param isSame the existing file has the same content, so only its mode and time are updated. */

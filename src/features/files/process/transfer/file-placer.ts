@@ -35,7 +35,7 @@ interface FilePlacerInit {
   readonly onBytes: (bytes: number) => void
 }
 
-/** Writes received files into a folder. Skips fsync, because the files of an interrupted transfer are compared again anyway. */
+/** Writes received files into a folder. The caller syncs them as one batch. */
 export class ReceivedFileWriter {
   /** The number of bytes that were reused from existing local files (`WantedFile.basis`) instead of being transferred. */
   basisBytes = 0

@@ -9,7 +9,8 @@ import {
   stampsFromNumbers,
   type TransferredFileStamps,
 } from '../../core/index.ts'
-import { writeViaRename } from '../disk.ts'
+import { isSealed, type WriteBarrier } from '../barrier.ts'
+import { statIfExists, writeViaRename } from '../disk.ts'
 
 const STAMPS = 4
 
@@ -47,9 +48,12 @@ export class TransferredTreeRecord {
     return placed
   }
 
-  /** @returns `undefined` if the record is missing or unreadable. All files are then compared by content. */
+  /** @returns `undefined` if the record is missing or unreadable. Then, and if its files may not have been synced, all are compared by content. */
   static read(path: string): TransferredTreeRecord | undefined {
-    return tryOrUndefined(() => TransferredTreeRecord.decode(readFileSync(path)))
+    return tryOrUndefined(() => {
+      const record = TransferredTreeRecord.decode(readFileSync(path))
+      return isSealed(statIfExists(path)) ? record : record?.distrust()
+    })
   }
 
   static decode(bytes: Uint8Array): TransferredTreeRecord | undefined {
@@ -64,8 +68,16 @@ export class TransferredTreeRecord {
     return this.decoded
   }
 
-  write(path: string): void {
+  /** Makes the next transfer compare every file by content. @throws CodedError if the manifest itself is damaged. */
+  distrust(): this {
+    this.settled.fill(0, 0, this.entries.length)
+    return this
+  }
+
+  /** @param barrier has the files that the record lists. */
+  write(path: string, barrier: WriteBarrier): void {
     writeViaRename(path, this.encode())
+    barrier.seal(path)
   }
 
   encode(): Uint8Array {

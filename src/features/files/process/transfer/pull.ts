@@ -21,6 +21,7 @@ import {
   renameCollidingEntries,
   type WantedFile,
 } from '../../core/index.ts'
+import type { WriteBarrier } from '../barrier.ts'
 import { makeWritable, removeTree, setOwnMtime, systemErrorCode, wrapWriteErrors } from '../disk.ts'
 import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
@@ -41,7 +42,7 @@ import {
  */
 export async function downloadTree(
   source: TransferSource,
-  { folder, record }: DownloadStagingArea,
+  { folder, record, barrier }: DownloadStagingArea,
   label: string,
   running: FilesOperationContext,
   choose?: (told: SourceTreeInfo) => readonly Entry[],
@@ -61,7 +62,7 @@ export async function downloadTree(
     links: all.links.filter(isChosen),
     files: all.files.filter(({ entry }) => isChosen(entry)),
   }
-  await applyChanges(transfer, changes, { folder, record, placed, entries, leavesReserve: true })
+  await applyChanges(transfer, changes, { folder, record, barrier, placed, entries, leavesReserve: true })
   return transfer.told
 }
 
@@ -74,6 +75,8 @@ export const withLocalEntryNames = (
 interface Target extends ReceiveOptions {
   /** The file to which the `placed` record is saved, even if the transfer fails. */
   readonly record: string | undefined
+  /** Gets everything that is written. After a complete transfer, the caller syncs it. */
+  readonly barrier: WriteBarrier
   /** The tree's entries with their local paths, which differ if colliding names were renamed. */
   readonly entries?: readonly Entry[]
   /** Seeds the wanted files with content already on this machine. Called once their folders exist. */
@@ -87,7 +90,7 @@ export async function applyChanges(
   changes: FolderChanges,
   target: Target,
 ): Promise<ReceiveSummary> {
-  const { folder, record, placed, moveAway, preload, entries = placed.entries } = target
+  const { folder, record, barrier, placed, moveAway, preload, entries = placed.entries } = target
   if (changes.files.length + changes.folders.length > 0) requireDistinctNames(folder, entries)
   prepareFolder(folder, changes, entries, moveAway)
   for (const { index, present } of changes.unchanged) placed.set(index, present, true)
@@ -98,10 +101,27 @@ export async function applyChanges(
     const link = lstatSync(location, { throwIfNoEntry: false })
     if (link !== undefined) placed.set(index, link, true)
   }
+  const save = (): void => {
+    const changed = [
+      ...changes.remove,
+      ...changes.folders,
+      ...changes.links,
+      ...changes.files.map(({ entry }) => entry),
+    ]
+    barrier.add(
+      folder,
+      changed.map(({ path }) => path),
+    )
+    if (record !== undefined) placed.write(record, barrier)
+  }
+  const receive = async (): Promise<ReceiveSummary> =>
+    transfer.receive((await preload?.(changes.files)) ?? changes.files, target)
   try {
-    return await transfer.receive((await preload?.(changes.files)) ?? changes.files, target)
-  } finally {
-    if (record !== undefined) placed.write(record)
+    return await receive().finally(save)
+  } catch (thrown) {
+    // Without the seal, the next try would read everything that has arrived.
+    await barrier.sync()
+    throw thrown
   }
 }
 

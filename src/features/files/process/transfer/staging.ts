@@ -1,7 +1,8 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { STATE_FOLDER_NAME } from '../../core/index.ts'
-import { listFolderIfExists, readNonEmptyText, wrapWriteErrors } from '../disk.ts'
+import { dirname, join } from 'node:path'
+import { type Entry, STATE_FOLDER_NAME } from '../../core/index.ts'
+import { isSealed, WriteBarrier } from '../barrier.ts'
+import { listFolderIfExists, readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
 import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
 import type { SourceTreeInfo } from './transfer.ts'
 
@@ -14,6 +15,7 @@ export class DownloadStagingArea {
   readonly folder: string
   /** The path of the `TransferredTreeRecord` record for `folder`. */
   readonly record: string
+  readonly barrier = new WriteBarrier()
   private readonly root: string
   readonly id: string
   private readonly trees: TreeManifestStore
@@ -42,19 +44,26 @@ export class DownloadStagingArea {
     )
   }
 
-  /** The downloaded tree, once it is complete. */
+  /** The downloaded tree, once it is complete and on disk. */
   get complete(): StoredFileTree | undefined {
-    return this.trees.find(this.id)
+    return isSealed(statIfExists(this.trees.fileOf(this.id))) ? this.trees.find(this.id) : undefined
   }
 
-  /** Marks the download as complete, so that a retry does not fetch it again. */
-  finish({ placed, deleted, about }: SourceTreeInfo): StoredFileTree {
-    return this.trees.keep(this.id, {
-      folder: this.folder,
-      entries: placed.entries,
-      deleted,
-      about,
-    })
+  /** Syncs the download and marks it as complete, so that a retry does not fetch it again. */
+  async finish({ placed, deleted, about }: SourceTreeInfo): Promise<StoredFileTree> {
+    const tree = this.trees.keep(this.id, { folder: this.folder, entries: placed.entries, deleted, about })
+    await this.barrier.add(dirname(this.root), [STATE_FOLDER_NAME]).seal(this.trees.fileOf(this.id)).sync()
+    return tree
+  }
+
+  /** Syncs staged files that no `finish` follows. They must be on disk before they replace others. */
+  sync(entries: readonly Entry[] = []): Promise<void> {
+    return this.barrier
+      .add(
+        this.folder,
+        entries.map(({ path }) => path),
+      )
+      .sync()
   }
 
   remove(): void {

@@ -150,6 +150,11 @@ export const treeMetadataSchema = z.object({
   /** For results: `basis` is the hash of the command's input tree. `unseen` lists its optional files that the worker did not have. */
   basis: hash.optional(),
   unseen: paths.optional(),
+  /** For results: the files whose content a power cut has damaged. What is left of each is sent under the name `as`. */
+  damaged: z
+    .array(z.object({ path, as: path }))
+    .max(LIMITS.namedPathsMax)
+    .optional(),
   /** The tree has only the differences requested with `changes` in the hello message. */
   isPartial: z.boolean().optional(),
   /** `submitted` is set for a snapshot sent to a keeper, and `result` for a result sent from one. */

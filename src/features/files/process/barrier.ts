@@ -1,0 +1,103 @@
+/**
+ * Makes a batch of writes durable with one wait (ADR 0112).
+ *
+ * A power cut can leave a file with the right name and size and without its content. So a file that others rely on is *sealed* once its
+ * batch is on disk: it gets a fixed modification time, which any later write replaces. Versions before 0.5 sealed nothing.
+ */
+import { type Stats, statSync, utimesSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
+import { syncPath } from '../../../os/index.ts'
+import { loadDiskSync } from '../../../os/native/index.ts'
+import { ancestorFoldersOf } from '../core/index.ts'
+import { endsInZeros } from './damage.ts'
+import { statIfExists, systemErrorCode, toWriteError } from './disk.ts'
+
+/** An even second after 1980, which FAT can store too. */
+const SEAL_SECONDS = 1_000_000_000
+
+export const isSealed = (stats: Stats | undefined): boolean => stats?.mtimeMs === SEAL_SECONDS * 1000
+
+export const syncDisk = loadDiskSync()
+
+export class WriteBarrier {
+  private batch = new Set<string>()
+  /** The files that await their seal, each with the batch of its latest version. */
+  private readonly unsealed = new Map<string, ReadonlySet<string>>()
+  private last: Promise<void> | undefined
+
+  /** Adds `root`, the `paths` below it and the folders between them. For a path that was deleted, the folders record that. */
+  add(root: string, paths: readonly string[] = []): this {
+    for (const path of ['', ...ancestorFoldersOf(paths), ...paths]) this.batch.add(join(root, path))
+    return this
+  }
+
+  /** Adds a file and its folder, and seals the file when everything that was added so far is on disk. */
+  seal(file: string): this {
+    this.unsealed.set(file, this.batch.add(file).add(dirname(file)))
+    return this
+  }
+
+  /** Whether a file is sealed, or will be by the next `sync`. */
+  trusts(file: string, stats = statIfExists(file)): boolean {
+    return stats !== undefined && (isSealed(stats) || this.unsealed.has(file))
+  }
+
+  /** Resolves when everything that was added so far is on disk. @throws CodedError `files.disk_full`, `files.unwritable` */
+  async sync(): Promise<void> {
+    const { batch } = this
+    this.batch = new Set()
+    const done = this.write(batch, this.last)
+    this.last = done
+    await done.finally(() => {
+      if (this.last === done) this.last = undefined
+    })
+  }
+
+  private async write(batch: ReadonlySet<string>, earlier: Promise<void> | undefined): Promise<void> {
+    const takeUnsealed = (): string[] =>
+      [...batch].filter((path) => this.unsealed.get(path) === batch && this.unsealed.delete(path))
+    try {
+      await Promise.all([earlier, syncAll([...batch])])
+    } catch (thrown) {
+      // The kernel reports a failed write once, so a later sync would prove nothing about these files.
+      takeUnsealed()
+      throw thrown
+    }
+    const sealed = takeUnsealed()
+    for (const path of sealed) tryOrUndefined(() => utimesSync(path, SEAL_SECONDS, SEAL_SECONDS))
+    // A seal may be lost, unless the file would look damaged without it.
+    await syncAll(sealed.filter(endsInZeros))
+  }
+}
+
+async function syncAll(paths: readonly string[]): Promise<void> {
+  const found = paths.flatMap((path) => {
+    const stats = tryOrUndefined(() => statIfExists(path, statSync))
+    return stats?.isFile() || stats?.isDirectory() ? { path, disk: stats.dev } : []
+  })
+  const disks = Array.from(Map.groupBy(found, ({ disk }) => disk).values(), (all) =>
+    all.map(({ path }) => path),
+  )
+  await Promise.all(disks.map(syncOnOneDisk))
+}
+
+/** Concurrent syncs share a commit of the file system's journal. Unlike `syncDisk`, they do not wait for what other programs have written. */
+async function syncOnOneDisk(paths: readonly string[]): Promise<void> {
+  if (paths.length > LIMITS.singleSyncsMax && (await syncDisk(paths[0] ?? ''))) return
+  const queue = paths.values()
+  const work = async (): Promise<void> => {
+    for (const path of queue) await syncIfExists(path)
+  }
+  await Promise.all(Array.from({ length: LIMITS.concurrentSyncsMax }, work))
+}
+
+async function syncIfExists(path: string): Promise<void> {
+  try {
+    await syncPath(path)
+  } catch (cause) {
+    // A running command may delete a file, or make it unreadable.
+    if (systemErrorCode(cause) === 'EACCES') await syncDisk(dirname(path))
+    else if (!['ENOENT', 'ENOTDIR'].includes(systemErrorCode(cause))) throw toWriteError(cause, path)
+  }
+}

@@ -1,0 +1,62 @@
+/** Syncs what running commands have written into a folder copy. Few programs sync their own files. */
+import { writeFileSync } from 'node:fs'
+import { LIMITS } from '../../../../base/index.ts'
+import { type Entry, isFile, stampsToNumbers } from '../../core/index.ts'
+import { syncDisk, type WriteBarrier } from '../barrier.ts'
+import { setOwnMtime } from '../disk.ts'
+import { type CopyBaseline, findCopyChanges } from './changes.ts'
+import { LOG_FILE_PATTERN } from './resumed-files.ts'
+import type { Workspace } from './workspaces.ts'
+
+/** A second write within one tick of the kernel's clock can leave the stamps of a file as they are. */
+const TICK_MS = 10
+
+const versionOf = (entry: Entry): string => `${isFile(entry) ? stampsToNumbers(entry) : ''} ${entry.path}`
+
+export class RunningCopySync {
+  private readonly barrier: WriteBarrier
+  /** The versions that the last scan has found and synced. */
+  private synced: ReadonlySet<string> = new Set()
+  private scannedPaths = 0
+
+  constructor(barrier: WriteBarrier) {
+    this.barrier = barrier
+  }
+
+  /** @param readBaseline is not called if a scan for each array member would cost more than a sync of the whole disk. */
+  async syncChanges({ folder }: Workspace, readBaseline: () => CopyBaseline): Promise<void> {
+    if (this.scannedPaths > LIMITS.singleSyncsMax && (await syncDisk(folder))) return
+    await this.scanAndSync(folder, readBaseline())
+  }
+
+  /** Syncs the checkpoints in `below` before they count as complete, and with each new one the other files, which a resumed attempt gets too. */
+  async syncCheckpoints(
+    { folder, stateFile }: Workspace,
+    before: CopyBaseline,
+    below: string,
+  ): Promise<void> {
+    const nowMs = Date.now()
+    const due = findCopyChanges(folder, before, { below })
+      .entries.filter(isFile)
+      .filter(
+        (one) => nowMs - one.mtimeMs >= LIMITS.checkpointSettledMs / 2 && !this.synced.has(versionOf(one)),
+      )
+      .map(({ path }) => path)
+    if (due.some((path) => !LOG_FILE_PATTERN.test(path))) await this.scanAndSync(folder, before)
+    else if (due.length > 0) await this.barrier.add(folder, due).sync()
+    writeFileSync(stateFile('synced'), '')
+    setOwnMtime(stateFile('synced'), nowMs)
+  }
+
+  private async scanAndSync(folder: string, before: CopyBaseline): Promise<void> {
+    const nowMs = Date.now()
+    const { entries, gone } = findCopyChanges(folder, before, {})
+    const paths = entries.flatMap((entry) => (this.synced.has(versionOf(entry)) ? [] : entry.path))
+    await this.barrier.add(folder, [...paths, ...gone]).sync()
+    const settled = entries.filter((one) =>
+      isFile(one) ? one.ctimeMs < nowMs - TICK_MS : one.kind === 'folder',
+    )
+    this.synced = new Set(settled.map(versionOf))
+    this.scannedPaths = entries.length + before.placed.size
+  }
+}

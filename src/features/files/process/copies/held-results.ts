@@ -1,0 +1,83 @@
+/**
+ * The results that wait on their worker.
+ *
+ *   <execution>/tree       the files
+ *   <execution>/manifest   their list
+ *   <execution>/place      the workspace that they came from
+ */
+import { existsSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { type FileEntry, haveSameStamps, isFile } from '../../core/index.ts'
+import { WriteBarrier } from '../barrier.ts'
+import { endsInZeros, renameDamaged } from '../damage.ts'
+import { readNonEmptyText, statIfExists } from '../disk.ts'
+import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
+import { ServedTree } from '../transfer/served-tree.ts'
+import type { TreeMetadata } from '../transfer/wire.ts'
+import { walk, withPrivacy } from '../walk.ts'
+
+const BLOCK_BYTES = 512
+
+export class HeldResults extends TreeManifestStore {
+  treeFolderOf(execution: string): string {
+    return join(this.folderOf(execution), 'tree')
+  }
+
+  placeOf(execution: string): string | undefined {
+    return readNonEmptyText(join(this.folderOf(execution), 'place'))
+  }
+
+  setPlace(execution: string, place: string): void {
+    writeFileSync(join(this.folderOf(execution), 'place'), place)
+  }
+
+  sync(execution: string, { entries }: StoredFileTree): Promise<void> {
+    const [folder, top] = [this.folderOf(execution), dirname(this.root)]
+    return new WriteBarrier()
+      .add(top, [relative(top, folder)])
+      .add(folder, [
+        'manifest',
+        'tree',
+        ...entries.flatMap(({ kind, path }) => (kind === 'link' ? [] : `tree/${path}`)),
+      ])
+      .sync()
+  }
+
+  /** Lists the files again if their manifest was lost. What the command has deleted cannot be known any more. */
+  rebuild(execution: string, about: TreeMetadata): void {
+    const folder = this.treeFolderOf(execution)
+    if (!existsSync(folder)) return
+    const entries = walk(folder).map((entry) => withPrivacy(folder, entry))
+    const damaged = entries
+      .filter(isFile)
+      .flatMap(({ path, size }) => (size === 0 || endsInZeros(`${folder}/${path}`) ? path : []))
+    this.replace(execution, { folder, entries, deleted: [], about, damaged })
+  }
+
+  /** @throws CodedError `files.forgotten`, `files.damaged` */
+  serve(execution: string): ServedTree {
+    const tree = this.get(execution)
+    const { folder, deleted } = tree
+    const remains = new Map(Array.from(findDamagedResults(tree), (path) => [path, `${folder}/${path}`]))
+    return new ServedTree({
+      folder,
+      deleted,
+      ...renameDamaged({ ...tree, locate: (entry) => entry }, remains),
+    })
+  }
+}
+
+export function findDamagedResults({ folder, entries, damaged }: StoredFileTree): Set<string> {
+  const isDamaged = (entry: FileEntry): boolean => {
+    const location = `${folder}/${entry.path}`
+    const now = statIfExists(location)
+    if (now === undefined || now.size < entry.size) return true
+    // Zeros that the command has written take blocks on the disk, and lost content takes none.
+    const mayBeUnwritten = damaged === undefined && now.blocks * BLOCK_BYTES < now.size
+    return (mayBeUnwritten || !haveSameStamps(now, entry)) && endsInZeros(location)
+  }
+  return new Set([
+    ...(damaged ?? []),
+    ...entries.filter(isFile).flatMap((one) => (isDamaged(one) ? one.path : [])),
+  ])
+}

@@ -1,0 +1,231 @@
+/** Stores as a power cut leaves them if nothing was synced, as up to version 0.4. desk submits, nas keeps, and attic works. */
+import { globSync, lstatSync, readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { LIMITS } from '../../../../src/base/index.ts'
+import { TransferredTreeRecord } from '../../../../src/features/files/process/transfer/placed.ts'
+import { type Begun, Household } from './household.ts'
+import { write } from './support.ts'
+
+const SCRIPT = 'echo trained > model.pt\n'
+const ROWS = 'seed,loss\n1,0.5\n'
+const MODEL = 'new weights'
+
+let mesh: Household
+
+beforeEach(() => {
+  mesh = new Household()
+  write(mesh.folder, { 'train.sh': SCRIPT, 'results.csv': ROWS, 'model.pt': 'old' })
+  // Files that have just been written would be compared by content anyway.
+  const now = Date.now
+  const later = vi.spyOn(Date, 'now').mockImplementation(() => now() + 60_000)
+  onTestFinished(() => later.mockRestore())
+})
+
+const read = (path: string, folder = mesh.folder) => readFileSync(join(folder, path), 'utf8')
+const train = (copy: string) => write(copy, { 'model.pt': MODEL, 'results.csv': `${ROWS}2,0.4\n` })
+
+function find(pattern: string) {
+  const found = globSync(join(mesh.root, pattern)).filter((path) => lstatSync(path).isFile())
+  expect(found).not.toEqual([])
+  return found
+}
+
+function zero(pattern: string) {
+  for (const path of find(pattern)) {
+    const { size } = lstatSync(path)
+    truncateSync(path, 0)
+    truncateSync(path, size)
+  }
+}
+
+/** Damages a file so that its stamps still agree with the record, which has no seal. */
+function damageRecorded(pattern: string, folder: string, path: string) {
+  const [file = ''] = find(pattern)
+  const record = TransferredTreeRecord.decode(readFileSync(file)) as TransferredTreeRecord
+  writeFileSync(join(folder, path), 'x'.repeat(read(path, folder).length))
+  const index = record.entries.findIndex((entry) => entry.path === path)
+  record.set(index, lstatSync(join(folder, path)), true)
+  writeFileSync(file, record.encode())
+}
+
+async function handOver() {
+  const { task } = await mesh.submit()
+  const { folder } = await mesh.served('desk', { kind: 'sent', task, isForKeeper: true }, (from) =>
+    mesh.call('nas', 'receiveSnapshot', { task, copy: 'copy', name: 'project', from, wanted: [] }),
+  )
+  return { task, folder }
+}
+
+const fillFromKeeper = (task: string) =>
+  mesh.served('nas', { kind: 'sent', task }, (from) =>
+    mesh.call('attic', 'fill', { workspace: 'copy', name: 'project', execution: task, from }),
+  )
+
+async function runBehindKeeper(command: (copy: string) => void) {
+  const { task, folder } = await handOver()
+  command((await fillFromKeeper(task)).folder)
+  await mesh.call('attic', 'collect', { execution: task, keptMs: LIMITS.resultsKeptMs })
+  await mesh.served('attic', { kind: 'held', execution: task }, (from) =>
+    mesh.call('nas', 'bringHome', { task, execution: task, folder, from, label: 'attic', deletes: false }),
+  )
+  return task
+}
+
+const fetchFromKeeper = (task: string) =>
+  mesh.served('nas', { kind: 'pending', copy: 'copy' }, (from) =>
+    mesh.call('desk', 'bringPending', { task, folder: mesh.folder, from, label: 'nas', node: 'nas' }),
+  )
+
+const fetchCheckpoints = ({ task }: Begun) =>
+  mesh.served('attic', { kind: 'complete', execution: task, below: 'ckpt' }, (from) =>
+    mesh.call('desk', 'syncCheckpoints', { task, from }),
+  )
+
+async function trainAndHold() {
+  const begun = await mesh.begin('attic', await mesh.submit())
+  train(begun.folder)
+  await mesh.end(begun)
+  mesh.restart('attic')
+  return begun
+}
+
+test('a submitter fills its damaged store again from the folder', async () => {
+  await mesh.submit()
+  zero('desk/{content/*/*,newest/*/manifest,sent/*/manifest}')
+  mesh.restart('desk')
+  const sent = await mesh.submit()
+  write(mesh.folder, { 'train.sh': 'edited later' })
+  expect(read('train.sh', (await mesh.begin('attic', sent)).folder)).toBe(SCRIPT)
+})
+
+test('a keeper refuses to run a damaged snapshot, and the next upload repairs it', async () => {
+  const { task } = await handOver()
+  zero('nas/content/*/*')
+  mesh.restart('nas')
+  await expect(fillFromKeeper(task)).rejects.toMatchObject({ code: 'files.damaged' })
+  await handOver()
+  expect(read('train.sh', (await fillFromKeeper(task)).folder)).toBe(SCRIPT)
+})
+
+test('a keeper compares content without a seal, also if it shows no damage', async () => {
+  await handOver()
+  for (const path of find('nas/content/*/*')) utimesSync(path, 1, 1)
+  for (const path of find(`nas/content/*/*_${SCRIPT.length}_*`)) writeFileSync(path, SCRIPT.toUpperCase())
+  mesh.restart('nas')
+  const { folder } = await fillFromKeeper((await handOver()).task)
+  expect([read('train.sh', folder), read('results.csv', folder)]).toEqual([SCRIPT, ROWS])
+})
+
+test('a damaged manifest of a snapshot is named', async () => {
+  const { task } = await handOver()
+  zero('nas/sent/*/manifest')
+  mesh.restart('nas')
+  await expect(fillFromKeeper(task)).rejects.toMatchObject({ code: 'files.damaged' })
+})
+
+test('a worker compares a copy that was not synced, and reads nothing of one that was', async () => {
+  const { begun } = await mesh.run('attic', () => undefined)
+  damageRecorded('attic/workspaces/*/.populi/placed', begun.folder, 'train.sh')
+  zero('attic/workspaces/*/.populi/{name,last}')
+  mesh.restart('attic')
+  await mesh.run('attic', (copy) => expect(read('train.sh', copy)).toBe(SCRIPT))
+  mesh.restart('attic')
+  expect((await mesh.run('attic', () => undefined)).begun.files).toBe(0)
+})
+
+test('cp repairs a target that was not synced', async () => {
+  const to = join(mesh.root, 'target')
+  const copy = () =>
+    mesh.served('desk', { kind: 'path', path: mesh.folder }, (from) => mesh.call('nas', 'copy', { from, to }))
+  await copy()
+  damageRecorded('nas/copies/*/placed', to, 'train.sh')
+  expect(await copy()).toMatchObject({ files: 1 })
+  expect(read('train.sh', to)).toBe(SCRIPT)
+})
+
+test.each([
+  ['empty', (path: string) => truncateSync(path)],
+  ['missing', (path: string) => rmSync(path)],
+])('results whose manifest is %s arrive', async (_, damage) => {
+  const begun = await trainAndHold()
+  for (const path of find('attic/held/*/manifest')) damage(path)
+  expect(await mesh.fetch(begun)).toMatchObject({ files: 2, beside: [] })
+  expect(read('model.pt')).toBe(MODEL)
+})
+
+const DAMAGED_ROWS = [{ path: 'results.csv', as: 'results.from-power-cut.csv', because: 'damaged' }]
+
+test.each([
+  ['has only NULs', zero],
+  ['is cut short', (path: string) => truncateSync(join(mesh.root, path), 4)],
+  ['is missing', (path: string) => rmSync(join(mesh.root, path))],
+])('a result that %s on its worker replaces nothing, and no step builds on it', async (_, damage) => {
+  const begun = await trainAndHold()
+  const waiting = await mesh.submit({ after: [[1, 1]] })
+  damage('attic/held/1/tree/results.csv')
+  expect((await mesh.fetch(begun)).beside).toEqual(DAMAGED_ROWS)
+  expect([read('results.csv'), read('model.pt')]).toEqual([ROWS, MODEL])
+  await expect(mesh.begin('attic', waiting)).rejects.toMatchObject({ code: 'files.damaged' })
+  await expect(mesh.submit({ after: [[1, 1]] })).rejects.toMatchObject({ code: 'files.damaged' })
+})
+
+test('a result that is damaged at its keeper replaces nothing', async () => {
+  const task = await runBehindKeeper(train)
+  zero(`nas/content/*/*_${ROWS.length + 6}_*`)
+  mesh.restart('nas')
+  expect((await fetchFromKeeper(task))?.home.beside).toMatchObject(DAMAGED_ROWS)
+  expect([read('results.csv'), read('model.pt')]).toEqual([ROWS, MODEL])
+})
+
+test('inputs and results that really hold only NULs are not taken for damage', async () => {
+  write(mesh.folder, { 'zeros.bin': Buffer.alloc(300_000) })
+  const task = await runBehindKeeper((copy) => {
+    expect(read('zeros.bin', copy)).toHaveLength(300_000)
+    truncateSync(join(copy, 'model.pt'), 1_000_000)
+  })
+  mesh.restart('nas')
+  expect((await fetchFromKeeper(task))?.home).toMatchObject({ names: ['model.pt'], beside: [] })
+  mesh.restart('desk')
+  expect((await mesh.submit()).warnings).toBeUndefined()
+})
+
+test('a table that an interrupted command has lost does not replace the one at home', async () => {
+  const begun = await mesh.begin('attic', await mesh.submit())
+  truncateSync(join(begun.folder, 'results.csv'))
+  await mesh.reboot('attic')
+  expect((await mesh.fetch(begun)).beside).toEqual(DAMAGED_ROWS)
+  expect(read('results.csv')).toBe(ROWS)
+})
+
+test('a checkpoint that is damaged on its worker does not replace the stored one', async () => {
+  const begun = await mesh.begin('attic', await mesh.submit())
+  write(begun.folder, { 'ckpt/last.pt': MODEL })
+  await fetchCheckpoints(begun)
+  zero('attic/workspaces/*/project/ckpt/last.pt')
+  await mesh.reboot('attic')
+  await fetchCheckpoints(begun)
+  expect(read('desk/checkpoints/1/complete/last.pt', mesh.root)).toBe(MODEL)
+})
+
+test('a stored checkpoint that is damaged is named and not served, until its worker has sent it again', async () => {
+  const begun = await mesh.begin('attic', await mesh.submit())
+  write(begun.folder, { 'ckpt/last.pt': MODEL })
+  await fetchCheckpoints(begun)
+  zero('desk/checkpoints/1/complete/last.pt')
+  rmSync(join(mesh.root, 'desk/checkpoints/1/checked'))
+  mesh.restart('desk')
+  const offer = () => mesh.served('desk', { kind: 'sent', task: '1' }, async (from) => from)
+  await expect(mesh.call('desk', 'serve', { kind: 'checkpoints', task: '1' })).rejects.toMatchObject({
+    code: 'files.forgotten',
+  })
+  expect(await offer()).toMatchObject({ warnings: [expect.stringContaining('last.pt')] })
+  await fetchCheckpoints(begun)
+  expect(read('desk/checkpoints/1/complete/last.pt', mesh.root)).toBe(MODEL)
+  expect(await offer()).toMatchObject({ warnings: [] })
+})
+
+test('a damaged result log is named', async () => {
+  write(mesh.root, { 'desk/results.db': Buffer.alloc(8192) })
+  await expect(mesh.submit()).rejects.toMatchObject({ code: 'files.log_damaged' })
+})
