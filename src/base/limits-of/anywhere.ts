@@ -16,6 +16,8 @@ export const ANYWHERE_LIMITS = {
   taskSearchCharsMax: 200,
   /** The wait for another machine's list of tasks. A machine that takes longer is named in the answer. */
   taskSearchTimeoutMs: 2500,
+  /** How long a command about one task waits for a machine that has fallen silent, if no other can answer. Then that machine counts as away. */
+  taskSlowAnswerMsMax: 45_000,
   /** How long `wait` and `logs --follow` search for a task whose machine has gone. Then they fail, and name that machine. */
   taskLostMsMax: 600_000,
   /** Unfinished tasks that one machine has handed over to keepers. Further tasks stay on that machine. */

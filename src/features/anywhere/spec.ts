@@ -26,6 +26,7 @@ export const ANYWHERE_CALLS = {
     route: 'POST /v1/task-name',
     roles: ALL,
     input: taskLookupRequestSchema,
+    findsTask: true,
     output: taskPageSchema.pick({ unasked: true }).extend({ task: taskSchema }),
     audit: NO_AUDIT,
   }),

@@ -56,6 +56,8 @@ export interface Call<Args extends readonly unknown[] = never, Result = unknown>
   readonly output?: z.ZodType
   readonly audit: typeof NO_AUDIT | ((...asked: unknown[]) => AuditEntry | undefined)
   readonly isSlow?: true | ((...asked: unknown[]) => boolean)
+  /** The call looks for a task on other machines, as those with a task id may, and so can wait for a busy one. */
+  readonly findsTask?: true
   readonly atWorker?: true
   readonly isLocal?: (...asked: unknown[]) => boolean
   readonly lastEvent?: string
@@ -74,6 +76,7 @@ export const defineCall = <Path extends Route, Input = never, Output = void>(
     readonly output?: z.ZodType<Output>
     /** If true, the client waits for the response without a timeout. */
     readonly isSlow?: true | ((...asked: Asked<Path, Input>) => boolean)
+    readonly findsTask?: true
   },
 ): Call<Asked<Path, Input>, Output> => ({ answer: 'value', ...declared }) as never
 

@@ -38,6 +38,8 @@ interface Outgoing {
   readonly pieces: AsyncIterable<Uint8Array> | undefined
   readonly signal: AbortSignal | undefined
   readonly isSlow: boolean
+  /** How long the node may wait for another machine before it answers. */
+  readonly peerWaitMs: number
 }
 
 /**
@@ -93,6 +95,8 @@ class Caller {
       body: call.input === BYTE_STREAM_INPUT ? undefined : input,
       pieces: call.input === BYTE_STREAM_INPUT ? (input as Outgoing['pieces']) : undefined,
       isSlow: call.isSlow === true || call.isSlow?.(...args) === true,
+      peerWaitMs:
+        call.answer === 'value' && (takesTaskId(call) || call.findsTask) ? LIMITS.taskSlowAnswerMsMax : 0,
     }
     const response = await this.send(outgoing, await this.channel.open())
     if (response.statusCode !== 200)
@@ -120,11 +124,11 @@ class Caller {
         ...(call.signal === undefined ? {} : { signal: call.signal }),
       })
       if (!call.isSlow && silenceMsMax !== undefined)
-        request.setTimeout(silenceMsMax, () =>
+        request.setTimeout(silenceMsMax + call.peerWaitMs, () =>
           request.destroy(
             CodedError.fromShape({
               code: 'operation.timeout',
-              message: `the ${ANSWER} took longer than ${silenceMsMax} ms`,
+              message: `the ${ANSWER} took longer than ${silenceMsMax + call.peerWaitMs} ms`,
               hint: 'try again; if it stays silent, `ps x` shows the process of `populi up`, and `kill -CONT PID` continues one that is stopped (state T)',
             }),
           ),

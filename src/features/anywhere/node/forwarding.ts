@@ -2,6 +2,7 @@
 
 import {
   CodedError,
+  isErrorWithCode,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -32,7 +33,6 @@ const CALL_STREAM = {
   header: 'populi-task-call',
 } as const satisfies StreamKind
 const CHECK_MS = 500
-const OPEN_TIMEOUT_MS = 5000
 const SEARCH_AGAIN_MS = 1000
 
 /** Whether the error suggests locating the task again, because another machine may be able to answer for it. */
@@ -82,7 +82,7 @@ export class TaskCallForwarder {
     const name = node.rpc.nameOf(peer)
     network.want(peer, KEEP_CONNECTED_MS)
     const stream = await node.streams
-      .open(peer, AbortSignal.timeout(OPEN_TIMEOUT_MS))
+      .open(peer, AbortSignal.timeout(LIMITS.taskSlowAnswerMsMax))
       .catch((cause: unknown) => {
         throw new CodedError('net.peer_unreachable', { peer: name }, { cause })
       })
@@ -115,9 +115,23 @@ export class TaskCallForwarder {
     return this.known.answer(call, args, 'other machine')
   }
 
-  private async locateAndCall(call: Call, args: unknown[], onFound?: () => void): Promise<unknown> {
+  private locateAndCall(call: Call, args: unknown[], onFound?: () => void): Promise<unknown> {
+    // Input cannot be sent twice, and the cancel of a task that was handed to a keeper is delivered later anyway.
+    const isTriedOnce =
+      call.input === BYTE_STREAM_INPUT ||
+      (call.route === CORE_CALLS.cancel.route && this.known.get(args[0] as TaskId, 'mesh')?.source === 'note')
+    const attempt = (timeoutMs?: number): Promise<unknown> => this.callHolder(call, args, onFound, timeoutMs)
+    return isTriedOnce ? attempt() : this.mesh.retryWhileBusy(attempt)
+  }
+
+  private async callHolder(
+    call: Call,
+    args: unknown[],
+    onFound?: () => void,
+    timeoutMs?: number,
+  ): Promise<unknown> {
     const taskId = args[0] as TaskId
-    const { holder, unasked } = await this.mesh.locate(taskId)
+    const { holder, unasked } = await this.mesh.locate(taskId, timeoutMs)
     if (holder === undefined) {
       if (unasked.length === 0) throw new CodedError('task.unknown', { taskId })
       throw new CodedError('task.not_found', { typed: taskId, unasked: formatUnqueriedNodes(unasked) })
@@ -125,7 +139,24 @@ export class TaskCallForwarder {
     // `onFound` enables retries. Skip it for tasks with a terminal: keystrokes would not be rerouted, so the client must see the interruption.
     if (holder.task.source !== 'note' && holder.task.terminal !== true) onFound?.()
     if (holder.peer === this.host.identity.peerId) return this.known.answer(call, args, 'mesh')
-    return this.callAt(holder.peer, call, args)
+    // A call that only reads can be repeated until it has reported something.
+    let isRepeatable = call.route.startsWith('GET ') || call.route === CORE_CALLS.logs.route
+    const watch = (report: EventCallback<unknown>) => (event: unknown) => {
+      isRepeatable = false
+      return report(event)
+    }
+    const watched = args.map((arg) =>
+      typeof arg === 'function' ? watch(arg as EventCallback<unknown>) : arg,
+    )
+    return this.callAt(holder.peer, call, watched).catch((cause: unknown) => {
+      const isCut = isErrorWithCode(cause, 'net.peer_unreachable', 'net.disconnected', 'control.interrupted')
+      if (!isCut || !isRepeatable || !this.mesh.noteUnanswered(holder.peer)) throw cause
+      throw new CodedError(
+        'task.submitter_away',
+        { taskId, submitter: this.host.node.rpc.nameOf(holder.peer) },
+        { cause },
+      )
+    })
   }
 
   /** Forwards a `logs` call. When following, it tracks the offset, so that no byte is lost or repeated on a switch between submitter and worker. */

@@ -47,7 +47,17 @@ export function create(host: Host): FeatureParts<typeof ANYWHERE_CALLS, TaskLook
     handlers: {
       searchTasks: search,
       findTask: (request) =>
-        findTask({ mesh: mesh.mayAsk, search, isTyped, own: (id) => known.get(id, 'here') }, request),
+        mesh.retryWhileBusy((timeoutMs) =>
+          findTask(
+            {
+              mesh: mesh.mayAsk,
+              search: (query) => mesh.search(query, timeoutMs),
+              isTyped,
+              own: (id) => known.get(id, 'here'),
+            },
+            request,
+          ),
+        ),
     },
     service: { history, forwarding, mesh },
     onWorkStart: () => {

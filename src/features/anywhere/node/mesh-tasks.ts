@@ -3,6 +3,7 @@
 import { z } from 'zod'
 import {
   CodedError,
+  isErrorWithCode,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -22,7 +23,7 @@ import {
   toJson,
   type UnqueriedNode,
 } from '../../../node/control/index.ts'
-import type { Host } from '../../../node/index.ts'
+import { type Host, sleep } from '../../../node/index.ts'
 import { jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { abridgeTaskView, mergeTaskPages, rankTaskSource, type TaskPageSlice } from '../listing.ts'
@@ -41,6 +42,8 @@ const LOCATE = peerRequest('tasks.locate', {
   output: jsonBodyCodec(z.object({ task: absent(taskSchema) })),
 })
 
+const ASK_AGAIN_MS = 1000
+
 interface Holder {
   readonly peer: PeerId
   readonly task: TaskView
@@ -49,6 +52,11 @@ interface Holder {
 export class MeshTaskLookup {
   private readonly host: Host
   private readonly known: LocalTaskLookup
+  /** How often a query has gone without the answer of a machine that may only be busy. */
+  private lateAnswers = 0
+  /** The machines that fell silent with their connection open. A node that ends closes it. */
+  private readonly silent = new Set<PeerId>()
+  private isStopped = false
 
   constructor(host: Host, known: LocalTaskLookup) {
     this.host = host
@@ -57,7 +65,15 @@ export class MeshTaskLookup {
 
   /** Starts answering other machines' task queries. Call after the journals have been loaded. */
   start(): void {
-    const { node, config } = this.host
+    const { node, network, config } = this.host
+    this.host.onStop(() => {
+      this.isStopped = true
+    })
+    node.membership.watch((peer) => {
+      const status = node.membership.member(peer)?.status
+      if (status !== 'suspect' && status !== 'dead') this.silent.delete(peer)
+      else if (network.isConnected(peer)) this.silent.add(peer)
+    })
     node.rpc.handle(LIST, (query, from) => {
       this.refuseBarred(from)
       const { tasks, next } = this.known.list(query, 'other machine')
@@ -84,7 +100,7 @@ export class MeshTaskLookup {
       throw new CodedError('task.asker_barred', { node: rpc.nameOf(peer), how: blocker })
   }
 
-  async search(query: TaskQuery): Promise<TaskPage> {
+  async search(query: TaskQuery, timeoutMs: number = LIMITS.taskSearchTimeoutMs): Promise<TaskPage> {
     const { node, identity } = this.host
     if (query.mesh !== true) return { ...this.known.list(query, 'here'), unasked: [] }
     const refusal = node.rights.refusalHere(ADMIN)
@@ -92,7 +108,7 @@ export class MeshTaskLookup {
     const pages = new Map<NodeId, TaskPageSlice>([[identity.nodeId, this.known.list(query, 'mesh')]])
     const hidden: UnqueriedNode[] = []
     const unasked = await this.askAll(async ({ peer, nodeId }) => {
-      const page = await node.rpc.request(peer, LIST, query, LIMITS.taskSearchTimeoutMs)
+      const page = await node.rpc.request(peer, LIST, query, timeoutMs)
       pages.set(nodeId, page)
       if (page.isPrivate) hidden.push({ node: nodeId, why: 'it keeps them private' })
     })
@@ -107,7 +123,10 @@ export class MeshTaskLookup {
   }
 
   /** Finds the machine with the most reliable view of a task. The search ends as soon as the submitter has answered. */
-  async locate(taskId: TaskId): Promise<{ holder: Holder | undefined; unasked: readonly UnqueriedNode[] }> {
+  async locate(
+    taskId: TaskId,
+    timeoutMs: number = LIMITS.taskSearchTimeoutMs,
+  ): Promise<{ holder: Holder | undefined; unasked: readonly UnqueriedNode[] }> {
     const { node, identity } = this.host
     const own = this.known.get(taskId, 'mesh')
     const holders: Holder[] = own === undefined ? [] : [{ peer: identity.peerId, task: own }]
@@ -115,7 +134,7 @@ export class MeshTaskLookup {
       return { holder: holders[0], unasked: [] }
     const found = Promise.withResolvers<readonly UnqueriedNode[]>()
     const asking = this.askAll(async ({ peer }) => {
-      const { task } = await node.rpc.request(peer, LOCATE, { taskId }, LIMITS.taskSearchTimeoutMs)
+      const { task } = await node.rpc.request(peer, LOCATE, { taskId }, timeoutMs)
       if (task?.taskId !== taskId) return
       holders.push({ peer, task })
       if (task.source === undefined) found.resolve([])
@@ -127,17 +146,52 @@ export class MeshTaskLookup {
     }
   }
 
+  /**
+   * Notes that an answer is missing. A machine under heavy load misses its probes and is declared dead, like one that has just gone to sleep.
+   * @returns whether the machine may only be busy.
+   */
+  noteUnanswered(peer: PeerId): boolean {
+    const { node, scheduler } = this.host
+    const { status, lastSeen } = node.membership.member(peer) ?? {}
+    const isRecent = lastSeen !== undefined && scheduler.now() - lastSeen < LIMITS.taskSlowAnswerMsMax
+    const mayBeBusy = status === 'alive' || (isRecent && this.silent.has(peer))
+    if (mayBeBusy) this.lateAnswers += 1
+    return mayBeBusy
+  }
+
+  /** Repeats a lookup that has failed while the answer of a busy machine was missing. It tells `attempt` how long to wait for answers. */
+  async retryWhileBusy<Answer>(attempt: (timeoutMs: number) => Promise<Answer>): Promise<Answer> {
+    const { scheduler } = this.host
+    const until = scheduler.now() + LIMITS.taskSlowAnswerMsMax
+    for (let timeoutMs: number = LIMITS.taskSearchTimeoutMs; ; timeoutMs = until - scheduler.now()) {
+      const { lateAnswers } = this
+      try {
+        return await attempt(timeoutMs)
+      } catch (thrown) {
+        const isUnanswered = isErrorWithCode(thrown, 'task.submitter_away', 'task.not_found')
+        if (!isUnanswered || this.lateAnswers === lateAnswers) throw thrown
+        await sleep(scheduler, ASK_AGAIN_MS)
+        if (this.isStopped || scheduler.now() >= until) throw thrown
+      }
+    }
+  }
+
   private async askAll(ask: (member: MemberView) => Promise<void>): Promise<readonly UnqueriedNode[]> {
     const { membership, orders, features } = this.host.node
     const whyNot = async (member: MemberView): Promise<string | undefined> => {
       const { peer, status, record } = member
-      if (!membership.isThere(peer) || status === 'dead') return 'it is out of reach'
+      if (!membership.isThere(peer) || status === 'dead') {
+        if (status !== 'alive') this.noteUnanswered(peer)
+        return 'it is out of reach'
+      }
       if (features.lacks(peer, 'shared_tasks')) return `populi ${record?.version} there needs an update`
       return ask(member).then(
         () => undefined,
         (thrown: unknown) => {
           const { code, message } = toCodedError(thrown)
-          return /^(net|operation)\./.test(code) ? 'it does not answer' : message
+          if (!/^(net|operation)\./.test(code)) return message
+          this.noteUnanswered(peer)
+          return 'it does not answer'
         },
       )
     }
