@@ -484,7 +484,7 @@ export const REASONS = {
   ),
   out_of_memory: reason(
     'the kernel has ended the command for lack of memory',
-    'submit it again with a higher `--max-memory`, or on a machine with more free memory',
+    'submit it again with a higher `--memory` or `--max-memory`, or on a machine with more free memory',
   ),
   cannot_start: reason(
     'the command of the task could not be started',

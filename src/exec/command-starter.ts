@@ -10,6 +10,7 @@ import { Socket } from 'node:net'
 import { constants } from 'node:os'
 import { Readable, type Writable } from 'node:stream'
 import { KiB, present } from '../base/index.ts'
+import { readOomScoreAdj, setOomScoreAdj } from '../os/index.ts'
 import { CLibrary, type Pipe, type ProcessExit, SystemCallError } from '../os/native/index.ts'
 import type { CommandUsage, OutputStream } from './execution.ts'
 import { PseudoTerminal, type PseudoTerminalOptions } from './pseudo-terminal.ts'
@@ -23,6 +24,7 @@ interface ProgramStart {
   readonly fed: boolean
   readonly terminal?: PseudoTerminalOptions | undefined
   readonly nice?: number | undefined
+  readonly oomScoreAdj?: number | undefined
 }
 
 interface CommandExit {
@@ -65,11 +67,11 @@ export function createCommandStarter(
 ): CommandStarter {
   try {
     const starter = new LibraryStarter(openLibrary())
-    return withUmask((program) => starter.start(program))
+    return withOomScore(withUmask((program) => starter.start(program)))
   } catch (thrown) {
     const reason = thrown instanceof Error ? thrown.message : String(thrown)
     warn(`commands start slowly, and cannot open /dev/stdout or /dev/stderr: ${reason}`)
-    return withUmask(startByNode)
+    return withOomScore(withUmask(startByNode))
   }
 }
 
@@ -86,6 +88,20 @@ const withUmask =
       process.umask(own)
     }
   }
+
+/** Lets a command inherit its `oom_score_adj`. Setting it after the start would miss the first children. */
+function withOomScore(start: CommandStarter): CommandStarter {
+  const own = readOomScoreAdj('self')
+  return (program) => {
+    if (program.oomScoreAdj === undefined) return start(program)
+    setOomScoreAdj('self', program.oomScoreAdj)
+    try {
+      return start(program)
+    } finally {
+      setOomScoreAdj('self', own)
+    }
+  }
+}
 
 class LibraryStarter {
   private readonly library: CLibrary

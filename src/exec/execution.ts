@@ -29,6 +29,10 @@ export interface ExecutionSpec {
   readonly defaultEnv?: Readonly<Record<string, string>> | undefined
   /** Defaults to the node's nice value. */
   readonly nice?: number | undefined
+  /** The memory that its task has reserved, which decides what the kernel kills first. */
+  readonly reservedMib?: number | undefined
+  /** Defaults to the node's `oom_score_adj`. */
+  readonly oomScoreAdj?: number | undefined
   /** Host paths that a container or sandbox must mount at the same location. */
   readonly folders?: readonly TaskMountPath[] | undefined
   readonly container?: ContainerSpec | undefined
@@ -178,8 +182,10 @@ export interface ExecutionEnd {
    * with `exited`, when a function failed: `function.failed`, `function.host_lost`, `limit.exceeded`.
    */
   readonly error?: SerializedError
-  /** Set if the kernel's OOM killer ended a process. Detected only for commands with limits. */
+  /** Set if the kernel's OOM killer ended a process. */
   readonly shortage?: OomKillCause
+  /** With `shortage`: clauses that say who has used the memory. */
+  readonly memoryUse?: readonly string[]
   readonly usage?: CommandUsage
   /** Whether the container's processes were visible to the guardian. Only then can it confirm that none survived. */
   readonly sawContainer?: boolean

@@ -70,6 +70,7 @@ const runSchema = executionMessage('run', {
   input: z.literal(true).optional(),
   terminal: windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])) }).optional(),
   nice: z.int().optional(),
+  oomScoreAdj: z.int().optional(),
   client: z
     .strictObject({ name: z.string().regex(/^[\w-]+$/), isOwn: z.boolean(), stopSignal: z.int().optional() })
     .optional(),

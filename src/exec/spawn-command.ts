@@ -94,13 +94,13 @@ function startLimited(
 }
 
 function startProgram(command: RunCommand, start: CommandStarter): StartedCommand {
-  const { argv, cwd, terminal, nice, wrappers } = command
+  const { argv, cwd, terminal, nice, oomScoreAdj, wrappers } = command
   const fed = command.fed || command.input === true
   const env = commandEnvironment(OWN_ENVIRONMENT, command.env, command.executionId, command.isIsolated)
   let path: string | undefined
   try {
     path = findProgram(argv[0], env.PATH, cwd)
-    const program = { argv, env, cwd, fed, terminal, nice }
+    const program = { argv, env, cwd, fed, terminal, nice, oomScoreAdj }
     if (wrappers === undefined || !hasEngine(env['PATH'])) return start({ ...program, path })
     const wrapper = join(wrappers, argv[0])
     if (!argv[0].includes('/') && isFile(wrapper)) path = wrapper

@@ -118,6 +118,7 @@ export class TrackedExecution implements ExecutionWithInput {
         env: { ...env },
         deadline,
         fed: init.fed,
+        oomScoreAdj: init.spec.oomScoreAdj,
         ...(input && { input: true as const }),
         ...(terminal && { terminal: { ...terminal, streams: [...terminal.streams] } }),
         ...(limits && { limits }),

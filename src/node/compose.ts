@@ -38,6 +38,7 @@ import { ROLE_TABLE } from './roles/role-table.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
 import { allTaskOptions, requiredFeature } from './task-options/index.ts'
 import { VERSION } from './version.ts'
+import { createInterruptionExplainer } from './worker/interruptions.ts'
 
 interface Given {
   readonly features: readonly NodeFeature[]
@@ -189,6 +190,7 @@ async function createMeshNode(opened: OpenNodeResources, adapters: Adapters): Pr
     executor: execution.executor,
     survivors: execution.guardian,
     functions: execution.functions,
+    explainInterruption: createInterruptionExplainer(dataDir),
     images: execution.images,
     volumes: execution.containers,
     loginPath: execution.loginPath,

@@ -147,6 +147,8 @@ async function bringUp(
   lifecycle.onStop(() => server.stop())
   lifecycle.onStop(() => recordStopEvent(composed, 'node:stopping'))
   lifecycle.onStop(() => stores.stopWaiting())
+  // This step runs first, because each of the others may wait for a client, a peer or the disk.
+  lifecycle.onStop(() => (lifecycle.keepsTasks ? undefined : node.worker.signalShutdown()))
   endRestartMaintenance(composed)
   // Read the status without waiting for the leader, because no peer is connected yet.
   return { control, node, functions, config, registry, ready: await core.status(0) }

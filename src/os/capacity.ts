@@ -1,5 +1,7 @@
 /** The cores and memory that this process and its children can have: those of the machine, or less in a container. */
 import { availableParallelism, totalmem } from 'node:os'
+import { KiB } from '../base/index.ts'
+import { readSwapKib } from './linux/out-of-memory.ts'
 import { OwnCgroupLimits } from './linux/own-limits.ts'
 import { hostAvailableMemoryBytes } from './macos/memory.ts'
 
@@ -15,6 +17,11 @@ export const usableCores = (): number =>
   Math.max(1, Math.min(availableParallelism(), Math.floor(limits().cores)))
 
 export const usableMemoryBytes = (): number => Math.min(totalmem(), limits().memoryBytes)
+
+/** The amount of which `oom_score_adj` counts thousandths. */
+export const oomTotalBytes = (): number => Math.min(totalmem() + readSwapKib() * KiB, limits().memoryBytes)
+
+export const countOomKills = (): number => limits().countOomKills()
 
 /** The memory that a new program can get. */
 export const availableMemoryBytes = (): number =>

@@ -1,6 +1,13 @@
 /** os: everything that the program asks of the operating system beyond the API of Node.js. `linux/` reads the kernel's files, `macos/` asks programs, and `native/` calls the C library. */
 
-export { availableMemoryBytes, readCpuQuotaTimes, usableCores, usableMemoryBytes } from './capacity.ts'
+export {
+  availableMemoryBytes,
+  countOomKills,
+  oomTotalBytes,
+  readCpuQuotaTimes,
+  usableCores,
+  usableMemoryBytes,
+} from './capacity.ts'
 export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync } from './durable.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
@@ -28,6 +35,12 @@ export {
   pathOfOpenFile,
   type WriteModeByPath,
 } from './linux/open-files.ts'
+export {
+  hasStalledForMemory,
+  OOM_SCORE_ADJ_MAX,
+  readOomScoreAdj,
+  setOomScoreAdj,
+} from './linux/out-of-memory.ts'
 export { canSuspend } from './linux/power.ts'
 export {
   buildProcessGoneCheck,
@@ -57,6 +70,7 @@ export {
   sendSignal,
   setSessionNice,
 } from './linux/processes.ts'
+export { serviceResultPath, takeServiceResult } from './linux/service-result.ts'
 export {
   clientPortsOf,
   describeSocketHolder,

@@ -43,7 +43,7 @@ export {
   type TaskOfferEnvelope,
 } from './messages.ts'
 export { needsNewPlacement } from './newest-attempt.ts'
-export type { WorkerEffect, WorkerEvent } from './offer-events.ts'
+export type { InterruptionExplainer, WorkerEffect, WorkerEvent } from './offer-events.ts'
 export {
   decodeOfferRecord,
   decodeReattachState,

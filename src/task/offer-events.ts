@@ -25,6 +25,9 @@ export type WorkerEvent =
   /** This node was restarted. `quiet`: all processes of the attempt are proven to have terminated. */
   | ({ readonly type: 'recovered' } & Pick<Outcome, 'quiet' | 'outputBytes' | 'files'>)
 
+/** Says what on the worker's machine has led to such an end, if that is known. */
+export type InterruptionExplainer = (cause: Outcome['cause']) => string | undefined
+
 export type TaskResultMessage = TaskMessageOf<'remote_task_result'>
 
 export type WorkerEffect =

@@ -37,7 +37,7 @@
 import { LIMITS, type PeerId, type UnixMs, unreachable } from '../base/index.ts'
 import { type AttemptIdFields, buildAttemptIdFields } from './attempt-name.ts'
 import { isTaskEndingCause, type Outcome, type TaskMessage } from './messages.ts'
-import type { TaskResultMessage, WorkerEffect, WorkerEvent } from './offer-events.ts'
+import type { InterruptionExplainer, TaskResultMessage, WorkerEffect, WorkerEvent } from './offer-events.ts'
 import type { OfferRecord } from './offer-record.ts'
 import {
   cancelLatencyMs,
@@ -52,6 +52,7 @@ import { isGroupRankWork } from './work.ts'
 export class OfferedTask {
   private current: OfferRecord
   private readonly nextEnd: () => number
+  private readonly explain: InterruptionExplainer | undefined
   private effects: WorkerEffect[] = []
   private now = 0 as UnixMs
   /** When the current event happened. Earlier than `now` if a restarted node only just learned of a command's start or end. */
@@ -60,7 +61,8 @@ export class OfferedTask {
   private isInterrupted = false
 
   /** @param nextEnd returns this worker's next `endNumber`. */
-  constructor(record: OfferRecord, nextEnd: () => number) {
+  constructor(record: OfferRecord, nextEnd: () => number, explain?: InterruptionExplainer) {
+    this.explain = explain
     this.current = record
     this.nextEnd = nextEnd
   }
@@ -213,7 +215,12 @@ export class OfferedTask {
   private conclude(end: Outcome): void {
     const { leaseId, runs, work } = this.current
     const ranMs = computeRunDurationMs(runs, this.eventAt)
-    const outcome = ranMs === undefined ? end : { ...end, ranMs }
+    const why = this.explain?.(end.cause)
+    const outcome = {
+      ...end,
+      ...(ranMs !== undefined && { ranMs }),
+      ...(why !== undefined && { error: `${why}; ${end.error ?? end.cause}` }),
+    }
     this.current = {
       ...this.current,
       outcome: outcome.quiet ? outcome : withWarning(outcome),

@@ -1,4 +1,5 @@
 /** Writes the systemd unit of a node: systemd.unit(5), systemd.service(5), systemd.exec(5). */
+import { serviceResultPath } from '../../os/index.ts'
 import type { RelaunchCommand } from './program.ts'
 
 export interface SystemdUnitSpec {
@@ -31,6 +32,8 @@ const DISABLE_CONTROLLERS = [
   "file=/sys/fs/cgroup$(sed -n 's|^0::||; s|/[.]control$|/cgroup.subtree_control|p' /proc/self/cgroup | tail -n 1)",
   'if [ -f "$file" ]; then echo -cpu -memory >"$file"; fi',
 ].join('; ')
+
+const NOTE_RESULT = 'echo "$SERVICE_RESULT" >"$0"'
 
 export function renderSystemdUnit(spec: SystemdUnitSpec): string {
   const isSystem = spec.kind === 'system'
@@ -83,7 +86,7 @@ function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }:
     // Delegate cgroups, so that the node can enforce CPU and memory limits. A witness (the only hardened unit) runs no commands.
     ...(hardening === 'none' && {
       Delegate: 'cpu memory',
-      ExecStopPost: `-/bin/sh -c ${argument(DISABLE_CONTROLLERS)}`,
+      ExecStopPost: `-/bin/sh -c ${argument(`${DISABLE_CONTROLLERS}; ${NOTE_RESULT}`)} ${argument(serviceResultPath(dataDir))}`,
     }),
   }
 }

@@ -126,6 +126,7 @@ export interface MeshNodeInit {
   readonly executor: Executor
   readonly images?: ContainerImages
   readonly survivors?: WorkerContext['survivors']
+  readonly explainInterruption?: WorkerContext['explainInterruption']
   readonly loginPath?: WorkerContext['loginPath']
   /** The reasons why this machine cannot enforce resource limits. Absent in a simulation, which enforces none. */
   readonly limitBlockers?: readonly LimitBlocker[]

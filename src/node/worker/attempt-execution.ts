@@ -115,6 +115,7 @@ export class AttemptExecution {
   private readonly files: AttemptFiles | undefined
   private isSuspended = false
   private isGraceCut = false
+  private endHeld: Promise<void> | undefined
 
   constructor(init: AttemptExecutionInit) {
     this.init = init
@@ -127,7 +128,8 @@ export class AttemptExecution {
 
   /** Resolves when the execution has ended and its result files are stored. */
   get over(): Promise<unknown> {
-    return this.files?.over ?? this.execution?.ended ?? Promise.resolve()
+    const ended: Promise<unknown> = this.execution?.ended ?? Promise.resolve()
+    return this.files?.over ?? this.endHeld?.then(() => ended) ?? ended
   }
 
   /** Starts the execution, unless its leases are nearly over. */
@@ -304,6 +306,13 @@ export class AttemptExecution {
   /** Saves the files that the command had produced before this node stopped. */
   async recoverFiles(): Promise<Outcome['files']> {
     return await this.files?.recover()
+  }
+
+  /** Puts off the handling of the command's end. @returns false for a rank with nothing to save, whose group must hear of its end at once. */
+  holdEnd(until: Promise<void>): boolean {
+    if (this.seat !== undefined && this.init.graceMs === undefined) return false
+    this.endHeld = until.then(() => this.warning)
+    return true
   }
 
   extend(deadline: ExecutionDeadline): void {
@@ -487,8 +496,9 @@ export class AttemptExecution {
       this.warnable = { since: this.init.context.clock.now(), hasSecrets: listSecretValues(work).length > 0 }
     void ended.then((end) => {
       this.warnable = undefined
-      if (this.warning === undefined) this.onEnded(end, resources)
-      else void this.warning.then(() => this.onEnded(end, resources))
+      const pending = this.endHeld ?? this.warning
+      if (pending === undefined) this.onEnded(end, resources)
+      else void pending.then(() => this.onEnded(end, resources))
     })
     const timeoutMs = work && timeoutMsOf(work)
     if (timeoutMs === undefined) return

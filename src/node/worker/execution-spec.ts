@@ -72,6 +72,7 @@ export function buildCommandSpec(
     deadline: deadline ?? NO_DEADLINE,
     input,
     terminal: command.terminal,
+    reservedMib: resources.memory_mib,
     ...(hasResourceLimits(resources) && {
       limits: { memoryMib: resources.max_memory_mib, cores: resources.max_cores },
     }),
@@ -210,14 +211,14 @@ export function buildAttemptOutcome(
 }
 
 function memoryFailure(
-  { shortage, exitCode }: ExecutionEnd,
+  { shortage, exitCode, memoryUse = [] }: ExecutionEnd,
   { max_memory_mib: mib }: Resources,
 ): Pick<Outcome, 'outOfMemory' | 'error'> {
   if (shortage === undefined || exitCode === 0) return {}
   const error =
     shortage === 'limit' && mib !== undefined
       ? `the command needed more memory than its limit of ${formatMemory(mib)}`
-      : 'the machine had no memory left for the command'
+      : ['the machine had no memory left for the command', ...memoryUse].join('; ')
   return { outOfMemory: true, error }
 }
 

@@ -233,6 +233,14 @@ export class WorkerAttempt {
     return this.handle({ type: 'stop', cause })
   }
 
+  /** Stops a running command now, but handles its end only after `ready`: until then, this node would start the task again. */
+  signalShutdown(ready: Promise<void>): void {
+    // The submitter cancels its own attached tasks, and waits for their ends before the worker stops.
+    const isOwnAttached = !this.isDetached && this.task.submitter === this.context.transport.self
+    if (isOwnAttached || this.task.record.state !== 'running') return
+    if (this.execution.holdEnd(ready)) void this.stop('node-stopping')
+  }
+
   /** Stops the attempt; resolves when the execution has ended, and the result is in the journal and on its way. */
   async shutDown(cause: StopCause = 'node-stopping'): Promise<void> {
     await this.stop(cause)

@@ -25,6 +25,7 @@ import type {
   Command,
   FilesProgress,
   ImagePullProgress,
+  InterruptionExplainer,
   OfferRecord,
   Outcome,
   OutputLogs,
@@ -195,6 +196,8 @@ export interface WorkerContext {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly events: EventRecorder
+  /** Absent in a simulation. */
+  readonly explainInterruption?: InterruptionExplainer | undefined
   /** How long this machine was recently suspended, if at all (see `SuspendDetector.recentMs`). */
   readonly sleptMs: () => number | undefined
   readonly driftRatio: number

@@ -91,6 +91,7 @@ export class Worker {
   /** Executions from before the restart whose processes may still be running. */
   private unterminated: readonly LeftoverExecution[] = []
   private cancelTick: StopTimer | undefined
+  private readonly stopBegun = Promise.withResolvers<void>()
   private stage: 'running' | 'stopping' | 'stopped' = 'running'
 
   constructor(init: WorkerInit) {
@@ -249,9 +250,15 @@ export class Worker {
     for (const attempt of this.attemptTable.live) attempt.suspend()
   }
 
+  /** Sends SIGTERM ahead of `stop`, because a machine that shuts down gives the commands only so long to save. */
+  signalShutdown(): void {
+    for (const attempt of this.attemptTable.live) attempt.signalShutdown(this.stopBegun.promise)
+  }
+
   /** Ends all executions and reports their results at node shutdown. @param keepsTasks lets detached commands keep running across a restart. */
   async stop(keepsTasks = false): Promise<void> {
     this.stage = 'stopping'
+    this.stopBegun.resolve()
     this.init.reservations.stop()
     await Promise.all(
       Array.from(this.attemptTable.live, (one) => (keepsTasks ? one.suspendOrShutDown() : one.shutDown())),
@@ -537,7 +544,7 @@ export class Worker {
 
   private adopt(record: OfferRecord, hasSpool = false): WorkerAttempt {
     this.freeSpace()
-    const task = new OfferedTask(record, () => ++this.lastEndNumber)
+    const task = new OfferedTask(record, () => ++this.lastEndNumber, this.init.explainInterruption)
     const attempt = new WorkerAttempt(this.context, task, hasSpool)
     this.attemptTable.add(attempt)
     this.startTicks()

@@ -16,11 +16,20 @@ export class OwnCgroupLimits {
   /** The CPU quota in cores, possibly fractional, or `Infinity` if there is none. */
   readonly cores: number
   private readonly memoryGroups: readonly MemoryGroup[]
+  private readonly oomCounterFile: string | undefined
   private readonly cpuFolder: string | undefined
 
   /** @param machineBytes the machine's total memory; higher limits are ignored. @param root a prefix for all paths. */
   constructor(machineBytes: number, root = '/') {
-    this.memoryGroups = groupFolders('memory', root)
+    const memoryFolders = groupFolders('memory', root)
+    this.oomCounterFile = [
+      join(root, 'proc/vmstat'),
+      ...memoryFolders.flatMap((folder) => [
+        join(folder, 'memory.oom_control'),
+        join(folder, 'memory.events'),
+      ]),
+    ].findLast((file) => fieldOf(readKernelFile(file), 'oom_kill') !== undefined)
+    this.memoryGroups = memoryFolders
       .map((folder) => ({ folder, limitBytes: memoryLimitIn(folder) }))
       .filter(({ limitBytes }) => limitBytes < machineBytes)
     this.memoryBytes = Math.min(...this.memoryGroups.map(({ limitBytes }) => limitBytes))
@@ -39,6 +48,13 @@ export class OwnCgroupLimits {
         return Math.max(0, limitBytes - Math.max(0, used - cached('active_file') - cached('inactive_file')))
       }),
     )
+  }
+
+  /** How many processes the kernel has killed for lack of memory, in the nearest group that counts them or else on the machine. */
+  countOomKills(): number {
+    return this.oomCounterFile === undefined
+      ? 0
+      : (fieldOf(readKernelFile(this.oomCounterFile), 'oom_kill') ?? 0)
   }
 
   /** The CPU time used by the cgroup that has the quota. `undefined` without a quota or without CPU accounting in that cgroup. */

@@ -34,7 +34,7 @@ WatchdogSignal=SIGKILL
 KillMode=mixed
 OOMPolicy=continue
 Delegate=cpu memory
-ExecStopPost=-/bin/sh -c "file=/sys/fs/cgroup$$(sed -n 's|^0::||; s|/[.]control$$|/cgroup.subtree_control|p' /proc/self/cgroup | tail -n 1); if [ -f \\"$$file\\" ]; then echo -cpu -memory >\\"$$file\\"; fi"
+ExecStopPost=-/bin/sh -c "file=/sys/fs/cgroup$$(sed -n 's|^0::||; s|/[.]control$$|/cgroup.subtree_control|p' /proc/self/cgroup | tail -n 1); if [ -f \\"$$file\\" ]; then echo -cpu -memory >\\"$$file\\"; fi; echo \\"$$SERVICE_RESULT\\" >\\"$$0\\"" "/home/ada/.local/share/populi/exec/service-result"
 
 [Install]
 WantedBy=default.target

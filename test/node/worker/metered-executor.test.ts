@@ -6,6 +6,7 @@ import type { ExecutionId } from '../../../src/base/index.ts'
 import type { ExecutionEnd, ExecutionSpec } from '../../../src/exec/index.ts'
 import { MeteredExecutor } from '../../../src/node/worker/metered-executor.ts'
 import { sendSignal } from '../../../src/os/index.ts'
+import { shell, specOf, startedClient } from '../../exec/world.ts'
 import { Incarnation, VirtualTime } from '../support/virtual-time.ts'
 
 it('the peak is the sum over all processes of a command, and has their GPU memory', async () => {
@@ -35,7 +36,7 @@ it('the peak is the sum over all processes of a command, and has their GPU memor
       return 2048
     },
   })
-  const execution = metered.run({} as ExecutionSpec, async () => undefined)
+  const execution = metered.run({ executionId } as ExecutionSpec, async () => undefined)
   await execution.started
   await time.run(1000)
   await expect.poll(() => metered.usedMibOf(executionId), { timeout: 60_000 }).toBeGreaterThan(0)
@@ -52,4 +53,23 @@ it('the peak is the sum over all processes of a command, and has their GPU memor
   expect(usage?.peakMemoryMib).toBeLessThan(280)
   expect(usage?.cpuMs).toBeGreaterThan(1)
   expect(usage?.peakGpuMemoryMib).toBe(2048)
+})
+
+it('without control groups, SIGKILL counts as lack of memory only if the kernel has just killed a process', async () => {
+  let kills = 7
+  const metered = new MeteredExecutor({
+    executor: await startedClient(),
+    scheduler: new Incarnation(new VirtualTime()),
+    gpuMibOf: () => 0,
+    countOomKills: () => kills,
+  })
+  const shortageOf = async (script: string, newKills: number) => {
+    const { ended } = metered.run(specOf(shell(script)), async () => undefined)
+    kills += newKills
+    return (await ended).shortage
+  }
+  expect(await shortageOf('kill -KILL $$', 1)).toBe('machine')
+  expect(await shortageOf('exit 137', 1)).toBe('machine')
+  expect(await shortageOf('exit 1', 1)).toBeUndefined()
+  expect(await shortageOf('kill -KILL $$', 0)).toBeUndefined()
 })
