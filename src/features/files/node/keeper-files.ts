@@ -81,7 +81,12 @@ export class KeeperFiles {
     }
   }
 
-  /** Downloads the results that a keeper holds for `folder`. @param task the task to which they are attributed. @throws CodedError */
+  /**
+   * Downloads the results that a keeper holds for `folder`.
+   * @param task the task to which they are attributed.
+   * @returns in `makers`, the tasks and arrays that have made them, if the keeper stores snapshots.
+   * @throws CodedError
+   */
   async download(
     keeper: { readonly peer: PeerId; readonly name: NodeId },
     {
@@ -90,12 +95,13 @@ export class KeeperFiles {
       isSnapshot,
     }: { readonly task: TaskId; readonly folder: string; readonly isSnapshot: boolean },
     report: ReportProgress,
-  ): Promise<DownloadState> {
+  ): Promise<{ home: DownloadState; makers: ReadonlySet<string> }> {
     const { client } = this.init
     const workspace = workspaceIdOf(folder)
     const request = { task, folder, node: keeper.name, label: KEEPER_CONFLICT_LABEL }
     let all: DownloadState = { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] }
     const roundsMax = isSnapshot ? LIMITS.loggedResultsMax : ROUNDS_MAX
+    const makers = new Set<string>()
     let after: string | undefined
     for (let round = 0; round < roundsMax; round++) {
       const tree = { kind: isSnapshot ? 'pending' : 'gathered', workspace, after } as const
@@ -111,9 +117,10 @@ export class KeeperFiles {
       })
       if (came === null || ('isEmpty' in came && came.isEmpty)) break
       after = 'id' in came ? came.id : undefined
+      if ('submission' in came) makers.add(came.submission)
       all = mergeDownloadStates(all, { ...came.home, state: 'home' })
     }
-    return all
+    return { home: all, makers }
   }
 
   /** After a download: the files that the keeper has reported for a task, and has lost. Before version 0.5, a power cut could do that. */

@@ -272,7 +272,9 @@ export const FILES_PROCESS_OPERATIONS = {
   },
   bringPending: {
     request: z.strictObject({ ...homeRequest, from: sourceSchema }),
-    result: z.strictObject({ home: downloadSummarySchema, id: z.string() }).nullable(),
+    result: z
+      .strictObject({ home: downloadSummarySchema, id: z.string(), submission: z.string() })
+      .nullable(),
   },
   /** Whether any result of the task has been downloaded into the folder. */
   hasResult: { request: z.strictObject({ folder: z.string(), task: count }), result: z.boolean() },

@@ -111,15 +111,20 @@ export class KeeperResultDownloader {
       const change = (id: TaskId, fields: Partial<HandOverRecord['folder']>): Promise<unknown> =>
         handOvers.change(id, (entry) => ({ ...entry, folder: { ...entry.folder, ...fields, path } }))
       try {
-        const home = await files.download(keeper, { task: taskId, folder: path, isSnapshot }, (moved) =>
-          handOvers.moved.set(taskId, { way: 'home', ...moved }),
+        const { home, makers } = await files.download(
+          keeper,
+          { task: taskId, folder: path, isSnapshot },
+          (moved) => handOvers.moved.set(taskId, { way: 'home', ...moved }),
         )
         this.failedAt.delete(path)
-        // Results can arrive before the keeper has reported them, so conflicts are recorded on every unfinished task.
+        // Results can arrive before the keeper has reported them, so conflicts are recorded on every task that may have made them.
+        const mayBeMaker = ({ task, request }: HandOverRecord): boolean =>
+          !isSnapshot || task.state !== 'queued' || request?.machines !== undefined || makers.has(task.taskId)
         const isAffected = (one: HandOverRecord): boolean =>
           one.taskId === taskId ||
           hasNewResults(one) ||
           (one.state === 'kept' &&
+            mayBeMaker(one) &&
             (home.beside.length + home.stayed.length > 0 ||
               (home.merged ?? home.deduplicated ?? home.recreated ?? home.stale ?? home.setAside) !==
                 undefined))

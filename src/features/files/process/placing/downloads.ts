@@ -163,7 +163,7 @@ export class Downloads {
     if (result !== undefined) {
       const home = await this.accept(request, result, staging, came, 'relayed')
       const beside = home.beside.map((one) => ({ ...one, task: result.submission }))
-      return { id: result.id, home: { ...home, beside } }
+      return { id: result.id, submission: result.submission, home: { ...home, beside } }
     }
     staging.remove()
     return null

@@ -190,6 +190,15 @@ export class FolderSnapshotStore {
       for (const entry of entries) if (isFile(entry)) needed.add(this.content.placeOf(entry))
     }
     const isSmall = (entry: Entry): boolean => sizeOf([entry]).bytes <= LIMITS.mergedTextBytesMax
+    // The tasks of a long queue share their results, which are read and added only once.
+    const logs = new Map<string, { since: number; results: readonly LoggedResult[] }>()
+    const resultsSince = (folder: string, since: number): readonly LoggedResult[] => {
+      const known = logs.get(folder)
+      const log = known && known.since <= since ? known : { since, results: this.log.since(folder, since) }
+      logs.set(folder, log)
+      return log.results.filter(({ revision }) => revision > since)
+    }
+    const added = { whole: new Set<number>(), small: new Set<number>() }
     for (const entries of this.held) add(entries)
     for (const { manifest } of pending) add(decodeManifest(manifest))
     for (const task of listFolderIfExists(join(this.root, 'sent')).map(decodeURIComponent)) {
@@ -198,9 +207,12 @@ export class FolderSnapshotStore {
       // Until the results of an ended task are downloaded, its small files are needed to tell whether the user has changed them.
       const hasEnded = existsSync(join(this.sent.folderOf(task), 'ended'))
       add(hasEnded ? tree.entries.filter(isSmall) : tree.entries)
-      for (const { manifest, task: maker } of this.log.since(tree.folder, tree.snapshot.since)) {
+      for (const { manifest, revision, task: maker } of resultsSince(tree.folder, tree.snapshot.since)) {
         // Protect large results only on a keeper or for `--after`. Otherwise they can be read from the user's folder, so a sweep is not stored twice.
         const needsAll = !hasEnded && (this.isKept(tree.folder) || isInIdRanges(maker, tree.snapshot.after))
+        const done = needsAll ? added.whole : added.small
+        if (done.has(revision)) continue
+        done.add(revision)
         add(decodeManifest(manifest).filter((one) => needsAll || isSmall(one)))
       }
     }
