@@ -31,6 +31,8 @@ export const LOG_FEATURES: LogFeatures = {
       case 'schedule.anchor':
       case 'schedule.report':
         return 'own_schedules'
+      case 'schedule.rewind':
+        return 'schedule_rewinds'
       // Add a case for each new kind of command, and for an existing command with field values that version 0.1 rejects.
       default:
         return isScheduleCommand(command) ? 'schedules' : undefined

@@ -1,7 +1,7 @@
 /**
  * Applies the commands about schedules (ADR 0062). Three rules hold whichever node leads, and whatever its clock says:
  *
- * - A due time begins a run only if it is later than every earlier one, and no run is open.
+ * - A due time begins a run only if it is later than every earlier one since the last rewind (ADR 0114), and no run is open.
  * - Only the machine that has the open run gets a lease for it.
  * - A run moves or ends only while it has no lease, and has had none since the leader checked.
  */
@@ -53,6 +53,9 @@ export function applyScheduleCommand(context: ApplyContext, command: ScheduleCom
       const { anchor: _anchor, ...free } = row
       return store(context, command.peer === undefined ? free : { ...free, anchor: command.peer })
     }
+    case 'schedule.rewind':
+      if (row.open !== undefined) return refuseAsChanged(row)
+      return store(context, { ...row, doneUntilUnixMs: command.toUnixMs })
     case 'schedule.report': {
       const reported = withReportedRun(row, command)
       return reported === undefined ? refuseAsChanged(row) : store(context, reported)

@@ -99,10 +99,12 @@ export const isRunFromBeforeTakeover = ({ open, takenOverUnixMs }: Schedule): bo
   open !== undefined && takenOverUnixMs !== undefined && open.beganUnixMs <= takenOverUnixMs
 
 /** The latest due time of any recorded run, ignoring missed runs; 0 if there is none. */
-export const findLastRunDueTime = ({ open, ended }: Schedule): number =>
+export const findLastRunDueTime = ({ open, ended, doneUntilUnixMs }: Schedule): number =>
   Math.max(
     open?.dueUnixMs ?? 0,
-    ...ended.map(({ dueUnixMs = 0, result }) => (result.state === 'missed' ? 0 : dueUnixMs)),
+    ...ended.map(({ dueUnixMs = 0, result }) =>
+      result.state === 'missed' || dueUnixMs > doneUntilUnixMs ? 0 : dueUnixMs,
+    ),
   )
 
 export const SCHEDULE_COMMANDS = [
@@ -141,6 +143,8 @@ export const LEADER_SCHEDULE_COMMANDS = [
   z.object({ type: z.literal('schedule.move'), ...seen, place }),
   z.object({ type: z.literal('schedule.end'), ...seen, result: runResultSchema }),
   z.object({ type: z.literal('schedule.anchor'), name, peer: peer.optional() }),
+  /** Lets due times after `toUnixMs` count again, which a clock that was ahead has passed. */
+  z.object({ type: z.literal('schedule.rewind'), name, toUnixMs: unixMs }),
   /** Records a run that the anchor machine started without the leader. Without `result`, the run is still in progress. */
   z.object({
     type: z.literal('schedule.report'),

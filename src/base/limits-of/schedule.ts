@@ -20,4 +20,8 @@ export const SCHEDULE_LIMITS = {
   scheduleMissedCountedMax: 1000,
   /** A leader whose clock differs by this much from those of most voters begins no runs, and hands over to one of them. */
   scheduleClocksApartMsMax: 60_000,
+  /** A schedule whose last due time is further in the future than this is set back to the present. Otherwise it waits for that time. */
+  scheduleAheadMsMax: 3_600_000,
+  /** How long the leader waits before that, because its clock may be behind after a boot, until it is synchronised. */
+  scheduleRewindDelayMs: 300_000,
 } as const

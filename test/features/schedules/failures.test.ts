@@ -105,6 +105,32 @@ it('3 voters: the first schedule is refused while the clock of the leader is wro
   )
 })
 
+it.each(['', '--on desk '])(
+  '1 machine: a schedule %sgoes on after the clock was a year ahead',
+  async (on) => {
+    const scene = await Scene.start(['desk'])
+    const { time } = scene.mesh.get('desk')
+    await scene.add('desk', `${on}-- sleep 10`, '*/10 * * * *')
+    Object.assign(time, { wallAheadMs: 365 * 24 * HOUR })
+    await scene.untilStarts(1)
+    Object.assign(time, { wallAheadMs: 0 })
+    await scene.mesh.time.run(HOUR / 3)
+    expect(scene.starts).toHaveLength(3)
+  },
+)
+
+it('1 machine: no due time runs twice after the clock was a day behind', async () => {
+  const scene = await Scene.start(['desk'])
+  const { time } = scene.mesh.get('desk')
+  await scene.add('desk', '-- sleep 10', '30 13 22 * * *')
+  await scene.untilStarts(1)
+  Object.assign(time, { wallAheadMs: -23 * HOUR })
+  await scene.mesh.time.run(HOUR / 6)
+  Object.assign(time, { wallAheadMs: 0 })
+  await scene.mesh.time.run(60_000)
+  expect(scene.results()).toEqual(['completed', 'missed'])
+})
+
 it('1 machine, off for days: a time older than --late is missed, and the others are made up for one after another', async () => {
   const scene = await Scene.start(['desk'])
   await scene.add('desk', '--late 2h -- sleep 10', '@daily')

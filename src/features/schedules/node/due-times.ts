@@ -74,6 +74,8 @@ export function decideRunOrMiss(
   if (dueUnixMs === undefined) return undefined
   if (dueUnixMs <= takenOverUnixMs)
     return miss(dueUnixMs, 'it was due before a takeover, so the former leader may have run it')
+  if (row.ended.some((run) => run.dueUnixMs === dueUnixMs && run.result.state !== 'missed'))
+    return miss(dueUnixMs, 'it had already run before the clock was set back')
   const leftMs = startDeadlineOf(dueUnixMs, settings) - now
   if (leftMs < 0) return miss(dueUnixMs, blocker)
   const older = timetable.newest(done, dueUnixMs - 1)

@@ -185,6 +185,7 @@ export class PinnedScheduleRunner {
     const isSaved =
       before?.text.json === copy?.text.json &&
       before?.version === copy?.version &&
+      (before?.doneUntilUnixMs ?? 0) <= (copy?.doneUntilUnixMs ?? 0) &&
       (copy?.doneUntilUnixMs ?? 0) <= Math.max(before?.doneUntilUnixMs ?? 0, this.lastRunOf(schedule))
     if (!isSaved) await this.context.meta.put(COPIES_KEY, encode([...this.copies]))
   }

@@ -10,7 +10,7 @@ import {
   type RunAssignment,
   type Schedule,
 } from '../../../authority/index.ts'
-import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../../base/index.ts'
+import { CodedError, LIMITS, type PeerId, toCodedError, type UnixMs, unixMs } from '../../../base/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
 import { ScheduleAnchorSync } from './anchors.ts'
 import { decideRunOrMiss, delaysCatchUpRuns } from './due-times.ts'
@@ -38,6 +38,8 @@ interface Tracked {
   watch?: ScheduleRunMonitor | undefined
   /** The schedule's unfinished or just proposed run. Used to stagger the catch-up runs of other schedules. */
   run?: Parameters<typeof delaysCatchUpRuns>[0] | undefined
+  /** Since when, on the boot clock, the last due time has been in the future. */
+  aheadSince?: number | undefined
 }
 
 export class ScheduleLeader {
@@ -136,6 +138,8 @@ export class ScheduleLeader {
     const reading = parseSignedSchedule(row.versions[0].text)
     const now = clock.wall()
     if (row.isPaused || reading instanceof CodedError) return undefined
+    if (row.doneUntilUnixMs - now > LIMITS.scheduleAheadMsMax) return this.rewind(row, tracked)
+    tracked.aheadSince = undefined
     if (!this.isDue(row, reading, tracked, now) || this.isUnfit(self)) return undefined
     const step = decideRunOrMiss(row, reading, {
       now,
@@ -145,6 +149,19 @@ export class ScheduleLeader {
     })
     if (step?.type === 'schedule.begin') tracked.run = { dueUnixMs: step.dueUnixMs, beganUnixMs: now }
     return step
+  }
+
+  /** Without this step, a clock that was a year ahead for a moment would stop the schedule for a year. */
+  private rewind({ name }: Schedule, tracked: Tracked): LeaderScheduleCommand | undefined {
+    const { clock, node, self } = this.context
+    tracked.aheadSince ??= clock.now()
+    if (clock.now() - tracked.aheadSince < LIMITS.scheduleRewindDelayMs || this.isUnfit(self))
+      return undefined
+    node.authority.enableIfKnown('schedule_rewinds')
+    const isEnabled = node.authority.machine.features().includes('schedule_rewinds')
+    return isEnabled
+      ? { type: 'schedule.rewind', name, toUnixMs: unixMs(clock.wall() - LIMITS.scheduleRewindDelayMs) }
+      : undefined
   }
 
   /** Whether a schedule that is pinned to a machine is due and has no unfinished run. */
