@@ -5,7 +5,7 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as rest } from 'node:timers/promises'
-import { present, unixMs } from '../../src/base/index.ts'
+import { present } from '../../src/base/index.ts'
 import { TaskHistory } from '../../src/features/anywhere/node/index.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
@@ -107,7 +107,11 @@ class NodeWithHistory {
     const warn = (details: unknown): never => {
       throw new BenchFailure(`${path} could not be filled: ${String((details as { err: unknown }).err)}`)
     }
-    const history = new TaskHistory({ path, clock: { wall: () => unixMs(Date.now()) }, logger: { warn } })
+    const history = new TaskHistory({
+      path,
+      clockHistory: { measureAge: (stamp: number) => Date.now() - stamp },
+      logger: { warn },
+    })
     const tasks = [...pastTasks(this.count, Date.now())].reverse()
     for (let at = 0; at < tasks.length; at += ADDED_AT_ONCE) history.add(tasks.slice(at, at + ADDED_AT_ONCE))
     history.close()

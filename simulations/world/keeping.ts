@@ -36,7 +36,12 @@ export class Keeping {
     const { rpc, submitter, membership } = node
     const submit = async (request: RunRequest): Promise<void> =>
       await submitter.submit({ ...request, attached: false }).accepted
-    const shared = { rpc, meta, clock, scheduler, submit, logger: silentLogger }
+    const startedAt = clock.now()
+    // No run lasts for days, so the time of earlier processes can be left out.
+    const clockHistory = {
+      measureAge: (stampUnixMs: number) => Math.min(clock.wall() - stampUnixMs, clock.now() - startedAt),
+    }
+    const shared = { rpc, meta, clock, clockHistory, scheduler, submit, logger: silentLogger }
     this.keeper = new Keeper({
       ...shared,
       submitter,

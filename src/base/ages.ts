@@ -9,7 +9,9 @@ import { LIMITS } from './limits.ts'
 export const clockSpanSchema = z.object({ fromUnixMs: z.number(), toUnixMs: z.number() })
 export type ClockSpan = Readonly<z.output<typeof clockSpanSchema>>
 
-export type MeasureAge = (stampUnixMs: number) => number
+export interface AgeMeter {
+  readonly measureAge: (stampUnixMs: number) => number
+}
 
 /** @param spans in the order in which they happened. The last one ends now. */
 export function measureAge(spans: readonly ClockSpan[], stampUnixMs: number): number {

@@ -21,7 +21,7 @@ import { type BootMs, bootMs, type UnixMs, unixMs } from './ids.ts'
 export interface Clock {
   /** Milliseconds since the machine started, suspended time included. Never goes back. */
   now(): BootMs
-  /** Wall clock, for people and the legacy HTTP interface. It can jump, so no decision depends on it. */
+  /** Wall clock, for people and the legacy HTTP interface. It can jump, so nothing is deleted by it: see `measureAge`. */
   wall(): UnixMs
 }
 

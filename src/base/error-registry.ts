@@ -280,7 +280,7 @@ export const ERRORS = {
     'the time of this machine in its mesh ended at {end}, and the other machines do not talk to it any more',
     409,
     4,
-    'to join a mesh again, run `populi up --new-key --data-dir {path}`',
+    'if that time has not come yet, set the clock with `sudo timedatectl set-ntp true`; to join a mesh again, run `populi up --new-key --data-dir {path}`',
   ),
   'node.left': entry(
     'this machine has left its mesh, so the node in {path} does not start',

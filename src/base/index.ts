@@ -2,7 +2,7 @@
  * base: code that every module may import, and that imports no other module. It has branded ids, the two clocks, seeded randomness,
  * invariants, the registries of errors, reasons and events, the codec, and the limits.
  */
-export { type ClockSpan, clockSpanSchema, type MeasureAge, measureAge } from './ages.ts'
+export { type AgeMeter, type ClockSpan, clockSpanSchema, measureAge } from './ages.ts'
 export {
   addAmounts,
   findInsufficientResource,

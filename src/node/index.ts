@@ -82,6 +82,7 @@ export { applyMeshSwitch } from './networking.ts'
 export type { OpenNodeResources } from './open-node.ts'
 export { Rpc } from './peers/rpc.ts'
 export { ClockSkewTracker } from './peers/wall-clocks.ts'
+export { READ_CLOCK } from './peers/worker-clocks.ts'
 export {
   ACCESS_CHECK_MS,
   type AccessRuleContext,

@@ -131,9 +131,9 @@ function createRegistry(identity: Identity, meta: MetaStore, logger: Logger): Me
 /** Reads the credential of a roster entry for the member registry. @throws CodedError `credential.invalid` */
 export function verifyRosterEntry(identity: Identity, entry: RosterEntry): CredentialFacts {
   const credential = readMeshCredential(identity, entry)
-  const { peerId, nodeId, notBeforeUnixMs, notAfterUnixMs, issuer } = credential
+  const { peerId, nodeId, notBeforeUnixMs, issuer } = credential
   if (peerId !== entry.peer || nodeId !== entry.nodeId)
     throw new CodedError('credential.invalid', { peer: entry.peer, reason: `it was issued to ${nodeId}` })
   const role = roleOfCredential(credential)
-  return { role, notBeforeUnixMs, notAfterUnixMs, endUnixMs: credentialExpiryOf(credential), issuer }
+  return { role, notBeforeUnixMs, endUnixMs: credentialExpiryOf(credential), issuer }
 }

@@ -138,6 +138,6 @@ export const ENROLMENT_ERRORS = {
     'the clocks of this machine and of the mesh are {difference} apart: this machine shows {here}, the mesh {there}',
     503,
     5,
-    'correct the wrong clock, then try again; the invite remains valid',
+    'correct the wrong clock, for example with `sudo timedatectl set-ntp true`, and try again; if it was that of the mesh, use a new invite',
   ),
 } as const satisfies Record<string, ErrorEntry>

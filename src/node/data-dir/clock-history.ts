@@ -1,6 +1,7 @@
 /** Records, across restarts, the spans of the wall clock that this node has seen pass. Ages are measured by them (ADR 0114). */
 
 import {
+  type AgeMeter,
   type BootMs,
   type Clock,
   type ClockSpan,
@@ -8,7 +9,6 @@ import {
   encode,
   LIMITS,
   type Logger,
-  type MeasureAge,
   measureAge,
 } from '../../base/index.ts'
 import { loadSavedItems, type MetaStore } from '../../store/index.ts'
@@ -24,7 +24,7 @@ interface ClockHistoryInit {
   readonly logger: Logger
 }
 
-export class ClockHistory {
+export class ClockHistory implements AgeMeter {
   private readonly init: ClockHistoryInit
   private earlier: readonly ClockSpan[]
   private current: ClockSpan
@@ -54,7 +54,7 @@ export class ClockHistory {
     return [...this.earlier, this.current]
   }
 
-  readonly measureAge: MeasureAge = (stampUnixMs) => measureAge(this.spans(), stampUnixMs)
+  readonly measureAge = (stampUnixMs: number): number => measureAge(this.spans(), stampUnixMs)
 
   private poll(): void {
     const [now, wall] = [this.init.clock.now(), this.init.clock.wall()]

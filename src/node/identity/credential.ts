@@ -20,6 +20,7 @@ import {
   type UnixMs,
   unixMs,
 } from '../../base/index.ts'
+import { formatLocalTime } from '../../base/values/index.ts'
 import { scopeIdOfRootKey } from './scope.ts'
 import { publicKeyOfPeerId, SigningKey, verifySignature } from './signing-key.ts'
 
@@ -129,6 +130,34 @@ export function verifyCredential(
   return credential
 }
 
+/** The clock of a machine that runs this program is certainly wrong if it shows an earlier time. */
+const PROGRAM_EPOCH_UNIX_MS = Date.UTC(2026, 0)
+
+/**
+ * Refuses a clock that fits neither this machine's credential nor the lifetime of this program. The credential alone cannot decide,
+ * because it may have been issued by a wrong clock.
+ * @throws CodedError `credential.clocks_apart`
+ */
+export function checkClockAtStart({ notBeforeUnixMs, notAfterUnixMs }: Credential, nowUnixMs: number): void {
+  const isWithin = (from: number, to: number): boolean => from <= nowUnixMs && nowUnixMs < to
+  if (isWithin(notBeforeUnixMs, notAfterUnixMs)) return
+  if (isWithin(PROGRAM_EPOCH_UNIX_MS, PROGRAM_EPOCH_UNIX_MS + LIMITS.credentialValidityMs)) return
+  const when = nowUnixMs < notBeforeUnixMs ? 'before' : 'long after'
+  const joined = formatLocalTime(notBeforeUnixMs + LIMITS.credentialClockSkewMs)
+  throw CodedError.fromShape({
+    code: 'credential.clocks_apart',
+    message: `the clock of this machine shows ${formatLocalTime(nowUnixMs)}, which is ${when} it joined its mesh (${joined})`,
+    hint: 'set the clock, for example with `sudo timedatectl set-ntp true`, and try again; all data is kept',
+  })
+}
+
+/** Compares the clock with a new credential. After a repeated request, that is as old as the invite at most. @throws CodedError `credential.clocks_apart` */
+export function checkClockAtJoin({ notBeforeUnixMs }: Credential, nowUnixMs: number): void {
+  const issuedUnixMs = notBeforeUnixMs + LIMITS.credentialClockSkewMs
+  if (nowUnixMs - issuedUnixMs > LIMITS.inviteTtlMsMax + LIMITS.credentialClockSkewMs)
+    throw clocksApart(nowUnixMs, issuedUnixMs)
+}
+
 /** When the holder's membership expires; `undefined` if the invite set no limit. */
 export function credentialExpiryOf({ notBeforeUnixMs, notAfterUnixMs }: Credential): UnixMs | undefined {
   const isUsual = notAfterUnixMs - notBeforeUnixMs > LIMITS.credentialValidityMs
@@ -154,9 +183,9 @@ function invalid(peer: string, reason: string): CodedError {
   return new CodedError('credential.invalid', { peer, reason })
 }
 
-/** Builds the error for a credential that is not valid yet. @param issuedUnixMs its issue time, and so a lower bound for the issuer's current clock. */
+/** @param issuedUnixMs a credential's issue time, and so a lower bound for the issuer's current clock. */
 function clocksApart(nowUnixMs: number, issuedUnixMs: number): CodedError {
-  const hours = Math.round((issuedUnixMs - nowUnixMs) / 3_600_000)
+  const hours = Math.round(Math.abs(issuedUnixMs - nowUnixMs) / 3_600_000)
   return new CodedError('credential.clocks_apart', {
     difference: hours < 72 ? `${hours} hours` : `${Math.round(hours / 24)} days`,
     here: date(nowUnixMs),

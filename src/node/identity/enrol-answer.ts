@@ -14,14 +14,16 @@ import type { EnrolAnswer, EnrolRequest } from '../../contract/index.ts'
 import { decryptAesGcm, encryptAesGcm, IV_BYTES } from './aes-gcm.ts'
 import {
   type Credential,
+  checkClockAtJoin,
   type SignedCredential,
   signedCredentialSchema,
   verifyCredential,
+  verifyCredentialSignature,
 } from './credential.ts'
 import { hashEnrolRequest } from './enrol-request.ts'
 import type { Invite, InviteRecord } from './invite.ts'
 import { rootFingerprintOf, scopeIdOfRootKey } from './scope.ts'
-import { type SigningKey, verifySignature } from './signing-key.ts'
+import { peerIdOfPublicKey, type SigningKey, verifySignature } from './signing-key.ts'
 
 /** A credential of the roster, and the addresses at which its holder was last reachable. */
 export const rosterPeerSchema = signedCredentialSchema.extend({
@@ -57,7 +59,7 @@ export function createEnrolAnswer(init: {
     requestHash,
     credential: { statement: init.credential.statement, signature: init.credential.signature },
     roster: init.roster
-      .filter((entry) => isValidNow(rootPublicKey, entry, init.nowUnixMs))
+      .filter((entry) => isListed(rootPublicKey, entry, signer, init.nowUnixMs))
       .map(({ statement, signature, addresses }) => ({
         statement,
         signature,
@@ -112,8 +114,9 @@ export function verifyEnrolAnswer(
     const inner = decode(content, outer.content, 'enrolment answer')
     if (!sameBytes(inner.requestHash, requestHash)) throw invalid('it belongs to another request')
     const verify = (signed: SignedCredential): Credential =>
-      verifyCredential(rootPublicKey, invite.scopeId, signed, context.nowUnixMs)
-    const credential = verify(inner.credential)
+      verifyCredentialSignature(rootPublicKey, invite.scopeId, signed)
+    checkClockAtJoin(verify(inner.credential), context.nowUnixMs)
+    const credential = verifyCredential(rootPublicKey, invite.scopeId, inner.credential, context.nowUnixMs)
     if (credential.peerId !== request.peerId) throw invalid('its credential belongs to another machine')
     for (const entry of inner.roster) verify(entry)
     if (credential.nodeId !== request.nodeId) {
@@ -128,10 +131,23 @@ export function verifyEnrolAnswer(
   }
 }
 
-function isValidNow(rootPublicKey: Uint8Array, entry: SignedCredential, nowUnixMs: number): boolean {
+/** Versions up to 0.4 refuse a roster with a credential outside its dates. That of the signer is listed anyway, because the new machine dials it. */
+function isListed(
+  rootPublicKey: Uint8Array,
+  entry: SignedCredential,
+  signer: SigningKey,
+  nowUnixMs: number,
+): boolean {
   try {
-    verifyCredential(rootPublicKey, scopeIdOfRootKey(rootPublicKey), entry, nowUnixMs)
-    return true
+    const { peerId, notBeforeUnixMs, notAfterUnixMs } = verifyCredentialSignature(
+      rootPublicKey,
+      scopeIdOfRootKey(rootPublicKey),
+      entry,
+    )
+    return (
+      (notBeforeUnixMs <= nowUnixMs && nowUnixMs < notAfterUnixMs) ||
+      peerId === peerIdOfPublicKey(signer.publicKey)
+    )
   } catch (cause) {
     if (cause instanceof CodedError) return false
     throw cause

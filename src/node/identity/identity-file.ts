@@ -21,10 +21,10 @@ import {
 import { formatLocalTime } from '../../base/values/index.ts'
 import {
   type Credential,
+  checkClockAtStart,
   credentialExpiryOf,
   type SignedCredential,
   signedCredentialSchema,
-  verifyCredential,
   verifyCredentialSignature,
 } from './credential.ts'
 import { type RosterPeer, rosterPeerSchema } from './enrol-answer.ts'
@@ -60,7 +60,7 @@ const identityPath = (dataDir: string): string => join(dataDir, 'identity.cbor')
 /**
  * @throws CodedError `store.absent` when the folder belongs to no scope (yet), `store.corrupt` when its files are inconsistent,
  * `store.version`, `store.not_private`, `store.unreadable`, `node.ended` when this machine's membership has expired,
- * `credential.invalid`.
+ * `credential.invalid`, `credential.clocks_apart`.
  */
 export async function loadIdentity(dataDir: string, nowUnixMs: number): Promise<Identity> {
   const path = identityPath(dataDir)
@@ -68,10 +68,11 @@ export async function loadIdentity(dataDir: string, nowUnixMs: number): Promise<
   if (bytes === undefined) throw new CodedError('store.absent', { path: dataDir })
   const { rootPublicKey, credential: signedCredential, roster } = readBody(path, bytes)
   const scopeId = scopeIdOfRootKey(rootPublicKey)
-  const end = credentialExpiryOf(verifyCredentialSignature(rootPublicKey, scopeId, signedCredential))
+  const credential = verifyCredentialSignature(rootPublicKey, scopeId, signedCredential)
+  checkClockAtStart(credential, nowUnixMs)
+  const end = credentialExpiryOf(credential)
   if (end !== undefined && end <= nowUnixMs)
     throw new CodedError('node.ended', { path: dataDir, end: formatLocalTime(end) })
-  const credential = verifyCredential(rootPublicKey, scopeId, signedCredential, nowUnixMs)
 
   const keyPath = nodeKeyPath(dataDir)
   const key = await loadKey(keyPath)

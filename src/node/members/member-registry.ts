@@ -31,8 +31,6 @@ export interface CredentialFacts {
   readonly role: Role
   /** When the credential becomes valid. If a peer has two credentials, the one with the later time wins. */
   readonly notBeforeUnixMs?: number
-  /** When the credential, and with it the membership, expires. */
-  readonly notAfterUnixMs?: number
   /** The expiry, set only if the invite limited the duration of the membership. */
   readonly endUnixMs?: UnixMs | undefined
   /** The machine that signed the credential. Absent if the root key signed it. */
@@ -193,11 +191,15 @@ export class MemberRegistry {
     })
   }
 
-  /** Ends expired memberships. Must be called periodically. */
-  endTimes(now: UnixMs, self: PeerId): void {
+  /**
+   * Ends the memberships that an invite has limited. Must be called periodically.
+   * @param confirmedNow must have passed the end too, because ending a membership stops its tasks. It readmits nobody.
+   */
+  endTimes(now: UnixMs, self: PeerId, confirmedNow = (): UnixMs => now): void {
     const ended = [...this.facts]
       .filter(
-        ([peer, { notAfterUnixMs = Number.POSITIVE_INFINITY }]) => peer !== self && notAfterUnixMs <= now,
+        ([peer, { endUnixMs = Number.POSITIVE_INFINITY }]) =>
+          peer !== self && endUnixMs <= now && (this.ended.has(peer) || endUnixMs <= confirmedNow()),
       )
       .map(([peer]) => peer)
     if (ended.length === this.ended.size && ended.every((peer) => this.ended.has(peer))) return

@@ -62,6 +62,8 @@ interface MembershipDriverInit {
   readonly farOptions?: MembershipOptions
   /** The authority's clock, which decides when time-limited memberships expire. */
   readonly authorityNow: () => UnixMs
+  /** The time that the clocks of most admins have reached. */
+  readonly majorityNow?: () => UnixMs
   readonly signer: RecordSigner
   readonly links: PeerLinkMonitor
   readonly ownRecord: () => NodeRecord
@@ -163,8 +165,8 @@ export class MembershipDriver {
   }
 
   private endTimes(): void {
-    const { registry, transport, authorityNow } = this.init
-    registry.endTimes(authorityNow(), transport.self)
+    const { registry, transport, authorityNow, majorityNow } = this.init
+    registry.endTimes(authorityNow(), transport.self, majorityNow)
   }
 
   private createCore(): Membership {

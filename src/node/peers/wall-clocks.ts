@@ -76,6 +76,13 @@ export class ClockSkewTracker {
     return peer === undefined ? wall : unixMs(wall + this.aheadMs(peer))
   }
 
+  /** The time that more than half of the clocks have reached, among this machine and the connected peers that count. */
+  majorityNow(counts: (peer: PeerId) => boolean): UnixMs {
+    const { transport, clock } = this.init
+    const skews = [0, ...[...transport.connectedPeers()].filter(counts).map((peer) => this.aheadMs(peer))]
+    return unixMs(clock.wall() + (skews.sort((a, b) => b - a)[Math.floor(skews.length / 2)] ?? 0))
+  }
+
   private async ask(peer: PeerId): Promise<void> {
     const { rpc, clock, onSample } = this.init
     const sentAt = clock.now()

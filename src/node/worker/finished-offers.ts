@@ -1,4 +1,4 @@
-import { LIMITS, type UnixMs } from '../../base/index.ts'
+import { type BootMs, type Clock, LIMITS, type UnixMs } from '../../base/index.ts'
 import type { OfferJournal } from './offer-journal.ts'
 
 interface Finished {
@@ -13,10 +13,12 @@ interface Finished {
  */
 export class FinishedOfferCache {
   private readonly journal: OfferJournal
+  private readonly clock: Clock
   /** Finished attempts by key, oldest first. */
-  private readonly keys = new Map<string, Finished>()
+  private readonly keys = new Map<string, Finished & { readonly addedAt: BootMs }>()
 
-  constructor(journal: OfferJournal) {
+  constructor(journal: OfferJournal, clock: Clock) {
+    this.clock = clock
     this.journal = journal
   }
 
@@ -25,11 +27,12 @@ export class FinishedOfferCache {
   }
 
   add(key: string, finished: Finished): void {
-    this.keys.set(key, finished)
-    for (const [oldest, { at }] of this.keys) {
-      const isKept =
-        finished.at - at < LIMITS.finishedOfferKeptMs && this.keys.size <= LIMITS.finishedOffersKeptMax
-      if (isKept) return
+    const now = this.clock.now()
+    this.keys.set(key, { ...finished, addedAt: now })
+    for (const [oldest, { at, addedAt }] of this.keys) {
+      // The wall clock may have jumped, so a key also stays until every duplicate of its offer is stale.
+      const isRecent = finished.at - at < LIMITS.finishedOfferKeptMs || now - addedAt < LIMITS.leaseTtlMsMax
+      if (isRecent && this.keys.size <= LIMITS.finishedOffersKeptMax) return
       this.keys.delete(oldest)
       this.journal.track(oldest, () => undefined)
     }

@@ -97,7 +97,7 @@ export class Worker {
   constructor(init: WorkerInit) {
     this.init = init
     this.journal = new OfferJournal(init.journal)
-    this.finished = new FinishedOfferCache(this.journal)
+    this.finished = new FinishedOfferCache(this.journal, init.clock)
     this.context = {
       ...init,
       journal: this.journal,

@@ -16,7 +16,12 @@ function open(tasksMax: number = LIMITS.historyTasksMax) {
   const path = join(folder, 'history.sqlite')
   const [time, warnings] = [{ now: NOW }, [] as unknown[]]
   const logger = { warn: (details: unknown) => void warnings.push(details) }
-  const history = new TaskHistory({ path, clock: { wall: () => unixMs(time.now) }, logger, tasksMax })
+  const history = new TaskHistory({
+    path,
+    clockHistory: { measureAge: (stamp: number) => time.now - stamp },
+    logger,
+    tasksMax,
+  })
   onTestFinished(() => {
     history.close()
     rmSync(folder, { recursive: true })

@@ -61,12 +61,22 @@ test('a keeper that has dropped the verdict too finds the task in its history', 
   expect(scene.entry?.task.state).toBe('completed')
 })
 
-test('a task that has failed for lack of an answer is cancelled when its keeper is back', async () => {
+test('a clock that jumps ahead gives up no unanswered task', async () => {
+  const scene = await takenUnheard(FOREVER)
+  const { mesh } = scene
+  Object.assign(mesh.get('notebook').time, { wallAheadMs: 2 * LIMITS.handOverMsMax })
+  await mesh.time.run(60_000)
+  mesh.restore('notebook', 'nas')
+  await mesh.time.until('it is answered', () => scene.entry?.state === 'kept')
+  expect(scene.executions).toEqual({ started: 1, running: 1 })
+})
+
+test('a task that was unanswered for a month by both clocks is cancelled when its keeper is back', async () => {
   const scene = await takenUnheard(FOREVER)
   const { mesh } = scene
   const atUnixMs = mesh.time.wall() - LIMITS.handOverMsMax
   void scene.at('notebook').handOvers.change(TASK, (entry) => ({ ...entry, atUnixMs }))
-  await mesh.time.until('it fails', () => scene.entry?.task.state === 'failed')
+  await mesh.time.run(60_000)
   mesh.restore('notebook', 'nas')
   await mesh.time.until('it is cancelled', () => scene.entry?.task.state === 'cancelled')
   expect(scene.executions).toEqual({ started: 1, running: 0 })

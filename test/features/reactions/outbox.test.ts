@@ -11,6 +11,7 @@ function scene() {
   const broken = new Set(['phone'])
   const outbox = new Outbox({
     clock: time,
+    clockHistory: { measureAge: (stamp: number) => time.wall() - stamp },
     scheduler: time,
     wins: async () => true,
     async deliver({ name }, { text }) {

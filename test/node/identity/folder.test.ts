@@ -170,12 +170,19 @@ describe('the folder of an identity', () => {
     expect(await codeOf(() => load(dataDir))).toBe('store.version')
   })
 
-  it('an identity whose credential has ended is not loaded', async () => {
-    const dataDir = await temporaryFolder()
-    await init(dataDir)
-    const late = NOW + LIMITS.credentialValidityMs
-    expect(await codeOf(() => loadIdentity(dataDir, late))).toBe('credential.invalid')
-  })
+  it.each([1970, 2019, 2040])(
+    'a start in the year %d names the clock, and a service tries again',
+    async (year) => {
+      const dataDir = await temporaryFolder()
+      await init(dataDir)
+      await expect(loadIdentity(dataDir, Date.UTC(year, 5))).rejects.toMatchObject({
+        code: 'credential.clocks_apart',
+        exitCode: 5,
+        message: expect.stringContaining(`the clock of this machine shows ${year}`),
+        hint: expect.not.stringContaining('invite'),
+      })
+    },
+  )
 
   it('a directory in the place of a file is unreadable, not absent', async () => {
     const dataDir = await temporaryFolder()

@@ -213,19 +213,26 @@ describe('join', () => {
     expect(await readdir(dataDir)).toContain('scope-root.key')
   })
 
-  it('on a machine whose clock is 25 hours behind names the clocks, and works when it is set', async () => {
-    const mesh = new TestMesh()
-    const { urls } = await serve(mesh)
-    const dataDir = await temporaryFolder()
-    const text = mesh.invite(urls)
-    const clock = new TestClock()
-    clock.wallMs -= 25 * HOUR
-    const early = joinWith(mesh, dataDir, text, { clock })
-    await expect(early).rejects.toMatchObject({ code: 'credential.clocks_apart', exitCode: 5 })
-    await expect(early).rejects.toThrow('are 25 hours apart: this machine shows ')
-    clock.wallMs += 25 * HOUR
-    expect((await joinWith(mesh, dataDir, text, { clock })).nodeId).toBe('laptop')
-  })
+  it.each([
+    [-25, '25 hours'],
+    [60 * 24, '60 days'],
+    [5000 * 24, '5000 days'],
+  ])(
+    'on a machine whose clock is %d hours off names the clocks, and works when it is set',
+    async (hours, apart) => {
+      const mesh = new TestMesh()
+      const { urls } = await serve(mesh)
+      const dataDir = await temporaryFolder()
+      const text = mesh.invite(urls)
+      const clock = new TestClock()
+      clock.wallMs += hours * HOUR
+      const early = joinWith(mesh, dataDir, text, { clock })
+      await expect(early).rejects.toMatchObject({ code: 'credential.clocks_apart', exitCode: 5 })
+      await expect(early).rejects.toThrow(`are ${apart} apart: this machine shows `)
+      clock.wallMs -= hours * HOUR
+      expect((await joinWith(mesh, dataDir, text, { clock })).nodeId).toBe('laptop')
+    },
+  )
 
   it('can be cancelled', async () => {
     const mesh = new TestMesh()

@@ -19,6 +19,7 @@ import {
   Random,
   type Role,
   silentLogger,
+  type UnixMs,
   unixMs,
 } from '../../../src/base/index.ts'
 import type {
@@ -314,7 +315,7 @@ export class VirtualMesh {
       verify: ({ nodeId }) => ({
         role: this.roles.get(nodeId) ?? 'admin',
         issuer: entry.peer,
-        notAfterUnixMs: this.ends.get(nodeId) ?? Number.POSITIVE_INFINITY,
+        endUnixMs: this.ends.get(nodeId) as UnixMs | undefined,
       }),
       save: () => Promise.resolve(),
       logger: silentLogger,

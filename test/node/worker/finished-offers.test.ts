@@ -3,6 +3,7 @@ import { LIMITS, unixMs } from '../../../src/base/index.ts'
 import { FinishedOfferCache } from '../../../src/node/worker/finished-offers.ts'
 import { OfferJournal } from '../../../src/node/worker/offer-journal.ts'
 import type { JournalWrite } from '../../../src/task/index.ts'
+import { VirtualTime } from '../support/virtual-time.ts'
 
 it('keys beyond the bound go, the oldest first, from memory and from disk', async () => {
   const written: JournalWrite[] = []
@@ -13,13 +14,21 @@ it('keys beyond the bound go, the oldest first, from memory and from disk', asyn
       return Promise.resolve()
     },
   })
-  const finished = new FinishedOfferCache(journal)
+  const finished = new FinishedOfferCache(journal, new VirtualTime())
   for (let at = 0; at <= LIMITS.finishedOffersKeptMax; at++)
     finished.add(`key-${at}`, { at: unixMs(at), mayBeLeft: false })
   expect(finished.get('key-0')).toBeUndefined()
-  expect(finished.get('key-1')).toEqual({ at: 1, mayBeLeft: false })
+  expect(finished.get('key-1')).toMatchObject({ at: 1, mayBeLeft: false })
   await journal.flush()
   expect(written).toEqual([{ key: 'key-0', value: undefined }])
+})
+
+it('a jump of the wall clock forgets no key', () => {
+  const journal = new OfferJournal({ load: async () => [], write: async () => undefined })
+  const finished = new FinishedOfferCache(journal, new VirtualTime())
+  finished.add('before', { at: unixMs(0), mayBeLeft: false })
+  finished.add('after', { at: unixMs(60 * LIMITS.finishedOfferKeptMs), mayBeLeft: false })
+  expect(finished.get('before')).toBeDefined()
 })
 
 it('a note rides on the next write that somebody waits for, as it is then', async () => {

@@ -6,7 +6,7 @@
 import { closeSync, existsSync, openSync, renameSync, rmSync } from 'node:fs'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import type { Logger } from '../../../base/index.ts'
-import { type Clock, LIMITS, type TaskId } from '../../../base/index.ts'
+import { type AgeMeter, LIMITS, type TaskId } from '../../../base/index.ts'
 import { type TaskQuery, type TaskView, taskSchema } from '../../../node/control/index.ts'
 import {
   abridgeTaskView,
@@ -45,7 +45,7 @@ const SCHEMA = `
 
 interface HistoryInit {
   readonly path: string
-  readonly clock: Pick<Clock, 'wall'>
+  readonly clockHistory: AgeMeter
   readonly logger: Pick<Logger, 'warn'>
   readonly tasksMax?: number
 }
@@ -77,7 +77,7 @@ export class TaskHistory {
   }
 
   search(query: TaskQuery, id?: TaskId): TaskPageSlice {
-    const since = Math.max(query.sinceUnixMs ?? 0, this.init.clock.wall() - LIMITS.historyKeptMs)
+    const since = query.sinceUnixMs ?? 0
     const tasks: TaskView[] = []
     this.withDatabase(false, (database) => {
       // Drop states that no row has. Otherwise every listing's query for unfinished tasks would scan the whole table.
@@ -89,6 +89,7 @@ export class TaskHistory {
       for (const { key = null } of prepareWithBigInts(database, sql).iterate(...values)) {
         const { data: task } = taskSchema.safeParse(JSON.parse(String(view.get(key)?.['json'])))
         if (task === undefined || !matchesTaskQuery(task, query)) continue
+        if (this.isExpired(task.endedUnixMs ?? task.createdUnixMs)) continue
         // Past the limit, still read the tasks created in the same millisecond, because their keys are not in listing order.
         if (tasks.length > query.limit && task.createdUnixMs !== tasks.at(-1)?.createdUnixMs) break
         tasks.push(task)
@@ -102,10 +103,18 @@ export class TaskHistory {
     this.database = undefined
   }
 
+  private isExpired(endedUnixMs: number): boolean {
+    return this.init.clockHistory.measureAge(endedUnixMs) > LIMITS.historyKeptMs
+  }
+
   private trim(database: DatabaseSync): void {
-    const { clock, tasksMax = LIMITS.historyTasksMax } = this.init
-    const oldest = clock.wall() - LIMITS.historyKeptMs
-    database.prepare('DELETE FROM tasks WHERE key < ? AND ended < ?').run(firstKeyAt(oldest), oldest)
+    const { tasksMax = LIMITS.historyTasksMax } = this.init
+    // Only the earliest rows are examined. There are more of them than are added until the next trim.
+    const earliest = database
+      .prepare('SELECT id, ended FROM tasks ORDER BY key LIMIT ?')
+      .all(2 * this.untrimmed)
+    const remove = database.prepare('DELETE FROM tasks WHERE id = ?')
+    for (const { id = null, ended } of earliest) if (this.isExpired(Number(ended))) remove.run(id)
     // Array members have a separate limit, so that one large array cannot evict all other tasks.
     for (const kind of ['part_of IS NULL', 'part_of IS NOT NULL']) {
       const first = `SELECT key FROM tasks WHERE ${kind} ORDER BY key DESC LIMIT 1 OFFSET ?`

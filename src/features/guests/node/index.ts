@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { PeerId } from '../../../base/index.ts'
+import { LIMITS, type PeerId } from '../../../base/index.ts'
 import { type NodeRecord, supportsProtocolFeature } from '../../../membership/index.ts'
 import {
   abbreviatePeerId,
@@ -112,9 +112,12 @@ function start(host: Host, guests: GuestSandboxManager): void {
 }
 
 /** Deletes the home folders of guests that left the mesh. Runs at startup, when none is in use. `chmod` handles read-only folders. */
-async function deleteFormerHomes({ dataDir, registry, logger }: Host): Promise<void> {
+async function deleteFormerHomes({ dataDir, registry, clockHistory, logger }: Host): Promise<void> {
   for (const name of await readdir(guestHomesPath(dataDir)).catch(() => [])) {
     if (registry.isAdmitted(name as PeerId)) continue
+    // A wrong clock may have ended the membership.
+    const end = registry.hasEnded(name as PeerId) ? registry.endOf(name as PeerId) : undefined
+    if (end !== undefined && clockHistory.measureAge(end) < LIMITS.resultsKeptMs) continue
     const path = join(guestHomesPath(dataDir), name)
     await promisify(execFile)('/bin/sh', ['-c', 'chmod -R u+rwx -- "$0"; rm -rf -- "$0"', path]).catch(
       (err: unknown) => logger.warn({ err }, 'the home folder of a former guest cannot be deleted'),

@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import {
+  type AgeMeter,
   type Clock,
   CodedError,
   LIMITS,
@@ -16,6 +17,7 @@ import {
 import type { FileTransferProgress, RunRequest, TaskView } from '../../../node/control/index.ts'
 import type { TaskSecretStore } from '../../../node/index.ts'
 import {
+  READ_CLOCK,
   type Rpc,
   type Scheduler,
   type StopTimer,
@@ -60,6 +62,7 @@ interface HandOversInit {
   readonly rpc: Rpc
   readonly meta: ListableMetaStore
   readonly clock: Clock
+  readonly clockHistory: AgeMeter
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly isThere: (peer: PeerId) => boolean
@@ -258,21 +261,24 @@ export class KeeperHandOverSender {
   }
 
   private async round(keeper: PeerId): Promise<void> {
-    const { isThere, own, isGone, clock } = this.init
+    const { isThere, own, isGone, clockHistory } = this.init
     const entries = (): readonly HandOverRecord[] =>
       this.isRunning ? this.all().filter((entry) => entry.keeper.peer === keeper) : []
     // Recovers from a crash between starting a refused task locally and removing its record.
     for (const { taskId } of entries().filter((entry) => own(entry.taskId))) await this.stayed(taskId)
     for (const entry of entries().filter(({ state }) => state !== 'over'))
       if (isGone(keeper)) await this.fail(entry, `its keeper ${entry.keeper.name} has left the mesh`)
-      else if (isAwaitingKeeperReply(entry) && clock.wall() - entry.atUnixMs > LIMITS.handOverMsMax)
-        await this.fail(entry, `${entry.keeper.name} has not said whether it has taken the task`, {
-          isGivenUp: true,
-        })
+      else if (isAwaitingKeeperReply(entry) && clockHistory.measureAge(entry.atUnixMs) > LIMITS.handOverMsMax)
+        await this.failUnanswered(entry)
     for (const entry of entries().filter((one) => one.isUnsent && isAwaitingKeeperReply(one)))
       await this.redirect(entry)
     if (!isThere(keeper))
       return entries().some(({ state }) => state !== 'over') ? this.init.onMissed?.(keeper) : undefined
+    for (const entry of entries().filter((one) => this.looksOverdue(one))) {
+      // The keeper may have forgotten its verdict while this machine was off. Its clock tells whether so much time has really passed.
+      const { wallMs = 0 } = await this.init.rpc.request(keeper, READ_CLOCK, undefined, TIMEOUT_MS)
+      if (wallMs - entry.atUnixMs > LIMITS.handOverMsMax) await this.failUnanswered(entry)
+    }
     for (const { taskId } of entries().filter(
       (entry) => isHandOverAbandoned(entry) || entry.isCancelPending,
     )) {
@@ -299,6 +305,16 @@ export class KeeperHandOverSender {
     if (over.length > 0)
       this.init.onForgotten?.(over.map((entry) => ({ ...this.viewOf(entry), source: 'history' })))
     await this.entries.remove(over)
+  }
+
+  private looksOverdue(entry: HandOverRecord): boolean {
+    return isAwaitingKeeperReply(entry) && this.init.clock.wall() - entry.atUnixMs > LIMITS.handOverMsMax
+  }
+
+  private failUnanswered(entry: HandOverRecord): Promise<void> {
+    return this.fail(entry, `${entry.keeper.name} has not said whether it has taken the task`, {
+      isGivenUp: true,
+    })
   }
 
   /** Decides where an unsent task goes. `isUnsent` is cleared on disk before any keeper receives the offer. */

@@ -5,6 +5,7 @@
 
 import { z } from 'zod'
 import {
+  type AgeMeter,
   type Clock,
   CodedError,
   LIMITS,
@@ -59,6 +60,7 @@ interface KeeperInit {
   readonly meta: ListableMetaStore
   readonly submitter: Pick<Submitter, 'get' | 'records' | 'unfinished'>
   readonly clock: Clock
+  readonly clockHistory: AgeMeter
   readonly scheduler: Scheduler
   readonly logger: Logger
   /** Submits the task on this node. Resolves once the task is in the journal. */
@@ -173,7 +175,7 @@ export class Keeper {
   }
 
   private async decide(taskId: TaskId, take: () => Promise<void>): Promise<void> {
-    const { submitter, remembered, clock } = this.init
+    const { submitter, remembered, clock, clockHistory } = this.init
     // Check the history too: the task's accept-or-refuse record may have been pruned, and the task must not run twice.
     const isKnown = (): boolean => (submitter.get(taskId) ?? remembered?.(taskId)) !== undefined
     let refusal: Verdict['refusal']
@@ -188,9 +190,10 @@ export class Keeper {
     await this.written(taskId)
     await this.verdicts.put({ taskId, atUnixMs: clock.wall(), refusal })
     const all = this.verdicts.all()
-    const isOld = ({ atUnixMs }: Verdict, at: number): boolean =>
-      at < all.length - LIMITS.keeperVerdictsMax || clock.wall() - atUnixMs > LIMITS.keeperVerdictsKeptMs
-    await this.verdicts.remove(all.filter(isOld))
+    const expired = all.findIndex(
+      ({ atUnixMs }) => clockHistory.measureAge(atUnixMs) <= LIMITS.keeperVerdictsKeptMs,
+    )
+    await this.verdicts.remove(all.slice(0, Math.max(0, expired, all.length - LIMITS.keeperVerdictsMax)))
   }
 
   private async take(offer: HandOverOffer, owner: PeerId, deciding: Omit<Deciding, 'done'>): Promise<void> {

@@ -1,7 +1,7 @@
 /** The queue of outgoing messages. Each channel delivers in order and retries independently, so a broken channel delays no other. */
 
 import { z } from 'zod'
-import { type Clock, type CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
+import { type AgeMeter, type Clock, type CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
@@ -29,6 +29,7 @@ export type Notification = z.infer<typeof notificationSchema>
 
 interface OutboxInit {
   readonly clock: Pick<Clock, 'wall'>
+  readonly clockHistory: AgeMeter
   readonly scheduler: Scheduler
   readonly deliver: (channel: NotificationChannel, message: NotificationMessage) => Promise<void>
   readonly wins: (claim: EventDedupeClaim) => Promise<boolean>
@@ -119,11 +120,12 @@ export class Outbox {
 
   /** @returns whether the notification has left the outbox. */
   private async attempt(notification: Notification, lane: Lane): Promise<boolean> {
-    const { clock, deliver, wins, onOutcome } = this.init
+    const { clock, clockHistory, deliver, wins, onOutcome } = this.init
     const { message, claim } = notification
     const channel = this.channels.find(({ name }) => name === notification.channel)
     const ageMs = clock.wall() - notification.atUnixMs
-    if (channel === undefined || ageMs > LIMITS.noticeAgeMsMax) return this.remove(notification, 'dropped')
+    const isExpired = clockHistory.measureAge(notification.atUnixMs) > LIMITS.noticeAgeMsMax
+    if (channel === undefined || isExpired) return this.remove(notification, 'dropped')
     if (claim !== undefined && !(await wins(claim))) return this.remove(notification, 'elsewhere')
     if (this.isStopped) return false
     notification.claim = undefined

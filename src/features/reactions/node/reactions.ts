@@ -1,6 +1,7 @@
 /** Connects the rules of a running node with its events, timers and disk. A node without rules only relays events to machines with rules. */
 
 import {
+  type AgeMeter,
   type Clock,
   type CodedError,
   LIMITS,
@@ -42,6 +43,7 @@ const FLUSH_TIMEOUT_MS = 2000
 export interface ReactionEngineInit {
   readonly identity: { readonly peerId: PeerId; readonly nodeId: NodeId }
   readonly clock: Clock
+  readonly clockHistory: AgeMeter
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly meta: MetaStore

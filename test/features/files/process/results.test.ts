@@ -68,8 +68,14 @@ test('snapshots share what has not changed, and go after their tasks when space 
       write(mesh.folder, { script })
     }
     expect(size()).toBe(1_000_003)
-    vi.setSystemTime(Date.now() + LIMITS.reusedRecordsKeptMs)
-    await mesh.call('desk', 'cleanUp', { executions: [], workspaces: [], tasks: [], copiesMin: 1 })
+    const clockSpans = [{ fromUnixMs: 0, toUnixMs: Date.now() + LIMITS.reusedRecordsKeptMs }]
+    await mesh.call('desk', 'cleanUp', {
+      executions: [],
+      workspaces: [],
+      tasks: [],
+      copiesMin: 1,
+      clockSpans,
+    })
     expect(size()).toBe(0)
   } finally {
     vi.useRealTimers()
