@@ -170,11 +170,15 @@ install_archive() {
   change mkdir "$unpacked"
   change tar -xzf "$package" -C "$unpacked"
   [ -n "$dry" ] || "$unpacked/populi-$VERSION/bin/populi" version >/dev/null || fail "The program does not start from $programs on this system."
+  # After a power cut, the command must be the old program or the whole new one. A plain sync serves where paths are refused.
+  change find "$unpacked" ! -type l -exec sync {} + 2>/dev/null || sync
   change mv "$unpacked/populi-$VERSION" "$new"
   [ "$system" != Darwin ] || share_node
+  change sync "$programs" "$prefix/lib" "$prefix" "${prefix%/*}/" 2>/dev/null || sync
   # Renaming the new link over the old one leaves no moment without the command.
   change ln -s "$new/bin/populi" "$bin/populi-$$"
   change mv -f "$bin/populi-$$" "$bin/populi"
+  change sync "$bin" 2>/dev/null || sync
   link_shared
   remove_others
 }

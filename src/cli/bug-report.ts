@@ -1,7 +1,9 @@
 /** The files that the owner of a machine sends with a bug report. */
 import { writeFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { CodedError, describeFileError } from '../base/index.ts'
 import type { GpuCapture } from '../gpu/index.ts'
+import { syncPath } from '../os/index.ts'
 import type { Cli } from './command.ts'
 import { absolutePath } from './io.ts'
 
@@ -16,11 +18,12 @@ export async function writeBugReportFile(
     throw new CodedError('input.invalid', { field: flag, got: file, accepts: 'the path of a new file' })
   const path = absolutePath(cli.io, file)
   const text = `${JSON.stringify({ version: cli.deps.version, ...content }, undefined, 2)}\n`
-  await writeFile(path, text, { flag: 'wx' }).catch((cause: NodeJS.ErrnoException) => {
+  await writeFile(path, text, { flag: 'wx', flush: true }).catch((cause: NodeJS.ErrnoException) => {
     const why = cause.code === 'EEXIST' ? 'it exists already' : describeFileError(cause)
     const accepts = `the path of a new file in a folder that you may write to (${why})`
     throw new CodedError('input.invalid', { field: flag, got: file, accepts }, { cause })
   })
+  await syncPath(dirname(path))
   return path
 }
 

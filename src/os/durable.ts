@@ -13,8 +13,8 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
-import { mkdir, open } from 'node:fs/promises'
-import { dirname, resolve } from 'node:path'
+import { mkdir, open, readdir } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
 
 /** Without `O_NONBLOCK`, opening a named pipe would wait for a writer. */
 const OPEN_FLAGS = constants.O_RDONLY | constants.O_NONBLOCK
@@ -44,6 +44,14 @@ export function syncPathSync(path: string): void {
   } catch (cause) {
     if (!isUnsyncable(path, cause)) throw cause
   }
+}
+
+/** Syncs a folder with all files and folders below it, without following links. */
+export async function syncTree(root: string): Promise<void> {
+  const entries = await readdir(root, { recursive: true, withFileTypes: true })
+  for (const entry of entries)
+    if (entry.isFile() || entry.isDirectory()) await syncPath(join(entry.parentPath, entry.name))
+  await syncPath(root)
 }
 
 const isUnsyncable = (path: string, cause: unknown): boolean =>

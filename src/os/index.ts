@@ -8,7 +8,7 @@ export {
   usableCores,
   usableMemoryBytes,
 } from './capacity.ts'
-export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync } from './durable.ts'
+export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync, syncTree } from './durable.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
 export { listLockedInodes } from './linux/locks.ts'

@@ -5,11 +5,10 @@
  * code above this file.
  */
 
-import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Level } from 'level'
 import { CodedError, LIMITS } from '../base/index.ts'
-import { isMacos } from '../os/index.ts'
+import { isMacos, syncPath } from '../os/index.ts'
 import type { DiskBudget } from './disk-budget.ts'
 import type { Operation, StorageEngine, StoreRecordVisitor } from './engine.ts'
 import { readErrorMessage, writeFailedError } from './file-errors.ts'
@@ -156,10 +155,7 @@ class LevelEngine implements StorageEngine {
  * Flushes the drive's write cache on macOS, where LevelDB's `fsync` does not. Node.js syncs with `F_FULLFSYNC`, which flushes the whole
  * cache whichever file it is given (fcntl(2) of macOS).
  */
-async function flushDrive(database: string): Promise<void> {
-  const file = await open(join(database, 'CURRENT'), 'r')
-  await file.sync().finally(() => file.close())
-}
+const flushDrive = (database: string): Promise<void> => syncPath(join(database, 'CURRENT'))
 
 async function openLevel(
   path: string,
@@ -168,7 +164,10 @@ async function openLevel(
   const database = new Level<Uint8Array, Uint8Array>(path, { ...OPTIONS, ...options })
   try {
     await database.open()
+    // LevelDB renames a new CURRENT into place, and does not sync the folder after that.
+    await syncPath(path)
   } catch (cause) {
+    await database.close()
     throw translateLevelOpenError(path, cause)
   }
   return database

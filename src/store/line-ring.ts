@@ -7,19 +7,20 @@
  *     <name>.old.log
  *
  * It serves for information on which no promise depends, such as the log of events, and is deliberately not part of the
- * store. Appending costs no sync and delays no batch of consensus. A damaged line costs only that line and never makes
+ * store. Appending delays no batch of consensus. A damaged line costs only that line and never makes
  * a store `corrupt`. When a store has to be rebuilt, the events that led to it are still there. A killed process loses
  * only the lines that it had not yet handed to the system; a power cut also loses the last seconds that the system had
- * not written. People can read the files without a node.
+ * not written, unless the ring `isSynced`. People can read the files without a node.
  *
  * Rejected: a section of the database. Its batches are synced, or join synced ones, so events of an idle node would
  * wait in memory for hours. They would count in the ledger, so one damaged event would keep a voter from starting. And
  * LevelDB would compact data that is soon thrown away.
  */
-import { type FileHandle, mkdir, open, readFile, rename } from 'node:fs/promises'
-import { join } from 'node:path'
+import { type FileHandle, open, readFile, rename } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { CodedError } from '../base/index.ts'
+import { makeFolder, syncPath } from '../os/index.ts'
 
 const CHECK_CHARS = 8
 /** Only the owner may read the events of a node. */
@@ -32,6 +33,8 @@ interface LineRingInit {
   readonly name: string
   /** The minimum number of lines that are kept. */
   readonly linesMax: number
+  /** Syncs each append. For a ring with few lines. */
+  readonly isSynced?: boolean
   /** Called with a description of each unreadable file, and of damaged lines. */
   readonly onDamage: (what: string) => void
 }
@@ -52,33 +55,41 @@ export class RotatingLineLog {
   private readonly current: string
   private readonly old: string
   private readonly linesMax: number
+  private readonly isSynced: boolean
   private count: number
   private isTorn: boolean
   private file: FileHandle | undefined
 
-  private constructor(paths: { current: string; old: string }, linesMax: number, old: Found, current: Found) {
+  private constructor(
+    paths: { current: string; old: string },
+    { linesMax, isSynced = false }: LineRingInit,
+    old: Found,
+    current: Found,
+  ) {
     this.current = paths.current
     this.old = paths.old
     this.linesMax = linesMax
+    this.isSynced = isSynced
     this.found = [...old.lines, ...current.lines].slice(-linesMax)
     this.count = current.count
     this.isTorn = current.isTorn
   }
 
   /** Opens the ring and reads its lines. Never throws: unreadable parts are reported to `onDamage` and skipped. */
-  static async open({ folder, name, linesMax, onDamage }: LineRingInit): Promise<RotatingLineLog> {
+  static async open(init: LineRingInit): Promise<RotatingLineLog> {
+    const { folder, name, onDamage } = init
     try {
-      await mkdir(folder, { recursive: true, mode: FOLDER_MODE })
+      await makeFolder(folder, FOLDER_MODE)
     } catch (cause) {
       onDamage(`${folder}: ${reasonOf(cause)}`)
     }
     const paths = { current: join(folder, `${name}.log`), old: join(folder, `${name}.old.log`) }
     const old = await readLines(paths.old, onDamage)
-    return new RotatingLineLog(paths, linesMax, old, await readLines(paths.current, onDamage))
+    return new RotatingLineLog(paths, init, old, await readLines(paths.current, onDamage))
   }
 
   /**
-   * Appends lines without syncing. They must not contain line feeds, and calls must not overlap.
+   * Appends lines. They must not contain line feeds, and calls must not overlap.
    * @throws CodedError `store.write_failed`; some lines may have been written, and the next call tries the file again.
    */
   async append(lines: readonly string[]): Promise<void> {
@@ -89,6 +100,7 @@ export class RotatingLineLog {
       await this.file.appendFile(this.isTorn ? `\n${text}` : text)
       this.isTorn = false
       this.count += lines.length
+      if (this.isSynced) await Promise.all([this.file.datasync(), syncPath(dirname(this.current))])
     } catch (cause) {
       this.isTorn = true
       throw new CodedError('store.write_failed', { path: this.current, reason: reasonOf(cause) }, { cause })

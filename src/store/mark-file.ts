@@ -18,6 +18,7 @@ import { type FileHandle, open, readFile, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { type CodedError, LIMITS } from '../base/index.ts'
+import { syncPath } from '../os/index.ts'
 import type { HighWaterMark } from './engine.ts'
 import { hasErrorCode, writeFailedError } from './file-errors.ts'
 import { corruptStoreError, throwIfPermissionDenied } from './record.ts'
@@ -105,7 +106,7 @@ export class HighWaterMarkFile implements HighWaterMark {
       await this.file.write(Buffer.concat([slot, slot, slot]))
       await this.file.sync()
       await rename(fresh, this.path)
-      await syncFolder(dirname(this.path))
+      await syncPath(dirname(this.path))
     } catch (cause) {
       throw writeFailedError(this.path, cause)
     }
@@ -193,16 +194,6 @@ export class HighWaterMarkFile implements HighWaterMark {
   private fail(cause: unknown): void {
     this.failure ??= writeFailedError(this.path, cause)
     this.settled?.resolve()
-  }
-}
-
-/** Fsyncs a folder, which makes its directory entries durable. */
-export async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, 'r')
-  try {
-    await folder.sync()
-  } finally {
-    await folder.close()
   }
 }
 

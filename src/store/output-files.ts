@@ -5,8 +5,8 @@
 import { type FileHandle, mkdir, open, readdir, stat, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { CodedError, LIMITS } from '../base/index.ts'
+import { syncPath } from '../os/index.ts'
 import { hasErrorCode, readErrorMessage, writeFailedError } from './file-errors.ts'
-import { syncFolder } from './mark-file.ts'
 
 export interface OutputFile {
   readonly name: string
@@ -178,8 +178,8 @@ export class OutputFolder implements OutputFiles {
   private make(): Promise<void> {
     this.made ??= (async () => {
       await mkdir(this.path, { recursive: true, mode: FOLDER_MODE })
-      await syncFolder(dirname(this.path))
-      await syncFolder(dirname(dirname(this.path)))
+      await syncPath(dirname(this.path))
+      await syncPath(dirname(dirname(this.path)))
     })().catch((cause: unknown) => {
       this.made = undefined
       throw cause
@@ -193,7 +193,7 @@ export class OutputFolder implements OutputFiles {
       .catch(() => undefined)
       .then(() => {
         this.nextSync = undefined
-        this.syncing = syncFolder(this.path)
+        this.syncing = syncPath(this.path)
         return this.syncing
       })
     return this.nextSync

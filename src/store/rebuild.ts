@@ -11,13 +11,14 @@
 import { access, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { CodedError } from '../base/index.ts'
+import { syncPath } from '../os/index.ts'
 import type { JournalStore } from '../task/index.ts'
 import type { StorageEngine } from './engine.ts'
 import { writeFailedError } from './file-errors.ts'
 import { openLevelEngine, requireDatabaseUnlocked } from './level-engine.ts'
 import { removeStores } from './level-folder.ts'
 import { OfflineLevelDbReader } from './level-snapshot.ts'
-import { highWaterMarkPath, syncFolder } from './mark-file.ts'
+import { highWaterMarkPath } from './mark-file.ts'
 import { openOutputs, openStoresOnEngine } from './node-stores.ts'
 import type { NamedSection } from './section-reader.ts'
 import { checkStores, readIntactRecords, type StoreReport, tryReadStoreHead } from './store-check.ts'
@@ -58,7 +59,7 @@ export async function rebuildForRejoin(path: string): Promise<RebuildReport> {
   }
   await moveIfThere(highWaterMarkPath(fresh), highWaterMarkPath(path))
   await moveIfThere(fresh, path)
-  await syncFolder(dirname(path))
+  await syncPath(dirname(path))
   return { movedTo, store: await checkStores(path), lost }
 }
 

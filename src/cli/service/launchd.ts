@@ -7,6 +7,7 @@ import { appendFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, quoteForShell } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
+import { syncPath } from '../../os/index.ts'
 import { nodeLogPath } from '../detached-node.ts'
 import {
   dataDirOfPlist,
@@ -108,6 +109,7 @@ export class LaunchdService implements ServiceManager {
     await this.requireInstalled()
     await this.unload()
     await this.sudo('rm', '-f', this.unitPath)
+    await syncPath(this.host.unitFolder)
   }
 
   /** Whether the node is running under this service. @throws CodedError `service.node_runs` if a node outside the service uses `dataDir`. */
@@ -124,6 +126,7 @@ export class LaunchdService implements ServiceManager {
     await writeFile(draft, text)
     try {
       await this.sudo('install', '-m', '644', '-o', '0', '-g', '0', draft, this.unitPath)
+      await Promise.all([this.unitPath, this.host.unitFolder].map(syncPath))
     } finally {
       await rm(draft, { force: true })
     }

@@ -4,9 +4,10 @@
  */
 
 import { existsSync } from 'node:fs'
-import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { realpath, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, quoteForShell } from '../../base/index.ts'
+import { makeFolder, replaceFileSync, syncPath } from '../../os/index.ts'
 import {
   errorIfUnderSudo,
   readNodePid,
@@ -20,6 +21,7 @@ import { dataDirOfUnit, renderSystemdUnit, type SystemdUnitSpec } from './unit.t
 import { parseUnitState, SYSTEMCTL_SHOW_ARGS } from './unit-state.ts'
 
 const UNIT = 'populi.service'
+const LINGER_FOLDER = '/var/lib/systemd/linger'
 
 /** How long the user's systemd instance may take to start after lingering is enabled. */
 const MANAGER_START_MS = 15_000
@@ -68,10 +70,11 @@ export class SystemdService implements ServiceManager {
       searchPath: this.host.env['PATH'] ?? '',
       hardening: settings.witness ? await this.possibleHardening() : 'none',
     })
-    await mkdir(this.host.unitFolder, { recursive: true })
-    await writeFile(this.unitPath, text)
+    await makeFolder(this.host.unitFolder)
+    replaceFileSync(before === undefined ? this.unitPath : await realpath(this.unitPath), text, 0o644)
     await this.systemctl('daemon-reload')
     await this.systemctl('enable', UNIT)
+    await this.syncBootEntries()
     const isRunning = state === 'running'
     const view = isRunning ? await this.view(dataDir) : await this.start('start', dataDir)
     return { ...view, needsRestart: isRunning && before?.text !== text }
@@ -99,6 +102,7 @@ export class SystemdService implements ServiceManager {
     await this.requireInstalled()
     await this.systemctl('disable', '--now', UNIT)
     await rm(this.unitPath, { force: true })
+    await this.syncBootEntries()
     await this.systemctl('daemon-reload')
     // Without `reset-failed`, systemd keeps listing a failed unit. Errors are ignored, because there may be nothing to reset.
     await this.host.call(this.command('reset-failed', UNIT))
@@ -116,6 +120,13 @@ export class SystemdService implements ServiceManager {
         ? 'the service tries again every few seconds'
         : 'correct the cause, then run `populi service install` again'
     throw new CodedError('service.not_started', { reason: failure, next, log })
+  }
+
+  /** Syncs the folders whose entries decide whether the node starts at boot. */
+  private async syncBootEntries(): Promise<void> {
+    const { unitFolder } = this.host
+    const links = ['default', 'multi-user'].map((target) => join(unitFolder, `${target}.target.wants`))
+    await Promise.all([unitFolder, ...links, LINGER_FOLDER].filter(existsSync).map(syncPath))
   }
 
   private async view(dataDir: string): Promise<ServiceView> {

@@ -123,7 +123,7 @@ export class ContainerExecution implements Execution {
     const isOwn = container.inside === undefined
     if (isOwn) {
       mkdirSync(gate, { recursive: true, mode: 0o700 })
-      this.context.removal.track(name, engine, spec.folders ?? [])
+      await this.context.removal.track(name, engine, spec.folders ?? [])
     }
     const { env, ...account } = await this.chooseAccount(usual)
     this.failureHint = describeUnusedDefaults(container, account.user)

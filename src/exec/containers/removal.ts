@@ -4,6 +4,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { LIMITS, type Logger, tryOrUndefined } from '../../base/index.ts'
+import { syncPath } from '../../os/index.ts'
 import type { TaskMountPath } from '../execution.ts'
 import { type ContainerEngine, ENGINE_NAMES, type EngineCliRunner } from './engine.ts'
 import { extractEngineError } from './engine-output.ts'
@@ -47,10 +48,13 @@ export class ContainerCleanup {
     this.kept.add(name)
   }
 
-  /** Records a container on disk, so that it can be cleaned up after a crash. Call before creating the container. */
-  track(name: string, engine: ContainerEngine, folders: readonly TaskMountPath[]): void {
+  /** Records a container on disk, so that it can be cleaned up after a crash or a power cut. Call before creating the container. */
+  async track(name: string, engine: ContainerEngine, folders: readonly TaskMountPath[]): Promise<void> {
     const own = folders.flatMap(({ path, isNamedPath }) => (isNamedPath ? [] : path))
     writeFileSync(this.recordPath(name), JSON.stringify({ engine, folders: own }))
+    const { directory } = this.init
+    const parents = [containerStateFolder(directory, name), containersFolder(directory), directory]
+    await Promise.all([this.recordPath(name), ...parents].map(syncPath))
   }
 
   /** Gives a task's files back to the node's account. Under rootless podman, `tar` or `chown` can give them other uids, making them inaccessible. */

@@ -68,6 +68,8 @@ record=$records/${name}-$(with_options write ${RECORD_END} "$@" | cksum | tr ' '
 if [ ! -s "$record" ] && with_options command version "$@" </dev/null >/dev/null 2>&1; then
   mkdir -p "$records" && with_options write ${RECORD_END} "$@" >"$record" || exit 125
 fi
+# The engine starts such a container again after a power cut, and the node then needs the record to stop it.
+case " $*" in *' --restart'*) sync "$record" "$records" "\${records%/*}" "\${here%/*}" 2>/dev/null ;; esac
 
 n=0
 for word do
@@ -122,11 +124,14 @@ export class TaskStartedContainers {
   /** @returns whether every engine has confirmed that none of the execution's containers is running. */
   async stop(executionId: string): Promise<boolean> {
     const folder = join(this.folder, executionId)
-    const ends = listFolderOrEmpty(folder).map((file) => {
+    const ends = listFolderOrEmpty(folder).map(async (file) => {
       const words = readFileSync(join(folder, file), 'utf8').split('\0').slice(0, -1)
-      return (
-        words.pop() !== RECORD_END || this.stopAt(['env', ...words], executionId, file.startsWith('docker'))
-      )
+      const isDocker = file.startsWith('docker')
+      if (words.pop() === RECORD_END) return this.stopAt(['env', ...words], executionId, isDocker)
+      // A power cut may have erased the record. The default engine is only a guess, so its failure blocks nothing.
+      if (words.every((word) => word === ''))
+        await this.stopAt(['env', isDocker ? 'docker' : 'podman'], executionId, isDocker)
+      return true
     })
     return (await Promise.all(ends)).every(Boolean)
   }

@@ -1,17 +1,8 @@
 /** Writes settings into `populi.toml`, and leaves the rest of the file byte for byte as it is. */
-import {
-  closeSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, describeFileError } from '../../base/index.ts'
+import { replaceFileSync } from '../../os/index.ts'
 import { decodeText, encodeText } from '../text-files/index.ts'
 import { CONFIG_FILE } from './load-config.ts'
 import { setTomlValue, type TomlValue } from './toml-edit.ts'
@@ -37,7 +28,7 @@ export function writeSettings(dataDir: string, settings: Readonly<Record<string,
     )
     if (changed === undefined || !encodeText(text, old.bytes).equals(old.bytes))
       throw refused('no place in it is safe')
-    if (changed !== text) replaceFile(old, encodeText(changed, old.bytes))
+    if (changed !== text) replaceFileSync(old.path, encodeText(changed, old.bytes), old.mode)
   } catch (cause) {
     throw cause instanceof CodedError ? cause : refused(describeFileError(cause), cause)
   }
@@ -55,21 +46,4 @@ function existing(named: string): Existing {
     return { path: named, mode: 0o600, bytes: Buffer.alloc(0) }
   const path = realpathSync(named)
   return { path, mode: statSync(path).mode & 0o777, bytes: readFileSync(path) }
-}
-
-/** Replaces the file atomically: a crash leaves either the old or the new content. */
-export function replaceFile({ path, mode }: Omit<Existing, 'bytes'>, bytes: Uint8Array): void {
-  const draft = `${path}.new-${process.pid}`
-  try {
-    const file = openSync(draft, 'w', mode)
-    try {
-      writeFileSync(file, bytes)
-      fsyncSync(file)
-    } finally {
-      closeSync(file)
-    }
-    renameSync(draft, path)
-  } finally {
-    rmSync(draft, { force: true })
-  }
 }

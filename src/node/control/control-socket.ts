@@ -19,6 +19,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../base/index.ts'
+import { makeFolder } from '../../os/index.ts'
 
 const SOCKET_NAME = 'control.sock'
 
@@ -60,7 +61,7 @@ export async function findControlSocket(dataDir: string): Promise<string> {
  * @throws CodedError `store.in_use` when a node is listening there, `control.socket_unusable`
  */
 export async function claimControlSocket(dataDir: string): Promise<string> {
-  await mkdir(dataDir, { recursive: true, mode: PRIVATE_MODE })
+  await makeFolder(dataDir, PRIVATE_MODE)
   const named = namedPath(dataDir)
   const path = controlSocketPath(dataDir)
   await assertPrivate(dirname(named))

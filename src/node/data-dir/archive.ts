@@ -1,7 +1,16 @@
 /** Archives the data directory when a machine gets a new key, and so a new identity. The old data is kept beside the new directory. */
 
-import { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+} from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
 import {
   CodedError,
   describeFileError,
@@ -9,6 +18,7 @@ import {
   SystemClock,
   silentLogger,
 } from '../../base/index.ts'
+import { replaceFileSync, syncPathSync } from '../../os/index.ts'
 import { openStores } from '../../store/index.ts'
 import { loadIdentity } from '../identity/index.ts'
 import { loadRoster } from '../members/roster-store.ts'
@@ -35,10 +45,14 @@ export function archiveDataDir(folder: string): ArchivedFolder | undefined {
   checkDataDirAccess(dataDir, { command: 'up --new-key' })
   try {
     const { path, moveBack } = moveAway(dataDir)
-    if (existsSync(join(path, SETTINGS))) copyFileSync(join(path, SETTINGS), join(dataDir, SETTINGS))
+    for (const changed of [path, dirname(path)]) syncPathSync(changed)
+    const settings = join(path, SETTINGS)
+    if (existsSync(settings))
+      replaceFileSync(join(dataDir, SETTINGS), readFileSync(settings), statSync(settings).mode & 0o777)
     const putBack = (): boolean => {
       if (existsSync(join(dataDir, 'identity.cbor'))) return false
       moveBack()
+      syncPathSync(dirname(path))
       return true
     }
     return { path, putBack }

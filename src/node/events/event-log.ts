@@ -91,6 +91,7 @@ export class EventLog implements EventSink {
         folder,
         name,
         linesMax: LIMITS.eventsKept,
+        isSynced: name === 'control',
         onDamage: (what) => logger.warn({ what }, 'some old events cannot be read'),
       })
     const pause = (signal: AbortSignal): Promise<void> =>
@@ -156,7 +157,7 @@ export class EventLog implements EventSink {
     }
   }
 
-  /** Resolves when all events so far have been written to the files, without an fsync. Later events stay in memory. */
+  /** Resolves when all events so far have been written to the files. Later events stay in memory. */
   async close(): Promise<void> {
     this.closing.abort()
     for (const lane of this.lanes) {

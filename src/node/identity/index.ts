@@ -35,7 +35,7 @@ export {
   readMembership,
   writeLeftMeshMarker,
 } from './own-membership.ts'
-export { createPrivateFile, ensurePrivateFolder, syncFolder } from './private-file.ts'
+export { createPrivateFile, ensurePrivateFolder } from './private-file.ts'
 export { createNodeRecordSigner, createOrderSigner, type RecordSigner } from './record-signer.ts'
 export { LegacyResultSigner } from './result-key.ts'
 export { RootKeyRequest, sealRootKey } from './sealed-root-key.ts'

@@ -1,6 +1,6 @@
 /** Reads which mesh a data directory belongs to. Does not open the store, because a starting node needs the store's lock. */
 
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import {
   CodedError,
@@ -11,6 +11,7 @@ import {
   SystemClock,
   type UnixMs,
 } from '../../base/index.ts'
+import { replaceFileSync } from '../../os/index.ts'
 import { credentialExpiryOf, roleOfCredential } from './credential.ts'
 import { type FacadeTarget, listFacadeTargets, postEnrolRequest } from './enrol-client.ts'
 import { createEnrolRequest } from './enrol-request.ts'
@@ -52,7 +53,7 @@ const leftPath = (dataDir: string): string => join(dataDir, 'left')
 /** Writes a marker file, so that `readMembership` can see that this node has left without reading the admin orders in the store. */
 export function writeLeftMeshMarker(dataDir: string): void {
   try {
-    writeFileSync(leftPath(dataDir), '', { mode: 0o600 })
+    replaceFileSync(leftPath(dataDir), '', 0o600)
   } catch {
     // Ignore the failure: the marker only improves hints to the user. The stored admin orders still keep the node from starting.
   }

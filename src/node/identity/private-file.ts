@@ -7,9 +7,10 @@
  * blocks the next try) and `rename` (the second process would silently replace the first one's key).
  */
 import { randomBytes } from 'node:crypto'
-import { constants, link, mkdir, open, rm, stat, unlink } from 'node:fs/promises'
+import { constants, link, open, rm, stat, unlink, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { CodedError } from '../../base/index.ts'
+import { makeFolder, syncPath } from '../../os/index.ts'
 
 /** File modes are not checked on Windows, which uses access control lists instead. */
 const HAS_POSIX_MODES = process.platform !== 'win32'
@@ -20,7 +21,7 @@ const HAS_POSIX_MODES = process.platform !== 'win32'
  */
 export async function ensurePrivateFolder(path: string): Promise<void> {
   try {
-    await mkdir(path, { recursive: true, mode: 0o700 })
+    await makeFolder(path, 0o700)
     const { mode } = await stat(path)
     if (HAS_POSIX_MODES && (mode & 0o022) !== 0) throw notPrivate(path, mode, '700')
   } catch (cause) {
@@ -36,16 +37,10 @@ export async function ensurePrivateFolder(path: string): Promise<void> {
 export async function createPrivateFile(path: string, bytes: Uint8Array): Promise<boolean> {
   const draft = `${path}.new-${randomBytes(8).toString('hex')}`
   try {
-    const file = await open(draft, 'wx', 0o600)
-    try {
-      await file.writeFile(bytes)
-      await file.sync()
-    } finally {
-      await file.close()
-    }
+    await writeFile(draft, bytes, { flag: 'wx', mode: 0o600, flush: true })
     const created = await linkUnlessTaken(draft, path)
     await unlink(draft)
-    if (created) await syncFolder(dirname(path))
+    if (created) await syncPath(dirname(path))
     return created
   } catch (cause) {
     await unlink(draft).catch(() => undefined)
@@ -83,7 +78,7 @@ export async function readPrivateFile(path: string, bytesMax: number): Promise<U
 export async function removePrivateFile(path: string): Promise<void> {
   try {
     await rm(path, { force: true })
-    await syncFolder(dirname(path))
+    await syncPath(dirname(path))
   } catch (cause) {
     throw writeFailed(path, cause)
   }
@@ -96,16 +91,6 @@ async function linkUnlessTaken(draft: string, path: string): Promise<boolean> {
   } catch (cause) {
     if (systemCode(cause) === 'EEXIST') return false
     throw cause
-  }
-}
-
-/** Fsyncs a directory, so that changes to its entries are durable. */
-export async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, constants.O_RDONLY)
-  try {
-    await folder.sync()
-  } finally {
-    await folder.close()
   }
 }
 

@@ -6,7 +6,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
-import { type FullNodeConfig, replaceFile, SETTINGS } from '../config/index.ts'
+import { replaceFileSync } from '../../os/index.ts'
+import { type FullNodeConfig, SETTINGS } from '../config/index.ts'
 import { SWITCH_NAMES, type SwitchesView, type SwitchName } from '../control/views/switch-view.ts'
 import { fromJson } from '../transport/json.ts'
 
@@ -97,7 +98,7 @@ export class KillSwitches {
   save(): void {
     const { path } = this
     try {
-      replaceFile({ path, mode: 0o600 }, Buffer.from(JSON.stringify(this.state)))
+      replaceFileSync(path, JSON.stringify(this.state), 0o600)
     } catch (cause) {
       throw new CodedError('switch.not_kept', { path, reason: describeFileError(cause) }, { cause })
     }

@@ -101,6 +101,7 @@ export class AttemptExecution {
   /** Set while the image is being pulled or the login shell's `PATH` is being read. */
   private fetching: AbortController | undefined
   private image: ResolvedImage | undefined
+  private readonly cleanUps: Promise<void>[] = []
   private readonly prepared: ReturnType<PrestartHook>[] = []
   private seat: WorkerGroupRank | undefined
   private started: Promise<void> = Promise.resolve()
@@ -298,9 +299,17 @@ export class AttemptExecution {
   }
 
   private cleanUpAfterEnd(): void {
-    void Promise.resolve(this.execution?.ended).then(() => {
-      for (const { cleanUp } of this.prepared.splice(0)) cleanUp?.()
-    })
+    void Promise.resolve(this.execution?.ended).then(() => this.cleanUp())
+  }
+
+  private cleanUp(): void {
+    this.cleanUps.push(...this.prepared.splice(0).flatMap(({ cleanUp }) => cleanUp?.() ?? []))
+  }
+
+  private reportAfterCleanUp(outcome: Outcome): void {
+    this.cleanUp()
+    if (this.cleanUps.length === 0) this.init.onEnded(outcome)
+    else void Promise.all(this.cleanUps).then(() => this.init.onEnded(outcome))
   }
 
   /** Saves the files that the command had produced before this node stopped. */
@@ -552,8 +561,8 @@ export class AttemptExecution {
     // The guardian may notice an expiry first and reports it only as `lease-lost`. Work out which lease ended, and why.
     const lost = leases?.first === 'submitter-lost' ? 'submitter-lost' : watch.leaseLost
     const told: Outcome = outcome.cause === 'lease-lost' ? { ...outcome, cause: lost } : outcome
-    if (this.files === undefined) this.init.onEnded(told)
-    else this.files.collect(told, this.init.onEnded, end.termUnixMs)
+    if (this.files === undefined) this.reportAfterCleanUp(told)
+    else this.files.collect(told, (collected) => this.reportAfterCleanUp(collected), end.termUnixMs)
   }
 }
 

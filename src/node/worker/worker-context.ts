@@ -152,8 +152,8 @@ export type PrestartHook = (task: {
   readonly env?: Readonly<Record<string, string>>
   /** Folders that a container or a sandbox mounts. */
   readonly folders?: readonly string[]
-  /** Called when the command has ended, or has failed to start. */
-  readonly cleanUp?: () => void
+  /** Called when the command has ended, or has failed to start. The end is reported only after a returned promise, which must not reject. */
+  readonly cleanUp?: () => Promise<void> | undefined
 }
 
 /** For a node without the feature `files`, such as one in a simulation. */

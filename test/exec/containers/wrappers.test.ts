@@ -70,6 +70,16 @@ test('each engine that the command has used is asked once, in the same way', asy
   expect(started.executions).toEqual([])
 })
 
+test('the default engine is asked when a power cut has erased the record', async () => {
+  const { directory, started, calls } = machine()
+  mkdirSync(join(directory, 'started/7-1'), { recursive: true })
+  writeFileSync(join(directory, 'started/7-1/docker-1-40'), Buffer.alloc(40))
+  expect(await started.end('7-1')).toBe(true)
+  expect(calls).toEqual([
+    ['env', 'docker', 'ps', '--all', '--quiet', '--filter=label=populi.execution=abc-7-1'],
+  ])
+})
+
 test('an engine that was out of reach need not confirm the end', () => {
   const { docker, started } = machine()
   docker(['run', 'x'], { DOWN: '1' })

@@ -8,6 +8,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { encode, LIMITS, silentLogger, taskId } from '../../../src/base/index.ts'
 import { ArtifactService } from '../../../src/features/artifacts/node/artifacts.ts'
 import { ArtifactStore } from '../../../src/features/artifacts/node/kept-artifacts.ts'
+import { ArtifactOutbox } from '../../../src/features/artifacts/node/outbox.ts'
 import { readArtifact } from '../../../src/features/artifacts/read-artifact.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
 import { raw } from '../../node/support/rpc-pair.ts'
@@ -38,7 +39,7 @@ async function start() {
   const execution = executionIdOf({ taskId: id, leaseId: attempt?.leaseId })
   const folder = worker.outbox.open(execution, scene.mesh.get('a').peer)
   const end = async (): Promise<void> => {
-    worker.outbox.close(execution)
+    await worker.outbox.close(execution)
     await expect.poll(() => time.run(100).then(() => existsSync(folder)), { interval: 5 }).toBe(false)
   }
   return {
@@ -84,13 +85,43 @@ test('3 nodes: neither an older lease nor another machine changes the artifacts 
 })
 
 test('3 nodes, the submitter is away for a month: the worker deletes the artifacts and says so', async () => {
-  const { scene, folder, events, end } = await start()
+  const { scene, execution, folder, events, end, outbox } = await start()
   scene.cut('ab', 'ac')
   writeFileSync(join(folder, 'loss.png'), 'x')
+  await outbox.close(execution)
   utimesSync(folder, 0, new Date(scene.mesh.time.wall() - LIMITS.artifactsWaitMsMax - 1000))
   await end()
   expect(events.record.mock.lastCall).toMatchObject([{ type: 'task:artifacts_lost', node: 'a' }])
 })
+
+test.for([
+  [false, ['whole']],
+  [true, ['empty', 'whole', 'zeros']],
+] as const)(
+  '3 nodes, a restart, the end of the command was synced (%s): the worker sends %j',
+  async ([isSynced, names]) => {
+    const { scene, execution, folder, outbox } = await start()
+    outbox.stop()
+    for (const [name, text] of Object.entries({ empty: '', whole: 'x\0', zeros: '\0\0' }))
+      writeFileSync(join(folder, name), text)
+    if (isSynced) await outbox.close(execution)
+    const { time } = scene.mesh
+    const [send, lost] = [vi.fn(), vi.fn()]
+    const restarted = new ArtifactOutbox({
+      folder: join(folder, '..'),
+      clock: time,
+      scheduler: time,
+      logger: silentLogger,
+      canReach: () => true,
+      send,
+      lost,
+    })
+    await restarted.start()
+    await restarted.flush(execution, scene.mesh.get('a').peer)
+    expect(send.mock.calls.map(([, , { name }]) => name).sort()).toEqual(names)
+    expect(lost).toHaveBeenCalledTimes(isSynced ? 0 : 1)
+  },
+)
 
 test('no name leaves the folder of its task, half an artifact never shows, and a forgotten task loses its files', async () => {
   const folder = newFolder()
@@ -110,10 +141,10 @@ test('3 nodes: a command never gets a folder that another one has written to, an
   const { peer } = scene.mesh.get('a')
   const [second, third] = [2, 3].map((taskId) => executionIdOf({ taskId, leaseId: undefined, serial: 1 }))
   writeFileSync(join(folder, 'loss.png'), 'x')
-  outbox.close(execution)
+  await outbox.close(execution)
   for (const next of [second ?? execution, third ?? execution]) {
     expect(readdirSync(outbox.open(next, peer))).toEqual([])
-    outbox.close(next)
+    await outbox.close(next)
   }
   await expect.poll(() => scene.mesh.time.run(500).then(() => readdirSync(join(folder, '..')))).toEqual([])
 })

@@ -90,7 +90,7 @@ export class ArtifactService {
         peer === init.identity.peerId || (node.canReach(peer) && node.features.knows(peer, 'artifacts')),
       send: async (to, execution, piece) =>
         void (await node.rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)),
-      lost: (submitter, execution) => this.recordLoss(submitter, execution, 'net.peer_unreachable'),
+      lost: (submitter, execution, reason) => this.recordLoss(submitter, execution, reason),
     })
   }
 

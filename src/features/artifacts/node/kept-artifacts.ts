@@ -1,9 +1,9 @@
 /** The artifacts of the tasks that were submitted on this node: a folder for each task, with one file for each artifact. */
 
-import { appendFile, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { appendFile, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, describeFileError, LIMITS, type TaskId, unixMs } from '../../../base/index.ts'
-import { syncFolder } from '../../../node/identity/index.ts'
+import { makeFolder, syncPath } from '../../../os/index.ts'
 import type { ArtifactsView, ArtifactView } from '../spec.ts'
 import type { ArtifactPiece } from './piece.ts'
 
@@ -16,6 +16,7 @@ interface TaskArtifacts {
 
 const ARRIVING = '.arriving'
 const REFUSAL = '.refusal'
+const NOT_KEPT = 'a file was not kept'
 
 /** Escapes slashes and a leading dot, so that a name from another machine cannot escape the folder or overwrite internal files. */
 const fileNameOf = (name: string): string =>
@@ -43,7 +44,7 @@ export class ArtifactStore {
       artifacts: [...(tasks.get(task)?.files.values() ?? [])].sort(
         (one, other) => one.atUnixMs - other.atUnixMs,
       ),
-      trouble: await readFile(join(this.folder, task, REFUSAL), 'utf8').catch(() => undefined),
+      trouble: await readRefusal(join(this.folder, task)),
     }))
   }
 
@@ -58,7 +59,7 @@ export class ArtifactStore {
       if (pieces[0]?.offset === 0) await this.evict(tasks)
       tasks.set(task, kept)
       const folder = join(this.folder, task)
-      await mkdir(folder, { recursive: true, mode: 0o700 })
+      await makeFolder(folder, 0o700)
       for (const piece of pieces) await write(folder, kept, piece)
     })
   }
@@ -97,7 +98,8 @@ async function write(folder: string, kept: TaskArtifacts, piece: ArtifactPiece):
   const total = kept.bytes - (kept.files.get(name)?.bytes ?? 0) + size
   const refusal = refusalOf(piece, total, kept.files.size + (kept.files.has(name) ? 0 : 1))
   if (refusal !== undefined) {
-    await writeFile(join(folder, REFUSAL), `a file was not kept: ${refusal.message}`)
+    await writeFile(join(folder, REFUSAL), `${NOT_KEPT}: ${refusal.message}`, { flush: true })
+    await syncPath(folder)
     throw refusal
   }
   const end = offset + bytes.length
@@ -113,8 +115,15 @@ async function write(folder: string, kept: TaskArtifacts, piece: ArtifactPiece):
   await rename(arriving, join(folder, fileNameOf(name)))
   kept.files.set(name, await viewOf(folder, fileNameOf(name)))
   kept.bytes = total
-  await syncFolder(folder)
+  await syncPath(folder)
 }
+
+/** A power cut can erase the reason, but the file still shows that something was refused. */
+const readRefusal = (folder: string): Promise<string | undefined> =>
+  readFile(join(folder, REFUSAL), 'utf8').then(
+    (text) => (text.startsWith(NOT_KEPT) ? text : NOT_KEPT),
+    () => undefined,
+  )
 
 function refusalOf({ name, size }: ArtifactPiece, total: number, count: number): CodedError | undefined {
   const shown = name.slice(0, LIMITS.fileNameBytesMax)

@@ -1,11 +1,21 @@
 /**
  * The `$POPULI_ARTIFACTS` folders of commands on this worker. New and changed files are sent to the submitter every two seconds. A folder
  * is kept until its command has ended and everything is delivered. Its name is all that a restarted node needs to resume.
+ * Files are synced at each poll, and before the end of their command is reported.
  */
 
-import { constants, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
-import { lstat, opendir, readdir, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import {
+  constants,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+} from 'node:fs'
+import { lstat, mkdir, opendir, readdir, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import {
   type Clock,
   type ExecutionId,
@@ -16,6 +26,7 @@ import {
   unixMs,
 } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
+import { syncPath } from '../../../os/index.ts'
 import type { ArtifactView } from '../spec.ts'
 import { type ArtifactPiece, readArtifactPieces } from './piece.ts'
 
@@ -27,7 +38,11 @@ interface OutboxInit {
   readonly canReach: (peer: PeerId) => boolean
   /** @throws CodedError `limit.exceeded` or `task.unknown` when the submitter will never take the file. */
   readonly send: (to: PeerId, execution: ExecutionId, piece: ArtifactPiece) => Promise<void>
-  readonly lost: (submitter: PeerId, execution: ExecutionId) => void
+  readonly lost: (
+    submitter: PeerId,
+    execution: ExecutionId,
+    reason: 'net.peer_unreachable' | 'store.corrupt',
+  ) => void
 }
 
 interface Box {
@@ -36,12 +51,16 @@ interface Box {
   readonly path: string
   /** By file name, the version (inode, size, ctime) that was delivered or permanently refused, and so is not sent again. */
   sent: ReadonlyMap<string, string>
+  /** By file name, the version that is on disk. */
+  synced: ReadonlyMap<string, string>
   isEnded: boolean
   delivery: Promise<boolean> | undefined
 }
 
 const POLL_EVERY_MS = 2000
 const FOLDER_MODE = 0o700
+/** Marks a folder whose files were all synced after its command's end. It is a subfolder, because `mkdir` follows no link of the command. */
+const SYNCED_MARK = '.synced'
 
 export class ArtifactOutbox {
   private readonly init: OutboxInit
@@ -59,7 +78,12 @@ export class ArtifactOutbox {
   async start(): Promise<void> {
     for (const name of await readdir(this.init.folder).catch(() => [])) {
       const [execution, submitter] = name.split('.') as [ExecutionId, PeerId?]
-      if (submitter !== undefined && !this.boxes.has(execution)) this.add(execution, submitter).isEnded = true
+      if (submitter === undefined || this.boxes.has(execution)) continue
+      const path = join(this.init.folder, name)
+      const erased = existsSync(join(path, SYNCED_MARK)) ? new Map() : await findErasedFiles(path)
+      if (this.boxes.has(execution)) continue
+      if (erased.size > 0) this.init.lost(submitter, execution, 'store.corrupt')
+      Object.assign(this.add(execution, submitter), { isEnded: true, sent: erased })
     }
   }
 
@@ -80,19 +104,49 @@ export class ArtifactOutbox {
     return path
   }
 
-  close(execution: ExecutionId): void {
+  /** @returns a promise that resolves when the command's artifacts are on disk; nothing if it has written none. */
+  close(execution: ExecutionId): Promise<void> | undefined {
     const box = this.boxes.get(execution)
-    if (box === undefined) return
-    box.isEnded = true
-    if (!isUntouched(box.path)) return void this.deliver(box)
+    if (box === undefined) return undefined
+    if (!isUntouched(box.path)) return this.finish(box)
     this.boxes.delete(execution)
     this.spares.push(box.path)
     if (this.isStopped) this.deleteSpares()
+    return undefined
+  }
+
+  private async finish(box: Box): Promise<void> {
+    await this.syncChanged(box)
+      .then(() => mkdir(join(box.path, SYNCED_MARK)))
+      .then(() => syncPath(box.path))
+      // Without the mark, a restarted node checks the files.
+      .catch(() => undefined)
+    box.isEnded = true
+    void this.deliver(box)
+  }
+
+  /** Syncs the new and changed files, with all folders up to the data directory. One that fails does not stop the others. */
+  private async syncChanged(box: Box): Promise<void> {
+    const found = await versionsIn(box.path)
+    const paths = new Set<string>()
+    for (const [name, version] of found) {
+      if (box.synced.get(name) === version) continue
+      for (let part = name; part !== '.'; part = dirname(part)) paths.add(join(box.path, part))
+      paths.add(box.path).add(this.init.folder).add(dirname(this.init.folder))
+    }
+    const failures: unknown[] = []
+    // One at a time, because the database needs the same few threads.
+    for (const path of paths) await syncPath(path).catch((cause: unknown) => failures.push(cause))
+    if (failures.length > 0) throw failures[0]
+    box.synced = found
   }
 
   private takeSpare(path: string): boolean {
     // Keep an existing folder: it belongs to a command that survived a node restart, and a container may have it mounted.
-    if (!this.spares.includes(path) && existsSync(path)) return true
+    if (!this.spares.includes(path) && existsSync(path)) {
+      rmSync(join(path, SYNCED_MARK), { recursive: true, force: true })
+      return true
+    }
     // Prefer `path` itself if it is a spare, or the next poll would delete it. That happens when a task without a lease restarts under the same id.
     const [spare] = this.spares.splice(Math.max(0, this.spares.indexOf(path)), 1)
     try {
@@ -136,7 +190,15 @@ export class ArtifactOutbox {
 
   private add(execution: ExecutionId, submitter: PeerId): Box {
     const path = join(this.init.folder, `${execution}.${submitter}`)
-    const box: Box = { execution, submitter, path, sent: new Map(), isEnded: false, delivery: undefined }
+    const box: Box = {
+      execution,
+      submitter,
+      path,
+      sent: new Map(),
+      synced: new Map(),
+      isEnded: false,
+      delivery: undefined,
+    }
     this.boxes.set(execution, box)
     this.schedulePoll()
     return box
@@ -163,13 +225,15 @@ export class ArtifactOutbox {
   private async deliverNow(box: Box): Promise<boolean> {
     const { isEnded, path, execution, submitter } = box
     const { clock, logger, canReach, lost } = this.init
+    // After a power cut, an unsynced file would be sent again and replace its good copy.
+    if (!isEnded) await this.syncChanged(box).catch(() => undefined)
     const isDelivered =
       !this.isStopped && canReach(submitter) && (await this.sendChanged(box).catch(() => false))
     if (!isEnded) return isDelivered
     if (!isDelivered) {
       const { mtimeMs = 0 } = (await lstat(path).catch(() => undefined)) ?? {}
       if (clock.wall() - mtimeMs < LIMITS.artifactsWaitMsMax) return false
-      lost(submitter, execution)
+      lost(submitter, execution, 'net.peer_unreachable')
     }
     // Keep the folder if it is in use again: a task without a lease restarts under the same execution id.
     if (this.boxes.get(execution) !== box) return isDelivered
@@ -197,6 +261,17 @@ export class ArtifactOutbox {
     }
     return sent.size === found.size
   }
+}
+
+/** The versions of the files that are empty or hold only NUL bytes, as a power cut leaves unsynced files. */
+async function findErasedFiles(root: string): Promise<ReadonlyMap<string, string>> {
+  const erased = new Map<string, string>()
+  for (const [name, version] of await versionsIn(root)) {
+    const pieces = await readArtifactPieces(join(root, name), name, root).catch(() => undefined)
+    if (pieces?.every(({ size, bytes }) => size <= LIMITS.artifactBytesMax && !bytes.some(Boolean)))
+      erased.set(name, version)
+  }
+  return erased
 }
 
 function isUntouched(path: string): boolean {

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { open, readFile, realpath, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { CodedError, decode, describeFileError, encode, LIMITS } from '../../../base/index.ts'
-import { replaceFile } from '../../../node/config/index.ts'
+import { replaceFileSync } from '../../../os/index.ts'
 import {
   BACKUP_FILE_NAMES,
   type BackupContents,
@@ -42,7 +42,7 @@ export async function writeBackup(path: string, init: NewBackup): Promise<Backup
     copy.then((mesh) => summarizeBackup(path, decode(backupMeshStateSchema, mesh, 'state of the mesh'))),
   ])
   try {
-    replaceFile({ path: target, mode: 0o600 }, bytes)
+    replaceFileSync(target, bytes, 0o600)
   } catch (cause) {
     throw new CodedError('store.write_failed', { path, reason: describeFileError(cause) }, { cause })
   }

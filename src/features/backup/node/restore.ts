@@ -29,7 +29,6 @@ import {
   ensurePrivateFolder,
   type Identity,
   loadIdentity,
-  syncFolder,
 } from '../../../node/identity/index.ts'
 import {
   checkDataDirAccess,
@@ -46,6 +45,7 @@ import {
   saveTrustedSubmitters,
   storePath,
 } from '../../../node/index.ts'
+import { syncPath } from '../../../os/index.ts'
 import { buildTakeoverLogBase, firstIndexAfterTakeover } from '../../../raft/index.ts'
 import { type NodeStores, openStores } from '../../../store/index.ts'
 import type { Backup } from '../file/backup-file.ts'
@@ -143,7 +143,7 @@ async function restore(
     const others = (await readdir(draft)).filter((name) => name !== 'identity.cbor')
     for (const names of [others, ['identity.cbor']]) {
       for (const name of names) await rename(join(draft, name), join(dataDir, name))
-      await syncFolder(dataDir)
+      await syncPath(dataDir)
     }
     return fingerprint
   } finally {

@@ -6,6 +6,7 @@ import { join, sep } from 'node:path'
 import { CodedError, describeFileError, type TaskId } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { CORE_CALLS, type StatusView, toJson } from '../../../node/control/index.ts'
+import { makeFolder, replaceFileSync, syncTree } from '../../../os/index.ts'
 import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
 
 const MACHINE = 'machine.json'
@@ -28,6 +29,8 @@ export async function writeArchive(cli: Cli, path: string, status: StatusView): 
     // Skip the tasks on a node with the role worker: it can list schedule runs, but is not allowed to read them.
     const tasks = status.role === 'worker' ? [] : await cli.client.tasks()
     for (const { taskId } of tasks) await writeTask(cli, taskId, join(path, 'tasks', taskId))
+    // The user is told next to delete the data directory.
+    await syncTree(path)
     return { path, tasks: tasks.length, events: events.length }
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
@@ -40,12 +43,12 @@ async function claim(path: string, dataDir: string, status: StatusView): Promise
   const invalid = (accepts: string): CodedError =>
     new CodedError('input.invalid', { field: '--archive', got: path, accepts })
   if (`${path}${sep}`.startsWith(`${dataDir}${sep}`)) throw invalid('a folder outside the data directory')
-  await mkdir(path, { recursive: true, mode: 0o700 })
+  await makeFolder(path, 0o700)
   const names = await readdir(path)
   const isOwn =
     names.includes(MACHINE) && (await readFile(join(path, MACHINE), 'utf8')).includes(status.peerId)
   if (names.length > 0 && !isOwn) throw invalid('a new or empty folder')
-  await writeFile(join(path, MACHINE), `${toJson(status)}\n`)
+  replaceFileSync(join(path, MACHINE), `${toJson(status)}\n`)
 }
 
 async function writeTask(cli: Cli, taskId: TaskId, folder: string): Promise<void> {

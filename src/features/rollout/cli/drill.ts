@@ -1,13 +1,13 @@
 /** `populi rollout drill`: forms a mesh of two temporary nodes, runs the trials, and keeps the result for the gates. */
 
 import { randomBytes } from 'node:crypto'
-import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CodedError, describeFileError } from '../../../base/index.ts'
 import { type Cli, EXIT_FAILED, exitCodeOfSignal } from '../../../cli/index.ts'
 import { toJson } from '../../../node/control/index.ts'
-import { refuseOnMacos } from '../../../os/index.ts'
+import { refuseOnMacos, replaceFileSync } from '../../../os/index.ts'
 import { DRILL_FILE, type DrillView } from '../spec.ts'
 import { DrillNode, type DrillNodePair, pollUntil } from './drill-node.ts'
 import { formatDrillResult } from './render.ts'
@@ -94,7 +94,11 @@ async function saveResult({ dataDir, io }: Cli, view: DrillView): Promise<boolea
   const folder = await stat(dataDir).catch(() => undefined)
   if (folder === undefined || folder.uid !== (io.account ?? folder.uid)) return false
   const path = join(dataDir, DRILL_FILE)
-  await writeFile(path, toJson(view), { mode: 0o600 }).catch(notWritten(path))
+  try {
+    replaceFileSync(path, toJson(view), 0o600)
+  } catch (cause) {
+    notWritten(path)(cause)
+  }
   return true
 }
 

@@ -10,7 +10,8 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:cr
 import { type FileHandle, open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, describeFileError } from '../../../base/index.ts'
-import { createPrivateFile, ensurePrivateFolder, syncFolder } from '../../../node/identity/index.ts'
+import { createPrivateFile, ensurePrivateFolder } from '../../../node/identity/index.ts'
+import { syncPath } from '../../../os/index.ts'
 
 const CIPHER = 'aes-256-gcm'
 const SALT_BYTES = 32
@@ -94,7 +95,7 @@ export class EncryptedFileStore {
       try {
         old = await open(path, 'r+').catch(() => undefined)
         await unlink(path)
-        await syncFolder(this.folder)
+        await syncPath(this.folder)
         await old?.write(Buffer.alloc(SALT_BYTES), 0, SALT_BYTES, 0)
         await old?.sync()
       } catch (cause) {

@@ -25,7 +25,7 @@ import {
   SERVE_BLOB,
 } from './messages.ts'
 import { findDifferingModelParts, formatOllamaError, Ollama, type OllamaResponse } from './ollama.ts'
-import { resolveServerPath } from './ollama-store.ts'
+import { resolveServerPath, syncOllamaStore } from './ollama-store.ts'
 
 const TIMEOUT_MS = 30_000
 const RETRY_MS = 1000
@@ -136,7 +136,9 @@ export class IncomingModel {
         await this.receive(ollama, blob, bytes)
         arrived.push(blob)
       }
-      return { bytes, isUnchanged: false, differs: await this.create(ollama, recipe, bytes) }
+      const differs = await this.create(ollama, recipe, bytes)
+      await syncOllamaStore(ollama)
+      return { bytes, isUnchanged: false, differs }
     } catch (thrown) {
       const { code } = toCodedError(thrown)
       if (code === 'models.no_space' && arrived.length > 0) await ollama.discard(arrived)

@@ -12,7 +12,7 @@ import {
   tryOrUndefined,
 } from '../../../../base/index.ts'
 import { splitHostPort } from '../../../../base/values/index.ts'
-import { findSocketPid, listLoopbackListeners, resolvePathInProcess } from '../../../../os/index.ts'
+import { findSocketPid, listLoopbackListeners, resolvePathInProcess, syncTree } from '../../../../os/index.ts'
 import { normalizeModelName } from '../../http/index.ts'
 import {
   type ModelBlob,
@@ -51,6 +51,15 @@ const BLOB_KINDS = ['model', 'projector', 'adapter']
 const TEXT_KINDS = ['template', 'prompt', 'system', 'license', 'params', 'messages', 'embed']
 
 const kindOf = ({ mediaType }: Layer): string => mediaType.replace('application/vnd.ollama.image.', '')
+
+/** Syncs what ollama has written, as far as this account may read its store. The user may delete the original of a copy next. */
+export async function syncOllamaStore(ollama: Ollama): Promise<void> {
+  const blobs = await ollama.blobsFolder()
+  if (blobs === undefined) return
+  const store = dirname(await resolveServerPath(ollama.address, blobs))
+  for (const name of ['blobs', 'manifests', 'manifests-v2'])
+    await syncTree(join(store, name)).catch(() => undefined)
+}
 
 /** @throws CodedError `models.not_copyable`, `models.store_forbidden`, `models.store_unreadable`, `models.store_unknown`, `models.damaged` */
 export async function readModelDefinition(

@@ -1,10 +1,11 @@
 /** The files of a server of `[models.start]`: fetches them from other machines, and measures the size of the weights. */
 
 import { once } from 'node:events'
-import { mkdir, readdir, rename, rmdir, stat } from 'node:fs/promises'
+import { readdir, rename, rmdir, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { CodedError, describeFileError, formatSize, MiB } from '../../../../base/index.ts'
+import { makeFolder, syncPath } from '../../../../os/index.ts'
 import type { CopyNotice } from '../../../files/spec.ts'
 import type { RemoteFile } from '../../start-table.ts'
 import type { ServerRun } from './run.ts'
@@ -51,11 +52,12 @@ async function fetchTo(run: ServerRun, file: RemoteFile, path: string): Promise<
   }
   try {
     if (file.node.toLowerCase() === self) throw new CodedError('files.absent', { node: self, path })
-    await mkdir(staging, { recursive: true })
+    await makeFolder(staging)
     const request = { from: file, to: { node: undefined, path: `${staging}/` } }
     await awakeDuring(starts.copy(request, report, run.signal))
     run.signal.throwIfAborted()
     await rename(join(staging, basename(path)), path)
+    await syncPath(dirname(path))
   } catch (thrown) {
     const { message: why, hint: next } =
       thrown instanceof CodedError

@@ -1,16 +1,12 @@
 /** `populi dev`: loads the schedules of a file into a single-node mesh whose data directory is beside the file. */
 
-import { lstatSync, mkdirSync } from 'node:fs'
+import { lstatSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { CodedError, describeFileError, hasResourceLimits, toCodedError } from '../../../../base/index.ts'
 import { type Cli, DEV_PROFILE, devDataDirectory, nodeLogPath } from '../../../../cli/index.ts'
 import { printable } from '../../../../cli/render/index.ts'
-import {
-  type ConfigFlags,
-  prepareInitialSettings,
-  replaceFile,
-  SETTINGS,
-} from '../../../../node/config/index.ts'
+import { type ConfigFlags, prepareInitialSettings, SETTINGS } from '../../../../node/config/index.ts'
+import { makeFolderSync, replaceFileSync } from '../../../../os/index.ts'
 import { REACTIONS_CALLS } from '../../../reactions/spec.ts'
 import { SECRET_CALLS } from '../../../secrets/spec.ts'
 import { SCHEDULE_CALLS, type ScheduleInput } from '../../spec.ts'
@@ -58,13 +54,13 @@ function prepareFolder(
       ((inner.mode & GROUP_AND_OTHER_BITS) !== 0 || inner.uid !== (io.account ?? inner.uid))
     )
       throw new CodedError('dev.foreign_folder', { path: dataDir })
-    mkdirSync(dataDir, { recursive: true, mode: PRIVATE })
+    makeFolderSync(dataDir, PRIVATE)
     // Make git ignore the folder before any private key exists. The project's own .gitignore cannot override this file.
-    replaceFile({ path: join(around, '.gitignore'), mode: 0o644 }, Buffer.from('*\n'))
+    replaceFileSync(join(around, '.gitignore'), '*\n', 0o644)
     for (const name of schedules.flatMap(({ settings }) => settings.demand?.resources?.paths ?? [])) {
       if (paths.has(name)) continue
       const empty = join(dataDir, 'paths', name)
-      mkdirSync(empty, { recursive: true })
+      makeFolderSync(empty)
       paths.set(name, empty)
     }
   } catch (cause) {
