@@ -57,7 +57,8 @@ export async function reportShell({ options, folder, say, started }: Bench): Pro
     run: [...populi, 'run', '-q', '--on', there.name, '--'],
     forward: (local, port) => [...populi, 'forward', '--json', there.name, `${local}:${port}`],
   })
-  const ssh = options.peer === undefined ? undefined : await started(new SshServer(folder))
+  const ssh =
+    options.peer === undefined ? undefined : await started(new SshServer(folder, process.env['HOME']))
   const peer =
     ssh &&
     (await enter({

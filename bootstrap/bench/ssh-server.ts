@@ -14,10 +14,15 @@ const READY_WITHIN_MS = 30_000
 export class SshServer {
   readonly version: string
   private readonly folder: string
+  private readonly home: string
   private server: ChildProcess | undefined
 
-  /** @throws BenchFailure when the programs are not installed. */
-  constructor(folder: string) {
+  /**
+   * @param home by default one without a `.bashrc`, whose time would count against every transfer.
+   * @throws BenchFailure when the programs are not installed.
+   */
+  constructor(folder: string, home = folder) {
+    this.home = home
     this.folder = folder
     this.version = installedVersion()
   }
@@ -38,6 +43,7 @@ PasswordAuthentication no
 PrintMotd no
 PrintLastLog no
 PidFile none
+SetEnv HOME=${this.home}
 `,
     )
     // OpenSSH sends keys in steps of 20 ms from version 9.5 on.
