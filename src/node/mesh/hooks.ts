@@ -65,8 +65,8 @@ export interface Hooks {
   readonly handedTasks?: () => readonly TaskView[]
   /** Called when `populi secret` has set or removed a value. The command waits for it. */
   readonly onSecretChanged?: (name: string) => Promise<void>
-  /** Called just before these finished tasks are removed from the journal. */
-  readonly onTasksForgotten?: (records: readonly TaskRecord[]) => void
+  /** Called before these finished tasks are removed from the journal, which waits for it. */
+  readonly onTasksForgotten?: (records: readonly TaskRecord[]) => Promise<void> | void
 
   // Each of the following hooks may be provided by at most one feature.
   /** Hands a new task over to another machine. If the task stays here, returns an explanation or `undefined`. */

@@ -528,9 +528,7 @@ export class MeshNode {
       rights: this.rights,
       runsNoCommands: config.runsNoCommands,
       sharesTasks: !config.hasPrivateTasks,
-      onForgotten: (records) => {
-        for (const tell of this.hooks.all('onTasksForgotten')) tell(records)
-      },
+      onForgotten: (records) => Promise.all(this.hooks.all('onTasksForgotten').map((tell) => tell(records))),
       place: (record, exclude, short) => this.queue.place(record, exclude, short),
       coresFor: (record) => this.queue.coresFor(record),
       withGpuKind: (record) => this.queue.withGpuKind(record),

@@ -65,7 +65,7 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'f
   readonly withGpuKind: (record: TaskRecord) => TaskRecord
   /** Called when an ended task frees its reservation. */
   readonly onFreed: () => void
-  readonly onForgotten?: (records: readonly TaskRecord[]) => void
+  readonly onForgotten?: (records: readonly TaskRecord[]) => Promise<unknown>
 }
 
 const lateLogsOf = ({ taskId, earlier = [] }: TaskRecord): readonly string[] =>
@@ -444,7 +444,7 @@ export class Submitter {
     if (submissions.length === 0) return
     const records = submissions.map(({ task }) => task.record)
     const { journal, outputs, logger, onForgotten } = this.init
-    onForgotten?.(records)
+    const saved = onForgotten?.(records)
     for (const { taskId, refusedResults, idempotencyKey } of records) {
       this.submissions.delete(taskId)
       this.refusedBefore += refusedResults
@@ -454,9 +454,12 @@ export class Submitter {
       ...[record.taskId, ...lateLogsOf(record)].map((key) => outputs.remove(key)),
       ...(record.array ? [this.memberOutput.remove(record.taskId)] : []),
     ]
-    journal
-      .write(records.flatMap(buildTaskRowDeletions))
-      .then(() => Promise.all(records.flatMap(remove)))
+    Promise.resolve(saved)
+      .then(async () => {
+        if (this.stage === 'stopped') return
+        await journal.write(records.flatMap(buildTaskRowDeletions))
+        await Promise.all(records.flatMap(remove))
+      })
       .catch((error: unknown) =>
         logger.warn({ err: error }, 'old tasks could not be deleted from the journal'),
       )

@@ -17,6 +17,7 @@ import {
   splitSearchWords,
   type TaskPageSlice,
 } from '../listing.ts'
+import { syncPath } from '../../../os/index.ts'
 
 /** A row's key is its submission time in ms times this factor, plus a serial number. Every index is then sorted by submission time. */
 const KEYS_PER_MS = 4096
@@ -69,6 +70,16 @@ export class TaskHistory {
       if (this.untrimmed >= TRIM_EVERY) this.trim(database)
       database.exec('COMMIT')
     })
+  }
+
+  /** As `add`, and resolves when the tasks are on disk. `synchronous = FULL` would do the same, but block the node meanwhile. */
+  async save(tasks: readonly TaskView[]): Promise<void> {
+    this.add(tasks)
+    if (tasks.length === 0 || this.database === undefined) return
+    const { path, logger } = this.init
+    await syncPath(`${path}-wal`).catch((err: unknown) =>
+      logger.warn({ err }, 'the history of tasks cannot be synced'),
+    )
   }
 
   get(id: TaskId): TaskView | undefined {

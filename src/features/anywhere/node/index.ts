@@ -20,7 +20,7 @@ export { TaskHistory } from './history.ts'
 
 /** Task lookup and call forwarding, exposed to the keeper feature. */
 export interface TaskLookupService {
-  readonly history: Pick<TaskHistory, 'add' | 'get'>
+  readonly history: Pick<TaskHistory, 'save' | 'get'>
   readonly forwarding: Pick<TaskCallForwarder, 'forward' | 'callAt'>
   readonly mesh: Pick<MeshTaskLookup, 'locate'>
 }
@@ -66,6 +66,6 @@ export function create(host: Host): FeatureParts<typeof ANYWHERE_CALLS, TaskLook
     },
     answerForTask: (_, call, args) => forwarding.forward(call, args),
     onTasksForgotten: (records) =>
-      history.add(records.filter(({ model }) => model === undefined).map(buildTaskView)),
+      history.save(records.filter(({ model }) => model === undefined).map(buildTaskView)),
   }
 }

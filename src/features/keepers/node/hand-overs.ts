@@ -87,7 +87,7 @@ interface HandOversInit {
   readonly onReported?: (entries: readonly HandOverRecord[]) => void
   /** Called when this machine marks a task as failed, because no keeper will report the failure. */
   readonly onFailed?: (task: TaskView) => void
-  readonly onForgotten?: (tasks: readonly TaskView[]) => void
+  readonly onForgotten?: (tasks: readonly TaskView[]) => Promise<void> | void
 }
 
 export class KeeperHandOverSender {
@@ -303,7 +303,7 @@ export class KeeperHandOverSender {
       .filter(({ state }) => state === 'over')
       .slice(0, -LIMITS.endedTasksKeptMax)
     if (over.length > 0)
-      this.init.onForgotten?.(over.map((entry) => ({ ...this.viewOf(entry), source: 'history' })))
+      await this.init.onForgotten?.(over.map((entry) => ({ ...this.viewOf(entry), source: 'history' })))
     await this.entries.remove(over)
   }
 

@@ -128,8 +128,8 @@ function connect(host: Host) {
     onFailed: ({ taskId, name }) =>
       events.record({ kind: 'task', type: 'task:failed', detail: { taskId, name } }),
     onReported: (entries) => void outputs.catchUp(entries),
-    onForgotten: (tasks) => {
-      anywhere.history.add(tasks)
+    onForgotten: async (tasks) => {
+      await anywhere.history.save(tasks)
       void outputs.remove(tasks.map(({ taskId }) => taskId))
     },
   })
