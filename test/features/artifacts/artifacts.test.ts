@@ -29,7 +29,13 @@ async function start() {
   const events = { record: vi.fn() }
   const at = async (name: string) => {
     const { node, peer: peerId } = scene.mesh.get(name)
-    const init = { dataDir: newFolder(), identity: { peerId }, clock: time, scheduler: time, events }
+    const init = {
+      dataDir: newFolder(),
+      identity: { peerId },
+      clockHistory: { measureAge: (stamp: number) => time.wall() - stamp },
+      scheduler: time,
+      events,
+    }
     const artifacts = new ArtifactService({ ...init, logger: silentLogger }, node)
     await artifacts.start()
     return artifacts
@@ -109,7 +115,7 @@ test.for([
     const [send, lost] = [vi.fn(), vi.fn()]
     const restarted = new ArtifactOutbox({
       folder: join(folder, '..'),
-      clock: time,
+      clockHistory: { measureAge: (stamp: number) => time.wall() - stamp },
       scheduler: time,
       logger: silentLogger,
       canReach: () => true,

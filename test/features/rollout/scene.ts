@@ -49,7 +49,7 @@ async function boot(mesh: VirtualMesh, name: Name, dataDir: string) {
     scheduler: time,
     logger: silentLogger,
   }
-  const artifacts = new ArtifactService(parts, node)
+  const artifacts = new ArtifactService({ ...parts, clockHistory: { measureAge: () => 0 } }, node)
   const said = {
     version: '0.2.0',
     gatesOpen: false,

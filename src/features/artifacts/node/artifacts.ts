@@ -3,7 +3,7 @@
 import { realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import {
-  type Clock,
+  type AgeMeter,
   CodedError,
   describeFileError,
   LIMITS,
@@ -33,7 +33,7 @@ import { type ArtifactPiece, artifactPieceSchema, readArtifactPieces } from './p
 interface ArtifactsInit {
   readonly dataDir: string
   readonly identity: { readonly peerId: PeerId }
-  readonly clock: Clock
+  readonly clockHistory: AgeMeter
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly events: EventSink

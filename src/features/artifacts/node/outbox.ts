@@ -17,7 +17,7 @@ import {
 import { lstat, mkdir, opendir, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import {
-  type Clock,
+  type AgeMeter,
   type ExecutionId,
   LIMITS,
   type Logger,
@@ -32,7 +32,7 @@ import { type ArtifactPiece, readArtifactPieces } from './piece.ts'
 
 interface OutboxInit {
   readonly folder: string
-  readonly clock: Clock
+  readonly clockHistory: AgeMeter
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly canReach: (peer: PeerId) => boolean
@@ -224,7 +224,7 @@ export class ArtifactOutbox {
 
   private async deliverNow(box: Box): Promise<boolean> {
     const { isEnded, path, execution, submitter } = box
-    const { clock, logger, canReach, lost } = this.init
+    const { clockHistory, logger, canReach, lost } = this.init
     // After a power cut, an unsynced file would be sent again and replace its good copy.
     if (!isEnded) await this.syncChanged(box).catch(() => undefined)
     const isDelivered =
@@ -232,7 +232,7 @@ export class ArtifactOutbox {
     if (!isEnded) return isDelivered
     if (!isDelivered) {
       const { mtimeMs = 0 } = (await lstat(path).catch(() => undefined)) ?? {}
-      if (clock.wall() - mtimeMs < LIMITS.artifactsWaitMsMax) return false
+      if (clockHistory.measureAge(mtimeMs) < LIMITS.artifactsWaitMsMax) return false
       lost(submitter, execution, 'net.peer_unreachable')
     }
     // Keep the folder if it is in use again: a task without a lease restarts under the same execution id.
