@@ -91,6 +91,8 @@ export async function openNode(
   lifecycle.onStop(async () => stopWatch())
   const clockHistory = new ClockHistory({ clock, meta: stores.meta, logger })
   lifecycle.onStop(clockHistory.start(scheduler))
+  // Its last write must not wait for space on a full disk, also after a failed start.
+  lifecycle.onStop(() => stores.stopWaiting())
   const switches = new KillSwitches(dataDir, config)
   const hooks = new HookSet()
   return {

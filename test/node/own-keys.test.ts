@@ -2,7 +2,7 @@
 
 import { afterEach, expect, it } from 'vitest'
 import { LOG_FEATURES, type LogFeatures } from '../../src/authority/index.ts'
-import { encode, unixMs } from '../../src/base/index.ts'
+import { DAY_MS, encode, unixMs } from '../../src/base/index.ts'
 import { raw } from './support/rpc-pair.ts'
 import { VirtualMesh, type VirtualNode } from './support/virtual-mesh.ts'
 
@@ -103,4 +103,16 @@ it('4 machines: when the time of a voter is over, it is disconnected everywhere,
   )
   expect([time.wall() >= end, ...isConnected()]).toEqual([true, false, false, false])
   expect(others.map(({ registry }) => registry.list().length)).toEqual([3, 3, 3])
+})
+
+it('3 nodes: a leader whose clock jumps ahead ends no limited membership', async () => {
+  await start({ a: LOG_FEATURES, b: LOG_FEATURES, c: LOG_FEATURES }, 3)
+  mesh.ends.set('c', mesh.time.wall() + DAY_MS)
+  for (const name of ['a', 'b', 'c']) {
+    await update(name)
+    await mesh.time.run(5000)
+  }
+  Object.assign(mesh.leader()?.time ?? {}, { wallAheadMs: 60 * DAY_MS })
+  await mesh.time.run(90_000)
+  expect(mesh.nodes.map(({ registry }) => registry.list().length)).toEqual([3, 3, 3])
 })

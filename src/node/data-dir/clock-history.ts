@@ -12,7 +12,7 @@ import {
   measureAge,
 } from '../../base/index.ts'
 import { loadSavedItems, type MetaStore } from '../../store/index.ts'
-import type { Scheduler, StopTimer } from '../transport/ports.ts'
+import type { Scheduler } from '../transport/ports.ts'
 
 const KEY = 'clock-spans'
 /** A smaller step of the wall clock is a routine correction, and does not end a span. */
@@ -39,13 +39,14 @@ export class ClockHistory implements AgeMeter {
     this.polledAt = clock.now()
   }
 
-  start(scheduler: Scheduler): StopTimer {
+  /** @returns the function that stops the recording and saves it. It never rejects. */
+  start(scheduler: Scheduler): () => Promise<void> {
     this.poll()
     const stop = scheduler.every(LIMITS.clockPollMs, () => this.poll())
     return () => {
       stop()
       this.poll()
-      this.save()
+      return this.save()
     }
   }
 
@@ -64,14 +65,14 @@ export class ClockHistory implements AgeMeter {
     if (hasJumped) this.earlier = [...this.earlier, { fromUnixMs, toUnixMs: expected }]
     this.current = { fromUnixMs: hasJumped ? wall : Math.min(fromUnixMs, wall), toUnixMs: wall }
     this.polledAt = now
-    if (hasJumped || now + LIMITS.clockPollMs - this.savedAt >= LIMITS.clockSaveMs) this.save()
+    if (hasJumped || now + LIMITS.clockPollMs - this.savedAt >= LIMITS.clockSaveMs) void this.save()
   }
 
-  private save(): void {
+  private save(): Promise<void> {
     const { meta, logger } = this.init
     this.savedAt = this.polledAt
     this.earlier = this.earlier.slice(1 - LIMITS.clockSpansMax)
-    meta
+    return meta
       .put(KEY, encode([...this.earlier, this.current]))
       .catch((err: unknown) => logger.warn({ err }, 'the running time of this node could not be saved'))
   }

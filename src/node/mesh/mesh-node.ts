@@ -545,7 +545,7 @@ export class MeshNode {
   }
 
   private createMembership(): MembershipDriver {
-    const { transport, random, logger, config } = this.init
+    const { transport, random, logger, config, registry } = this.init
     return new MembershipDriver({
       ...this.init,
       random: random.fork(),
@@ -558,6 +558,8 @@ export class MeshNode {
       },
       ...resolveMembershipPreset(config.preset),
       authorityNow: () => this.authorityNow,
+      majorityNow: () =>
+        this.wallClocks.majorityNow((peer) => registry.isAdmin(peer) && registry.endOf(peer) === undefined),
       ownRecord: () => ({
         ...this.init.ownRecord(this.worker.running),
         ...this.reservations.recordFields(this.worker.running),
