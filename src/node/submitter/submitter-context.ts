@@ -20,6 +20,7 @@ import type {
   TaskRecord,
   WorkerResourceShortage,
 } from '../../task/index.ts'
+import { attemptLabel, readAttemptName } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { EventRecorder } from '../events/event-sources.ts'
 import type { Rpc } from '../peers/rpc.ts'
@@ -123,16 +124,23 @@ export interface SubmitterContext {
   readonly isStopped: () => boolean
 }
 
-/** Whether a message may be sent. An offer is withheld if remote work was switched off while the task waited for its lease. */
+/**
+ * Whether a message may be sent. An offer waits for its lease and for the journal. It is withheld if remote work was switched off
+ * meanwhile, or if its attempt is over: the task may be about to start elsewhere, and only the worker's clock would stop the offer.
+ */
 export function maySendTaskMessage(
   { transport, isRemoteOff }: SubmitterContext,
   { attempt }: TaskRecord,
   to: PeerId,
-  { type }: TaskMessage,
+  message: TaskMessage,
 ): boolean {
   if (to === transport.self) return true
-  const isHeldBack = type === 'remote_task_envelope' && attempt?.started !== true && isRemoteOff()
-  return !isHeldBack && transport.canReach(to)
+  if (message.type === 'remote_task_envelope') {
+    const offered = attemptLabel(readAttemptName(message))
+    if (attempt?.mayExecute !== true || attemptLabel(attempt) !== offered) return false
+    if (!attempt.started && isRemoteOff()) return false
+  }
+  return transport.canReach(to)
 }
 
 /** A stub for nodes without the `files` feature. Their tasks have no folder, so there is nothing to download. */

@@ -121,6 +121,22 @@ describe('a submitter', () => {
     expect(world.mostUnderWay).toBe(1)
   })
 
+  it.each(['local', 'none'] as const)(
+    'with fallback %s, sends no offer whose lease has expired while the disk stalled',
+    async (fallback) => {
+      const disk = new MemoryDisk()
+      const { submitter, offers } = await start(disk)
+      disk.setWrites('stalled')
+      const submission = submitter.submit({ ...request, fallback })
+      await time.until('it is offered', () => submission.task.record.state === 'offered')
+      submission.leaseEnded(1 as LeaseId, 'expired')
+      await time.run(100)
+      disk.setWrites('sound')
+      await time.run(100)
+      expect(offers.map((offer) => offer.exec_lease_id)).toEqual(fallback === 'local' ? [2] : [])
+    },
+  )
+
   it('gives the lease of a task that has its result back, with the grant for the next one if there is one', async () => {
     const { submitter, asked } = await start()
     await submitter.submit(request).ended
