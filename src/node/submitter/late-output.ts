@@ -42,6 +42,7 @@ export class EarlierAttemptOutput {
         .map((piece) => ({ ...piece, chunk: piece.chunk.subarray(0, early - piece.offset) }))
       return own.length > 0 ? own : await late.read(Math.max(from, early), bytesMax)
     }
-    return { begin: 0, end: Math.max(early, late.end), read }
+    // A log forgets a gap at its end when the node restarts, but the outcome says how much was printed.
+    return { begin: 0, end: Math.max(early, late.end, of.outcome?.outputBytes ?? 0), read }
   }
 }

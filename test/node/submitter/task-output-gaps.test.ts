@@ -6,7 +6,7 @@ import type { LogEvent } from '../../../src/node/control/views/task-view.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { readTaskLog } from '../../../src/node/submitter/task-log-reader.ts'
 import { sleep } from '../../../src/node/transport/ports.ts'
-import { TaskScene } from '../support/task-scene.ts'
+import { numbered, TaskScene } from '../support/task-scene.ts'
 
 const PIECES = 100
 const PIECE_BYTES = 65_536
@@ -18,13 +18,14 @@ afterEach(() => scene.judge())
 async function heardBy(
   submission: Submission,
   follow: boolean,
+  attempt?: number,
 ): Promise<{ output: number; missing: number }> {
   const heard = { output: 0, missing: 0 }
   const report = async (event: LogEvent): Promise<void> => {
     if (event.type === 'output') heard.output += event.chunk.length
     else heard.missing += event.bytes
   }
-  const log = await submission.output.open()
+  const log = await submission.log(attempt)
   await readTaskLog(log, submission, { follow, tail: undefined }, report, new AbortController().signal)
   return heard
 }
@@ -37,6 +38,20 @@ it.each(['a', 'b'])('2 nodes, the disk of %s is too small: the command runs to i
   const { output, missing } = await heardBy(submission, false)
   expect(output + missing).toBe(PRINTED_BYTES)
   if (name === 'a') expect(missing).toBeGreaterThan(PRINTED_BYTES / 2)
+})
+
+it('3 nodes: late output that a full disk has refused is reported as missing, also after a restart', async () => {
+  scene = await TaskScene.start()
+  const submission = await scene.running(['lines', '4', '300'], { attached: false, fallback: 'local' })
+  await scene.mesh.time.run(700)
+  scene.cut('ab', 'bc')
+  await scene.finish(submission)
+  scene.mesh.get('a').disk.capacityBytes = 0
+  scene.heal()
+  await scene.mesh.time.run(3000)
+  const { output, missing } = await heardBy(await scene.restart(submission.task.taskId), false, 1)
+  expect(missing).toBeGreaterThan(0)
+  expect(output + missing).toBe(numbered(4).length)
 })
 
 it.each([1, 2, 3, 4, 5, 6])(
