@@ -20,6 +20,7 @@ const WORK = {
   'journal-lost': true,
   'output-logged': true,
   'output-found': true,
+  'late-output-found': true,
   'task-said': true,
   'result-judged': true,
   'task-accepted': true,
@@ -61,6 +62,7 @@ export function describeWork(fact: WorkFact): string {
     case 'offer-forgotten':
     case 'output-logged':
     case 'output-found':
+    case 'late-output-found':
       return describeDisk(fact)
     case 'task-said':
       return `→ ${fact.to}: task ${fact.task}, ${leaseText(fact.leaseId)}: ${wordText(fact.word)}`
@@ -93,6 +95,7 @@ type DiskFact = Extract<
       | 'offer-forgotten'
       | 'output-logged'
       | 'output-found'
+      | 'late-output-found'
   }
 >
 
@@ -108,6 +111,8 @@ function describeDisk(fact: DiskFact): string {
       return `gone from disk: attempt ${fact.key}`
     case 'output-logged':
       return `on disk: task ${fact.task}, output of ${fact.mark}, bytes ${fact.from} to ${fact.to}`
+    case 'late-output-found':
+      return `finds late output of task ${fact.task}, up to byte ${fact.end}`
     case 'output-found':
       return `finds output of task ${fact.task}, bytes ${fact.begin} to ${fact.end} of its log`
     default:

@@ -96,6 +96,8 @@ interface ClockRate {
   readonly type: 'clock-rate'
   readonly node: PeerId
   readonly rate: number
+  /** What the clock reads at the start. */
+  readonly startMs?: number
 }
 
 /** A process of the node has started and read its disk. If a node refuses its disk, `fault` is emitted instead. */

@@ -144,8 +144,8 @@ export interface Printed {
 /** Output of a task was appended to the log on the submitter's disk. */
 interface OutputLogged extends Printed {
   readonly type: 'output-logged'
-  /** It went to the log of an earlier attempt instead. */
-  readonly isLate?: true
+  /** It went to the log of this earlier attempt instead. */
+  readonly earlier?: LeaseOrNone | undefined
   readonly node: PeerId
   readonly task: TaskId
 }
@@ -158,6 +158,15 @@ interface OutputFound {
   readonly begin: number
   readonly end: number
   readonly pieces: readonly Printed[]
+}
+
+/** A process has opened the log for the late output of an earlier attempt. Its offsets are those of the command. */
+interface LateOutputFound {
+  readonly type: 'late-output-found'
+  readonly node: PeerId
+  readonly task: TaskId
+  readonly leaseId: LeaseOrNone
+  readonly end: number
 }
 
 /** The disk was replaced, or has left with its machine. Nothing on it can be read any more. */
@@ -179,8 +188,14 @@ interface TaskSaid {
 }
 
 export type TaskWord =
-  /** `attachedTtlMs` is the span of the submitter's own lease. Absent for a detached task. */
-  | { readonly kind: 'offer'; readonly attachedTtlMs: number | undefined; readonly isBound?: boolean }
+  | {
+      readonly kind: 'offer'
+      /** The span of the submitter's own lease. Absent for a detached task. */
+      readonly attachedTtlMs: number | undefined
+      /** The reading of the worker's boot clock from which the leases count. */
+      readonly readingMs?: number | undefined
+      readonly isBound?: boolean
+    }
   | { readonly kind: 'accept' | 'refuse' | 'started' | 'bind' | 'cancel' | 'result-ack' | 'window' }
   | { readonly kind: 'renew' | 'renewed'; readonly sequence: number }
   | { readonly kind: 'output'; readonly from: number; readonly to: number }
@@ -289,6 +304,7 @@ export type WorkFact =
   | JournalLost
   | OutputLogged
   | OutputFound
+  | LateOutputFound
   | TaskSaid
   | ResultJudged
   | TaskAccepted

@@ -1,8 +1,11 @@
 /**
  * The submitter's own lease of an attached task (ADR 0013). A worker executes only within the span that its submitter
- * gave it: `T·(1−ρ)` on the worker's clock, from the offer or from the sending of a renewal that was answered. A
- * submitter executes the task at home without the authority only when no worker has such a span, or the worker has
+ * gave it: `T·(1−ρ)` on the worker's clock, from the reading in the offer or from the sending of a renewal that was answered.
+ * A submitter executes the task at home without the authority only when no worker has such a span, or the worker has
  * reported that it is terminated. A detached task is never executed without a lease, unless it is bound.
+ *
+ * The span does not begin when the offer is sent, because a slow disk can delay an offer as a slow network can (ADR 0017).
+ * Both rules use the same end: from the moment at which the submitter may start, any execution at the worker is a violation.
  */
 import type { PeerId, ScopeKey, TaskId } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
@@ -35,6 +38,8 @@ export class AttachedSpan implements Checker {
   /** The attempts of each key, the newest last. */
   private readonly attempts = new RecentMap<string, Attempt[]>(REMEMBERED_ENDED_MAX)
   private readonly detached = new RecentMap<ScopeKey, true>(REMEMBERED_ENDED_MAX)
+  /** Machines that were copied. A reading may come from the copy's clock, so their spans count from the sending. */
+  private readonly doubled = new Set<PeerId>()
   private readonly running = new Map<string, Observed<'execution-started'>>()
 
   constructor(sink: Sink, clocks: Clocks, driftRatio: number) {
@@ -47,6 +52,9 @@ export class AttachedSpan implements Checker {
     switch (observation.type) {
       case 'task-recorded':
         if (!observation.attached) this.detached.set(keyOfTask(observation.task), true)
+        return
+      case 'doubled':
+        this.doubled.add(observation.node)
         return
       case 'task-said':
         return this.said(observation)
@@ -72,13 +80,15 @@ export class AttachedSpan implements Checker {
     switch (word.kind) {
       case 'offer': {
         if (word.attachedTtlMs === undefined || this.find(task, leaseId) !== undefined) return
+        const offeredMs = this.clocks.localMs(to, atMs)
+        const fromMs = this.doubled.has(to) ? offeredMs : Math.min(offeredMs, word.readingMs ?? offeredMs)
         const attempt: Attempt = {
           submitter: node,
           worker: to,
           leaseId,
           ttlMs: word.attachedTtlMs,
           sentMs: new Map(),
-          untilMs: this.clocks.localMs(to, atMs) + word.attachedTtlMs * (1 - this.driftRatio),
+          untilMs: fromMs + word.attachedTtlMs * (1 - this.driftRatio),
           isOver: false,
         }
         const key = keyOfTask(task)

@@ -1,7 +1,4 @@
-/**
- * The boot clock of every node, up to a constant, to measure how much time passed on it between two observations. A
- * model, no checker.
- */
+/** The boot clock of every node. A model, no checker. */
 import type { PeerId } from '../../src/base/index.ts'
 import type { Observation, Observer } from '../observation.ts'
 
@@ -22,7 +19,7 @@ export class Clocks implements Observer {
 
   observe(observation: Observation): void {
     if (observation.type !== 'clock-rate') return
-    const { node, atMs, rate } = observation
-    this.pieces.set(node, { fromMs: atMs, localMs: this.localMs(node, atMs), rate })
+    const { node, atMs, rate, startMs } = observation
+    this.pieces.set(node, { fromMs: atMs, localMs: startMs ?? this.localMs(node, atMs), rate })
   }
 }

@@ -111,9 +111,14 @@ export class OutlivesNode implements Checker {
   }
 
   /** A gap does not name its command, so only tasks with one start are judged. */
-  private logged({ task, mark, to, isLate, atMs }: Observed<'output-logged'>): void {
+  private logged({ task, mark, to, earlier, atMs }: Observed<'output-logged'>): void {
     const command = this.commands.get(keyOfTask(task))
-    if (command !== undefined && mark === GAP_MARK && !isLate && this.starts.get(command.key) === 1)
+    if (
+      command !== undefined &&
+      mark === GAP_MARK &&
+      earlier === undefined &&
+      this.starts.get(command.key) === 1
+    )
       this.report(command, `loses ${to} bytes of output`, atMs)
   }
 

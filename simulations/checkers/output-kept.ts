@@ -2,6 +2,9 @@
  * No byte of acknowledged output is lost, repeated or out of place, and a gap is recorded where output is missing.
  * Output that a submitter has acknowledged is in its log, also after a restart. The log has the output of each command
  * in order, each byte once. If a command ended at a worker that stayed alive, its output is complete.
+ *
+ * Output that a full disk refuses is acknowledged as a gap, because a result must not wait for free space
+ * (`task-output.ts`). The result of an earlier attempt also follows its output, so gaps count in its log too.
  */
 import type { PeerId, ScopeKey, TaskId } from '../../src/base/index.ts'
 import { isFinal, type TaskRecord } from '../../src/task/index.ts'
@@ -27,7 +30,7 @@ export class OutputKept implements Checker {
   /** By key and lease. */
   private readonly marks = new RecentMap<string, string>(REMEMBERED_ENDED_MAX)
   private readonly exited = new RecentMap<string, Observed<'command-exited'>>(REMEMBERED_ENDED_MAX)
-  /** End of the output of each command in the log of its earlier attempt. */
+  /** End of the log of each earlier attempt, with its gaps, by key and lease. */
   private readonly lateEnds = new RecentMap<string, number>(REMEMBERED_ENDED_MAX)
   /** When the last process of a node ended. What it had in memory is lost. */
   private readonly diedMs = new Map<PeerId, number>()
@@ -53,6 +56,9 @@ export class OutputKept implements Checker {
         return
       case 'output-found':
         return this.found(observation)
+      case 'late-output-found':
+        this.lateEnds.set(attempt(keyOfTask(observation.task), observation.leaseId), observation.end)
+        return
       case 'output-logged':
         return this.logged(observation)
       case 'journal-lost':
@@ -95,7 +101,7 @@ export class OutputKept implements Checker {
 
   private logged(piece: Observed<'output-logged'>): void {
     const { task, node, atMs } = piece
-    if (piece.isLate === true) return this.loggedLate(piece)
+    if (piece.earlier !== undefined) return this.loggedLate(piece, attempt(keyOfTask(task), piece.earlier))
     // A crash between the two writes would lose this output, because no worker is asked for it again.
     if (this.hasResult.get(task) === true && piece.mark !== GAP_MARK)
       this.report(`task ${task} has its result on disk before the output of ${piece.mark}`, node, atMs)
@@ -104,11 +110,11 @@ export class OutputKept implements Checker {
     this.take(log, piece, task, false, atMs)
   }
 
-  private loggedLate({ task, mark, from, to, node, atMs }: Observed<'output-logged'>): void {
-    if (mark === GAP_MARK) return
-    if (from < (this.lateEnds.get(mark) ?? 0))
-      this.report(`task ${task}: late output of ${mark} from byte ${from} is logged twice`, node, atMs)
-    this.lateEnds.set(mark, to)
+  private loggedLate({ task, mark, from, to, node, atMs }: Observed<'output-logged'>, name: string): void {
+    const end = this.lateEnds.get(name) ?? 0
+    if (mark !== GAP_MARK && from !== end)
+      this.report(`task ${task}: late output of ${mark} from byte ${from} follows byte ${end}`, node, atMs)
+    this.lateEnds.set(name, end + to - from)
   }
 
   /** @param mayLack the beginning of the log may have been dropped. */
@@ -169,9 +175,10 @@ export class OutputKept implements Checker {
   /** `undefined` when no such log is known. */
   private keptOf(task: TaskId, leaseId: LeaseOrNone): number | undefined {
     const log = this.logOf(task)
-    const mark = this.marks.get(attempt(keyOfTask(task), leaseId))
+    const name = attempt(keyOfTask(task), leaseId)
+    const mark = this.marks.get(name)
     if (log === undefined || mark === undefined) return undefined
-    return Math.max(log.ends.get(mark) ?? 0, this.lateEnds.get(mark) ?? 0)
+    return Math.max(log.ends.get(mark) ?? 0, this.lateEnds.get(name) ?? 0)
   }
 
   private report(message: string, node: PeerId, atMs: number): void {

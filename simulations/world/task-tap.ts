@@ -2,7 +2,7 @@
  * Reports what one process of a node writes and sends about tasks. It stands between the node and its two task
  * journals, and reads the messages about tasks that leave the node.
  */
-import { LIMITS, type PeerId, type TaskId, taskId, unreachable } from '../../src/base/index.ts'
+import { LIMITS, type PeerId, present, type TaskId, taskId, unreachable } from '../../src/base/index.ts'
 import type { NodeStores } from '../../src/store/index.ts'
 import {
   decodeOfferRecord,
@@ -17,7 +17,7 @@ import {
   type TaskMessage,
 } from '../../src/task/index.ts'
 import type { ObservedFact } from '../observation.ts'
-import { leaseOrNone, type Printed, type TaskWord } from '../work-facts.ts'
+import { type LeaseOrNone, leaseOrNone, type Printed, type TaskWord } from '../work-facts.ts'
 import { digestOf } from './facts.ts'
 import { gapOf, readPieces, readPrinted } from './printed.ts'
 
@@ -35,6 +35,8 @@ const READING_MS = 60
 
 export class TaskTap {
   private readonly init: TaskTapInit
+  /** The attempts in the submitter's journal, by the key of their log of late output. */
+  private readonly attempts = new Map<string, LeaseOrNone>()
   private over = false
 
   constructor(init: TaskTapInit) {
@@ -59,8 +61,11 @@ export class TaskTap {
     const message = decodeTaskMessage(bytes)
     const { taskOfKey, node } = this.init
     const { idempotency_key: key } = message
-    // A cancel can be the first message of a task, if its offer never left the node.
-    if (message.type === 'remote_task_envelope' || message.type === 'remote_task_cancel')
+    // A cancel can be the first message of a task, if its offer never left the node. A node that does not know the task sends a dummy id.
+    if (
+      message.type === 'remote_task_envelope' ||
+      (message.type === 'remote_task_cancel' && message.reason !== 'unknown_task')
+    )
       taskOfKey.set(key, taskId(String(message.task_id)))
     const task = taskOfKey.get(key)
     if (task === undefined) return
@@ -104,7 +109,8 @@ export class TaskTap {
         if (known !== undefined) return known
         const [id = '', attempt] = key.split('-')
         const task = taskId(id)
-        if (attempt !== undefined) return this.watchLog(task, log, { isLate: true })
+        if (attempt !== undefined)
+          return this.watchLog(task, log, present(this.attempts.get(key), 'the attempt of a log'))
         const found = await log.read(log.begin, LIMITS.outputLogBytesMax)
         const twin = this.watchLog(task, log)
         watched.set(log, twin)
@@ -118,10 +124,13 @@ export class TaskTap {
     }
   }
 
-  private watchLog(task: TaskId, log: OutputLog, kind: { readonly isLate?: true } = {}): OutputLog {
+  /** @param earlier the attempt, if this is the log of its late output. */
+  private watchLog(task: TaskId, log: OutputLog, earlier?: LeaseOrNone): OutputLog {
     const { node } = this.init
+    if (earlier !== undefined)
+      this.tell({ type: 'late-output-found', node, task, leaseId: earlier, end: log.end })
     const logged = (piece: Printed): void =>
-      this.tell({ type: 'output-logged', node, task, ...piece, ...kind })
+      this.tell({ type: 'output-logged', node, task, ...piece, earlier })
     return {
       get begin() {
         return log.begin
@@ -144,7 +153,15 @@ export class TaskTap {
   }
 
   private taskRecorded({ value }: JournalWrite): ObservedFact {
-    const { taskId: task, state, attached, attempt } = decodeTaskRecord(value ?? new Uint8Array())
+    const {
+      taskId: task,
+      state,
+      attached,
+      attempt,
+      earlier = [],
+    } = decodeTaskRecord(value ?? new Uint8Array())
+    for (const one of [...earlier, attempt])
+      if (one?.number !== undefined) this.attempts.set(`${task}-${one.number}`, leaseOrNone(one))
     const leaseId = leaseOrNone(attempt)
     const bound = attempt?.bound !== undefined && { isBound: true }
     const { node } = this.init
@@ -182,6 +199,7 @@ function wordOf(message: TaskMessage): TaskWord {
       return {
         kind: 'offer',
         attachedTtlMs: message.attached_ttl_ms,
+        readingMs: message.lease_start?.clockMs,
         ...(message.bound && { isBound: true }),
       }
     case 'remote_task_ack':

@@ -162,7 +162,7 @@ export class World {
     this.machines.push(machine)
     network.add(machine)
     this.observe({ type: 'node-declared', node: machine.peer, name })
-    this.observe({ type: 'clock-rate', node: machine.peer, rate })
+    this.observe({ type: 'clock-rate', node: machine.peer, rate, startMs: machine.clock.now() })
     return machine
   }
 

@@ -272,6 +272,21 @@ describe('output kept finds', () => {
     ])
   })
 
+  test('late output that is misplaced, or acknowledged without being stored or recorded as a gap', () => {
+    const late = (from: number, to: number, mark = MARK, earlier = lease(10)): ObservedFact =>
+      ({ ...logged(from, to), mark, earlier }) as ObservedFact
+    const before = [spawned(bob), found(), logged(0, 16), late(0, 16, 'gap')]
+    const acknowledged = said(ada, bob, { kind: 'output-ack', bytes: 32 })
+    expect(judged(...before, late(16, 32), acknowledged)).toEqual([])
+    expect(judged(...before, late(0, 16, 'gap'), acknowledged)).toEqual([])
+    expect(judged(...before, late(0, 32, 'gap', lease(9)), acknowledged)).toEqual([
+      'output-kept: acknowledges 32 bytes of output of task 1; 16 are on disk',
+    ])
+    expect(judged(...before, late(32, 48))).toEqual([
+      'output-kept: task 1: late output of abcdef01 from byte 32 follows byte 16',
+    ])
+  })
+
   test('output that a restart lost, unless the whole disk is gone', () => {
     expect(judged(spawned(bob), found(), logged(0, 32), found(printed(0, 16)))).toEqual([
       'output-kept: only 16 of 32 bytes of the output of abcdef01 for task 1 are left',
@@ -322,6 +337,23 @@ describe('attached span finds', () => {
         .tell(stops(bob, 'x'))
         .judged(),
     ).toEqual([])
+  })
+
+  test('a delayed offer counts from its reading: either machine may execute, never both', () => {
+    const startAt = (atMs: number, start: ObservedFact): string[] =>
+      new Told()
+        .tell({ type: 'clock-rate', node: bob, rate: 1, startMs: 5000 })
+        .grants(10, bob, KEY)
+        .at(900)
+        .tell(recorded('offered'), said(ada, bob, { kind: 'offer', attachedTtlMs: TTL_MS, readingMs: 5000 }))
+        .at(atMs)
+        .tell(start)
+        .judged()
+    const [atHome, atWorker] = [runs(ada, 'y', NONE), runs(bob, 'x', lease(10))]
+    expect(startAt(SPAN_MS - 5, atWorker)).toEqual([])
+    expect(startAt(SPAN_MS - 5, atHome)).toEqual([expect.stringContaining('bob may execute it')])
+    expect(startAt(SPAN_MS + 5, atWorker)).toEqual([expect.stringContaining('after the span')])
+    expect(startAt(SPAN_MS + 5, atHome)).toEqual([])
   })
 
   test('a repetition of a request does not extend the span', () => {
