@@ -32,6 +32,8 @@ async function main(options: Options): Promise<number> {
       return 0
     case 'seeds':
       return runSeeds(options)
+    case 'release':
+      return runRelease(options)
     case 'one':
       return runOne(jobFor(options.scenario, options.seed, true), options.isJson)
     case 'membership':
@@ -52,6 +54,15 @@ const jobFor = (scenario: string, seed: number, isTwice: boolean): Job => ({
   isTwice,
   file: undefined,
 })
+
+async function runRelease({ batches, ...common }: Extract<Options, { mode: 'release' }>): Promise<number> {
+  const failed: string[] = []
+  for (const batch of batches)
+    if ((await runSeeds({ ...common, ...batch, mode: 'seeds' })) !== 0) failed.push(batch.scenario)
+  if (failed.length === 0) return 0
+  process.stderr.write(`FAILED: ${failed.join(', ')}\n`)
+  return 1
+}
 
 async function runSeeds(options: Extract<Options, { mode: 'seeds' }>): Promise<number> {
   const { scenario, from, count, isTwice, isJson } = options

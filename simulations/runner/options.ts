@@ -8,6 +8,14 @@ import type { Mutation } from '../mutations/mutation.ts'
 import { isScenario, SCENARIOS } from '../scenarios/index.ts'
 
 const SEEDS_DEFAULT = 100
+const RELEASE_SEEDS_DEFAULT = 300
+/** `tasks` and `keepers` have the most interleavings. A seed of `laptop` is a whole day, and one of `wrong-clock` costs several of `tasks`. */
+const RELEASE_SEEDS: Readonly<Record<string, number>> = {
+  tasks: 2000,
+  keepers: 2000,
+  'wrong-clock': 100,
+  laptop: 2,
+}
 /** Seeds have 32 bits. Larger numbers would repeat earlier seeds. */
 const SEED_MAX = 2 ** 32 - 1
 /** Largest number of members in one simulated mesh, which is that of a real one. */
@@ -25,6 +33,13 @@ export type Options =
       readonly isTwice: boolean
       readonly isJson: boolean
     }
+  | {
+      readonly mode: 'release'
+      readonly from: number
+      readonly batches: readonly { readonly scenario: string; readonly count: number }[]
+      readonly isTwice: boolean
+      readonly isJson: boolean
+    }
   | { readonly mode: 'one'; readonly scenario: string; readonly seed: number; readonly isJson: boolean }
   | { readonly mode: 'membership'; readonly plan: MembershipPlan; readonly isJson: boolean }
   | ({ readonly mode: 'mutations' } & MutationOptions)
@@ -32,6 +47,8 @@ export type Options =
 
 export const USAGE = `npm run sim -- --scenario NAME [--seeds N] [--from S] [--twice] [--json]
 npm run sim -- --scenario NAME --seed S      one seed; if it fails, its timeline is written
+npm run sim -- --release --from S [--scenario NAME,…] [--seeds N] [--json]
+                                             every scenario with the seeds that a release needs, or at most N
 npm run sim -- --replay FILE                 repeats a recorded run
 npm run sim -- --mutations [--only NAME,…] [--save] [--json]
                                              shows which checker catches each deliberate bug; --save remembers new seeds
@@ -58,6 +75,7 @@ export function parseOptions(argv: readonly string[]): Options {
   if (values.mutations)
     return { mode: 'mutations', mutations: mutationsNamed(values.only), isQuick, saves, isJson }
   if (values.replay !== undefined) return { mode: 'replay', file: values.replay, isJson }
+  if (values.release) return parseRelease(values)
   const scenario = values.scenario ?? 'authority'
   if (scenario === 'membership') return { mode: 'membership', plan: membershipPlan(values), isJson }
   if (!isScenario(scenario))
@@ -84,6 +102,7 @@ function read(argv: readonly string[]) {
         from: { type: 'string' },
         seed: { type: 'string' },
         replay: { type: 'string' },
+        release: { type: 'boolean' },
         mutations: { type: 'boolean' },
         only: { type: 'string' },
         quick: { type: 'boolean' },
@@ -100,6 +119,21 @@ function read(argv: readonly string[]) {
     }).values
   } catch {
     throw invalid('arguments', argv.join(' '), 'the options that --help lists')
+  }
+}
+
+function parseRelease(values: ReturnType<typeof read>): Options {
+  const countMax = whole('--seeds', values.seeds ?? String(SEED_MAX), 1)
+  return {
+    mode: 'release',
+    // A default would repeat the seeds of the last release.
+    from: whole('--from', values.from ?? '', 0),
+    batches: among('--scenario', values.scenario ?? 'all', SCENARIOS).map((scenario) => ({
+      scenario,
+      count: Math.min(countMax, RELEASE_SEEDS[scenario] ?? RELEASE_SEEDS_DEFAULT),
+    })),
+    isTwice: values.twice ?? false,
+    isJson: values.json ?? false,
   }
 }
 

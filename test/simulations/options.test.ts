@@ -35,6 +35,18 @@ describe('npm run sim', () => {
     expect(() => parseOptions(['--mutations', '--only', 'no-such-bug'])).toThrow(/no-such-bug/)
   })
 
+  it('runs the seeds of a release, or a part of them', () => {
+    const batches = expect.arrayContaining([
+      { scenario: 'tasks', count: 2000 },
+      { scenario: 'keepers', count: 2000 },
+      { scenario: 'disks', count: 300 },
+    ])
+    expect(parseOptions(['--release', '--from', '7'])).toMatchObject({ mode: 'release', from: 7, batches })
+    expect(parseOptions('--release --from 7 --scenario tasks,laptop --seeds 5'.split(' '))).toMatchObject({
+      batches: [{ count: 5 }, { count: 2 }],
+    })
+  })
+
   it('runs cases of the failure detector', () => {
     const asked = '--scenario membership --nodes 10,100 --case steady-5,churn --hours 0.5 --seeds 2'
     expect(parseOptions(asked.split(' '))).toEqual({
@@ -64,6 +76,7 @@ describe('npm run sim', () => {
     [['--seeds', '0'], /invalid --seeds "0"/],
     [['--seed', '-1'], /arguments/],
     [['--from', '4294967296'], /--from/],
+    [['--release'], /--from/],
     [['--bogus'], /invalid arguments "--bogus"/],
   ])('says what is wrong with %j', (argv, message) => {
     expect(() => parseOptions(argv)).toThrow(message)
