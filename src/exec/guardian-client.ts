@@ -7,10 +7,11 @@ import {
   LIMITS,
   type Logger,
   present,
+  SystemClock,
   toCodedError,
   unreachable,
 } from '../base/index.ts'
-import { assertSupportedSystem, type ProcessIdentity } from '../os/index.ts'
+import { assertSupportedSystem, hasStalledForMemory, type ProcessIdentity } from '../os/index.ts'
 import type { CommandDefaults } from './command-defaults.ts'
 import type { Execution, ExecutionSpec, ExecutionWithInput, OutputReader } from './execution.ts'
 import { GuardianProcess } from './guardian-process.ts'
@@ -35,6 +36,8 @@ import type { SurvivingCommandControl, SurvivingCommandState } from './survival.
 import { TrackedExecution, type TrackedExecutionInit } from './tracked-execution.ts'
 
 const NICE_MAX = 19
+/** The time that a slow node may need to end the commands of a silent guardian itself. */
+const DUE_LEAD_MS = 10_000
 
 interface InheritedCommand {
   readonly guardian: GuardianProcess
@@ -58,6 +61,7 @@ interface GuardianClientInit {
   /** The path of the cgroup that systemd delegated to the node, if any. */
   readonly delegated?: string | undefined
   readonly unit?: ServiceUnit | undefined
+  readonly hasStalled?: () => boolean
 }
 
 /**
@@ -74,6 +78,7 @@ export class GuardianClient implements SurvivingCommandControl {
   /** Commands that survived a node restart and still run under a guardian from before that restart. */
   private readonly inherited = new Map<ExecutionId, InheritedCommand>()
   private readonly earlier = new Set<GuardianProcess>()
+  private readonly clock = new SystemClock()
   private phase: 'new' | 'started' | 'stopping' = 'new'
   private guardian: GuardianProcess | undefined
   /** The replacement of a dead guardian, while it is in progress. Ensures that only one replacement runs at a time. */
@@ -109,6 +114,7 @@ export class GuardianClient implements SurvivingCommandControl {
       logger,
       onEvent: (event, from) => this.onEvent(event, from),
       isBusy: () => this.inherited.size > 0,
+      isExcused: () => this.excusesSilence(),
     })
     for (const guardian of attached) this.inherit(guardian)
     const leftovers = await killLeftoverExecutions(this.leftoversInit, undefined, {
@@ -301,6 +307,7 @@ export class GuardianClient implements SurvivingCommandControl {
       logger,
       onEvent: (event, from) => this.onEvent(event, from),
       isBusy: () => this.executions.size > 0 || this.nodeGuard.isHeld,
+      isExcused: () => this.excusesSilence(),
     })
     this.guardian = guardian
     this.nodeGuard.guardianChanged()
@@ -356,6 +363,13 @@ export class GuardianClient implements SurvivingCommandControl {
     this.guardian = undefined
     this.init.logger.error({ guardian: guardian.pid }, 'the guardian was lost')
     this.recover()
+  }
+
+  /** Whether the machine stands still for lack of memory, and no deadline needs the guardian. */
+  private excusesSilence(): boolean {
+    const soon = this.clock.now() + DUE_LEAD_MS
+    const isDue = this.nodeGuard.isHeld || [...this.executions.values()].some((one) => one.isDueAt(soon))
+    return !isDue && (this.init.hasStalled ?? hasStalledForMemory)()
   }
 
   private get ownExecutions(): readonly TrackedExecution[] {

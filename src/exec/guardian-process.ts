@@ -25,6 +25,8 @@ const FLAGS = ['--max-semi-space-size=1']
 
 /** A guardian that misses this many pings (10 s) counts as lost, because a hung guardian cannot enforce deadlines. */
 const SILENT_PINGS_MAX = 20
+/** The same while the machine stands still for lack of memory (5 min). That passes when the kernel kills one task, and the others can go on. */
+const STALLED_PINGS_MAX = 600
 const PING_MS = 500
 /** Timeout for the guardian to exit. An idle guardian exits within milliseconds after its pipe closes. */
 const LEAVE_MS = 10_000
@@ -39,6 +41,8 @@ interface GuardianProcessInit {
   readonly onEvent: (event: GuardianEvent, from: GuardianProcess) => void
   /** Whether the node needs an answer from the guardian at the moment. An idle guardian is not pinged. */
   readonly isBusy: () => boolean
+  /** Whether a silent guardian gets the time of `STALLED_PINGS_MAX`. */
+  readonly isExcused?: () => boolean
 }
 
 type AttachInit = Omit<GuardianProcessInit, 'owner' | 'delegated' | 'unit'>
@@ -70,6 +74,7 @@ export class GuardianProcess {
   private readonly commands: FrameWriter
   private readonly logger: Logger
   private isBusy = (): boolean => true
+  private readonly isExcused: AttachInit['isExcused']
   private watch: NodeJS.Timeout | undefined
   private hasEnded = false
   private silentPings = 0
@@ -123,7 +128,8 @@ export class GuardianProcess {
     return (await Promise.all(attaching)).filter((one) => one !== undefined)
   }
 
-  private constructor(link: GuardianLink, { logger, onEvent, isBusy }: AttachInit) {
+  private constructor(link: GuardianLink, { logger, onEvent, isBusy, isExcused }: AttachInit) {
+    this.isExcused = isExcused
     this.logger = logger
     this.link = link
     this.commands = new FrameWriter(link.commands.on('error', () => undefined))
@@ -209,7 +215,9 @@ export class GuardianProcess {
 
   /** Counts missed pings rather than elapsed time, because answers cannot be received while the machine or this process is suspended. */
   private ping(): void {
-    if (this.silentPings++ >= SILENT_PINGS_MAX) this.kill('it does not answer')
+    const missed = this.silentPings++
+    if (missed >= STALLED_PINGS_MAX || (missed >= SILENT_PINGS_MAX && !this.isExcused?.()))
+      this.kill('it does not answer')
     else this.send({ kind: 'ping' })
   }
 }

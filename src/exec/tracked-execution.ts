@@ -88,6 +88,11 @@ export class TrackedExecution implements ExecutionWithInput {
     this.init.send({ kind: 'interrupt', executionId, graceMs: this.init.stopGraceMs })
   }
 
+  /** Whether the command has to end by this time. */
+  isDueAt(time: number): boolean {
+    return !this.isOver && (this.isHurried || this.deadline.termAt <= time)
+  }
+
   /** Whether the execution has yet to be sent to a guardian. */
   get isWaiting(): boolean {
     return !this.isGuarded && this.result === undefined

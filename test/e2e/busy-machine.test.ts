@@ -9,6 +9,7 @@ import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vit
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { findControlSocket } from '../../src/node/control/control-socket.ts'
 import { readOomScoreAdj, serviceResultPath } from '../../src/os/index.ts'
+import { NIGHTLY } from '../nightly.ts'
 import { processesOf, untilConnected } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 
@@ -41,7 +42,7 @@ it('2 real nodes: a command starts with a higher OOM score than the node, which 
     .toBeGreaterThan(0)
 })
 
-it('2 real nodes: logs waits for a machine that is so slow that it counts as dead', async () => {
+it('2 real nodes: logs waits for a machine that is so slow that it counts as dead', NIGHTLY, async () => {
   const id = await submit(['--name', 'train'])
   desk.signal('SIGSTOP')
   onTestFinished(() => desk.signal('SIGCONT'))
@@ -68,7 +69,7 @@ it('2 real nodes: a node that stops sends SIGTERM before it waits for a client, 
   await expect.poll(() => readFile(trace, 'utf8')).toBe('start\nterm\nstart\n')
 })
 
-it("2 real nodes: a task that has ended with its node names systemd's watchdog", async () => {
+it("2 real nodes: a task that has ended with its node names systemd's watchdog", NIGHTLY, async () => {
   const id = await submit([], 'echo $PPID; sleep 1000')
   const guardian = Number(await desk.cli(['logs', id]))
   await desk.end('SIGKILL')

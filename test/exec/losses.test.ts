@@ -130,6 +130,25 @@ describe('the guardian is lost', () => {
     expect(living(tag)).toEqual([])
   })
 
+  test('when it hangs for lack of memory: the node waits, but only until a deadline is due', async () => {
+    let excuses = 0
+    const client = new GuardianClient({
+      directory: temporaryDirectory(),
+      logger: silentLogger,
+      stopGraceMs: STOP_GRACE_MS,
+      hasStalled: () => ++excuses > 0,
+    })
+    onTestFinished(() => client.stop())
+    await client.start()
+    const execution = run(client, ['sleep', uniqueSleep()], { deadline: within(3_600_000) })
+    const { pid } = await execution.started
+    process.kill(present(client.guardianPid, 'the guardian'), 'SIGSTOP')
+    await until(() => excuses > 2)
+    expect(isAlive(pid)).toBe(true)
+    execution.extend(within(5000))
+    expect(await execution.ended).toMatchObject({ cause: 'guardian-lost', quiet: true })
+  })
+
   test('and a signal that a terminal or a service manager sends to all is not a loss', async () => {
     const client = await startedClient()
     const { guardianPid = 0 } = client
