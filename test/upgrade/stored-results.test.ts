@@ -14,7 +14,7 @@ describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded'
   let desk: Machine
   let laptop: Machine
 
-  const pathOf = (...names: string[]) => join(released.folder, ...names)
+  const pathOf = (...names: string[]) => join(released.folder, 'projects', ...names)
   const read = (...names: string[]) => readFileSync(pathOf(...names), 'utf8')
   const gate = (name: string) => `until [ -e ${pathOf(`${name}.open`)} ]; do sleep 0.1; done`
   const open = (name: string) => writeFileSync(pathOf(`${name}.open`), '')
