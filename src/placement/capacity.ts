@@ -27,10 +27,14 @@ const isHeldFor = ({ id }: PlacementTask, { capacity }: Candidate): boolean =>
   capacity?.heldFor?.includes(id) === true
 
 /** Whether the node has reached its task limit. Tasks with and without reserved cores have separate limits. */
-export function isAtTaskLimit({ resources }: PlacementTask, { capacity, runningTasks }: Candidate): boolean {
-  if (capacity?.isCounted !== true) return runningTasks >= LIMITS.workerTasksMax
+export function isAtTaskLimit(
+  { resources, isBackground }: PlacementTask,
+  { capacity, runningTasks }: Candidate,
+): boolean {
+  const plainMax = LIMITS.workerTasksMax - (isBackground ? LIMITS.foregroundSlots : 0)
+  if (capacity?.isCounted !== true) return runningTasks >= plainMax
   return resources.cores === undefined
-    ? capacity.plainTasks >= LIMITS.workerTasksMax
+    ? capacity.plainTasks >= plainMax
     : capacity.reservingTasks >= LIMITS.workerReservationsMax
 }
 

@@ -26,6 +26,8 @@ export interface PlacementTask {
   readonly resources: Resources
   /** True for an array member that reserves one core by default, because the user did not ask for any. */
   readonly isFiller?: boolean | undefined
+  /** True for a task that nobody watches, and that no schedule has started. It leaves the last slots of a worker free. */
+  readonly isBackground?: boolean | undefined
   /** How many short array members may be offered per reserved core. The extra ones queue at the worker. */
   readonly overbooking?: number | undefined
   /** Size of the command as JSON; 0 for a function call, whose size every node accepts. */

@@ -164,7 +164,7 @@ describe('a worker that stops answering', () => {
 })
 
 describe('the output of all members', () => {
-  const SIZE = LIMITS.endedTasksKeptMax + 200
+  const SIZE = LIMITS.endedMembersKeptMax + 200
   async function outputOf(array: Submission, request = {}) {
     const text = { stdout: '', stderr: '' }
     const { memberOutput } = mesh.scene.mesh.get('a').node.submitter

@@ -148,10 +148,10 @@ export const TASK_ERRORS = {
     '`populi nodes` shows the versions; update that machine and restart its node',
   ),
   'task.too_many': entry(
-    'this node has {count} unfinished tasks, and the limit is {max}',
+    '{node} has {count} unfinished tasks, and the limit is {max}',
     503,
     5,
-    'wait until some of them end, or cancel one with `populi cancel`',
+    'wait until some of them end, or cancel some with `populi cancel`; an array (`--each`, `--array`) counts as one task',
   ),
   'task.too_large': entry(
     '{what} takes {got} bytes, but the limit is {max}',

@@ -21,7 +21,7 @@ export const ANYWHERE_LIMITS = {
   /** How long `wait` and `logs --follow` search for a task whose machine has gone. Then they fail, and name that machine. */
   taskLostMsMax: 600_000,
   /** Unfinished tasks that one machine has handed over to keepers. Further tasks stay on that machine. */
-  handedOverMax: 1024,
+  handedOverMax: 2048,
   /** A task handed over to a keeper, as JSON with its `--each` list: it must fit one message. A larger task is not handed over. */
   handedRequestBytesMax: 1_000_000,
   /** Tasks about which a keeper reports in one answer. The next request asks about the others. */

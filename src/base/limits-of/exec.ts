@@ -94,8 +94,12 @@ export const EXEC_LIMITS = {
   terminalUnseenMsMax: 7 * 24 * 3_600_000,
   /** Tasks that one worker runs at a time. Above the limit, offers are refused with `worker_full`. */
   workerTasksMax: 64,
-  /** Unfinished tasks that were submitted on one node. Above the limit, new ones are refused with `task.too_many`. */
-  submitterTasksMax: 256,
+  /** The part of `workerTasksMax` that tasks of `populi submit` leave free for `populi run`, shells and schedules. */
+  foregroundSlots: 4,
+  /** What the commands of `populi run`, shells and schedules may take beyond `commandsKeptBytesMax`: two of maximum size. */
+  foregroundCommandsBytes: 2 * MiB,
+  /** Unfinished tasks of `populi submit` that one node keeps: two loops of a thousand. Those of `populi run` are counted apart, and runs of schedules not at all. Above the limit, new ones are refused with `task.too_many`. */
+  submitterTasksMax: 2048,
   /** Attempts to run one task, on the submitter included. After so many, the task itself probably brings its nodes down, so it fails with the reason of the last attempt. */
   taskAttemptsMax: 10,
   /** Attempts that the mesh ended for the same reason, such as a lease that could not be kept. After them the task fails with that reason. */
@@ -104,8 +108,10 @@ export const EXEC_LIMITS = {
   noticeCharsMax: 300,
   /** Changes in the history of one task: ten attempts with all their states and waits. Above the limit, the first and the newest changes are kept. */
   taskHistoryMax: 100,
-  /** Ended tasks that `populi tasks` still lists. Above the limit, the oldest are forgotten. */
-  endedTasksKeptMax: 500,
+  /** Ended tasks that a node keeps with their output: a loop of a thousand, and the other work of that day. Above the limit, the oldest move to the history. */
+  endedTasksKeptMax: 1250,
+  /** Array members and ranks among these. The array keeps the output of older ones. */
+  endedMembersKeptMax: 500,
   /**
    * Results that a worker keeps until their submitter fetches them: all tasks of four offline submitters. Above the limit, the oldest
    * result is deleted, which is recorded as an event.

@@ -548,6 +548,8 @@ export class CoreControlHandlers implements CoreHandlers {
 
   async submitHere(request: RunRequest): Promise<TaskView> {
     const { node, config, self, scheduler } = this.init
+    // A full queue refuses the task before its folder is scanned and stored.
+    node.submitter.pools.checkLimit('background')
     const { submission, sent } = await this.admit(
       { ...request, attached: false },
       async (accepted, sent) => ({

@@ -11,9 +11,12 @@ const DROPPED_AT_ONCE = 50
 const seriesOf = ({ schedule, model }: TaskRecord): string | undefined =>
   schedule ? `schedule ${schedule.name}` : model && `model ${model}`
 
+const isMember = ({ task }: Submission): boolean => task.record.partOf !== undefined
+
 export class EndedTasks {
   /** Ordered by end time. */
   private readonly all = new Set<Submission>()
+  private members = 0
   private readonly find: (id: TaskId) => Submission | undefined
 
   constructor(find: (id: TaskId) => Submission | undefined) {
@@ -22,6 +25,7 @@ export class EndedTasks {
 
   add(submission: Submission): void {
     this.all.add(submission)
+    if (isMember(submission)) this.members += 1
   }
 
   /** Removes and returns the old tasks that exceed a retention limit. `ended` is the task that has just finished. */
@@ -29,17 +33,19 @@ export class EndedTasks {
     const series = seriesOf(ended)
     const runs = series ? [...this.all].filter(({ task }) => seriesOf(task.record) === series) : []
     const oldRuns = this.take(runs.slice(0, -LIMITS.scheduleRunsKeptMax))
-    return this.all.size < LIMITS.endedTasksKeptMax + DROPPED_AT_ONCE
-      ? oldRuns
-      : [...oldRuns, ...this.takeOldest()]
+    const surplus = Math.max(
+      this.all.size - LIMITS.endedTasksKeptMax,
+      this.members - LIMITS.endedMembersKeptMax,
+    )
+    return surplus < DROPPED_AT_ONCE ? oldRuns : [...oldRuns, ...this.takeOldest()]
   }
 
   /** Evicts a batch of the oldest tasks. Prefers completed array members, so a large array pushes out neither other tasks nor its own failed members. */
   takeOldest(): readonly Submission[] {
     const all = [...this.all]
-    const members = all.filter(({ task: { record } }) => record.partOf !== undefined)
+    const members = all.filter(isMember)
     const completed = members.filter(({ task: { record } }) => record.state === 'completed')
-    const first = [completed, members].find(({ length }) => length > LIMITS.endedTasksKeptMax / 2) ?? all
+    const first = [completed, members].find(({ length }) => length > LIMITS.endedMembersKeptMax / 2) ?? all
     return this.take(
       first
         .filter(({ task, resultDownload }) => !this.isAwaited(task.record) && !resultDownload.isExpected)
@@ -49,6 +55,7 @@ export class EndedTasks {
 
   private take(submissions: readonly Submission[]): readonly Submission[] {
     for (const submission of submissions) this.all.delete(submission)
+    this.members -= submissions.filter(isMember).length
     return submissions
   }
 

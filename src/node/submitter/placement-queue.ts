@@ -251,7 +251,8 @@ export class PlacementQueue {
     const candidates = this.candidates(about.taskId)
     const policy = this.policy()
     const records = this.records()
-    const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
+    const queued = this.node.submitter.isQueued(about.taskId) ? waitingForCapacity(records) : []
+    const waiting = queued.map((record) => this.waitingOf(record))
     const { turns } = placeWaitingTasks(waiting, candidates, policy, this.shares(records))
     const at = turns.findIndex((turn) => turn.waiting.task.id === about.taskId)
     const task = this.taskOf(about)
@@ -401,8 +402,12 @@ export class PlacementQueue {
     const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
     const task = this.applyFilters(buildPlacementTask(isFiller ? withOneCoreReserved(judged) : judged))
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
-    if (!overbooking && !this.isOutsideCanary(about)) return task
-    return { ...task, ...(overbooking && { overbooking }), isOutsideCanary: this.isOutsideCanary(about) }
+    return {
+      ...task,
+      overbooking: overbooking || undefined,
+      isOutsideCanary: this.isOutsideCanary(about),
+      isBackground: this.node.submitter.pools.isBackground(about.taskId),
+    }
   }
 
   applyFilters(task: PlacementTask): PlacementTask {

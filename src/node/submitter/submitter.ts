@@ -46,6 +46,7 @@ import { buildBatchTaskFields, type NewTask } from './new-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
 import { PEER_CONNECT_GRACE_MS, type SubmitterContext } from './submitter-context.ts'
 import type { TaskIdGenerator } from './task-ids.ts'
+import { isBackgroundPool, type TaskPool, TaskPools } from './task-pools.ts'
 import type { RunEventListener } from './task-reader.ts'
 import { buildTaskWork, checkFunctionResources, checkWorkSize, serializedWorkBytes } from './task-work.ts'
 
@@ -82,8 +83,7 @@ export class Submitter {
   private readonly byKey = new Map<string, Submission>()
   /** The drivers of unfinished arrays. */
   private readonly arrays = new Map<TaskId, TaskArrayDriver>()
-  /** How many of the unfinished tasks are members of arrays. */
-  private openMembers = 0
+  readonly pools: TaskPools
   readonly memberOutput: ArrayMemberOutput
   private keepingOutput: Promise<void> = Promise.resolve()
   /** The total size of the commands of all retained tasks, finished or not. */
@@ -94,6 +94,7 @@ export class Submitter {
 
   constructor(init: SubmitterInit) {
     this.init = init
+    this.pools = new TaskPools(init.self.nodeId)
     this.memberOutput = new ArrayMemberOutput(init.outputs, init.scheduler, (id) => this.get(id))
     this.context = {
       ...init,
@@ -202,14 +203,12 @@ export class Submitter {
   submitWork({ names, ...task }: NewTask, reader?: RunEventListener): Submission {
     if (this.stage !== 'running') throw new CodedError('node.stopping')
     for (const { taskId } of task.after ?? []) this.find(taskId)
-    const [count, max] = isOfArray(task)
-      ? [this.openMembers, LIMITS.arraysOpenMembersMax]
-      : [this.open.size - this.openMembers, LIMITS.submitterTasksMax]
+    const pool = this.pools.choose(task, reader !== undefined)
+    this.pools.checkLimit(pool)
     const isAwaiting = task.array !== undefined || task.after !== undefined
-    if (count >= max && !isGroupRankWork(task.work)) throw new CodedError('task.too_many', { count, max })
     checkWorkSize(task.work)
     checkFunctionResources(task.work, task.demand)
-    this.freeSpaceFor(task.work)
+    this.freeSpaceFor(task.work, pool)
     const { taskIds, scope, clock, random } = this.init
     const asked = newTaskRecord({
       ...task,
@@ -332,17 +331,17 @@ export class Submitter {
    * Removes ended tasks early to free space for a new task.
    * @throws CodedError `task.too_large` when unfinished tasks use up the space.
    */
-  private freeSpaceFor(work: Work): void {
+  private freeSpaceFor(work: Work, pool: TaskPool): void {
+    const limit = LIMITS.commandsKeptBytesMax + (isBackgroundPool(pool) ? 0 : LIMITS.foregroundCommandsBytes)
     const max = LIMITS.commandsKeptBytesMax - serializedWorkBytes(work)
     while (this.commandBytes > max) {
       const oldest = this.over.takeOldest()
       if (oldest.length === 0) break
       this.forget(oldest)
     }
-    if (this.commandBytes <= max) return
     const what = 'the task, together with the other unfinished tasks,'
     const got = this.commandBytes + serializedWorkBytes(work)
-    throw new CodedError('task.too_large', { what, got, max: LIMITS.commandsKeptBytesMax })
+    if (got > limit) throw new CodedError('task.too_large', { what, got, max: limit })
   }
 
   /** Cancels the tasks that `newer` replaces. @throws CodedError `task.no_session` */
@@ -386,7 +385,7 @@ export class Submitter {
     this.byKey.set(record.idempotencyKey, submission)
     if (submission.isEnded) this.over.add(submission)
     else this.open.set(record.taskId, submission)
-    if (!submission.isEnded && isOfArray(record)) this.openMembers += 1
+    if (!submission.isEnded) this.pools.add(record.taskId, this.pools.choose(record, reader !== undefined))
     return submission
   }
 
@@ -423,7 +422,7 @@ export class Submitter {
     this.open.delete(submission.task.taskId)
     this.over.add(submission)
     const { record } = submission.task
-    if (isOfArray(record)) this.openMembers -= 1
+    this.pools.delete(record.taskId)
     if (reservationOf(record.demand.resources) !== undefined) this.init.onFreed()
     this.forget(this.over.takeSurplus(record))
   }

@@ -57,6 +57,8 @@ const TIMEOUT_MS = 10_000
 const RENEWAL_MS = 5000
 /** How long `populi secret` waits for keepers. After that, the update continues in the background. */
 const SECRET_UPDATE_MS = 3000
+/** Unsent tasks for which one round looks for another machine. Each costs a placement, and thousands may wait. */
+const PROBES_PER_ROUND = 4
 
 interface HandOversInit {
   readonly rpc: Rpc
@@ -90,6 +92,10 @@ interface HandOversInit {
   readonly onForgotten?: (tasks: readonly TaskView[]) => Promise<void> | void
 }
 
+/** The task has ended and its results are here. Only a report can say that no more will come. */
+const awaitsLastReport = (entry: HandOverRecord): boolean =>
+  entry.state === 'kept' && entry.task.endedUnixMs !== undefined && !hasNewResults(entry)
+
 export class KeeperHandOverSender {
   private readonly init: HandOversInit
   private readonly entries: PerTaskStore<HandOverRecord>
@@ -98,6 +104,9 @@ export class KeeperHandOverSender {
   private lastChange: Promise<unknown> = Promise.resolve()
   /** A cursor per keeper: it has reported all of this machine's tasks that were created up to this time. */
   private readonly listedUntil = new Map<PeerId, number>()
+  /** For each keeper, the tasks whose last report is still true, as of its answer with `cursor`. */
+  private readonly watches = new Map<PeerId, { cursor: string; readonly unchanged: Set<TaskId> }>()
+  private probes = 0
   /** When this machine asked for each keeper's last report. */
   private readonly reportedAt = new Map<PeerId, number>()
   /** The progress of each task's upload or download. */
@@ -270,8 +279,9 @@ export class KeeperHandOverSender {
       if (isGone(keeper)) await this.fail(entry, `its keeper ${entry.keeper.name} has left the mesh`)
       else if (isAwaitingKeeperReply(entry) && clockHistory.measureAge(entry.atUnixMs) > LIMITS.handOverMsMax)
         await this.failUnanswered(entry)
-    for (const entry of entries().filter((one) => one.isUnsent && isAwaitingKeeperReply(one)))
-      await this.redirect(entry)
+    const unsent = entries().filter((one) => one.isUnsent && isAwaitingKeeperReply(one))
+    const mayMove = unsent.length <= PROBES_PER_ROUND || isThere(keeper) || (await this.probe(unsent))
+    for (const entry of unsent) if (mayMove || entry.state === 'withdrawn') await this.redirect(entry)
     if (!isThere(keeper))
       return entries().some(({ state }) => state !== 'over') ? this.init.onMissed?.(keeper) : undefined
     for (const entry of entries().filter((one) => this.looksOverdue(one))) {
@@ -315,6 +325,15 @@ export class KeeperHandOverSender {
     return this.fail(entry, `${entry.keeper.name} has not said whether it has taken the task`, {
       isGivenUp: true,
     })
+  }
+
+  /** Whether the oldest task, or one of a few others in turn, can go elsewhere. It moves none, because they must move in their order. */
+  private async probe(unsent: readonly HandOverRecord[]): Promise<boolean> {
+    for (let count = 0; count < PROBES_PER_ROUND; count++) {
+      const entry = unsent[count === 0 ? 0 : this.probes++ % unsent.length]
+      if (entry && (await this.init.reconsider?.(entry))) return true
+    }
+    return false
   }
 
   /** Decides where an unsent task goes. `isUnsent` is cleared on disk before any keeper receives the offer. */
@@ -444,24 +463,37 @@ export class KeeperHandOverSender {
         ? undefined
         : (this.listedUntil.get(keeper) ?? Math.min(...known.map(({ task }) => task.createdUnixMs)))
     const askedAt = this.init.clock.wall()
-    for (let at = 0; at === 0 || at < open.length; at += LIMITS.reportedTasksMax) {
-      const asked = open.slice(at, at + LIMITS.reportedTasksMax)
+    const watch = this.watches.get(keeper) ?? { cursor: '', unchanged: new Set<TaskId>() }
+    this.watches.set(keeper, watch)
+    const { unchanged } = watch
+    const unasked = new Set(open)
+    for (let isFirst = true; ; isFirst = false) {
+      const asked = [...unasked]
+        .filter((entry) => !unchanged.has(entry.taskId) || awaitsLastReport(entry))
+        .slice(0, LIMITS.reportedTasksMax)
+      if (!isFirst && asked.length === 0) break
+      for (const entry of asked) unasked.delete(entry)
       const question = {
         taskIds: asked.map(({ taskId }) => taskId),
-        newerThanUnixMs: at === 0 ? newerThanUnixMs : undefined,
+        newerThanUnixMs: isFirst ? newerThanUnixMs : undefined,
+        since: watch.cursor,
       }
-      const { reports, listedUntilUnixMs } = await this.init.rpc.request(
+      const { reports, listedUntilUnixMs, changes } = await this.init.rpc.request(
         keeper,
         GET_KEEPER_TASK_STATES,
         question,
         TIMEOUT_MS,
       )
       for (const report of reports) await this.take(report, entries)
+      for (const id of changes?.changed ?? unchanged) unchanged.delete(id)
+      for (const { taskId } of asked) if (changes?.watched.includes(taskId)) unchanged.add(taskId)
+      watch.cursor = changes?.cursor ?? ''
       if (listedUntilUnixMs !== undefined) this.listedUntil.set(keeper, listedUntilUnixMs)
       for (const entry of asked)
         if (entry.state === 'kept' && !reports.some(({ task }) => task.taskId === entry.taskId))
           await this.fail(entry, `its keeper ${entry.keeper.name} does not know it any more`)
     }
+    for (const { taskId } of unasked) this.downloadIfDue(this.entries.get(taskId))
     this.reportedAt.set(keeper, askedAt)
   }
 
@@ -470,8 +502,10 @@ export class KeeperHandOverSender {
     entries: readonly HandOverRecord[],
   ): Promise<void> {
     const { taskId } = task
-    const like = entries.findLast(({ folder }) => workspace === (folder && workspaceIdOf(folder.path)))
-    if (this.entries.get(taskId) === undefined && like !== undefined && !this.init.own(taskId)) {
+    const isNew = this.entries.get(taskId) === undefined && !this.init.own(taskId)
+    const like =
+      isNew && entries.findLast(({ folder }) => workspace === (folder && workspaceIdOf(folder.path)))
+    if (like) {
       const folder = like.folder && { path: like.folder.path, isSnapshot }
       await this.entries.put({
         taskId,
@@ -487,6 +521,10 @@ export class KeeperHandOverSender {
       const next = { ...now, task }
       return { ...next, state: isSettled && !hasNewResults(next) ? 'over' : 'kept' }
     })
+    this.downloadIfDue(entry)
+  }
+
+  private downloadIfDue(entry: HandOverRecord | undefined): void {
     if (entry?.state === 'kept' && hasNewResults(entry)) void this.init.download?.(entry)
   }
 

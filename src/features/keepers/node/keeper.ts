@@ -46,6 +46,7 @@ import {
   type TaskReport,
   UPDATE_KEEPER_SECRETS,
 } from './messages.ts'
+import { ReportedTasks } from './reported-tasks.ts'
 import { PerTaskStore } from './saved.ts'
 
 /** How long the keeper waits for its own decision on an offer before it replies `pending`. */
@@ -58,7 +59,7 @@ interface KeeperInit {
   readonly self: NodeId
   readonly rpc: Rpc
   readonly meta: ListableMetaStore
-  readonly submitter: Pick<Submitter, 'get' | 'records' | 'unfinished'>
+  readonly submitter: Pick<Submitter, 'get' | 'pools' | 'records' | 'unfinished'>
   readonly clock: Clock
   readonly clockHistory: AgeMeter
   readonly scheduler: Scheduler
@@ -116,19 +117,21 @@ export class Keeper {
       await this.written(taskId)
       return answer
     })
+    const reported = new ReportedTasks(submitter, this.init.clock)
     rpc.handle(
       GET_KEEPER_TASK_STATES,
-      async ({ taskIds, newerThanUnixMs = Number.POSITIVE_INFINITY }, from) => {
+      async ({ taskIds, newerThanUnixMs = Number.POSITIVE_INFINITY, since }, from) => {
+        const changes = since === undefined ? undefined : reported.advance(from, since, taskIds)
         const newer = submitter
           .records()
           .filter(
-            (one) => this.isOf(from, one) && one.partOf === undefined && one.createdUnixMs >= newerThanUnixMs,
+            (one) => one.createdUnixMs >= newerThanUnixMs && one.partOf === undefined && this.isOf(from, one),
           )
           .sort((one, other) => one.createdUnixMs - other.createdUnixMs)
           .slice(0, LIMITS.reportedTasksMax)
         const ids = new Set([...taskIds, ...newer.map(({ taskId }) => taskId)])
         const reports = (await Promise.all([...ids].map((id) => this.report(id, from)))).flat()
-        return { reports, listedUntilUnixMs: newer.at(-1)?.createdUnixMs }
+        return { reports, listedUntilUnixMs: newer.at(-1)?.createdUnixMs, changes }
       },
     )
     rpc.handle(UPDATE_KEEPER_SECRETS, async ({ taskId, values }, from) => {
@@ -201,6 +204,8 @@ export class Keeper {
     const { taskId, idempotencyKey, request } = offer
     const why = blocker(owner)
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: this.init.self, why })
+    // A full queue refuses the task before its folder is uploaded.
+    submitter.pools.checkLimit('background')
     const own = {
       ...request,
       // Drop the secrets' sources, so that they are not looked up in this machine's store, where the same name may have another value.

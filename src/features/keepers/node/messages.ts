@@ -63,14 +63,32 @@ const reportSchema = z.object({
 })
 export type TaskReport = z.infer<typeof reportSchema>
 
+const cursor = z.string().max(64)
+
+const changesSchema = z.object({
+  cursor,
+  /** The tasks of this request whose next change the keeper will name. Until then, the caller need not ask about them. */
+  watched: list(taskId),
+  /** The watched tasks of earlier requests that have changed. If it is absent, all may have. */
+  changed: optional(list(taskId)),
+})
+
 /** Returns the state of the caller's listed tasks, and of its newer tasks that retries at the keeper have created. */
 export const GET_KEEPER_TASK_STATES = peerRequest('keeper.report', {
   roles: ADMIN,
   input: z.object({
     taskIds: z.array(taskId).max(LIMITS.reportedTasksMax),
     newerThanUnixMs: z.number().optional(),
+    /** The `cursor` of the last answer, or an empty text. Keepers before version 0.5 ignore it, and send no `changes`. */
+    since: cursor.optional(),
   }),
-  output: jsonBodyCodec(z.object({ reports: list(reportSchema), listedUntilUnixMs: optional(z.number()) })),
+  output: jsonBodyCodec(
+    z.object({
+      reports: list(reportSchema),
+      listedUntilUnixMs: optional(z.number()),
+      changes: optional(changesSchema),
+    }),
+  ),
 })
 
 /** Returns the run request for a retry. It contains environment variables, so only the machine that the task came from gets it. */

@@ -173,7 +173,7 @@ export class HandOverStarter {
     if (record !== undefined) return []
     return this.init.handOvers.all().filter(({ keeper, state, task, request }) => {
       if (keeper.peer !== peer || (state !== 'kept' && task.state !== 'completed')) return false
-      const known = request ? this.requiredFeatures(request) : []
+      const known = request && needs.length > 0 ? this.requiredFeatures(request) : []
       return needs.every((feature) => known.includes(feature))
     })
   }
