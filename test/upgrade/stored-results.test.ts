@@ -1,7 +1,7 @@
 /** What a data folder has since version 0.4: the content store, the result log, and the state of a guardian that outlives its node. */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { freePorts } from '../../bootstrap/bench/contestant.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { SINCE_0_4 } from '../../bootstrap/testbeds/released/releases.ts'
@@ -44,7 +44,7 @@ describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded'
       const script = `echo one | tee made; ${gate(keeper)}; echo two | tee -a made`
       const first = await submit(keeper, `--name running-${keeper} --keeper ${keeper}`, script)
       await submit(keeper, `--name next-${keeper} --after ${first}`, 'cat config made >result')
-      await expect.poll(() => laptop.cli(['logs', first]), PATIENT).toBe('one\n')
+      await vi.waitUntil(async () => (await laptop.cli(['logs', first])) === 'one\n', PATIENT)
     }
     const script = `${gate('unseen')}; echo last words; touch ${pathOf('ended')}; exit 3`
     await untilTask(desk, await desk.submit(['--name', 'unseen', '--on', 'desk'], script), {
@@ -53,12 +53,13 @@ describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded'
 
     await laptop.crash()
     open('pending')
-    await expect
-      .poll(() => desk.task(pending), PATIENT)
-      .toMatchObject({ folder: { home: { state: 'home' } } })
+    await vi.waitFor(
+      async () => expect(await desk.task(pending)).toMatchObject({ folder: { home: { state: 'home' } } }),
+      PATIENT,
+    )
     await desk.crash()
     open('unseen')
-    await expect.poll(() => existsSync(pathOf('ended'))).toBe(true)
+    await vi.waitUntil(() => existsSync(pathOf('ended')), PATIENT)
     for (const machine of [desk, laptop]) {
       machine.install(TODAY)
       await machine.up()
