@@ -10,7 +10,7 @@
  * the reservation queue at each worker prevents starvation (`node/worker/reservation-line.ts`).
  */
 
-import { LIMITS, type PeerId, present, type TaskId } from '../base/index.ts'
+import { LIMITS, type PeerId, type TaskId } from '../base/index.ts'
 import { withReservation } from './capacity.ts'
 import { chooseGpusForTask, type PlacementGpu } from './devices.ts'
 import { reservesWithoutGpus } from './filling.ts'
@@ -49,16 +49,13 @@ export function placeWaitingTasks(
   const nodes = [...candidates]
   const currentShares = new Map(shares)
   let turn = Math.max(0, ...Array.from(shares.values(), ({ lastTurn }) => lastTurn))
-  const queues = groupIntoQueues(waiting)
+  const nextLast = (one: TaskAwaitingPlacement, other: TaskAwaitingPlacement): number =>
+    compareTurns(other, one, currentShares)
+  const queue = waiting.toSorted(nextLast)
+  const hasSessions = waiting.some(({ session }) => session !== waiting[0]?.session)
   const turns: Turn[] = []
   const reserved = new Map<PeerId, TaskId>()
-  for (
-    let queue = nextQueue(queues, currentShares);
-    queue !== undefined;
-    queue = nextQueue(queues, currentShares)
-  ) {
-    const next = present(queue.pop(), 'the first of a line')
-    if (queue.length === 0) queues.delete(queue)
+  for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
     const { task, session, exclude, waitedMs } = next
     const choice = choosePlacement(task, nodes, { ...policy, exclude })
     turns.push({ waiting: next, choice })
@@ -68,6 +65,8 @@ export function placeWaitingTasks(
         atWork: atWork + fairShareWeightOf(task) * (task.group?.size ?? 1),
         lastTurn: ++turn,
       })
+      // Only a placement changes the order of the sessions.
+      if (hasSessions) queue.sort(nextLast)
     }
     for (const [at, node] of nodesOf(choice, nodes)) {
       if (choice.surface !== 'none') nodes[at] = withTaskPlaced(node, task)
@@ -117,32 +116,11 @@ export function withTaskGpusTaken(node: Candidate, { resources }: PlacementTask)
 
 const NO_SHARE: SessionShare = { atWork: 0, lastTurn: 0 }
 
-/** Waiting tasks of one session and priority. The list is never empty, and the oldest task is at its end. */
-type Queue = TaskAwaitingPlacement[]
-
-function groupIntoQueues(waiting: readonly TaskAwaitingPlacement[]): Set<Queue> {
-  const queues = Map.groupBy(waiting, ({ priority, session }) => `${priority} ${session}`)
-  for (const queue of queues.values()) queue.sort((one, other) => compareAges(other, one))
-  return new Set(queues.values())
-}
-
-/** The queue whose oldest task is placed next. */
-function nextQueue(
-  queues: ReadonlySet<Queue>,
-  currentShares: ReadonlyMap<string, SessionShare>,
-): Queue | undefined {
-  let first: Queue | undefined
-  for (const queue of queues)
-    if (first === undefined || compareTurns(queue, first, currentShares) < 0) first = queue
-  return first
-}
-
 function compareTurns(
-  queue: Queue,
-  otherQueue: Queue,
+  one: TaskAwaitingPlacement,
+  other: TaskAwaitingPlacement,
   currentShares: ReadonlyMap<string, SessionShare>,
 ): number {
-  const [one, other] = [present(queue.at(-1), 'a task'), present(otherQueue.at(-1), 'a task')]
   const [own, others] = [
     currentShares.get(one.session) ?? NO_SHARE,
     currentShares.get(other.session) ?? NO_SHARE,
