@@ -152,7 +152,7 @@ describe('a submitter', () => {
     await older.ended
     const { work, demand, taskId: partOf } = older.task.record
     const member = { work, demand, partOf, on: undefined, attached: true, fallback: 'local' } as const
-    for (let at = 0; at < LIMITS.endedTasksKeptMax + 50; at++) {
+    for (let at = 0; at < LIMITS.endedMembersKeptMax + 50; at++) {
       const { task, ended } = submitter.submitWork({
         ...member,
         traceparent: undefined,
@@ -161,7 +161,7 @@ describe('a submitter', () => {
       await ended
       Object.assign(task.record, { state: 'completed' })
     }
-    expect(submitter.records()).toHaveLength(LIMITS.endedTasksKeptMax + 1)
+    expect(submitter.records()).toHaveLength(LIMITS.endedMembersKeptMax + 1)
     expect(submitter.get(partOf)).toBe(older)
   })
 
