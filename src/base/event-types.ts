@@ -101,7 +101,7 @@ export const EVENT_TYPES = {
   'task:failed': 'had the task when it failed',
   'task:cancelled': 'had the task when it was cancelled',
   'task:artifacts_lost':
-    'has sent an artifact above a limit, or did not take its artifacts for too long, so they are not kept',
+    'has sent an artifact above a limit, or did not take its artifacts for too long, or a power cut has erased one of them, so they are not kept',
   'task:accepted': 'offered a task, and this node accepted it',
   'task:refused': 'offered a task, and this node refused it',
   'task:started': 'has a task that was started on this node',

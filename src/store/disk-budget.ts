@@ -1,11 +1,12 @@
 /**
- * Manages the disk space that a node's database shares with task output (ADR 0031). The database has priority: before more output is
- * written, and when the database finds the disk full, the oldest output is deleted until `LIMITS.diskReserveBytesMax` are free. Output
- * that still does not fit is dropped. The database waits for free space, because a node that exited instead could not start again.
+ * Manages the disk space that a node's database shares with task output (ADR 0031). Output leaves `LIMITS.diskReserveBytesMax` free for
+ * the database. Long logs lose their oldest part for that, but only if it frees enough. New output that does not fit is dropped. The
+ * database waits for free space, because a node that exited instead could not start again.
  */
+import { type StatsFs, statfsSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CodedError, LIMITS } from '../base/index.ts'
+import { CodedError, LIMITS, tryOrUndefined } from '../base/index.ts'
 
 /** The free and total space of a disk, in bytes. */
 export interface DiskSpace {
@@ -23,23 +24,29 @@ interface DiskBudgetInit {
   readonly onFull?: ((error: CodedError) => void) | undefined
 }
 
-/**
- * Removes the oldest output of one folder.
- * @returns the number of bytes; 0 when there is no output left.
- */
-type RemoveOldest = () => Promise<number>
+/** The output in one folder that a full disk may cost. */
+interface SpareOutput {
+  readonly spareBytes: number
+  /** Deletes the oldest segment of it. @returns the number of bytes; 0 when none is left. */
+  freeSpare(): Promise<number>
+}
 
 /** The free-space reserve is at most this fraction of the disk, since a small disk holds only a small database. */
 const RESERVE_PART = 1 / 4
 /** The fraction of the reserve that must be free before the database retries a write. */
 const RETRY_PART = 1 / 8
+/** The fraction of the reserve that new output may still take, so that a command's last lines can say why it failed. */
+const OVERDRAFT_PART = 1 / 8
 const POLL_MS = 1000
 
 export class DiskBudget {
   private readonly init: DiskBudgetInit
-  /** The callbacks that delete old task output, in the order in which they are tried. */
-  private readonly removers: RemoveOldest[] = []
+  /** In the order in which they give way. */
+  private readonly outputs: SpareOutput[] = []
   private making: Promise<Made> | undefined
+  /** The output that was admitted since the reserve was last free. */
+  private overdraftBytes = 0
+  private isWaiting = false
   private madeAt = Number.NEGATIVE_INFINITY
   private isClosing = false
 
@@ -52,18 +59,29 @@ export class DiskBudget {
     return new DiskBudget({ path, measure: () => spaceOf(path), onFull })
   }
 
-  add(removeOldest: RemoveOldest): void {
-    this.removers.push(removeOldest)
+  add(output: SpareOutput): void {
+    this.outputs.push(output)
   }
 
-  /** Deletes old task output until the disk has its free-space reserve. @returns whether that succeeded; only then may more output be written. */
-  async make(): Promise<boolean> {
-    return (await this.makeOnce()).isThere
+  /** Whether the disk lacks its reserve or has no inode left, or the database waits, as it does for a quota. */
+  isFull(): boolean {
+    const disk = tryOrUndefined(() => statfsSync(this.init.path))
+    if (disk === undefined) return this.isWaiting
+    const { free, total } = toDiskSpace(disk)
+    return this.isWaiting || free < reserveOf(total) || (disk.files > 0 && disk.ffree === 0)
+  }
+
+  /** Restores the reserve if possible. @returns whether `bytes` of new output may be written. */
+  async admit(bytes: number): Promise<boolean> {
+    const { isThere, reserve } = await this.makeOnce()
+    if (isThere) return true
+    if (this.overdraftBytes + bytes > reserve * OVERDRAFT_PART) return false
+    this.overdraftBytes += bytes
+    return true
   }
 
   /** Waits for enough free space to open the database, which writes several files. @throws CodedError `store.full` without `onFull`, or after `stopWaiting` */
   async ready(): Promise<void> {
-    await this.make()
     await this.untilWritten(async () => {
       if (!(await this.hasSome())) throw new CodedError('store.full', { path: this.init.path })
     })
@@ -71,7 +89,7 @@ export class DiskBudget {
 
   /** Restores the free-space reserve, which other programs may use up. Called before each database write, but checks at most once a second. */
   async keep(): Promise<void> {
-    if (performance.now() - this.madeAt > POLL_MS) await this.make()
+    if (performance.now() - this.madeAt > POLL_MS) await this.makeOnce()
   }
 
   /**
@@ -83,14 +101,17 @@ export class DiskBudget {
       try {
         return await write()
       } catch (thrown) {
-        if (!isFull(thrown)) throw thrown
-        if ((await this.makeOnce()).freed > 0) continue
+        if (!isFullError(thrown)) throw thrown
+        if ((await this.reclaim(RETRY_PART)).freed > 0) continue
         const { path, onFull } = this.init
         const error = new CodedError('store.full', { path }, { cause: thrown })
         if (onFull === undefined || this.isClosing) throw error
         if (!isTold) onFull(error)
         isTold = true
+        this.isWaiting = true
         await this.someSpace()
+      } finally {
+        this.isWaiting = false
       }
     }
   }
@@ -101,21 +122,25 @@ export class DiskBudget {
   }
 
   private makeOnce(): Promise<Made> {
-    this.making ??= this.reclaim().finally(() => {
+    this.making ??= this.reclaim(1).finally(() => {
       this.making = undefined
     })
     return this.making
   }
 
-  private async reclaim(): Promise<Made> {
+  /** Deletes spare output until the reserve is free. Deletes nothing if less than `partMin` of the reserve would be free even then. */
+  private async reclaim(partMin: number): Promise<Made> {
     this.madeAt = performance.now()
     const { free, total } = await this.space()
     const reserve = reserveOf(total)
     let freed = 0
-    // Removed bytes count as free at once, because some file systems report them late.
-    for (const remove of this.removers)
-      for (let bytes = 1; bytes > 0 && free + freed < reserve; freed += bytes) bytes = await remove()
-    return { isThere: free + freed >= reserve, freed }
+    if (free >= reserve) this.overdraftBytes = 0
+    else if (this.outputs.reduce((sum, { spareBytes }) => sum + spareBytes, free) >= reserve * partMin)
+      // Removed bytes count as free at once, because some file systems report them late.
+      for (const output of this.outputs)
+        for (let bytes = 1; bytes > 0 && free + freed < reserve; freed += bytes)
+          bytes = await output.freeSpare()
+    return { isThere: free + freed >= reserve, freed, reserve }
   }
 
   /** Polls until the file system reports enough free space. Quotas do not show there, so with a full quota the write is simply retried. */
@@ -137,12 +162,15 @@ export class DiskBudget {
 interface Made {
   readonly isThere: boolean
   readonly freed: number
+  readonly reserve: number
 }
 
-async function spaceOf(path: string): Promise<DiskSpace> {
-  const { bavail, blocks, bsize } = await statfs(path)
-  return { free: bavail * bsize, total: blocks * bsize }
-}
+const toDiskSpace = ({ bavail, blocks, bsize }: StatsFs): DiskSpace => ({
+  free: bavail * bsize,
+  total: blocks * bsize,
+})
+
+const spaceOf = async (path: string): Promise<DiskSpace> => toDiskSpace(await statfs(path))
 
 /** Whether a database on the disk of `path` has to wait for space. */
 export const isDiskFull = async (path: string): Promise<boolean> => !isEnough(await spaceOf(path))
@@ -152,8 +180,8 @@ const isEnough = ({ free, total }: DiskSpace): boolean => free >= reserveOf(tota
 const reserveOf = (total: number): number => Math.min(LIMITS.diskReserveBytesMax, total * RESERVE_PART)
 
 /** Whether the error means a full disk or quota. Matches the message text, because LevelDB has no error code for that. */
-function isFull(thrown: unknown): boolean {
+function isFullError(thrown: unknown): boolean {
   if (!(thrown instanceof Error)) return false
   if (thrown instanceof CodedError && thrown.code === 'store.full') return true
-  return /no space left|quota exceeded|ENOSPC|EDQUOT/i.test(thrown.message) || isFull(thrown.cause)
+  return /no space left|quota exceeded|ENOSPC|EDQUOT/i.test(thrown.message) || isFullError(thrown.cause)
 }

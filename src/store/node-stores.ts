@@ -39,6 +39,8 @@ export interface NodeStores {
    * @throws CodedError `store.write_failed`, `limit.exceeded`; then no part of it was accepted.
    */
   installSnapshot(snapshot: SnapshotWrite): Promise<void>
+  /** Whether the disk is too full for new output. Only stores on a real disk can tell. */
+  readonly isDiskFull?: () => boolean
   /** Makes writes on a full disk fail instead of waiting. Called at shutdown. */
   stopWaiting(): void
   /** Waits for the writes under way, writes the deferred changes, and closes the folder. */
@@ -99,7 +101,7 @@ interface Opened {
 export async function openStores(path: string, options: OpenOptions): Promise<NodeStores> {
   const { space, outputs } = await openOutputs(path, options)
   const { stores } = await openStoresOnEngine(await openLevelEngine(path, options.create, space), options)
-  return addOutputLogsToStores(stores, outputs)
+  return { ...addOutputLogsToStores(stores, outputs), isDiskFull: () => space.isFull() }
 }
 
 /** Opens the output logs beside the database in the folder `path`, and the disk space that they share with it. */

@@ -35,7 +35,7 @@ interface SegmentedLogInit {
   /** Called when the files of this log have grown by this many bytes (negative: shrunk). */
   readonly grown: (bytes: number) => void
   /** Frees disk space before each write. @returns whether there is enough space to write. */
-  readonly makeSpace: () => Promise<boolean>
+  readonly makeSpace: (bytes: number) => Promise<boolean>
   /** Receives an error when a file could not be read, written or removed. */
   readonly onProblem: (error: unknown) => void
 }
@@ -82,6 +82,15 @@ export class SegmentedLog implements OutputLog {
 
   get isEmpty(): boolean {
     return this.segments.length === 0
+  }
+
+  /** The size of the oldest segments without which a full segment's worth of output remains. A full disk may cost only these. */
+  get spareBytes(): number {
+    let [kept, spare] = [0, 0]
+    for (const { bytes } of this.segments.toReversed())
+      if (kept < this.init.bounds.segmentBytes) kept += bytes
+      else spare += bytes
+    return spare
   }
 
   /** Finds the end of the log by reading the newest segment. An incomplete frame that a crash left there is ignored. */
@@ -182,7 +191,7 @@ export class SegmentedLog implements OutputLog {
     await Promise.resolve()
     while (this.waiting.length > 0) {
       // Must run outside `exclusively`: freeing space may evict output of this log, which takes the same lock.
-      const hasSpace = await this.init.makeSpace()
+      const hasSpace = await this.init.makeSpace(this.waitingBytes)
       await this.exclusively(() => this.writeGroup(hasSpace))
     }
     this.draining = undefined

@@ -56,7 +56,7 @@ export class SegmentedLogs implements OutputLogs {
   static async open(init: OutputLogsInit): Promise<SegmentedLogs> {
     const logs = new SegmentedLogs(init)
     await logs.find()
-    init.space?.add(() => logs.free())
+    init.space?.add(logs)
     return logs
   }
 
@@ -79,6 +79,15 @@ export class SegmentedLogs implements OutputLogs {
 
   async keys(): Promise<readonly string[]> {
     return [...this.logs].filter(([, log]) => !log.isEmpty).map(([key]) => key)
+  }
+
+  get spareBytes(): number {
+    return [...this.logs.values()].reduce((sum, log) => sum + log.spareBytes, 0)
+  }
+
+  async freeSpare(): Promise<number> {
+    const oldest = [...this.logs.values()].find((log) => log.spareBytes > 0)
+    return (await oldest?.free()) ?? 0
   }
 
   /** Resolves when all appended output is written and the files are closed. */
@@ -119,7 +128,7 @@ export class SegmentedLogs implements OutputLogs {
       onProblem,
       nameOf: (begin) => `${fileName}.${String(begin).padStart(OFFSET_DIGITS, '0')}.out`,
       grown: (bytes) => this.grown(key, log, bytes),
-      makeSpace: async () => (await this.space?.make()) ?? true,
+      makeSpace: async (bytes) => (await this.space?.admit(bytes)) ?? true,
     })
     this.logs.set(key, log)
     return log

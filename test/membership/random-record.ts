@@ -39,6 +39,7 @@ const additive = fc.record(
     facade_urls: fc.option(fc.array(fc.webUrl(), { maxLength: 2 })),
     remote_execute: fc.option(fc.boolean()),
     running_tasks: fc.option(fc.nat()),
+    disk_full: fc.option(fc.boolean()),
     files_room_bytes: fc.option(fc.nat()),
     voter_policy: fc.option(fc.constantFrom('auto', 'always', 'never', 'of a newer version')),
     witness: fc.option(fc.boolean()),

@@ -113,7 +113,7 @@ test('files of other programs in the folder are left alone', async () => {
 const canMount = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt']).status === 0
 
 test.skipIf(!canMount)(
-  'a small disk: output gives way to newer output and to the database, which waits while other programs fill the disk, and loses nothing',
+  'a small disk: the start of a long log gives way to newer output and to the database, which waits while other programs fill the disk, and loses nothing',
   async () => {
     const small = join(await place(), 'small')
     await mkdir(small)
@@ -123,11 +123,11 @@ test.skipIf(!canMount)(
     const { stdout, status } = spawnSync('unshare', ['-rm', 'bash', '-c', script, small, ...writer])
     expect(status).toBe(0)
     const { printed, ...report } = JSON.parse(String(stdout))
-    expect(printed.old).toEqual([4_200_000, 4_200_000])
+    expect(printed.old).toEqual([0, 4_200_000])
     const [begin, end] = printed.log
     expect(end).toBe(60_000_000)
-    // The space that a reserve of 6 MiB leaves on the disk, give or take a segment.
-    expect(end - begin).toBeGreaterThan(12_000_000)
+    // The space that a reserve of 6 MiB and the old log leave on the disk, give or take a segment.
+    expect(end - begin).toBeGreaterThan(8_000_000)
     expect(report).toMatchObject({
       told: expect.stringMatching(`store.full: .*${small}`),
       isKept: false,

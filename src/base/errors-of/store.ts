@@ -39,10 +39,10 @@ export const STORE_ERRORS = {
     'check the free space and the permissions; if the node has stopped, start it again with `populi up`',
   ),
   'store.full': entry(
-    'the disk that holds {path} is full, and there is no task output left to delete',
+    'the disk that holds {path} is full',
     507,
     6,
-    'free some space on that disk; a running node waits for the space and then continues',
+    'free some space on that disk; until then new output of tasks can be lost, and a running node waits if it has to',
   ),
   'store.version': entry(
     '{path} has format {got}, but this version of populi reads formats up to {max}',

@@ -17,7 +17,7 @@ export const STORE_LIMITS = {
   /** Time between two syncs of the high-water mark, which compete with the syncs of the batches. */
   storeMarkSyncPauseMs: 100,
 
-  /** Free space that task output leaves on the disk for the database: three write buffers and a compaction of 20 MiB. On a small disk it is a quarter of the disk. Below it, the oldest output is deleted, and output that still does not fit is not kept. */
+  /** Free space that task output leaves on the disk for the database: three write buffers and a compaction of 20 MiB. On a small disk it is a quarter of the disk. Below it, long logs lose their oldest part, and `populi status` lists a problem. */
   diskReserveBytesMax: 32 * MiB,
   /** Newest output of one task that is kept. Above the limit, its oldest segment is deleted, and readers are told so. */
   outputLogBytesMax: 64 * MiB,

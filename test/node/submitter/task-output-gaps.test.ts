@@ -33,7 +33,10 @@ async function heardBy(
 it.each(['a', 'b'])('2 nodes, the disk of %s is too small: the command runs to its end', async (name) => {
   scene = await TaskScene.start()
   scene.mesh.get(name).disk.capacityBytes = PRINTED_BYTES / 4
-  const submission = await scene.running(['print', String(PIECES), String(PIECE_BYTES)], { attached: false })
+  const submission = scene.submit(['print', String(PIECES), String(PIECE_BYTES)], {
+    on: 'b',
+    attached: false,
+  })
   expect(await scene.finish(submission)).toMatchObject({ state: 'completed', starts: 1 })
   const { output, missing } = await heardBy(submission, false)
   expect(output + missing).toBe(PRINTED_BYTES)

@@ -10,7 +10,8 @@ import {
   probePeerAddresses,
 } from '../../../net/index.ts'
 import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
-import { type FeatureParts, type Host, listNodeWarnings } from '../../../node/index.ts'
+import type { ProblemBannerView } from '../../../node/control/index.ts'
+import { errorToBanner, type FeatureParts, type Host, listNodeWarnings } from '../../../node/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
 import type {
@@ -32,7 +33,19 @@ export function create(host: Host): FeatureParts<typeof DOCTOR_CALLS> {
   return {
     handlers: { doctor: createDoctor(host) },
     losesLongMessagesTo: (peer) => longMessages.areLostTo(peer),
+    recordFields: () => (host.stores.isDiskFull?.() ? { disk_full: true } : {}),
+    problems: () => listFullDisks(host),
   }
+}
+
+function listFullDisks({ dataDir, identity, node, stores }: Host): readonly ProblemBannerView[] {
+  return node.membership.members().flatMap(({ peer, nodeId, status, record }) => {
+    const isSelf = peer === identity.peerId
+    const isFull = isSelf ? stores.isDiskFull?.() : status === 'alive' && record?.disk_full
+    if (!isFull) return []
+    const error = new CodedError('store.full', { path: isSelf ? dataDir : 'its data directory' })
+    return { ...errorToBanner(error), node: nodeId }
+  })
 }
 
 /** The handler throws `task.no_such_node` for an unknown name. */

@@ -1,6 +1,6 @@
 /** Copies the output of ended tasks from their keepers, so that this machine can print it offline. */
 
-import { type Logger, type TaskId, toCodedError } from '../../../base/index.ts'
+import { CodedError, type Logger, type TaskId, toCodedError } from '../../../base/index.ts'
 import {
   CORE_CALLS,
   type EventCallback,
@@ -66,8 +66,16 @@ export class KeeperOutputCache {
   private async copy({ taskId, keeper }: HandOverRecord): Promise<void> {
     const { logs, forwarding, handOvers } = this.init
     const log = await logs.open(COPIED_LOG_PREFIX + taskId)
-    const keep: EventCallback<LogEvent> = async (event) =>
-      void (await (event.type === 'output' ? log.append(event.stream, event.chunk) : log.skip(event.bytes)))
+    const keep: EventCallback<LogEvent> = async (event) => {
+      if (event.type !== 'output') return log.skip(event.bytes)
+      if (await log.append(event.stream, event.chunk)) return
+      // A gap would stay in the copy, although the keeper has the output. The next sync starts over.
+      await this.remove([taskId])
+      throw new CodedError('store.write_failed', {
+        path: `the output of task ${taskId}`,
+        reason: 'the disk did not accept it',
+      })
+    }
     const asked = [taskId, { follow: false, tail: { from: log.end } }, keep, new AbortController().signal]
     const output = await forwarding.callAt(keeper.peer, CORE_CALLS.logs, asked).then(
       () => 'copied' as const,
