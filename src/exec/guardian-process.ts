@@ -27,6 +27,8 @@ const FLAGS = ['--max-semi-space-size=1']
 const SILENT_PINGS_MAX = 20
 /** The same while the machine stands still for lack of memory (5 min). That passes when the kernel kills one task, and the others can go on. */
 const STALLED_PINGS_MAX = 600
+/** Further pings (2 min) for a guardian that starts. It has no deadlines yet, and a machine that has just booted can be very slow. */
+const STARTING_PINGS = 240
 const PING_MS = 500
 /** Timeout for the guardian to exit. An idle guardian exits within milliseconds after its pipe closes. */
 const LEAVE_MS = 10_000
@@ -112,8 +114,9 @@ export class GuardianProcess {
     init: GuardianProcessInit,
     prefix: readonly string[],
   ): Promise<GuardianProcess> {
-    return new GuardianProcess(linkToChild(await spawnGuardian(init, prefix), init.logger), init).ready
-      .promise
+    const guardian = new GuardianProcess(linkToChild(await spawnGuardian(init, prefix), init.logger), init)
+    guardian.silentPings = -STARTING_PINGS
+    return guardian.ready.promise
   }
 
   /** Reconnects to the guardians left running by earlier runs of the node. Kills any that hang or use an unknown protocol. */
