@@ -19,8 +19,10 @@ import { dirname, join, resolve } from 'node:path'
 /** Without `O_NONBLOCK`, opening a named pipe would wait for a writer. */
 const OPEN_FLAGS = constants.O_RDONLY | constants.O_NONBLOCK
 
-/** Some network and FUSE file systems cannot sync a folder, and a folder may be writable without being readable. */
-const FOLDER_REFUSALS = ['EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF', 'EACCES', 'EPERM']
+/** Some network and FUSE file systems cannot sync. Refusing to write there would make nothing safer. */
+const UNSUPPORTED = ['EINVAL', 'ENOTSUP', 'ENOSYS']
+/** A folder may be writable without being readable. */
+const FOLDER_REFUSALS = ['EBADF', 'EACCES', 'EPERM']
 
 /** Syncs the content of a file, or the entries of a folder. */
 export async function syncPath(path: string): Promise<void> {
@@ -54,8 +56,10 @@ export async function syncTree(root: string): Promise<void> {
   await syncPath(root)
 }
 
-const isUnsyncable = (path: string, cause: unknown): boolean =>
-  FOLDER_REFUSALS.includes((cause as NodeJS.ErrnoException).code ?? '') && !statSync(path).isFile()
+function isUnsyncable(path: string, cause: unknown): boolean {
+  const { code = '' } = cause as NodeJS.ErrnoException
+  return UNSUPPORTED.includes(code) || (FOLDER_REFUSALS.includes(code) && !statSync(path).isFile())
+}
 
 /** Creates or replaces a file. A power cut leaves the old or the new content, and the new one once this has returned. */
 export function replaceFileSync(path: string, content: string | Uint8Array, mode = 0o666): void {

@@ -5,6 +5,7 @@ import { constants, existsSync, lstatSync, mkdirSync, renameSync, writeFileSync 
 import { cp } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { syncPathSync } from '../../../../os/index.ts'
 import {
   areNested,
   decodeManifest,
@@ -418,7 +419,8 @@ export class Downloads {
         if (bytes && !request.mayOverlap && bytes.length < now.size + entry.size - seen.size)
           deduplicated.push(path)
         if (bytes === undefined || bytes.length === entry.size) continue
-        writeFileSync(`${staging.folder}.merged`, bytes, { mode: lstatSync(staged).mode, flush: true })
+        writeFileSync(`${staging.folder}.merged`, bytes, { mode: lstatSync(staged).mode })
+        syncPathSync(`${staging.folder}.merged`)
         renameSync(`${staging.folder}.merged`, staged)
         merged.push(path)
       }
