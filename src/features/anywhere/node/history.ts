@@ -8,6 +8,7 @@ import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import type { Logger } from '../../../base/index.ts'
 import { type AgeMeter, LIMITS, type TaskId } from '../../../base/index.ts'
 import { type TaskQuery, type TaskView, taskSchema } from '../../../node/control/index.ts'
+import { syncPath } from '../../../os/index.ts'
 import {
   abridgeTaskView,
   matchesTaskQuery,
@@ -17,7 +18,6 @@ import {
   splitSearchWords,
   type TaskPageSlice,
 } from '../listing.ts'
-import { syncPath } from '../../../os/index.ts'
 
 /** A row's key is its submission time in ms times this factor, plus a serial number. Every index is then sorted by submission time. */
 const KEYS_PER_MS = 4096

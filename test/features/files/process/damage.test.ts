@@ -3,7 +3,11 @@ import { globSync, lstatSync, readFileSync, rmSync, truncateSync, utimesSync, wr
 import { join } from 'node:path'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
+import { exitCodeOfTask } from '../../../../src/cli/exit-code.ts'
+import { formatDownloadSummary } from '../../../../src/cli/render/files.ts'
+import { KeeperFiles } from '../../../../src/features/files/node/keeper-files.ts'
 import { TransferredTreeRecord } from '../../../../src/features/files/process/transfer/placed.ts'
+import type { TaskView } from '../../../../src/node/control/index.ts'
 import { type Begun, Household } from './household.ts'
 import { write } from './support.ts'
 
@@ -176,6 +180,21 @@ test('a result that is damaged at its keeper replaces nothing', async () => {
   mesh.restart('nas')
   expect((await fetchFromKeeper(task))?.home.beside).toMatchObject(DAMAGED_ROWS)
   expect([read('results.csv'), read('model.pt')]).toEqual([ROWS, MODEL])
+})
+
+test('results that a keeper has reported and no longer has are named, and fail `wait`', async () => {
+  const taskId = await runBehindKeeper(train)
+  const files = new KeeperFiles({ client: { call: mesh.call.bind(mesh, 'desk') } } as never)
+  const viewWith = (beside: unknown) =>
+    ({
+      taskId,
+      state: 'completed',
+      folder: { home: { state: 'home', files: 1, bytes: 1, names: ['model.pt'], beside } },
+    }) as unknown as TaskView
+  const lost = viewWith(await files.listLost(mesh.folder, viewWith([])))
+  expect([exitCodeOfTask(lost), formatDownloadSummary(lost)]).toEqual([6, undefined])
+  await fetchFromKeeper(taskId)
+  expect(await files.listLost(mesh.folder, viewWith([]))).toEqual([])
 })
 
 test('inputs and results that really hold only NULs are not taken for damage', async () => {

@@ -409,7 +409,7 @@ export class WorkerCopies {
       about: { ...about, folderTimes, ...((hasChmod || entries.length + deleted.length > 0) && { topMode }) },
       completeUntilMs,
       stays: named,
-      damaged: isInterrupted ? listBlankFiles(folder, entries, before) : [],
+      damaged: isInterrupted ? listBlankFiles(folder, entries, this.recordOf(workspace)) : [],
     })
   }
 
@@ -433,8 +433,9 @@ export class WorkerCopies {
 }
 
 /** The files of an interrupted command of which only the name or the size has reached the disk. */
-function listBlankFiles(folder: string, entries: readonly Entry[], { placed }: CopyBaseline): string[] {
-  const wasFilled = (path: string): boolean => placed.size === 0 || Boolean(placed.get(path)?.size)
+function listBlankFiles(folder: string, entries: readonly Entry[], record: FolderCopyIndex): string[] {
+  const wasFilled = (path: string): boolean =>
+    record.hash === undefined || Boolean(record.find(path)?.local.size)
   return entries
     .filter(isFile)
     .flatMap(({ path, size }) => ((size === 0 ? wasFilled(path) : isBlank(`${folder}/${path}`)) ? path : []))

@@ -283,9 +283,7 @@ export class Snapshots {
     for (const path of last?.snapshot.live ?? []) known.delete(path)
     const isStored = (entry: FileEntry, old = known.get(entry.path)): boolean =>
       (isFile(old) && !old.isOptional && haveSameStamps(old, entry)) ||
-      store.content.isTrusted(entry) ||
-      // If a power cut has hit the user's file instead, the store has the only good copy.
-      (store.content.find(entry) !== undefined && endsInZeros(`${folder}/${entry.path}`))
+      (store.content.find(entry) !== undefined && typeof store.locate(folder, entry) === 'string')
     const files = entries.filter(isFile).filter((entry) => !entry.isOptional)
     const missing = new Set(files.filter((entry) => entry.isFresh || !isStored(entry)))
     const small = pickSmallestWithinBudget(
@@ -305,7 +303,7 @@ export class Snapshots {
       if (!isFile(entry) || !missing.has(entry)) continue
       const from = `${folder}/${entry.path}`
       const isUnchanged = (): boolean =>
-        haveSameStamps(lstatSync(from), entry) || store.locate(folder, entry) !== undefined
+        haveSameStamps(lstatSync(from), entry) || typeof store.locate(folder, entry) === 'object'
       const stored: FileEntry | undefined =
         copied.has(entry) || mayClone
           ? await store.content.copy(entry, from, isUnchanged, !copied.has(entry))

@@ -23,6 +23,7 @@ import {
   isInIdRanges,
 } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
+import { endsInZeros } from '../damage.ts'
 import { escapeIdAsFolderName, listFolderIfExists, readDiskSpace, statIfExists } from '../disk.ts'
 import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
 import { unpackSnapshot } from '../migrations/packs.ts'
@@ -125,11 +126,13 @@ export class FolderSnapshotStore {
     return local && { local, listed: withWorkerFileStamps(local, this.placed.of(folder, [path]).get(path)) }
   }
 
-  /** Finds the content of a file version. @returns its path in the store, else the entry of the user's file if that is unchanged. */
+  /** Finds the content of a file version. @returns its path in the store, or the entry of the user's file if that is unchanged and more reliable. */
   locate(folder: string, entry: FileEntry): string | FileEntry | undefined {
-    const stored = this.content.find(entry)
-    const now = stored === undefined ? this.current(folder, entry.path) : undefined
-    return now && haveSameStamps(now.listed, entry) ? now.local : stored
+    if (this.content.isTrusted(entry)) return this.content.placeOf(entry)
+    const [stored, now] = [this.content.find(entry), this.current(folder, entry.path)]
+    if (now === undefined || !haveSameStamps(now.listed, entry)) return stored
+    // If a power cut has hit the user's file instead, the store has the only good copy.
+    return stored !== undefined && endsInZeros(`${folder}/${entry.path}`) ? stored : now.local
   }
 
   hold(entries: readonly Entry[]): Disposable {
