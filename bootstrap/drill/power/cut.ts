@@ -7,8 +7,8 @@ import { type Household, isWhole } from './household.ts'
 import type { PoweredMachine } from './machine.ts'
 import type { Plan } from './plan.ts'
 
-const POLL_MS = 50
-const HELD_POLL_MS = 5
+const POLL_MS = 100
+const HELD_POLL_MS = 20
 
 interface Outcome {
   readonly isAcknowledged: boolean
@@ -69,7 +69,8 @@ export class Cut {
       () => true,
       () => false,
     )
-    await this.until('the moment of the cut', () => hasEnded || calls.held !== undefined, HELD_POLL_MS)
+    const isDue = () => hasEnded || calls.held !== undefined
+    await Promise.race([succeeds, this.until('the moment of the cut', isDue, HELD_POLL_MS)])
     const isAcknowledged = hasEnded
     if (isAcknowledged) await running
     const victims = this.plan.victims.map((name) => this.machines[name])

@@ -62,7 +62,7 @@ export function drawPlan(seed: number, only?: SceneName): Plan {
     progress: random.float() < 0.75 ? random.float() : undefined,
     commitsJournal: random.float() < 0.6,
     disk: pick(random, ['system', 'external'] as const),
-    smallFiles: random.float() < 0.25 ? random.integer(200, 500) : random.integer(1, 6),
+    smallFiles: random.float() < 0.15 ? random.integer(200, 500) : random.integer(1, 6),
     largeBytes: random.float() < 0.4 ? random.integer(1e6, 6e6) : random.integer(100, 100_000),
     isRepeat: random.float() < 0.3,
   }
