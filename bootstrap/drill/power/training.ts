@@ -27,6 +27,7 @@ if [ $kind = checkpoint ]; then
     mv draft ${CHECKPOINT}
     sync last
   fi
+  echo $name >> train.log
 fi
 await end
 if [ $kind = array ]; then
@@ -50,6 +51,7 @@ export function createProject(cut: Cut): UserFolder {
     ['train.sh', SCRIPT],
     ['model.pt', drawText(random, plan.largeBytes)],
     ['results.csv', `name,digest\nyesterday,${plan.seed}\n`],
+    ['train.log', 'yesterday\n'],
     [CHECKPOINT, `yesterday ${plan.seed}\n`],
     ...drawInputs(random, plan),
   ])
@@ -111,12 +113,12 @@ export class Training {
   }
 
   expectOldOrNew(when: string): void {
-    this.project.expectOldOrNew(when, ...listOrders(this.members).map((order) => this.computeResults(order)))
+    this.project.expectOldOrNew(when, ...this.listVersions(listOrders(this.members)))
   }
 
   expectResults(when: string): void {
     const orders = listOrders(this.members).filter(({ length }) => length === this.members.length)
-    this.project.expectNew(when, ...orders.map((order) => this.computeResults(order)))
+    this.project.expectNew(when, ...this.listVersions(orders))
   }
 
   /** Lets the command end, and checks its results. */
@@ -142,13 +144,22 @@ export class Training {
     return ['--files', '--on', 'desk', '--name', name, ...OPTIONS[kind], '--', ...command]
   }
 
+  /** An attempt with checkpoints may find the line that the last one has logged. */
+  private listVersions(orders: readonly (readonly string[])[]): readonly Files[] {
+    if (this.kind !== 'checkpoint') return orders.map((order) => this.computeResults(order))
+    return this.starts.map((_, at) => {
+      const log = `${this.submitted.get('train.log')}${`${this.name}\n`.repeat(at + 1)}`
+      return new Map([...this.computeResults(this.members), [CHECKPOINT, this.checkpoint], ['train.log', log]])
+    })
+  }
+
   /** What these members make, if their results arrive in this order. */
   private computeResults(members: readonly string[]): Files {
     const { name, kind, submitted } = this
     const inputs = [...submitted.keys()].filter((path) => path.startsWith('in/')).sort()
     const read = kind === 'array' ? inputs : [...inputs, 'model.pt', 'results.csv']
     const seen = digest(read.map((path) => submitted.get(path)).join(''))
-    const results = new Map(kind === 'checkpoint' ? [[CHECKPOINT, this.checkpoint]] : [])
+    const results = new Map<string, string>()
     let table = submitted.get('results.csv') ?? ''
     for (const member of members) {
       const row = `${name}${member && `-${member}`},${seen}`
