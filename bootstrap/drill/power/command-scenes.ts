@@ -23,7 +23,7 @@ export const cutCopy = (direction: 'out' | 'in') => async (cut: Cut) => {
     target.expectNew('after the earlier copy', source.files)
   }
   source.save([...drawInputs(random, plan), ['new/folder/notes', drawText(random, 100)]])
-  const { isAcknowledged, succeeds } = await cut.interrupt(15 + 3 * plan.smallFiles, copy)
+  const { isAcknowledged, succeeds } = await cut.interrupt(25 + 3 * plan.smallFiles, copy)
   if (isAcknowledged) target.expectNew('after the cut', source.files)
   else target.expectOldOrNew('after the cut', source.files)
   await cut.switchAllOn()

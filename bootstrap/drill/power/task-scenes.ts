@@ -23,7 +23,7 @@ export async function cutUpload(cut: Cut, project: UserFolder): Promise<void> {
   const { keeper, smallFiles } = cut.plan
   const task = new Training(cut, project, 'train')
   const edit = cut.random.float() < 0.5 ? drawText(cut.random, 100) : undefined
-  const { isAcknowledged, succeeds } = await cut.interrupt(100 + 3 * smallFiles, async () => {
+  const { isAcknowledged, succeeds } = await cut.interrupt(120 + 4 * smallFiles, async () => {
     await task.submit()
     // After this edit, only the snapshot has the submitted version.
     if (edit !== undefined && cut.moment === undefined) project.save([['in/0', edit]])
@@ -39,7 +39,7 @@ export async function cutUpload(cut: Cut, project: UserFolder): Promise<void> {
 export async function cutCheckpoint(cut: Cut, project: UserFolder): Promise<void> {
   const task = await start(cut, new Training(cut, project, 'train', 'checkpoint'))
   const [older, newer] = [digest(project.files.get(CHECKPOINT)), digest(task.checkpoint)]
-  const { isAcknowledged } = await cut.interrupt(20, () => {
+  const { isAcknowledged } = await cut.interrupt(cut.victim.name === cut.plan.keeper ? 30 : 8, () => {
     task.allow('save')
     return untilTask(cut, task, cut.plan.keeper, 'has a checkpoint', ({ folder }) => !!folder?.checkpoint)
   })
@@ -58,7 +58,7 @@ export async function cutEnd(cut: Cut, project: UserFolder): Promise<void> {
   const task = await start(cut, new Training(cut, project, 'train'))
   if (keeper !== 'laptop') cut.machines.laptop.signalAll('SIGSTOP')
   const awaitsFiles = cut.plan.progress !== undefined || cut.plan.seed % 4 < 2
-  const { isAcknowledged } = await cut.interrupt((cut.victim.name === keeper ? 80 : 25) + 2 * smallFiles, () => {
+  const { isAcknowledged } = await cut.interrupt((cut.victim.name === keeper ? 100 : 30) + 3 * smallFiles, () => {
     task.allow('end')
     const isDone = (view: TaskDetailView) => isCompleted(view) && (!awaitsFiles || hasResults(view))
     return untilTask(cut, task, keeper, 'is completed', isDone)
@@ -72,7 +72,7 @@ export async function cutEnd(cut: Cut, project: UserFolder): Promise<void> {
 
 export const cutDownload = (kind: 'plain' | 'array') => async (cut: Cut, project: UserFolder) => {
   const task = await start(cut, new Training(cut, project, 'train', kind))
-  const usualCalls = (kind === 'array' ? 3 : 1) * (85 + 4 * cut.plan.smallFiles)
+  const usualCalls = (kind === 'array' ? 3 : 1) * (120 + 6 * cut.plan.smallFiles)
   const { isAcknowledged } = await cut.interrupt(usualCalls, () => {
     task.allow('end')
     return task.type('wait', present(task.id, 'the id'))
@@ -87,7 +87,7 @@ export const cutDownload = (kind: 'plain' | 'array') => async (cut: Cut, project
 export async function cutRun(cut: Cut, project: UserFolder): Promise<void> {
   const task = new Training(cut, project, 'train')
   task.allow('end')
-  const { isAcknowledged, succeeds } = await cut.interrupt(90 + 4 * cut.plan.smallFiles, () => task.run())
+  const { isAcknowledged, succeeds } = await cut.interrupt(130 + 6 * cut.plan.smallFiles, () => task.run())
   if (isAcknowledged) task.expectResults('after the cut')
   else task.expectOldOrNew('after the cut')
   await cut.switchAllOn()

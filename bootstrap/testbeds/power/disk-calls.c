@@ -74,5 +74,7 @@ WRAP(ssize_t, write, (int file, const void *data, size_t size), (file, data, siz
 WRAP(ssize_t, writev, (int file, const struct iovec *parts, int count), (file, parts, count), count_file("write", file))
 WRAP(ssize_t, pwrite64, (int file, const void *data, size_t size, off64_t at), (file, data, size, at), count_file("write", file))
 WRAP(int, rename, (const char *from, const char *to), (from, to), count_path("rename to", to))
+WRAP(int, renameat2, (int from_at, const char *from, int to_at, const char *to, unsigned flags), (from_at, from, to_at, to, flags),
+     count_path("rename to", to))
 WRAP(int, link, (const char *from, const char *to), (from, to), count_path("link to", to))
 WRAP(int, unlink, (const char *path), (path), count_path("unlink", path))
