@@ -58,11 +58,14 @@ export async function cutEnd(cut: Cut, project: UserFolder): Promise<void> {
   const task = await start(cut, new Training(cut, project, 'train'))
   if (keeper !== 'laptop') cut.machines.laptop.signalAll('SIGSTOP')
   const awaitsFiles = cut.plan.progress !== undefined || cut.plan.seed % 4 < 2
-  const { isAcknowledged } = await cut.interrupt((cut.victim.name === keeper ? 100 : 30) + 3 * smallFiles, () => {
-    task.allow('end')
-    const isDone = (view: TaskDetailView) => isCompleted(view) && (!awaitsFiles || hasResults(view))
-    return untilTask(cut, task, keeper, 'is completed', isDone)
-  })
+  const { isAcknowledged } = await cut.interrupt(
+    (cut.victim.name === keeper ? 100 : 30) + 3 * smallFiles,
+    () => {
+      task.allow('end')
+      const isDone = (view: TaskDetailView) => isCompleted(view) && (!awaitsFiles || hasResults(view))
+      return untilTask(cut, task, keeper, 'is completed', isDone)
+    },
+  )
   task.expectOldOrNew('after the cut')
   await cut.switchAllOn()
   await task.finish()

@@ -149,7 +149,11 @@ export class Training {
     if (this.kind !== 'checkpoint') return orders.map((order) => this.computeResults(order))
     return this.starts.map((_, at) => {
       const log = `${this.submitted.get('train.log')}${`${this.name}\n`.repeat(at + 1)}`
-      return new Map([...this.computeResults(this.members), [CHECKPOINT, this.checkpoint], ['train.log', log]])
+      return new Map([
+        ...this.computeResults(this.members),
+        [CHECKPOINT, this.checkpoint],
+        ['train.log', log],
+      ])
     })
   }
 

@@ -217,6 +217,20 @@ test('a table that an interrupted command has lost does not replace the one at h
   expect(read('results.csv')).toBe(ROWS)
 })
 
+test('texts of an interrupted command lose the NULs of their unsynced lines, and binary files keep theirs', async () => {
+  write(mesh.folder, { progress: 'step 1\n' })
+  const begun = await mesh.begin('attic', await mesh.submit())
+  const texts = { 'results.csv': `${ROWS}2,0.4\n`, 'new.log': 'half a li', progress: 'step 1\n' }
+  const binaries = { 'black.pgm': 'P5 400 250 255\n', 'utf-16.txt': 'a\0\n', 'model.pt': MODEL }
+  const nuls = '\0'.repeat(100_000)
+  for (const [path, start] of Object.entries({ ...texts, ...binaries }))
+    write(begun.folder, { [path]: start + nuls })
+  await mesh.reboot('attic')
+  expect((await mesh.fetch(begun)).beside).toEqual([])
+  for (const [path, text] of Object.entries(texts)) expect(read(path)).toBe(text)
+  for (const [path, start] of Object.entries(binaries)) expect(read(path)).toBe(start + nuls)
+})
+
 test('a checkpoint that is damaged on its worker does not replace the stored one', async () => {
   const begun = await mesh.begin('attic', await mesh.submit())
   write(begun.folder, { 'ckpt/last.pt': MODEL })

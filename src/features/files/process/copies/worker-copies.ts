@@ -58,6 +58,7 @@ import { readKeptPaths, syncFolderCopy, writeKeptPaths } from './fill.ts'
 import { findDamagedResults, HeldResults } from './held-results.ts'
 import type { TaskFileStorage } from './kept-files.ts'
 import { LocalFilePreloader, saveFileForReuse } from './local-content.ts'
+import { trimLostAppends } from './lost-appends.ts'
 import { LOG_FILE_PATTERN, restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
 import { restoreResultsToCopy } from './returned.ts'
 import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
@@ -368,12 +369,9 @@ export class WorkerCopies {
     const { ctimeMs, mtimeMs } = lstatSync(workspace.folder)
     const hasChmod = ctimeMs !== mtimeMs && ctimeMs > (before.beganMs ?? ctimeMs)
     const topMode = readTopMode(workspace.folder)
-    const { entries, deleted, stays, folderTimes } = collectResults(
-      workspace.folder,
-      before.placed,
-      folder,
-      before,
-    )
+    const collected = collectResults(workspace.folder, before.placed, folder, before)
+    const { deleted, stays, folderTimes } = collected
+    const entries = isInterrupted ? trimLostAppends(folder, collected.entries, before) : collected.entries
     const left = stays.filter(({ because }) => because === 'leads_out' || because === 'too_deep')
     const { keep, kept } = readKeptPaths(workspace)
     if (left.length > 0) writeKeptPaths(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
