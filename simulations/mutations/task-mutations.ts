@@ -286,8 +286,8 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/node/worker/finished-offers.ts',
-          find: '    this.keys.set(key, finished)\n',
-          replace: '    if (this.keys.size > 0) this.keys.set(key, finished)\n',
+          find: '    this.keys.set(key, { ...finished, addedAt: now })\n',
+          replace: '    if (this.keys.size > 0) this.keys.set(key, { ...finished, addedAt: now })\n',
         },
       ],
       scenarios: ['tasks'],
