@@ -8,7 +8,7 @@ import { tryOrUndefined } from '../../base/index.ts'
 const FUSE = 0x65735546
 
 /** @returns false if the call has failed, or this system or file system lacks it. */
-export type DiskSync = (path: string) => Promise<boolean>
+type DiskSync = (path: string) => Promise<boolean>
 
 export function loadDiskSync(): DiskSync {
   const syncfs = tryOrUndefined(() => promisify(koffi.load(null).func('syncfs', 'int', ['int']).async))

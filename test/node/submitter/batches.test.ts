@@ -194,7 +194,7 @@ describe('--array', () => {
     const task = submit('fail 1', array(3, 2))
     expect(() => {
       for (;;) submit('sleep 1', { after: [endOf(task)] })
-    }).toThrow('256')
+    }).toThrow('unfinished tasks')
     expect((await scene.finish(task)).error).toContain('3 of 3')
     expect(allSpans()).toHaveLength(3)
   })
