@@ -13,6 +13,11 @@ export function exitCodeOfSignal(signal: string): number {
   return EXIT_SIGNAL_BASE + (constants.signals[signal as NodeJS.Signals] ?? 0)
 }
 
+export const exitCodeOfDamage = (folder: TaskView['folder']): number | undefined =>
+  folder?.home?.beside.some(({ because }) => because === 'damaged')
+    ? new CodedError('files.damaged').exitCode
+    : undefined
+
 type End = Pick<TaskView, 'state' | 'reason' | 'exitCode' | 'signal' | 'errorCode' | 'folder'>
 
 /**
@@ -27,9 +32,7 @@ export function exitCodeOfTask({ state, reason, exitCode, signal, errorCode, fol
   const missing = folder?.home?.state === 'waiting' ? (folder.home.error?.code ?? atKeeper) : ofMembers
   if (state === 'completed' && missing !== undefined)
     return isErrorCode(missing) ? new CodedError(missing).exitCode : EXIT_FAILED
-  if (state === 'completed' && folder?.home?.beside.some(({ because }) => because === 'damaged'))
-    return new CodedError('files.damaged').exitCode
-  if (state === 'completed') return exitCode ?? 0
+  if (state === 'completed') return exitCodeOfDamage(folder) ?? exitCode ?? 0
   // Like a shell: 127 for a program that does not exist, and 126 for one that cannot be started.
   if (reason === 'cannot_start' && errorCode !== undefined && isErrorCode(errorCode))
     return new CodedError(errorCode).exitCode

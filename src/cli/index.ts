@@ -22,7 +22,7 @@ export { canPromptUser, confirmWithUser } from './confirm.ts'
 export type { CliDeps, StartedNodeHandle } from './deps.ts'
 export { nodeLogPath } from './detached-node.ts'
 export { reportError } from './errors.ts'
-export { EXIT_FAILED, exitCodeOfSignal, exitCodeOfTask } from './exit-code.ts'
+export { EXIT_FAILED, exitCodeOfDamage, exitCodeOfSignal, exitCodeOfTask } from './exit-code.ts'
 export { TransferProgressLine } from './files-line.ts'
 export {
   COMMON_OPTIONS,

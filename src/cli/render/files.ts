@@ -216,7 +216,7 @@ export function conflictRemarks({
     )
   if (damaged.length > 0)
     remarks.unshift(
-      `these results were missing, cut short or filled with NUL bytes, as after a power cut, and have replaced no file here: ${formatTruncatedList(damaged.map(({ as }) => as))}; \`populi retry\` makes them again`,
+      `these results were missing, cut short or filled with NUL bytes, as after a power cut, and have replaced no file here: ${formatTruncatedList(damaged.map(({ as }) => as))}; \`populi cp TASK:PATH FOLDER/\` fetches what the worker still has, and \`populi retry\` makes them again`,
     )
   if (collisions.length > 0)
     remarks.push(

@@ -5,6 +5,7 @@ import {
   addCommand,
   type Cli,
   checkNodeSupportsOptions,
+  exitCodeOfDamage,
   parseAttemptOption,
   reportError,
   TransferProgressLine,
@@ -178,6 +179,7 @@ async function sayResults(
   if (folder === undefined) throw new CodedError('task.files_absent', { taskId: id })
   if (get && (task.array ? folder.unfetched !== undefined : folder.home?.state !== 'home'))
     cli.exitCode = EXIT_NOT_NOW
+  else if (get) cli.exitCode = exitCodeOfDamage(folder) ?? cli.exitCode
   if (cli.json) return cli.answer(task, () => '')
   const remarks = [
     formatPathsKeptOnWorker(task, true) ?? [],

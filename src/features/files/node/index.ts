@@ -226,6 +226,7 @@ function serveTaskFiles(
       submitter,
       clock,
       lacksSharing,
+      requireKeptResults: (...asked) => keeperFiles.requireResults(...asked),
       catchUpKept: (folder) => keeperFiles.catchUp(folder),
     }),
     keeperOf: (task) => keeperFiles.offered().get(task as TaskId),

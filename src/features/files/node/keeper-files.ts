@@ -123,13 +123,25 @@ export class KeeperFiles {
     return { home: all, makers }
   }
 
-  /** After a download: the files that the keeper has reported for a task, and has lost. Before version 0.5, a power cut could do that. */
+  /** The files that a keeper has reported for a task, and that are not in the result log here. Before version 0.5, a power cut could do that. */
   async listLost(folder: string, task: TaskView): Promise<DownloadState['beside']> {
     const { state, names = [] } = task.folder?.home ?? {}
     if (task.state !== 'completed' || task.array || task.members || state !== 'home' || names.length === 0)
       return []
     if (await this.init.client.call('hasResult', { folder, task: Number(task.taskId) })) return []
     return names.map((path) => ({ path, as: path, because: 'damaged', task: task.taskId }))
+  }
+
+  /** On the keeper: a task must not take older files for the results of its `--after`. @throws CodedError `files.damaged` */
+  async requireResults(folder: string, before: readonly TaskView[]): Promise<void> {
+    for (const task of before.filter((one) => this.isSnapshot(folder) && one.folder?.path === folder)) {
+      const [lost] = await this.listLost(folder, task)
+      if (lost)
+        throw new CodedError('files.damaged', {
+          what: `${lost.path} of task ${task.taskId}`,
+          node: 'its keeper',
+        })
+    }
   }
 
   /** On the keeper: whether `receive` created this folder for a snapshot. */

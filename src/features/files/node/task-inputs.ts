@@ -13,6 +13,7 @@ import { readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../t
 import { formatPathsByCause } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import { warnAboutLeftFiles } from './earlier-tasks.ts'
+import type { KeeperFiles } from './keeper-files.ts'
 import type { ServeAnswer } from './messages.ts'
 import { resultsIdOf, taskIdFromResultsId } from './results-id.ts'
 
@@ -25,6 +26,7 @@ interface TaskInputsInit {
   readonly scheduler: Scheduler
   readonly clock: Clock
   readonly lacksSharing: (peer: PeerId) => boolean
+  readonly requireKeptResults: KeeperFiles['requireResults']
   /** Downloads the folder's results from keepers. @returns the tasks whose keeper is out of reach. */
   readonly catchUpKept: (folder: string) => Promise<readonly string[]>
 }
@@ -43,20 +45,18 @@ export class TaskInputs {
     const { partOf, work, folder, attempt, earlier, starts } = record
     await Promise.all(ended.map((execution) => this.untilReported(execution)))
     const lacking = [...(await this.awaitResults(record)), ...(await catchUpKept(folder?.path ?? ''))]
+    const before = (folder?.after ?? [])
+      .flatMap(([id]) => submitter.get(`${id}` as TaskId)?.task.record ?? [])
+      .map((one) => buildTaskView(one))
+    await this.init.requireKeptResults(folder?.path ?? '', before)
     const round = readGroupRankInfo(work)?.members[0]?.taskId
     const {
       warnings = [],
       newer = [],
       ...served
     } = await client.serve({ kind: 'sent', task, partOf: partOf ?? folder?.snapshot, round, reader: worker })
-    const before = (folder?.after ?? []).flatMap(
-      ([id]) => submitter.get(`${id}` as TaskId)?.task.record ?? [],
-    )
     warnings.push(
-      ...warnAboutLeftFiles(
-        before.map((one) => buildTaskView(one)),
-        folder?.path,
-      ),
+      ...warnAboutLeftFiles(before, folder?.path),
       ...formatPathsByCause({
         'the command starts without the results of these earlier tasks, which are on another machine':
           lacking,

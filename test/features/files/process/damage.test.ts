@@ -197,6 +197,47 @@ test('results that a keeper has reported and no longer has are named, and fail `
   expect(await files.listLost(mesh.folder, viewWith([]))).toEqual([])
 })
 
+/** The results have come home, and have then lost their content but not their times. The result log is gone too. */
+async function damageResultsAtHome() {
+  await mesh.run('attic', (copy) => {
+    train(copy)
+    for (const name of ['model.pt', 'results.csv']) utimesSync(join(copy, name), 5000, 5000)
+  })
+  for (const path of find('desk/{content/*/*,newest/*/manifest}')) utimesSync(path, 1, 1)
+  for (const path of find('desk/results.db*')) rmSync(path)
+  zero('project/model.pt')
+  truncateSync(join(mesh.folder, 'results.csv'))
+  for (const path of find('project/{model.pt,results.csv}')) utimesSync(path, 5000, 5000)
+  mesh.restart('desk')
+}
+
+test('results that are damaged at home are restored from the store', async () => {
+  await damageResultsAtHome()
+  expect((await mesh.submit()).warnings).toEqual([expect.stringContaining('model.pt, results.csv')])
+  expect([read('model.pt'), read('results.csv')]).toEqual([MODEL, `${ROWS}2,0.4\n`])
+})
+
+test('without a good copy, they are not uploaded until the user has replaced them', async () => {
+  await damageResultsAtHome()
+  zero('desk/content/*/*')
+  await expect(mesh.submit()).rejects.toMatchObject({ code: 'files.damaged_here' })
+  train(mesh.folder)
+  expect((await mesh.submit()).warnings).toBeUndefined()
+})
+
+test('a keeper starts no step without the results of its --after', async () => {
+  const taskId = await runBehindKeeper(train)
+  const { folder: path } = await handOver()
+  const files = new KeeperFiles({ client: { call: mesh.call.bind(mesh, 'nas') } } as never)
+  const before = [
+    { taskId, state: 'completed', folder: { path, home: { state: 'home', names: ['model.pt'] } } },
+  ] as never
+  await files.requireResults(path, before)
+  for (const file of find('nas/results.db*')) rmSync(file)
+  mesh.restart('nas')
+  await expect(files.requireResults(path, before)).rejects.toMatchObject({ code: 'files.damaged' })
+})
+
 test('inputs and results that really hold only NULs are not taken for damage', async () => {
   write(mesh.folder, { 'zeros.bin': Buffer.alloc(300_000) })
   const task = await runBehindKeeper((copy) => {

@@ -17,10 +17,10 @@ import {
   listHardLinks,
   pickSmallestWithinBudget,
 } from '../../core/index.ts'
-import { endsInZeros } from '../damage.ts'
 import { readTopMode, statIfExists } from '../disk.ts'
 import { readFolderTimes } from '../folder-times.ts'
 import type { StoredFileTree } from '../kept-trees.ts'
+import { repairUnsyncedResults } from '../migrations/unsynced-results.ts'
 import type { FilesOpRequest, ScanRequest, ScanSummary } from '../operations.ts'
 import { compareFileContents, mergeFiles, type SentEntry } from '../placing/versions.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
@@ -73,6 +73,14 @@ export class Snapshots {
       return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: this.orderAfter(last) } })
     const { view, state } = known ?? (await readGitView(folder))
     return await store.turns.run(folder, async () => {
+      const list = (): Entry[] =>
+        scanFolder(folder, also, {
+          alsoIfThere,
+          keep,
+          results: new EarlierResults(store.placed.of(folder), after),
+          git: view,
+        }).entries
+      const restored = request.isDryRun ? [] : repairUnsyncedResults(store, folder, list)
       const placed = store.placed.of(folder)
       const results = new EarlierResults(placed, after)
       // Between tasks, a new ignored file is often made from a result and meant for the next one, as by `cp last.pt best.pt`.
@@ -91,8 +99,8 @@ export class Snapshots {
       const previous = store.newest.find(hashedName(folder)) as Snapshot | undefined
       const causes = {
         ...this.warnAboutReplacedFolders(request, previous),
-        'these results of earlier tasks have NUL bytes in place of their content, as a power cut leaves them; `populi retry` makes them again':
-          this.findZeroedResults(folder, entries, placed),
+        'a power cut had damaged these results of earlier tasks, and they were restored from the store':
+          restored,
         ...findMachineState(folder, entries, placed),
         'git ignores these paths, which were made or changed here since the last task, so they are uploaded only with `--with PATH`':
           newlyIgnored.filter((path) => !named.has(path) && !placed.has(path)),
@@ -113,21 +121,6 @@ export class Snapshots {
         ...(tree ? this.keep(request, tree, causes) : summarize({ entries }, request)),
         leftOut,
       }
-    })
-  }
-
-  /** Up to version 0.4, a result could replace a file before it was on disk. Only the first scan after such a version looks for that. */
-  private findZeroedResults(
-    folder: string,
-    entries: readonly Entry[],
-    placed: PlacedResultsByPath,
-  ): string[] {
-    if (this.store.isNewestTrusted(folder)) return []
-    return entries.filter(isFile).flatMap((entry) => {
-      const [result, here] = [placed.get(entry.path), `${folder}/${entry.path}`]
-      const isDoubted =
-        result && isUneditedResult(result, statIfExists(here)) && !this.store.content.isTrusted(entry)
-      return isDoubted && endsInZeros(here) ? entry.path : []
     })
   }
 
