@@ -4,7 +4,7 @@ import type { TaskView } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { mentionEarlierResults, RECENT_HOURS } from '../earlier-results.ts'
-import { exitCodeOfTask } from '../exit-code.ts'
+import { exitCodeOfTask, exitCodeOfDamage } from '../exit-code.ts'
 import { conflictRemarks, formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
 import { formatTruncatedList } from '../render/index.ts'
 import { formatLeftoverProcesses, formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
@@ -133,7 +133,7 @@ async function listEarlierRemarks(cli: Cli, last: TaskView, told: readonly TaskI
     const conflict =
       beside.length === 0 || atUnixMs < last.createdUnixMs
         ? []
-        : `its results have not replaced your files, and lie beside them: ${formatTruncatedList(beside.map(({ as }) => as))}; \`populi wait ${step.taskId}\` says why`
+        : `its results ${exitCodeOfDamage(step.folder) ? 'are damaged' : 'have not replaced your files, and lie beside them'}: ${formatTruncatedList(beside.map(({ as }) => as))}; \`populi wait ${step.taskId}\` says why`
     return [conflict, once, warnings.filter((one) => !last.folder?.warnings?.includes(one)).map(printable)]
       .flat()
       .map((remark) => `about the earlier task ${step.taskId}: ${remark}`)

@@ -164,7 +164,14 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
       : { ...asked, node: earlier.node, folder: { ...asked.folder, home: earlier.home } }
   await sayResults(cli, task, options)
   const { state, files = 0, atUnixMs = begunMs } = task.folder?.home ?? {}
-  if (get && !cli.json && state === 'home' && files > 0 && atUnixMs < begunMs)
+  if (
+    get &&
+    !cli.json &&
+    state === 'home' &&
+    files > 0 &&
+    atUnixMs < begunMs &&
+    !exitCodeOfDamage(task.folder)
+  )
     await cli.say(
       `populi: that was before this command; ${task.node ?? 'a worker'} keeps results only until they are downloaded, but \`populi files ${id} --to FOLDER\` copies them from this machine's store\n`,
     )
