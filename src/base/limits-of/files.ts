@@ -10,6 +10,8 @@ export const FILES_LIMITS = {
   singleSyncsMax: 512,
   /** Syncs of one batch that run at a time. The others wait. */
   concurrentSyncsMax: 16,
+  /** The inputs of `populi run` and of array members are synced this long after they were written. A power cut before that costs a comparison. */
+  laterSyncDelayMs: 1000,
   /** Files and folders in one uploaded folder. Above the limit, it is refused with `files.too_many`. */
   folderEntriesMax: 500_000,
   /** A file that changed less than this before a scan is compared by content, because some file systems keep times in steps of two seconds. */

@@ -24,6 +24,7 @@ export class WriteBarrier {
   private batch = new Set<string>()
   /** The files that await their seal, each with the batch of its latest version. */
   private readonly unsealed = new Map<string, ReadonlySet<string>>()
+  private timer: NodeJS.Timeout | undefined
   private last: Promise<void> | undefined
 
   /** Adds `root`, the `paths` below it and the folders between them. For a path that was deleted, the folders record that. */
@@ -45,6 +46,8 @@ export class WriteBarrier {
 
   /** Resolves when everything that was added so far is on disk. @throws CodedError `files.disk_full`, `files.unwritable` */
   async sync(): Promise<void> {
+    clearTimeout(this.timer)
+    this.timer = undefined
     const { batch } = this
     this.batch = new Set()
     const done = this.write(batch, this.last)
@@ -52,6 +55,11 @@ export class WriteBarrier {
     await done.finally(() => {
       if (this.last === done) this.last = undefined
     })
+  }
+
+  /** Syncs after a delay, so that a short command does not compete with it for the disk, and array members share one batch. */
+  syncLater(onFailure: () => void = () => undefined): void {
+    this.timer ??= setTimeout(() => this.sync().catch(onFailure), LIMITS.laterSyncDelayMs).unref()
   }
 
   private async write(batch: ReadonlySet<string>, earlier: Promise<void> | undefined): Promise<void> {

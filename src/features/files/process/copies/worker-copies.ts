@@ -117,7 +117,7 @@ export class WorkerCopies {
       rmSync(workspace.stateFile('filling'))
       this.workspaces.addState(workspace, record.barrier)
       // After a failure, the record is read again without its seal.
-      if (syncsLater) record.barrier.sync().catch(() => this.dropRecord(workspace.place))
+      if (syncsLater) record.barrier.syncLater(() => this.dropRecord(workspace.place))
       else await record.barrier.sync()
       const lost =
         'the files of the attempt before could not be put back, so this one has only its checkpoints'
@@ -205,6 +205,7 @@ export class WorkerCopies {
     const hasOnlyTopMode = about?.topMode !== undefined && entries.length + deleted.length === 0
     if (hasOnlyTopMode || entries.length + deleted.length > 0) await this.held.sync(execution, held)
     if (workspace && isInterrupted) {
+      await this.barriers.get(workspace.place)?.sync()
       // Breaks the seal: a write of the command may have reached the disk without the new stamps of its file.
       setOwnMtime(workspace.record, Date.now())
       this.dropRecord(workspace.place)
