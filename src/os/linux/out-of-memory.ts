@@ -18,9 +18,11 @@ export function setOomScoreAdj(pid: number | 'self', value: number): void {
 export const readSwapKib = (): number =>
   Number(/^SwapTotal:\s*(\d+)/m.exec(readKernelFile('/proc/meminfo'))?.[1] ?? 0)
 
-/** A standstill of 10 s raises the average over a minute to 15 %. After one of a minute, the average stays above this for 110 s. */
+/** A standstill of 10 s raises the average over a minute to 15 %. After one of a minute, the average over five stays above this for three minutes. */
 const STALLED_PERCENT_MIN = 10
 
 /** Whether all programs of the machine have lately stood still and waited for memory. False on a kernel that does not measure it. */
 export const hasStalledForMemory = (pressure = readKernelFile('/proc/pressure/memory')): boolean =>
-  Number(/^full .*avg60=(\S+)/m.exec(pressure)?.[1]) >= STALLED_PERCENT_MIN
+  (/^full .*avg60=(\S+) avg300=(\S+)/m.exec(pressure) ?? [])
+    .slice(1)
+    .some((percent) => Number(percent) >= STALLED_PERCENT_MIN)
