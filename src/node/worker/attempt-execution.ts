@@ -102,6 +102,7 @@ export class AttemptExecution {
   private fetching: AbortController | undefined
   private image: ResolvedImage | undefined
   private readonly cleanUps: Promise<void>[] = []
+  private reported: Promise<void> | undefined
   private readonly prepared: ReturnType<PrestartHook>[] = []
   private seat: WorkerGroupRank | undefined
   private started: Promise<void> = Promise.resolve()
@@ -127,10 +128,11 @@ export class AttemptExecution {
     return this.execution !== undefined
   }
 
-  /** Resolves when the execution has ended and its result files are stored. */
+  /** Resolves when the execution has ended and its result files and artifacts are stored. */
   get over(): Promise<unknown> {
     const ended: Promise<unknown> = this.execution?.ended ?? Promise.resolve()
-    return this.files?.over ?? this.endHeld?.then(() => ended) ?? ended
+    const collected = this.files?.over ?? this.endHeld?.then(() => ended) ?? ended
+    return collected.then(() => this.reported)
   }
 
   /** Starts the execution, unless its leases are nearly over. */
@@ -309,7 +311,7 @@ export class AttemptExecution {
   private reportAfterCleanUp(outcome: Outcome): void {
     this.cleanUp()
     if (this.cleanUps.length === 0) this.init.onEnded(outcome)
-    else void Promise.all(this.cleanUps).then(() => this.init.onEnded(outcome))
+    else this.reported = Promise.all(this.cleanUps).then(() => this.init.onEnded(outcome))
   }
 
   /** Saves the files that the command had produced before this node stopped. */
