@@ -24,6 +24,7 @@ const FINAL_STOP_CAUSES: ReadonlySet<StopCause | 'stopped'> = new Set([
 /** Folder copy errors that would recur on any worker, so trying another worker is pointless. */
 const PERMANENT_FOLDER_ERRORS: ReadonlySet<string> = new Set([
   'files.changed',
+  'files.damaged',
   'files.forgotten',
   'files.same_name',
   'files.unreadable',
