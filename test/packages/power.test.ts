@@ -7,7 +7,7 @@ import { cp, mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest'
-import { EMULATED_MS, VirtualMachine, SLOWLY } from './support/virtual-machine.ts'
+import { EMULATED_MS, SLOWLY, VirtualMachine } from './support/virtual-machine.ts'
 
 const run = promisify(execFile)
 
