@@ -14,18 +14,13 @@ interface HandOverBegun extends OfTask {
   readonly isKeeperRequired: boolean
 }
 
-/** The user has asked to cancel the task before its keeper had answered. */
-interface HandOverWithdrawn extends OfTask {
-  readonly type: 'hand-over-withdrawn'
-}
-
 /** The disk contains this state of the record. Each process reports the records that it finds. */
 interface HandOverRecorded extends OfTask {
   readonly type: 'hand-over-noted'
   readonly state: HandOverRecord['state'] | 'removed'
 }
 
-export type HandOverFact = HandOverBegun | HandOverWithdrawn | HandOverRecorded
+export type HandOverFact = HandOverBegun | HandOverRecorded
 
 export const isHandOver = (fact: { readonly type: string }): fact is HandOverFact =>
   fact.type.startsWith('hand-over-')
@@ -34,8 +29,6 @@ export function describeHandOver(fact: HandOverFact): string {
   switch (fact.type) {
     case 'hand-over-begun':
       return `begins to hand task ${fact.task} over`
-    case 'hand-over-withdrawn':
-      return `withdraws task ${fact.task}`
     case 'hand-over-noted':
       return `the note of task ${fact.task} is ${fact.state}`
   }

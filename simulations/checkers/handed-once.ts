@@ -32,7 +32,6 @@ export class HandedOnce implements Checker {
     if (observation.type === 'hand-over-noted') this.noted(observation)
     else if (observation.type === 'task-recorded') this.recorded(observation)
     else if (observation.type === 'hand-over-begun') this.update(observation.task, { begun: observation })
-    else if (observation.type === 'hand-over-withdrawn') this.update(observation.task, { isWithdrawn: true })
     else if (observation.type === 'life-began') this.restarted(observation.node)
     else if (observation.type === 'phase' && observation.phase === 'end') this.ends(observation.atMs)
   }
@@ -56,6 +55,8 @@ export class HandedOnce implements Checker {
     const handed = this.tasks.get(task) ?? { laptop: node, entry: state }
     this.tasks.set(task, handed)
     handed.entry = state === 'removed' ? undefined : state
+    // Only a user's cancel writes this state. It takes effect once it is on disk, even if a crash keeps the answer from the user.
+    if (state === 'withdrawn') handed.isWithdrawn = true
     if (state === 'kept' && (handed.journal?.node ?? node) === node)
       this.report(`task ${task} counts as kept, but no keeper has it in its journal`, node, atMs)
   }

@@ -100,7 +100,6 @@ export class HandOverClient {
         return holder.take(() => holder.running?.submitter.get(task)?.cancel())
       }
       stopRepeating()
-      world.observe({ type: 'hand-over-withdrawn', node: laptop.peer, task })
       const isForced = random.float() < FORCED_PART
       await keeping.handOvers.sync(keeper.peer)
       if (isForced) await keeping.giveUp(task)

@@ -20,7 +20,6 @@ const recorded = (node: PeerId, state: string): ObservedFact => ({
   worker: undefined,
   leaseId: 0,
 })
-const WITHDRAWN: ObservedFact = { type: 'hand-over-withdrawn', ...OF_TASK }
 const RESTART = new Told().begins(ada).observations
 
 function violations(facts: readonly ObservedFact[], isKeeperRequired = false): readonly string[] {
@@ -38,7 +37,7 @@ function violations(facts: readonly ObservedFact[], isKeeperRequired = false): r
 test.each([
   ['taken', [recorded(bob, 'queued'), stored('kept'), recorded(bob, 'completed'), stored('over')]],
   ['refused', [recorded(ada, 'queued'), stored('removed'), recorded(ada, 'completed')]],
-  ['withdrawn', [WITHDRAWN, stored('over')]],
+  ['withdrawn', [stored('withdrawn'), stored('over')]],
 ])('a task that is %s breaks no rule', (_, facts) => {
   expect(violations(facts)).toEqual([])
 })
@@ -54,7 +53,7 @@ test.each([
     [recorded(bob, 'completed'), recorded(bob, 'queued'), recorded(bob, 'completed'), stored('over')],
   ],
   ['counts as kept', [stored('kept'), recorded(bob, 'completed'), stored('over')]],
-  ['was withdrawn, but is still running', [WITHDRAWN, recorded(bob, 'running'), stored('over')]],
+  ['was withdrawn, but is still running', [stored('withdrawn'), recorded(bob, 'running'), stored('over')]],
   ['has a note that is still kept', [recorded(bob, 'completed'), stored('kept')]],
   ['is not known any more', [recorded(bob, 'completed'), ...RESTART]],
   ['was in no journal', [stored('over')]],
