@@ -728,7 +728,12 @@ it('3 real nodes: the files of a sweep that was cancelled offline are named at t
   await untilStarts(2)
   for (const node of [nas, desk]) await node.end('SIGTERM')
   await typed(laptop, 'cancel', sweep)
-  for (const node of [nas, desk]) await node.up()
+  // If desk reported its interrupted member before the cancel had reached nas, the sweep would have failed by then.
+  await nas.up()
+  await untilTask(nas, sweep, {
+    runs: expect.arrayContaining([expect.objectContaining({ state: 'cancel_requested' })]),
+  })
+  await desk.up()
   await untilTask(laptop, sweep, { state: 'cancelled' })
 
   const next = await typed(laptop, 'submit', '--files', '--', 'true')
