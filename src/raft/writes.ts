@@ -3,7 +3,9 @@
  * meanwhile go into the next one. A message that depends on the state in memory waits for a write that began after the
  * message was created. If there is nothing to write by then, the message leaves at once.
  */
+
 import { assert } from '../base/index.ts'
+import { isSoleVoter } from './configuration.ts'
 import type { HardState } from './entry.ts'
 import type { RaftMessage } from './messages.ts'
 import type { ReadyWrite } from './ready.ts'
@@ -35,14 +37,14 @@ export class RaftWriteTracker {
     this.ticks++
   }
 
-  /** Whether the current write has taken a whole election timeout. */
+  /** Whether the current write has taken a whole election timeout, and another voter could lead instead. */
   get isHanging(): boolean {
     return this.ticksUntilHanging <= 0
   }
 
   get ticksUntilHanging(): number {
     const { state } = this
-    return this.isUnderWay
+    return this.isUnderWay && !isSoleVoter(state.configuration, state.self)
       ? state.stretched(state.options.electionTicks) - this.ticks
       : Number.POSITIVE_INFINITY
   }

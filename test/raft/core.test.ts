@@ -14,7 +14,7 @@ import {
 import { EMPTY, Machine, savedGroup, savedLog } from './support/machine.ts'
 import { peer } from './support/names.ts'
 import { printEntry } from './support/print.ts'
-import { becomeLeader, command, message, server, settle, tell } from './support/server.ts'
+import { becomeLeader, command, message, server, settle, tell, ticks } from './support/server.ts'
 
 const ONE = savedGroup(['n1'])
 
@@ -198,6 +198,18 @@ describe('limits', () => {
       machine.core.writeDone()
       expect(machine.core.ready().messages.length).toBeLessThanOrEqual(2)
     }
+  })
+
+  test('a disk that hangs: the only voter goes on leading, and commits in its term when the write is done', () => {
+    const machine = server({ voters: ['n1'], learners: ['n2'] })
+    ticks(machine, 1)
+    settle(machine)
+    const { term, commitIndex } = machine.core.status
+    machine.core.propose(command('a'))
+    machine.take()
+    ticks(machine, 3 * RAFT_DEFAULTS.electionTicks)
+    machine.finish()
+    expect(machine.core.status).toMatchObject({ role: 'leader', term, commitIndex: commitIndex + 1 })
   })
 
   test('a long log is handed out in pieces, and each entry once', () => {

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { RAFT_DEFAULTS } from '../../src/raft/index.ts'
 import type { Machine } from './support/machine.ts'
-import { becomeLeader, command, server, settle, tell, ticks } from './support/server.ts'
+import { becomeLeader, command, message, server, settle, tell, ticks } from './support/server.ts'
 
 const { electionTicks, heartbeatTicks } = RAFT_DEFAULTS
 const SLOWNESS = 5
@@ -48,15 +48,19 @@ describe('3 servers that are five times as slow as usual', () => {
   })
 
   test('a leader waits five times as long for its disk', () => {
-    const machine = server({ voters: ['n1'] })
-    ticks(machine, 1)
-    settle(machine)
-    machine.core.setSlowness(SLOWNESS)
+    const machine = leader()
+    const { term } = machine.core.status
+    const tickWithQuorum = (count: number): void => {
+      for (let left = count; left > 0; left--) {
+        machine.core.step(message(`n2 > n1 heartbeat-response term=${term}`))
+        machine.core.tick()
+      }
+    }
     machine.core.propose(command('x'))
     machine.core.ready()
-    ticks(machine, SLOWNESS * electionTicks - 1)
+    tickWithQuorum(SLOWNESS * electionTicks - 1)
     expect(machine.core.status.role).toBe('leader')
-    ticks(machine, 1)
+    tickWithQuorum(1)
     expect(machine.core.status.role).toBe('follower')
   })
 
