@@ -6,6 +6,7 @@ import { isShortRun, NIGHTLY_FILES } from './test/nightly.ts'
 /** These files replace modules, which needs vite. */
 const MOCKING = [
   'test/features/doctor/cli.test.ts',
+  'test/features/files/process/barrier.test.ts',
   'test/features/files/process/results.test.ts',
   'test/features/legacy/import-hub.test.ts',
 ]
