@@ -258,6 +258,34 @@ test('a table that an interrupted command has lost does not replace the one at h
   expect(read('results.csv')).toBe(ROWS)
 })
 
+test.each(['placed', 'changes'])(
+  'an input that was cut short before its record `%s` was synced is no result of the interrupted command',
+  async (record) => {
+    const { task: partOf } = await mesh.submit()
+    let begun = await mesh.begin('attic', { task: '101', partOf })
+    if (record === 'changes') {
+      train(begun.folder)
+      await mesh.end(begun)
+      await mesh.fetch(begun, { isReleased: false })
+      begun = await mesh.begin('attic', { task: '102', partOf })
+    }
+    const rows = read('results.csv')
+    const changedMs = (path: string) => lstatSync(join(begun.folder, path)).ctimeMs
+    truncateSync(join(begun.folder, 'results.csv'), 5)
+    // A cut does not touch the file, so its change time is from before the command.
+    const beganMs = changedMs('results.csv') + 1
+    for (const file of find(`attic/workspaces/*/.populi/{filled,${record}}`))
+      utimesSync(file, beganMs / 1000, beganMs / 1000)
+    do write(begun.folder, { 'new.log': 'step 1\n' })
+    while (changedMs('new.log') <= beganMs + 1)
+
+    await mesh.reboot('attic')
+
+    expect(await mesh.fetch(begun)).toMatchObject({ names: ['new.log'], beside: [] })
+    expect(read('results.csv')).toBe(rows)
+  },
+)
+
 test('texts of an interrupted command lose the NULs of their unsynced lines, and binary files keep theirs', async () => {
   write(mesh.folder, { progress: 'step 1\n' })
   const begun = await mesh.begin('attic', await mesh.submit())

@@ -57,6 +57,8 @@ export interface CopyBaseline {
   /** Paths that earlier commands left in the copy. A file below them is a result only if this command changed it. */
   readonly kept?: readonly string[]
   readonly beganMs?: number | undefined
+  /** A power cut may have cut the inputs short, or lost their stamps. Only a file that was touched after `beganMs` is then a result. */
+  readonly isUnsynced?: boolean
   /** Limits the scan to the paths that may have changed. If absent, the whole folder is scanned. */
   readonly focus?: PartialScanScope | undefined
   /** How many entries to check at most when testing whether the command wrote to a folder that is not downloaded. */
@@ -185,8 +187,10 @@ class Scan {
     const location = `${this.folder}/${path}`
     const [before, now] = [this.placed.get(path), statIfExists(location)]
     if (now === undefined) return
-    if (before !== undefined && haveSameStamps(before, now) && !this.changedDatabases.has(path))
-      return void this.unchanged.add(path)
+    const isInput = this.before.isUnsynced
+      ? now.ctimeMs <= this.beganMs
+      : before !== undefined && haveSameStamps(before, now)
+    if (isInput && !this.changedDatabases.has(path)) return void this.unchanged.add(path)
     if (before === undefined && takes === 'new' && now.ctimeMs < this.beganMs) return
     if (now.isFIFO()) this.stays.push({ path, because: 'pipe' })
     if (now.isFile() && this.hasEnded && (now.mode & 0o400) === 0) this.stays.push({ path, because: 'mode' })

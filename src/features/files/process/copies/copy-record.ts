@@ -3,7 +3,7 @@
  * array member from rescanning the whole folder.
  */
 
-import { appendFileSync, readdirSync, type Stats } from 'node:fs'
+import { appendFileSync, existsSync, readdirSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { FolderWatch } from '../../../../os/native/index.ts'
@@ -57,11 +57,18 @@ export class FolderCopyIndex {
   }
 
   add(tree: TransferredTreeRecord, deleted: readonly string[]): void {
-    appendFileSync(
-      this.workspace.stateFile('changes'),
-      `\n${JSON.stringify([Buffer.from(tree.encode()).toString('base64'), deleted])}`,
-    )
+    const file = this.workspace.stateFile('changes')
+    appendFileSync(file, `\n${JSON.stringify([Buffer.from(tree.encode()).toString('base64'), deleted])}`)
+    this.barrier.seal(file)
     this.apply(tree, deleted)
+  }
+
+  /** Whether everything that was transferred into the copy is on disk, or will be by the next sync. */
+  get isTrusted(): boolean {
+    const changes = this.workspace.stateFile('changes')
+    return (
+      this.barrier.trusts(this.workspace.record) && (!existsSync(changes) || this.barrier.trusts(changes))
+    )
   }
 
   find(path: string): TransferredFileStamps | undefined {

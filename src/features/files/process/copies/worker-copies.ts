@@ -370,8 +370,11 @@ export class WorkerCopies {
     const { ctimeMs, mtimeMs } = lstatSync(workspace.folder)
     const hasChmod = ctimeMs !== mtimeMs && ctimeMs > (before.beganMs ?? ctimeMs)
     const topMode = readTopMode(workspace.folder)
-    const collected = collectResults(workspace.folder, before.placed, folder, before)
-    const { deleted, stays, folderTimes } = collected
+    const isUnsynced = isInterrupted === true && !this.recordOf(workspace).isTrusted
+    const collected = collectResults(workspace.folder, before.placed, folder, { ...before, isUnsynced })
+    const { stays, folderTimes } = collected
+    // The files of a renamed folder look untouched, so they must not be deleted under their old names.
+    const deleted = isUnsynced ? [] : collected.deleted
     const entries = isInterrupted ? trimLostAppends(folder, collected.entries, before) : collected.entries
     const left = stays.filter(({ because }) => because === 'leads_out' || because === 'too_deep')
     const { keep, kept } = readKeptPaths(workspace)

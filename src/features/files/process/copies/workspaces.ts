@@ -96,7 +96,7 @@ export class Workspaces {
 
   /** Adds what finds a running command's files after a power cut. */
   addState({ place }: Workspace, barrier: WriteBarrier): void {
-    const names = ['name', 'execution', 'filled', 'changes']
+    const names = ['name', 'execution', 'filled']
     barrier.add(dirname(this.root)).add(
       this.root,
       names.map((name) => join(place, STATE_FOLDER, name)),
