@@ -10,7 +10,7 @@ export const FILES_LIMITS = {
   singleSyncsMax: 512,
   /** Syncs of one batch that run at a time. The others wait. */
   concurrentSyncsMax: 16,
-  /** The inputs of `populi run` and of array members are synced this long after they were written. A power cut before that costs a comparison. */
+  /** A worker's copy of the inputs, and the snapshot of `populi run`, are synced this long after they were written. A power cut before that costs a comparison. */
   laterSyncDelayMs: 1000,
   /** Files and folders in one uploaded folder. Above the limit, it is refused with `files.too_many`. */
   folderEntriesMax: 500_000,

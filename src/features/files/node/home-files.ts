@@ -149,7 +149,7 @@ export class SubmitterFiles implements ResultDownloadService {
       awaited: this.init.listAwaited(),
       delivered: delivered.map(({ taskId }) => taskId),
       startsAtOnce: request.attached !== false && request.array === undefined,
-      // An attached task ends with this machine.
+      // Unlike `submit`, `run` acknowledges nothing before its end.
       syncsLater: request.attached !== false,
       alsoIfThere: [
         ...alsoIfThere,

@@ -291,8 +291,8 @@ export class WorkerFiles implements TaskFiles {
       const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
       const isMember = isArrayMember(record)
-      const outlastsAttempt = (checkpoint ?? shared) !== undefined || restartsAlways(record.resources)
-      const syncsLater = !outlastsAttempt && (isMember || record.attachedTtlMs !== undefined)
+      // After a power cut, any other task begins again with a copy that is compared with its snapshot.
+      const syncsLater = (checkpoint ?? shared) === undefined && !restartsAlways(record.resources)
       const request = { workspace: id, name, execution: results, from, isMember, resumes, syncsLater }
       const copy = await client.fill(request, report, signal)
       releaseFiles(this.init, record.submitter, tree)
