@@ -362,7 +362,7 @@ export const REASONS = {
     'type `sudo usermod -aG render $USER` on that machine, and restart the machine',
   ),
   gpu_cuda_failed: reason(
-    'the CUDA driver does not start since the machine was suspended',
+    'the CUDA driver does not start, as can happen after a suspend',
     'end the programs that use CUDA and type `sudo rmmod nvidia_uvm && sudo modprobe nvidia_uvm` on that machine, or restart it',
   ),
   gpu_lost: reason('a GPU of the node has disappeared from its driver', RESTART_DRIVER),

@@ -1,10 +1,13 @@
 /**
- * After a resume from suspend, NVIDIA's driver can refuse every CUDA program while NVML still answers (docs/gpu.mdx of Ollama). So CUDA
- * is initialised once after each resume. A process of its own does that and ends, because it would keep `nvidia_uvm` from being reloaded.
+ * Tries NVIDIA's driver as a task meets it, in a new process. The probe that keeps NVML open goes on working after the driver's files were
+ * updated, and after a resume that has broken CUDA (docs/gpu.mdx of Ollama). The process ends at once, because it would keep `nvidia_uvm`
+ * from being reloaded.
  */
 import { uptime } from 'node:os'
 import { dirname, join } from 'node:path'
 import { LIMITS, type Logger } from '../base/index.ts'
+import { DEFAULT_NVML_LIBRARY } from './driver-client.ts'
+import type { DriverSample } from './driver-sample.ts'
 import { ProbeProcess } from './probe-process.ts'
 
 const RETRY_MS = 30_000
@@ -14,42 +17,65 @@ const SUSPEND_MS_MIN = 2000
 /** Both count from the boot, and only `bootMs` includes suspends. */
 const readClocks = () => ({ bootMs: uptime() * 1000, awakeMs: Number(process.hrtime.bigint()) / 1e6 })
 
+export type CudaFailure = 'gpu_cuda_failed' | 'gpu_driver_updated'
+
+const FAILURES: Partial<Record<DriverSample['state'], CudaFailure>> = {
+  unusable: 'gpu_cuda_failed',
+  outdated: 'gpu_driver_updated',
+}
+
 interface CudaCheckInit {
   /** The setting `gpu.nvmlLibrary`. CUDA's library lies beside it. */
   readonly nvmlLibrary: string | undefined
+  /** The interval of checks that no task has asked for. GPUs that can sleep get none. */
+  readonly everyMs: number
+  readonly canSleep: () => boolean
   readonly logger: Logger
   readonly onChange: () => void
   readonly readClocks?: typeof readClocks
 }
 
 export class CudaCheck {
-  hasFailed = false
+  failure: CudaFailure | undefined
   private readonly init: CudaCheckInit
+  private readonly readClocks: typeof readClocks
   private suspendedMs = 0
-  private retryAtMs = Number.POSITIVE_INFINITY
+  private checkedAtMs: number
   private checking = Promise.resolve()
   /** Stays true while a probe hangs in the driver, so that no second one is started. */
   private hasProbe = false
 
   constructor(init: CudaCheckInit) {
     this.init = init
+    this.readClocks = init.readClocks ?? readClocks
+    this.checkedAtMs = this.readClocks().bootMs
   }
 
-  /** Resolves when `hasFailed` is up to date, which is usually at once. Never rejects. */
-  checkIfDue(): Promise<void> {
-    const { bootMs, awakeMs } = (this.init.readClocks ?? readClocks)()
-    const hasResumed = bootMs - awakeMs - this.suspendedMs >= SUSPEND_MS_MIN
-    if (!this.hasProbe && (hasResumed || bootMs >= this.retryAtMs)) {
+  /** Resolves when `failure` is up to date. Concurrent callers share one check. Never rejects. */
+  check(): Promise<void> {
+    if (!this.hasProbe) {
+      const { bootMs, awakeMs } = this.readClocks()
       this.suspendedMs = bootMs - awakeMs
-      this.retryAtMs = bootMs + RETRY_MS
-      this.checking = this.check()
+      this.checkedAtMs = bootMs
+      this.checking = this.probe()
     }
     return this.checking
   }
 
-  private async check(): Promise<void> {
-    const { nvmlLibrary = '', logger, onChange } = this.init
-    const probe = new ProbeProcess({ cudaLibrary: join(dirname(nvmlLibrary), 'libcuda.so.1') }, logger)
+  /** Checks after a resume, and periodically. */
+  async checkIfDue(): Promise<void> {
+    const { everyMs, canSleep } = this.init
+    const { bootMs, awakeMs } = this.readClocks()
+    const hasResumed = bootMs - awakeMs - this.suspendedMs >= SUSPEND_MS_MIN
+    const ageMs = bootMs - this.checkedAtMs
+    if (hasResumed || (this.failure && ageMs >= RETRY_MS) || (ageMs >= everyMs && !canSleep()))
+      await this.check()
+  }
+
+  private async probe(): Promise<void> {
+    const { nvmlLibrary = DEFAULT_NVML_LIBRARY, logger, onChange } = this.init
+    const cudaLibrary = join(dirname(nvmlLibrary), 'libcuda.so.1')
+    const probe = new ProbeProcess({ nvmlLibrary, cudaLibrary }, logger)
     this.hasProbe = true
     const { state } = await probe.ask(LIMITS.gpuAnswerMsMax, false)
     probe.kill()
@@ -60,8 +86,7 @@ export class CudaCheck {
       return
     }
     this.hasProbe = false
-    this.hasFailed = state === 'unusable'
-    if (!this.hasFailed) this.retryAtMs = Number.POSITIVE_INFINITY
+    this.failure = FAILURES[state]
     onChange()
   }
 }

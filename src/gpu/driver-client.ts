@@ -16,7 +16,7 @@ import { type GpuPowerState, readNvidiaPowerState } from './device-power.ts'
 import type { DriverSample } from './driver-sample.ts'
 import { ProbeProcess, type ProbeSource } from './probe-process.ts'
 
-const DEFAULT_LIBRARY = 'libnvidia-ml.so.1'
+export const DEFAULT_NVML_LIBRARY = 'libnvidia-ml.so.1'
 const KERNEL_FOLDER = '/proc/driver/nvidia'
 /** WSL uses the Windows driver, whose only sign inside Linux is this device file. */
 const WSL_DEVICE = '/dev/dxg'
@@ -137,7 +137,7 @@ export class NvidiaClient extends ProbeClient {
   /** `library` overrides the system's NVML library, and is used even if no kernel driver is loaded. */
   constructor({ library, ...init }: ProbeClientInit & { readonly library: string | undefined }) {
     super(init, {
-      source: { library: library ?? DEFAULT_LIBRARY, kernelFolder: KERNEL_FOLDER },
+      source: { library: library ?? DEFAULT_NVML_LIBRARY, kernelFolder: KERNEL_FOLDER },
       isLoaded: () =>
         library !== undefined || existsSync(join(KERNEL_FOLDER, 'version')) || existsSync(WSL_DEVICE),
       power: () => readNvidiaPowerState(),

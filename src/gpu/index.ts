@@ -7,7 +7,7 @@
  *   AmdClient    ── ProbeProcess ══ IPC ══ probe-main ── AmdDriver ── /sys and /proc
  */
 export { captureGpus, type GpuCapture } from './capture.ts'
-export { CudaCheck } from './cuda-check.ts'
+export { CudaCheck, type CudaFailure } from './cuda-check.ts'
 export type { GpuPowerState } from './device-power.ts'
 export { AmdClient, NvidiaClient } from './driver-client.ts'
 export type { DeviceProcess, DriverSample, SampledGpu } from './driver-sample.ts'

@@ -13,7 +13,7 @@ import type { DriverSample } from './driver-sample.ts'
 const sourceSchema = z.union([
   z.strictObject({ library: z.string(), kernelFolder: z.string() }),
   z.strictObject({ amdRoot: z.string() }),
-  z.strictObject({ cudaLibrary: z.string() }),
+  z.strictObject({ nvmlLibrary: z.string(), cudaLibrary: z.string() }),
 ])
 const argument: unknown = JSON.parse(present(process.argv[2], 'the source'))
 const source = validateDecoded(sourceSchema, argument, 'the source')
@@ -24,8 +24,8 @@ async function openDriver(): Promise<{ sample(isForProof: boolean): DriverSample
     const { killSelfOnParentExit } = await import('./parent-death.ts')
     killSelfOnParentExit()
     if ('cudaLibrary' in source) {
-      const { initialiseCuda } = await import('./cuda-driver.ts')
-      return { sample: () => initialiseCuda(source.cudaLibrary) }
+      const { initialiseDriver } = await import('./cuda-driver.ts')
+      return { sample: () => initialiseDriver(source) }
     }
     const driver =
       'amdRoot' in source

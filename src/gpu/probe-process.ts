@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { LIMITS, type Logger, toCodedError, validateDecoded } from '../base/index.ts'
+import type { DriverLibraries } from './cuda-driver.ts'
 import { type DriverSample, driverSampleSchema } from './driver-sample.ts'
 import type { NvmlPaths } from './nvml-driver.ts'
 
@@ -9,7 +10,7 @@ const PROGRAM = fileURLToPath(new URL(`./probe-main${import.meta.url.slice(-3)}`
 /** A small heap is enough, because the probe accumulates no data. */
 const SMALL_HEAP = ['--max-semi-space-size=1', '--max-old-space-size=64']
 
-export type ProbeSource = NvmlPaths | { readonly amdRoot: string } | { readonly cudaLibrary: string }
+export type ProbeSource = NvmlPaths | { readonly amdRoot: string } | DriverLibraries
 
 /** One probe process, which serves one request at a time. */
 export class ProbeProcess {

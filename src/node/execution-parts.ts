@@ -25,6 +25,8 @@ import { TERMINATION_PROOF_MS } from './worker/worker-context.ts'
 
 /** The timeout for refreshing GPU data: enough to start the probe process and wake a GPU. After it, a task offer is decided from the previous data. */
 const DRIVER_TIMEOUT_MS = 2000
+/** A check starts a process, and only serves to list the problem before a task meets it. */
+const POLLS_PER_CUDA_CHECK = 24
 
 export interface ExecutionParts {
   readonly guardian: GuardianClient
@@ -113,7 +115,13 @@ function createGpus(
     withheld: () => devices.withheld(),
     desktopMib: config.gpuDesktopMib,
     ignoredPrograms: config.gpuIgnorePrograms,
-    cuda: new CudaCheck({ nvmlLibrary: config.nvmlLibrary, logger, onChange: () => gpus.refresh() }),
+    cuda: new CudaCheck({
+      nvmlLibrary: config.nvmlLibrary,
+      everyMs: POLLS_PER_CUDA_CHECK * config.gpuLookEveryMs,
+      canSleep: () => drivers.nvidia.power !== 'always-on',
+      logger,
+      onChange: () => gpus.refresh(),
+    }),
     hasDriver: () => drivers.nvidia.isThere,
     offersIntegrated: config.gpuIntegrated,
     renew: () => devices.renew(DRIVER_TIMEOUT_MS),

@@ -145,6 +145,7 @@ function describeGpuToFree(device: PlacementGpu, vram: number): string {
     return `the model on ${name} must finish its requests and be unloaded${holder}`
   if (device.reason === 'gpu_cuda_failed')
     return `CUDA must work again on ${name} (${REASONS.gpu_cuda_failed.hint})`
+  if (device.reason === 'gpu_driver_updated') return `${name} needs a restart of its machine`
   if (state === 'quarantined') return `the quarantine of ${name} must end`
   if (state === 'withheld') return `${name} must be released${holder === '' ? ' by its driver' : holder}`
   if (state === 'leased' || state === 'shared') return `${name} must be given back${holder}`

@@ -162,6 +162,19 @@ describe.skipIf(compiler === undefined)('2 real nodes with GPUs', () => {
     await letGo()
     expect(await output).toBe(`[${first.uuid}]\ndone\n`)
   })
+  it('a driver whose update only a new process meets: the task waits, and the cause is listed', async () => {
+    fake.set([])
+    await expect.poll(gpusOfAttic).toMatchObject([{}, {}])
+    // The open library is not initialised again, so it goes on working.
+    fake.set(['fail nvmlInit 18'])
+    const desk = mesh.get('desk')
+    const id = (await desk.cli(['submit', '--gpus', '1', '--on', 'attic', '--', 'true'])).trim()
+    await expect.poll(() => desk.cli(['explain', id])).toContain('attic must be restarted')
+    expect(await desk.cli(['status'])).toContain('the GPU driver of the node was updated')
+    expect(JSON.parse(await desk.cli(['task', id, '--json']))).toMatchObject({ starts: 0 })
+    await desk.cli(['cancel', id])
+  })
+
   it('a driver that was updated and not restarted: every node shows what to do, and a job waits until it is done', async () => {
     fake.set(['fail nvmlInit 18', 'fail nvmlDeviceGetCount 18'])
     const [desk, node] = [mesh.get('desk'), mesh.get('attic')]

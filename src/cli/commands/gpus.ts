@@ -192,7 +192,7 @@ function limitsOf(
   { kind, reason, architecture, isSystemMemory }: GpuView,
   isOwn: boolean,
 ): readonly string[] {
-  if (reason === 'gpu_cuda_failed')
+  if (reason === 'gpu_cuda_failed' || reason === 'gpu_driver_updated')
     return [`is withheld, because ${formatReasonSentence(reason)}: ${REASONS[reason].hint}`]
   if (kind !== 'amd') return []
   if (reason === 'gpu_no_access')

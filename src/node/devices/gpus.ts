@@ -50,6 +50,11 @@ import { buildOfferedGpu, type OfferedGpu, type UnloadableModelServers } from '.
 import type { WithheldDevice } from './withheld-devices.ts'
 
 const KEY = 'gpu-health'
+const REPORTED_REASONS: readonly (Reason | undefined)[] = [
+  'gpu_foreign_use',
+  'gpu_cuda_failed',
+  'gpu_driver_updated',
+]
 
 interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
   readonly logger: Logger
@@ -64,7 +69,7 @@ interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
   readonly offersIntegrated?: boolean | undefined
   /** Probes the drivers. Settles when `observe` has received the results, or on a timeout. */
   readonly renew: () => Promise<void>
-  readonly cuda?: Pick<CudaCheck, 'hasFailed' | 'checkIfDue'>
+  readonly cuda?: Pick<CudaCheck, 'failure' | 'check' | 'checkIfDue'>
   readonly quarantineMs: number
   /** How long a task may keep a GPU that the owner's programs also use; `undefined`: until it finishes. */
   readonly yieldAfterMs: number | undefined
@@ -143,7 +148,7 @@ export class GpuManager implements TaskGpuAllocator {
       if (this.health.observe(sample.devices, clock.wall())) this.save()
     } else if (sample.state !== 'silent') this.probed[kind] = []
     this.found = this.forTasks()
-    void this.checkCuda()
+    void this.cuda?.checkIfDue()
     const now = clock.now()
     this.foreign.observe(this.found, (uuid) => this.ledger.holdersOf(uuid).length > 0, now)
     this.refresh()
@@ -161,11 +166,13 @@ export class GpuManager implements TaskGpuAllocator {
 
   renewFor({ resources }: OfferRecord): Promise<void> | undefined {
     const isReady = Object.values(this.samples).some(({ state }) => state === 'ready')
-    return (resources?.gpus ?? 0) > 0 && isReady ? this.init.renew().then(() => this.checkCuda()) : undefined
+    return (resources?.gpus ?? 0) > 0 && isReady
+      ? this.init.renew().then(() => this.cuda?.check())
+      : undefined
   }
 
-  private checkCuda(): Promise<void> | undefined {
-    return this.samples.nvidia?.state === 'ready' ? this.init.cuda?.checkIfDue() : undefined
+  private get cuda(): GpusInit['cuda'] {
+    return this.samples.nvidia?.state === 'ready' ? this.init.cuda : undefined
   }
 
   take(record: OfferRecord): Reason | undefined {
@@ -275,7 +282,7 @@ export class GpuManager implements TaskGpuAllocator {
       models: this.models,
       ownerOf,
       withheld: withheld(),
-      hasCudaFailed: this.init.cuda?.hasFailed === true,
+      cudaFailure: this.init.cuda?.failure,
       isSilent: (kind: GpuKind) => this.samples[kind]?.state === 'silent',
       healthOf: (device: string) => this.health.of(device, wall),
     }
@@ -290,7 +297,7 @@ export class GpuManager implements TaskGpuAllocator {
   /** Records an event when foreign use, a CUDA failure or quarantine of a device begins or ends. `WithheldDevices` records its own events. */
   private report(before: OfferedGpu | undefined, now: OfferedGpu): void {
     const isBarred = (gpu: OfferedGpu | undefined): boolean =>
-      gpu?.reason === 'gpu_foreign_use' || gpu?.reason === 'gpu_cuda_failed' || gpu?.state === 'quarantined'
+      gpu?.state === 'quarantined' || REPORTED_REASONS.includes(gpu?.reason)
     if (isBarred(before) === isBarred(now) && before?.reason === now.reason) return
     if (!isBarred(before) && !isBarred(now)) return
     const type = isBarred(now) ? 'gpu:withheld' : 'gpu:released'

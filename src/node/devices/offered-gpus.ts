@@ -5,7 +5,7 @@
  */
 import type { GpuKind, Reason } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
-import type { DeviceProcess } from '../../gpu/index.ts'
+import type { CudaFailure, DeviceProcess } from '../../gpu/index.ts'
 import type { PlacementGpu } from '../../placement/index.ts'
 import type { GpuAssignmentTable } from './device-ledger.ts'
 import type { ForeignGpuUseTracker } from './foreign-use.ts'
@@ -43,7 +43,7 @@ interface GpuFacts {
   readonly withheld: readonly WithheldDevice[]
   /** Whether the driver is not answering, so that the probe result is stale. */
   readonly isSilent: (kind: GpuKind) => boolean
-  readonly hasCudaFailed: boolean
+  readonly cudaFailure: CudaFailure | undefined
   readonly foreign: ForeignGpuUseTracker
   readonly models: UnloadableModelServers | undefined
   readonly ownerOf: (pid: number) => ProcessOwner
@@ -87,7 +87,7 @@ function verdictOn(gpu: Gpu, facts: GpuFacts): Verdict {
   if (gpu.problem !== undefined) return verdict('withheld', gpu.problem)
   if (facts.isSilent(gpu.kind)) return verdict('withheld', 'gpu_driver_silent')
   if (withheld !== undefined) return verdict('withheld', withheld.reason)
-  if (gpu.kind === 'nvidia' && facts.hasCudaFailed) return verdict('withheld', 'gpu_cuda_failed')
+  if (gpu.kind === 'nvidia' && facts.cudaFailure) return verdict('withheld', facts.cudaFailure)
   const health = facts.healthOf(device)
   if (health?.state === 'quarantined') return verdict('quarantined', health.evidence.at(-1)?.reason)
   const holders = facts.ledger.holdersOf(uuid)

@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest'
 import { type LeaseId, nodeId, type PeerId, type Resources, silentLogger } from '../../../src/base/index.ts'
 import type { ProcessOwner } from '../../../src/exec/index.ts'
-import type { SampledGpu } from '../../../src/gpu/index.ts'
+import type { CudaFailure, SampledGpu } from '../../../src/gpu/index.ts'
 import type { GpuWithholdFinding } from '../../../src/node/devices/device-findings.ts'
 import { GpuManager } from '../../../src/node/devices/gpus.ts'
 import type { WithheldDevice } from '../../../src/node/devices/withheld-devices.ts'
@@ -32,7 +32,11 @@ class Machine {
   readonly saved = new Map<string, Uint8Array>()
   withheld: WithheldDevice[] = []
   hasNvidia = true
-  readonly cuda = { hasFailed: false, checkIfDue: async () => undefined }
+  readonly cuda = {
+    failure: undefined as CudaFailure | undefined,
+    check: async () => undefined,
+    checkIfDue: async () => undefined,
+  }
   changes = 0
   readonly yielded: string[] = []
   gpus = this.begin()
@@ -489,12 +493,15 @@ it('a task that has outlived its node keeps its GPU, although a probe came befor
   expect(machine.offers).toEqual(['free'])
 })
 
-it('a GPU is withheld while CUDA fails', () => {
-  const machine = new Machine()
-  machine.cuda.hasFailed = true
-  machine.sample({})
-  expect(machine.take(1, { gpus: 1 })).toBe('gpu_cuda_failed')
-  machine.cuda.hasFailed = false
-  machine.sample({})
-  expect(machine.events).toMatchObject([{ type: 'gpu:withheld' }, { type: 'gpu:released' }])
-})
+it.each(['gpu_cuda_failed', 'gpu_driver_updated'] as const)(
+  'a GPU is withheld while CUDA fails: %s',
+  (failure) => {
+    const machine = new Machine()
+    machine.cuda.failure = failure
+    machine.sample({})
+    expect(machine.take(1, { gpus: 1 })).toBe(failure)
+    machine.cuda.failure = undefined
+    machine.sample({})
+    expect(machine.events).toMatchObject([{ type: 'gpu:withheld' }, { type: 'gpu:released' }])
+  },
+)
