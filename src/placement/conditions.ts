@@ -149,9 +149,9 @@ function describeGpuToFree(device: PlacementGpu, vram: number): string {
   if (state === 'quarantined') return `the quarantine of ${name} must end`
   if (state === 'withheld') return `${name} must be released${holder === '' ? ' by its driver' : holder}`
   if (state === 'leased' || state === 'shared') return `${name} must be given back${holder}`
-  return vram > freeMib
-    ? `${gib(vram - freeMib)} of memory on ${name} must be freed${holder}`
-    : `${name} must be freed${holder}`
+  if (vram > freeMib) return `${gib(vram - freeMib)} of memory on ${name} must be freed${holder}`
+  const orIgnored = holder.includes('`') ? ', unless `gpu.ignorePrograms` there lists that program' : ''
+  return `${name} must be freed${holder}${orIgnored}`
 }
 
 /** Names the holder of a GPU: a task, or a process with its pid and program name. */

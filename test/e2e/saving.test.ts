@@ -97,7 +97,11 @@ describe.skipIf(compiler === undefined)('2 real nodes', () => {
     const { id } = await submit(['--gpus=2', '--checkpoint=ck'], [PYTHON, TRAINING, ...steps], 'begins')
     for (const step of steps) {
       await untilSaid(['logs', id], `reached ${step}`)
-      driver.set([`graphics 0 ${game.pid} ${8 * 2 ** 30}`, `name ${game.pid} /usr/bin/doom`])
+      driver.set([
+        `graphics 0 ${game.pid} ${8 * 2 ** 30}`,
+        `name ${game.pid} /usr/bin/doom`,
+        'set 0 utilization 90 40',
+      ])
       await until(id, { state: 'queued' })
       await untilSaid(['gpus'], new RegExp(`doom.*Task ${id} waits`, 's'))
       await untilSaid(['explain', id], /freed by pid \d+ `doom`/)

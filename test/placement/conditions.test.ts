@@ -27,7 +27,7 @@ describe('what would have to change', () => {
       'a GPU that its owner uses',
       {},
       [gpu('1', { state: 'foreign', heldBy: BLENDER })],
-      ['GPU-1 must be freed by pid 4242 `blender`'],
+      ['GPU-1 must be freed by pid 4242 `blender`, unless `gpu.ignorePrograms` there lists that program'],
     ],
     [
       'memory that nobody is named for',
@@ -43,7 +43,10 @@ describe('what would have to change', () => {
         gpu('2', { state: 'foreign', heldBy: BLENDER }),
         gpu('3', { state: 'leased', heldBy: '81' }),
       ],
-      ['GPU-3 must be given back by task 81', 'GPU-2 must be freed by pid 4242 `blender`'],
+      [
+        'GPU-3 must be given back by task 81',
+        'GPU-2 must be freed by pid 4242 `blender`, unless `gpu.ignorePrograms` there lists that program',
+      ],
     ],
     ['a quarantine', {}, [gpu('1', { state: 'quarantined' })], ['the quarantine of GPU-1 must end']],
     [

@@ -32,7 +32,7 @@ describe.skipIf(compiler === undefined)('1 node with a fake NVIDIA driver', () =
     const { taskId } = await desk.client.submit({ ...ENDLESS, ...ONE_GPU })
     await expect.poll(() => desk.client.task(taskId)).toMatchObject({ state: 'running' })
     const startMs = performance.now()
-    driver.set([0, 1].map((device) => `graphics ${device} ${game} ${8 * GiB}`))
+    driver.set([0, 1].flatMap((at) => [`graphics ${at} ${game} ${8 * GiB}`, `set ${at} utilization 90 40`]))
     await expect.poll(() => listGpus(desk)).toMatchObject([{ state: 'foreign' }, { state: 'foreign' }])
     expect(performance.now() - startMs).toBeGreaterThan(900)
     await expect.poll(() => desk.client.task(taskId)).toMatchObject({ state: 'queued' })
@@ -42,6 +42,7 @@ describe.skipIf(compiler === undefined)('1 node with a fake NVIDIA driver', () =
     const [game, sunshine] = [startProgram(), startProgram()]
     const { desk } = await startWithDriver({ 'gpu.desktopMib': 512, 'gpu.ignorePrograms': 'sunshine' }, [
       `graphics 0 ${game} ${GiB}`,
+      'set 0 utilization 90 40',
       `name ${game} /usr/bin/game`,
       `process 1 ${sunshine} ${2 * GiB}`,
       `name ${sunshine} /usr/bin/sunshine`,

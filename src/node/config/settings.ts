@@ -352,7 +352,7 @@ export const SETTINGS = {
     flag: 'gpu-desktop-mib',
     kind: byteSizeKind({ min: 0, max: 1_048_576, unitBytes: MiB, takes: 'MiB' }),
     default: 1536,
-    doc: 'GPU memory that a program which draws on the screen may use. If it uses more, such as a game, the GPU gets no new tasks. A program that computes without drawing keeps new tasks away whatever it uses.',
+    doc: 'GPU memory that a program which draws on the screen may use. If it uses more, such as a game, the GPU gets no new tasks, unless the program only draws and the GPU is idle. A program that computes without drawing keeps new tasks away whatever it uses.',
   }),
   gpuIgnorePrograms: defineSetting<readonly string[]>({
     key: 'gpu.ignorePrograms',

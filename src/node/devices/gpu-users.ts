@@ -1,5 +1,5 @@
 /**
- * Classifies the processes on a GPU by their ancestry and memory use. Tasks, model servers and GPU power management all use this one
+ * Classifies the processes on a GPU by their ancestry, memory and load. Tasks, model servers and GPU power management all use this one
  * rule. A process name matters only if the owner has listed it in `gpu.ignorePrograms`.
  */
 import { MiB } from '../../base/index.ts'
@@ -7,7 +7,7 @@ import type { ProcessOwner } from '../../exec/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import { type Gpu, listProcessesOnGpu } from './inventory.ts'
 
-/** `server`: a model server that unloads when a task needs the GPU. `desktop`: a small graphics program, which does not block tasks. */
+/** `server`: a model server that unloads when a task needs the GPU. `desktop`: a small or idle graphics program, which does not block tasks. */
 type UserKind = Exclude<ProcessOwner, 'foreign'> | 'server' | 'desktop' | 'ignored' | 'owner'
 
 export interface ClassifiedGpuProcess {
@@ -27,18 +27,23 @@ export function classifyGpuProcesses(gpu: Gpu, rules: GpuProcessRules): readonly
   const { drawing = [] } = gpu
   return listProcessesOnGpu(gpu).map((process) => ({
     process,
-    kind: kindOf(process, drawing, rules),
+    kind: kindOf(process, gpu, rules),
     draws: drawing.some(({ pid }) => pid === process.pid),
   }))
 }
 
-function kindOf(process: DeviceProcess, drawing: readonly DeviceProcess[], rules: GpuProcessRules): UserKind {
+function kindOf(
+  process: DeviceProcess,
+  { drawing = [], idleDrawing = [] }: Gpu,
+  rules: GpuProcessRules,
+): UserKind {
   const owner = rules.ownerOf(process.pid)
   if (owner !== 'foreign') return owner
   if (rules.isModelServer(process)) return 'server'
   if (rules.ignoredPrograms.some((name) => name.toLowerCase() === process.name?.toLowerCase()))
     return 'ignored'
-  return isDesktopProcess(process, drawing, rules.desktopMib) ? 'desktop' : 'owner'
+  const isDesktop = idleDrawing.includes(process.pid) || isDesktopProcess(process, drawing, rules.desktopMib)
+  return isDesktop ? 'desktop' : 'owner'
 }
 
 /** Whether the process is a graphics client within `desktopMib`. It may also have a compute context, as compositors and screen recorders do. */

@@ -37,6 +37,7 @@ import { ForeignGpuUseTracker } from './foreign-use.ts'
 import { GpuHealth, gpuHealthEntrySchema } from './gpu-health.ts'
 import { GpuMetricsHistory } from './gpu-hours.ts'
 import type { GpuProcessRules } from './gpu-users.ts'
+import { IdleDrawingTracker } from './idle-drawing.ts'
 import {
   buildAmdDeviceEnv,
   buildNvidiaDeviceEnv,
@@ -84,6 +85,7 @@ export class GpuManager implements TaskGpuAllocator {
   models: UnloadableModelServers | undefined
   private readonly init: GpusInit
   private readonly ledger = new GpuAssignmentTable()
+  private readonly drawing = new IdleDrawingTracker()
   private readonly health: GpuHealth
   private readonly foreign: ForeignGpuUseTracker
   private readonly samples: Partial<Record<GpuKind, DriverSample>> = {}
@@ -142,7 +144,9 @@ export class GpuManager implements TaskGpuAllocator {
     const { clock } = this.init
     this.samples[kind] = sample
     if (sample.state === 'ready') {
-      this.probed[kind] = listAssignableGpus(sample)
+      this.probed[kind] = listAssignableGpus(sample).map((gpu) =>
+        this.drawing.annotate(gpu, this.isComputing(gpu), clock.now()),
+      )
       this.hours.observe(this.probed[kind], clock.now())
       this.lastXids.observe(sample.devices)
       if (this.health.observe(sample.devices, clock.wall())) this.save()
@@ -153,6 +157,10 @@ export class GpuManager implements TaskGpuAllocator {
     this.foreign.observe(this.found, (uuid) => this.ledger.holdersOf(uuid).length > 0, now)
     this.refresh()
     this.yieldDevices(now)
+  }
+
+  private isComputing({ uuid, computing = [] }: Gpu): boolean {
+    return this.ledger.holdersOf(uuid).length > 0 || computing.some((one) => this.models?.isServer(one))
   }
 
   /** Called when a device is withheld, and with `undefined` when a withheld device is free again. */

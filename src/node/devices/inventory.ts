@@ -22,6 +22,8 @@ export interface Gpu {
   /** `computing` lists the compute processes and `drawing` the graphics processes. `undefined` if the driver cannot list them. */
   readonly computing: readonly DeviceProcess[] | undefined
   readonly drawing: readonly DeviceProcess[] | undefined
+  /** The pids of programs that only draw, and cause no load (`idle-drawing.ts`). */
+  readonly idleDrawing?: readonly number[]
   /** Everything that the driver reports about the physical device. */
   readonly facts: SampledGpu
   /** Why the device's state cannot be read, or why this account cannot access the device. */

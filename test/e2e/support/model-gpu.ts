@@ -43,7 +43,9 @@ export class ModelGpu {
       )
       .map((pid) => ({ pid, line: fileOf(pid, 'cmdline').split('\0') }))
       .filter(({ line }) => line.includes('--model'))
-    const game = this.isPlayedOn ? [`graphics 0 ${process.pid} ${4 * GiB}`, `name ${process.pid} game`] : []
+    const game = this.isPlayedOn
+      ? [`graphics 0 ${process.pid} ${4 * GiB}`, `name ${process.pid} game`, 'set 0 utilization 90 40']
+      : []
     this.fake.write([
       `device GPU-11111111-aaaa ${24 * GiB} ${(9 * found.length + (this.isPlayedOn ? 4 : 0)) * GiB} RTX 4090`,
       ...found.flatMap(({ pid, line }) => [

@@ -14,6 +14,7 @@ export interface Scene {
   /** Memory in use that no listed program has. */
   readonly unlistedMib: number
   readonly programs: readonly Program[]
+  readonly loadPercent?: number
   /** Calls that answer "not supported". */
   readonly lacks?: readonly string[]
 }
@@ -60,6 +61,10 @@ export const JETSON: Scene = {
 export const IDLE_SCENES: Readonly<Record<string, Scene>> = {
   KDE: kde,
   GNOME: gnome,
+  // niri-wm/niri, issue 1962.
+  niri: { totalMib: 24_564, unlistedMib: 60, programs: [['G', 'niri', 2560]] },
+  // pop-os/cosmic-epoch, issue 3405.
+  COSMIC: { totalMib: 8151, unlistedMib: 60, programs: [['G', 'cosmic-comp', 4000]] },
   'a hybrid laptop': laptop,
   'an Ubuntu server': server,
   WSL2: wsl,
@@ -75,7 +80,7 @@ const beside = (scene: Scene, program: Program): Scene => ({
 export const BUSY_SCENES: Readonly<Record<string, Scene>> = {
   'KDE with a game': beside(kde, ['C+G', 'Cyberpunk2077.exe', 9800]),
   'KDE with a notebook': beside(kde, ['C', '/usr/bin/python3', 386]),
-  'GNOME with a game': beside(gnome, ['G', 'dota2', 2600]),
+  'GNOME with a game': { ...beside(gnome, ['G', 'dota2', 2600]), loadPercent: 90 },
   'a hybrid laptop with a notebook': beside(laptop, ['C', '/usr/bin/python3', 120]),
   'an Ubuntu server with a notebook': beside(server, ['C', '/usr/bin/python3', 20_480]),
   'WSL2 with a game in Windows': { ...wsl, totalMib: 24_564, unlistedMib: 19_968 },
@@ -84,10 +89,11 @@ export const BUSY_SCENES: Readonly<Record<string, Scene>> = {
 
 /** The lines for `FakeDriver.write`. @param pids of living processes, one for each program. */
 export function linesOf(scene: Scene, pids: readonly number[]): readonly string[] {
-  const { uuid = 'GPU-11111111-aaaa', totalMib, unlistedMib, programs, lacks = [] } = scene
+  const { uuid = 'GPU-11111111-aaaa', totalMib, unlistedMib, programs, loadPercent = 0, lacks = [] } = scene
   const usedMib = programs.reduce((sum, [, , mib = 0]) => sum + mib, unlistedMib)
   return [
     `device ${uuid} ${BigInt(totalMib) * MiB} ${BigInt(usedMib) * MiB} NVIDIA`,
+    `set 0 utilization ${loadPercent} 0`,
     ...lacks.map((name) => `fail ${name} 3`),
     ...programs.flatMap(([type, name, mib], at) => {
       const process = `0 ${pids[at]} ${mib === undefined ? NOT_AVAILABLE : BigInt(mib) * MiB}`

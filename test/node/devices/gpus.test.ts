@@ -276,6 +276,45 @@ describe('the owner of a machine', () => {
     expect(machine.offers).toEqual(['foreign gpu_foreign_use 79 game'])
   })
 
+  describe('has an idle compositor that holds gigabytes', () => {
+    const desktop = (gpuPercent: number, ...others: ReturnType<typeof process>[]) => ({
+      graphics: { value: [process(77, 2560, 'niri'), ...others] },
+      memory: memory(24_576, 2700),
+      utilization: { value: { gpuPercent, memoryPercent: 0 } },
+    })
+
+    it('its memory is taken, and it neither ends a training nor delays the next one', async () => {
+      const machine = new Machine()
+      machine.sample(desktop(6))
+      expect([machine.offers, machine.free]).toEqual([['free'], [21_876]])
+      machine.take(1, { gpus: 1 })
+      for (let probes = 0; probes < 30; probes++) await machine.after(5000, desktop(100))
+      machine.giveBack(1)
+      await machine.after(500, desktop(100))
+      expect([machine.offers, machine.yielded]).toEqual([['free'], []])
+    })
+
+    it('a game takes the GPU while it loads and while it is played', async () => {
+      const machine = new Machine()
+      const game = process(79, 8000, 'game')
+      machine.sample(desktop(0))
+      for (const percent of [0, 0, 0, 90, 90, 90, 90, 90]) {
+        await machine.after(5000, desktop(percent, game))
+        expect(machine.offers).toEqual(['foreign gpu_foreign_use 79 game'])
+      }
+      await machine.after(15_000, desktop(0))
+      expect(machine.offers).toEqual(['free'])
+    })
+
+    it('a game that begins during a training makes it leave', async () => {
+      const machine = new Machine()
+      machine.sample(desktop(0))
+      machine.take(1, { gpus: 1 })
+      for (const ms of [5000, 60_000]) await machine.after(ms, desktop(100, process(79, 8000, 'game')))
+      expect(machine.yielded).toEqual([executionIdOf(offer(1))])
+    })
+  })
+
   it('has a driver that names nobody: much memory in use says as much, unless a task has it', () => {
     const machine = new Machine()
     const processes = { missing: 'unsupported', reason: 'Not Supported (3)' } as const

@@ -139,7 +139,9 @@ describe('5 nodes with GPUs of their own', () => {
     await mesh.time.run(100)
     expect(stateOf(waiting)).toEqual(['queued', 'gpu_leased'])
     expect(explained(waiting, 'attic')).toEqual([`GPU-a must be given back by task ${running.task.taskId}`])
-    expect(explained(waiting, 'cabin')).toEqual(['GPU-c must be freed by pid 4242 `blender`'])
+    expect(explained(waiting, 'cabin')).toEqual([
+      'GPU-c must be freed by pid 4242 `blender`, unless `gpu.ignorePrograms` there lists that program',
+    ])
     // The task's own use of a GPU is no blocker for it.
     expect(explained(running, 'attic')).toEqual([])
 
