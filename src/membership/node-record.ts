@@ -107,6 +107,10 @@ const gpuSchema = z.looseObject({
   held_by: text,
   /** True if `held_by` is a program outside the mesh that uses no more GPU memory than is allowed for a desktop. */
   small_holder: flag,
+  /** The most memory that a task can be promised. Absent if the driver does not tell its own reserve. */
+  usable_mib: count,
+  /** The GPU draws, and its machine has a larger one. */
+  screen_card: flag,
   /** Devices with the same number are connected by NVLink. */
   nvlink_group: count,
   /** CUDA compute capability, such as `9.0`. */

@@ -123,6 +123,7 @@ function createGpus(
       onChange: () => gpus.refresh(),
     }),
     hasDriver: () => drivers.nvidia.isThere,
+    lent: config.gpuLend,
     offersIntegrated: config.gpuIntegrated,
     renew: () => devices.renew(DRIVER_TIMEOUT_MS),
     quarantineMs: config.gpuQuarantineMs,

@@ -5,7 +5,13 @@
 
 import { formatSize, REASONS, type Reason } from '../base/index.ts'
 import { describeCapacityShortages } from './capacity.ts'
-import { chooseGpusForTask, filterAcceptedGpus, type PlacementGpu, readGpuKind } from './devices.ts'
+import {
+  chooseGpusForTask,
+  filterAcceptedGpus,
+  type PlacementGpu,
+  readGpuKind,
+  readUsableMib,
+} from './devices.ts'
 import { findMissingLabels } from './labels.ts'
 import { GPU_HELD_REASONS } from './passing.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
@@ -36,7 +42,11 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
   const { nodeId: node, machine, reservedFor, sleep } = candidate
   const { gpus = [], driver, cuda, labels = [] } = machine ?? {}
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
-  const largest = Math.max(0, ...filterAcceptedGpus(resources, gpus).map(({ memoryMib }) => memoryMib))
+  const accepted = filterAcceptedGpus(resources, gpus)
+  const largest = Math.max(0, ...accepted.map(readUsableMib))
+  const reserve = accepted.some(({ memoryMib }) => memoryMib > largest)
+    ? ` beside its driver's reserve, so \`--min-vram ${largest}MiB\` is the most`
+    : ''
   const size = gib(vram) === gib(largest) ? (mib: number) => `${mib} MiB` : gib
   const kinds = [...Map.groupBy(gpus, readGpuKind)].map(
     ([kind, { length }]) => `${length} of \`--gpu-kind ${kind}\``,
@@ -59,7 +69,7 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
     cuda_too_old: `the task needs CUDA ${resources.min_cuda}, but ${node} supports ${cuda ?? 'no known version'}`,
     gpu_missing: `the task needs ${counted(count, 'GPU')}, but ${node} has ${gpus.length}`,
     gpu_kind_missing: `the task needs ${counted(count, 'GPU')} of ${wanted}, but ${node} has ${kinds.join(' and ')}`,
-    gpu_too_small: `the task needs ${counted(count, 'GPU')} with ${size(vram)}, but the largest of ${node} has ${size(largest)}`,
+    gpu_too_small: `the task needs ${counted(count, 'GPU')} with ${size(vram)}, but the largest of ${node} has ${size(largest)}${reserve}`,
     gpu_not_linked: `the task needs ${counted(count, 'GPU')} joined by NVLink, but ${node} has fewer`,
     reserved_for_earlier: `task ${reservedFor} must run first, because ${node} is reserved for it`,
   }
@@ -112,7 +122,7 @@ const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
 function describeGpusToFree({ resources }: PlacementTask, gpus: readonly PlacementGpu[]): readonly string[] {
   const conditions: string[] = []
   let devices = filterAcceptedGpus(resources, gpus).filter(
-    ({ memoryMib }) => memoryMib >= (resources.min_vram_mib ?? 0),
+    (device) => readUsableMib(device) >= (resources.min_vram_mib ?? 0),
   )
   const held = devices
     .filter((device) => chooseGpusForTask({ ...resources, gpus: 1 }, [device]) === undefined)
@@ -120,7 +130,7 @@ function describeGpusToFree({ resources }: PlacementTask, gpus: readonly Placeme
   for (const device of held) {
     if (chooseGpusForTask(resources, devices) !== undefined) break
     conditions.push(describeGpuToFree(device, resources.min_vram_mib ?? 0))
-    const freed = { ...device, state: 'free', freeMib: device.memoryMib } as const
+    const freed = { ...device, state: 'free', freeMib: readUsableMib(device) } as const
     devices = devices.map((one) => (one === device ? freed : one))
   }
   return conditions

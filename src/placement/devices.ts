@@ -15,6 +15,10 @@ export interface PlacementGpu {
   readonly kind?: GpuKind | undefined
   readonly isSystemMemory?: boolean
   readonly memoryMib: number
+  /** `freeMib` of the empty GPU, if its driver keeps a known part for itself. */
+  readonly usableMib?: number | undefined
+  /** The GPU draws, and its machine has a larger one. */
+  readonly isScreenCard?: boolean | undefined
   /** Memory that a new task may use. */
   readonly freeMib: number
   readonly state: 'free' | 'probation' | 'leased' | 'shared' | 'foreign' | 'quarantined' | 'withheld'
@@ -33,6 +37,8 @@ interface Fit {
 }
 
 export const readGpuKind = ({ kind = 'nvidia' }: Pick<PlacementGpu, 'kind'>): GpuKind => kind
+
+export const readUsableMib = ({ memoryMib, usableMib = memoryMib }: PlacementGpu): number => usableMib
 
 /** The GPUs of the kinds that the task accepts. */
 export const filterAcceptedGpus = (
@@ -72,7 +78,7 @@ const distanceOf = (reasons: readonly Reason[]): number =>
 
 function objectionsToKind(resources: Resources, gpus: readonly PlacementGpu[]): readonly Reason[] {
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
-  const isLarge = ({ memoryMib }: PlacementGpu): boolean => memoryMib >= vram
+  const isLarge = (device: PlacementGpu): boolean => readUsableMib(device) >= vram
   if (countOf(gpus, isLarge) < count) return ['gpu_too_small']
   const isFree = (device: PlacementGpu): boolean => whyNot(device, resources) === undefined
   const isLinked = resources.same_nvlink === true && count > 1
@@ -126,15 +132,15 @@ function linkedSets(
   return [...groups.values()]
 }
 
-/** Whether the device is an AMD APU, which is several times slower than a discrete GPU. NVIDIA's unified-memory compute devices do not count. */
-export const isApu = (device: PlacementGpu): boolean =>
-  device.isSystemMemory === true && readGpuKind(device) === 'amd'
+/** Whether the device is the screen's small card or an AMD APU, which are several times slower. NVIDIA's unified-memory compute devices do not count. */
+export const isWeakGpu = (device: PlacementGpu): boolean =>
+  device.isScreenCard === true || (device.isSystemMemory === true && readGpuKind(device) === 'amd')
 
-/** Prefers shared GPUs, then cards to APUs, then small ones. GPUs on probation come last. */
+/** Prefers shared GPUs, then those that are not weak, then small ones. GPUs on probation come last. */
 function compareDevices(one: PlacementGpu, other: PlacementGpu): number {
   return (
     RANK[one.state] - RANK[other.state] ||
-    Number(isApu(one)) - Number(isApu(other)) ||
+    Number(isWeakGpu(one)) - Number(isWeakGpu(other)) ||
     one.memoryMib - other.memoryMib ||
     (one.uuid < other.uuid ? -1 : 1)
   )

@@ -13,7 +13,7 @@
 
 import type { PeerId, Reason, Resources, TaskId } from '../base/index.ts'
 import { idleCores } from './capacity.ts'
-import { chooseGpusForTask, isApu, type PlacementGpu } from './devices.ts'
+import { chooseGpusForTask, isWeakGpu, type PlacementGpu } from './devices.ts'
 import type { Candidate, PlacementPolicy, PlacementScore, PlacementTask } from './plan.ts'
 
 /** An eligible node with its points. */
@@ -42,8 +42,8 @@ const BATTERY_POINTS = 2000
 const SPARE_GPU_POINTS = 4
 /** Each step of this much spare GPU memory costs one point. It matches the common sizes: 8, 16, 24, 32, 48 and 80 GiB. */
 const SPARE_MEMORY_STEP_MIB = 8 * 1024
-/** The penalty for an APU. It exceeds the points that a free discrete GPU gets for spare memory or an overlay network. */
-const APU_POINTS = 20
+/** The penalty for an APU or a screen's small card. It exceeds the points that another free GPU gets for spare memory or an overlay network. */
+const WEAK_GPU_POINTS = 20
 /** The penalty for a GPU that had errors recently. Large enough that any other GPU is preferred. */
 const PROBATION_POINTS = 100
 
@@ -72,7 +72,7 @@ function fitOf(resources: Resources, gpus: readonly PlacementGpu[]): number {
   return (
     SPARE_GPU_POINTS * fit.left +
     Math.floor(spareMib / count / SPARE_MEMORY_STEP_MIB) +
-    (fit.devices.some(isApu) ? APU_POINTS : 0) +
+    (fit.devices.some(isWeakGpu) ? WEAK_GPU_POINTS : 0) +
     (fit.devices.some(({ state }) => state === 'probation') ? PROBATION_POINTS : 0)
   )
 }

@@ -70,6 +70,14 @@ describe('what would have to change', () => {
       ['the task needs 1 GPU with 24580 MiB, but the largest of attic has 24576 MiB'],
     ],
     [
+      'the reserve of the driver',
+      { min_vram_mib: 24_576 },
+      [gpu('1', { usableMib: 24_064 })],
+      [
+        "the task needs 1 GPU with 24 GiB, but the largest of attic has 23.5 GiB beside its driver's reserve, so `--min-vram 24064MiB` is the most",
+      ],
+    ],
+    [
       'a newer driver',
       { min_driver: '560' },
       [gpu('1')],

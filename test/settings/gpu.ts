@@ -50,6 +50,16 @@ describe.skipIf(compiler === undefined)('1 node with a fake NVIDIA driver', () =
     await expect.poll(() => listGpus(desk)).toMatchObject([{ state: 'foreign' }, { state: 'free' }])
   })
 
+  test.each([[[1]], ['gpu-2222']])('`gpu.lend` = %j keeps the other GPU out of the mesh', async (lend) => {
+    const driver = FakeDriver.build()
+    const desk = await startDesk({ 'gpu.nvmlLibrary': driver.library, 'gpu.lend': lend })
+    await expect
+      .poll(() => desk.client.gpus())
+      .toMatchObject([
+        { gpus: [{ uuid: DEVICES[1].uuid }], others: [{ layer: 'not-lent', name: DEVICES[0].name }] },
+      ])
+  })
+
   test('a GPU with a hardware error is back after `gpu.quarantineMs`', async () => {
     const { desk, driver } = await startWithDriver({ 'gpu.quarantineMs': '1s' })
     // The quarantine has to outlast the probe that finds the error, however slow that is.

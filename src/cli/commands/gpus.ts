@@ -181,6 +181,9 @@ function noticesOn(cli: Cli, { nodeId, self, trouble, others, gpus }: NodeGpusVi
     ...(others.some(({ layer }) => layer === 'integrated')
       ? [`${nodeId}: \`gpu.integrated = true\` in populi.toml offers the integrated GPU to tasks`]
       : []),
+    ...(others.some(({ layer }) => layer === 'not-lent')
+      ? [`${nodeId}: \`gpu.lend\` in populi.toml lists the GPUs that tasks can use`]
+      : []),
     ...gpus.flatMap((gpu) =>
       limitsOf(gpu, self).map((limit) => `${nodeId}: ${gpu.uuid.slice(0, 12)} ${limit}`),
     ),

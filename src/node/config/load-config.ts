@@ -70,6 +70,7 @@ export interface NodeConfig {
   readonly gpuIntegrated: boolean | undefined
   readonly gpuLookEveryMs: number
   readonly gpuDesktopMib: number
+  readonly gpuLend: readonly string[]
   readonly gpuIgnorePrograms: readonly string[]
   /** How long a task may keep a GPU after the owner's programs start using it. `undefined`: until the task finishes. */
   readonly gpuYieldAfterMs: number | undefined
@@ -185,7 +186,14 @@ export function loadConfig(init: {
     ...read('hasPrivateTasks'),
     ...clockOfLeases(flags, layers),
     ...read('bindsTasks', 'meshEnabled', 'keepsAwake', 'gatesOpen', 'hasGroups', 'isScored'),
-    ...read('nvmlLibrary', 'gpuLookEveryMs', 'gpuDesktopMib', 'gpuIgnorePrograms', 'gpuYieldAfterMs'),
+    ...read(
+      'nvmlLibrary',
+      'gpuLookEveryMs',
+      'gpuDesktopMib',
+      'gpuLend',
+      'gpuIgnorePrograms',
+      'gpuYieldAfterMs',
+    ),
     ...read('gpuSystemRoot', 'gpuIntegrated'),
     ...read('gpuQuarantineMs', 'advertiseGpu', 'advertiseVulkan', 'advertiseWebgpu', 'advertiseNpu'),
     ...read('labels', 'provider', 'deviceClass', 'paths', 'commandsEnv', 'commandsCwd', 'logLevel'),

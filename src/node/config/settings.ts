@@ -338,6 +338,19 @@ export const SETTINGS = {
     defaultText: 'only on a machine without a graphics card',
     doc: 'Whether tasks can have the GPU that is built into an AMD processor.',
   }),
+  gpuLend: defineSetting<readonly string[]>({
+    key: 'gpu.lend',
+    env: ['POPULI_GPU_LEND'],
+    flag: 'gpu-lend',
+    kind: listKind(textKind('a GPU', LIMITS.gpuNameCharsMax), {
+      accepts: 'indices as `nvidia-smi` shows them, or beginnings of uuids, such as 0,GPU-1f2e3d4c',
+      max: LIMITS.gpuDevicesMax,
+      splitsAtSpaces: true,
+    }),
+    default: [],
+    defaultText: 'all',
+    doc: 'The GPUs that tasks can have. The others stay out of the mesh.',
+  }),
   gpuLookEveryMs: defineSetting({
     key: 'gpu.lookEveryMs',
     env: ['POPULI_GPU_LOOK_EVERY_MS'],

@@ -43,6 +43,7 @@ import {
   buildNvidiaDeviceEnv,
   type DeviceEnv,
   type Gpu,
+  isNamedBy,
   listAssignableGpus,
   listProcessesOnGpu,
 } from './inventory.ts'
@@ -68,6 +69,8 @@ interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
   readonly hasDriver: () => boolean
   /** Whether integrated AMD GPUs are offered; `undefined`: only on a machine without a discrete GPU. */
   readonly offersIntegrated?: boolean | undefined
+  /** The setting `gpu.lend`; empty: all GPUs. */
+  readonly lent?: readonly string[]
   /** Probes the drivers. Settles when `observe` has received the results, or on a timeout. */
   readonly renew: () => Promise<void>
   readonly cuda?: Pick<CudaCheck, 'failure' | 'check' | 'checkIfDue'>
@@ -122,9 +125,10 @@ export class GpuManager implements TaskGpuAllocator {
   get facts(): MachineGpuFacts {
     const { offered: gpus, others } = this
     const { nvidia: sample, amd: amdSample } = this.samples
-    const spare = this.probed.amd
+    const layer = this.init.lent?.length ? 'not-lent' : 'integrated'
+    const spare = [...this.probed.nvidia, ...this.probed.amd]
       .filter((gpu) => !this.found.includes(gpu))
-      .map(({ uuid: id, name, memoryMib }): SystemGpu => ({ layer: 'integrated', id, name, memoryMib }))
+      .map(({ uuid: id, name, memoryMib }): SystemGpu => ({ layer, id, name, memoryMib }))
     // Omit NVIDIA devices found through procfs when the driver already lists them.
     const isOther = ({ layer }: SystemGpu): boolean => layer !== 'nvidia-proc' || sample?.state !== 'ready'
     return { gpus, sample, amdSample, others: [...others.filter(isOther), ...spare] }
@@ -250,9 +254,11 @@ export class GpuManager implements TaskGpuAllocator {
     const isBroken = this.samples.nvidia?.state === 'unusable' || this.samples.nvidia?.state === 'outdated'
     const offersIntegrated =
       this.init.offersIntegrated ?? (!this.mayHaveNvidia && !isBroken && amd.every(isIntegrated))
+    const { lent = [] } = this.init
     const isOffered = (gpu: Gpu): boolean =>
-      offersIntegrated || !isIntegrated(gpu) || this.ledger.holdersOf(gpu.uuid).length > 0
-    return [...nvidia, ...amd.filter(isOffered)].slice(0, LIMITS.gpuDevicesMax)
+      this.ledger.holdersOf(gpu.uuid).length > 0 ||
+      (lent.length > 0 ? lent.some((name) => isNamedBy(gpu, name)) : offersIntegrated || !isIntegrated(gpu))
+    return [...nvidia, ...amd].filter(isOffered).slice(0, LIMITS.gpuDevicesMax)
   }
 
   /** Ends a device's quarantine or probation, if any, at the owner's request. @param start a unique prefix of its uuid. @throws CodedError `input.invalid` */
@@ -285,6 +291,7 @@ export class GpuManager implements TaskGpuAllocator {
     const before = new Map(this.offered.map((gpu) => [gpu.uuid, gpu]))
     const wall = clock.wall()
     const facts = {
+      largestMib: Math.max(0, ...this.found.map((gpu) => (gpu.isSystemMemory ? 0 : gpu.memoryMib))),
       ledger: this.ledger,
       foreign: this.foreign,
       models: this.models,

@@ -15,6 +15,8 @@ export interface Gpu {
   readonly isPart: boolean
   readonly memoryMib: number
   readonly usedMib: number
+  /** The part of `usedMib` that the driver keeps for itself; 0 if it does not tell. */
+  readonly reservedMib: number
   /** True if the GPU has no dedicated memory. `memoryMib` and `usedMib` then describe system memory. */
   readonly isSystemMemory: boolean
   /** Devices with the same number are joined by NVLink. */
@@ -44,6 +46,12 @@ export const listProcessesOnGpu = ({ computing = [], drawing = [] }: Gpu): reado
   ...computing,
   ...drawing.filter((one) => !computing.some(({ pid }) => pid === one.pid)),
 ]
+
+/** Whether a value of `gpu.lend` names the GPU, or the GPU of which it is a part. */
+export const isNamedBy = ({ uuid, device, kind, facts }: Gpu, name: string): boolean =>
+  /^\d+$/.test(name)
+    ? kind === 'nvidia' && Number(name) === facts.index
+    : [uuid, device].some((id) => id.toLowerCase().startsWith(name.toLowerCase()))
 
 function gpusOf(device: SampledGpu, nvlinkGroup: number | undefined): readonly Gpu[] {
   const { mig, amd } = device
@@ -86,11 +94,19 @@ function gpusOf(device: SampledGpu, nvlinkGroup: number | undefined): readonly G
 export const factValueOrUndefined = <Value>(fact: { readonly value: Value } | object): Value | undefined =>
   'value' in fact ? fact.value : undefined
 
-function memoryOf(memory: SampledGpu['memory']): Pick<Gpu, 'memoryMib' | 'usedMib' | 'isSystemMemory'> {
-  const { totalBytes = 0, usedBytes = 0, isSystems = false } = factValueOrUndefined(memory) ?? {}
+function memoryOf(
+  memory: SampledGpu['memory'],
+): Pick<Gpu, 'memoryMib' | 'usedMib' | 'reservedMib' | 'isSystemMemory'> {
+  const {
+    totalBytes = 0,
+    usedBytes = 0,
+    reservedBytes = 0,
+    isSystems = false,
+  } = factValueOrUndefined(memory) ?? {}
   return {
     memoryMib: Math.floor(totalBytes / MiB),
     usedMib: Math.ceil(usedBytes / MiB),
+    reservedMib: Math.ceil(reservedBytes / MiB),
     isSystemMemory: isSystems,
   }
 }

@@ -9,13 +9,12 @@ import type { DriverSample, SystemGpu } from '../../gpu/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import { availableMemoryBytes, usableCores, usableMemoryBytes } from '../../os/index.ts'
 import type { NodeConfig } from '../config/index.ts'
-import type { OfferedGpu } from './offered-gpus.ts'
+import { GPU_STEP_MIB, type OfferedGpu } from './offered-gpus.ts'
 import { toNodeRecordGpu } from './recorded-gpu.ts'
 
 type Capabilities = NodeRecord['capabilities']
 
-/** The rounding steps for advertised free memory. Smaller changes do not affect placement, and every record change is sent to the whole mesh. */
-const GPU_STEP_MIB = 256
+/** The rounding step for advertised free system memory. Smaller changes do not affect placement, and every record change is sent to the whole mesh. */
 const MEMORY_STEP_MIB = 1024
 
 /** Use a finer step on small machines and containers, whose free memory would otherwise always round down to 0. */

@@ -14,6 +14,9 @@ import { formatGpuProcess } from './gpu-users.ts'
 import { type Gpu, listProcessesOnGpu } from './inventory.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice } from './withheld-devices.ts'
 
+/** The rounding step for advertised free GPU memory, so that a node's record seldom changes. */
+export const GPU_STEP_MIB = 256
+
 export interface OfferedGpu extends PlacementGpu {
   readonly usedMib: number
   /** True if the GPU's state is `foreign` only because of a program that uses no more than `desktopMib`. */
@@ -39,6 +42,8 @@ export interface UnloadableModelServers {
 
 /** The inputs, besides the driver probe, that determine a GPU's state. */
 interface GpuFacts {
+  /** The memory of the largest GPU that the machine offers. */
+  readonly largestMib: number
   readonly ledger: GpuAssignmentTable
   readonly withheld: readonly WithheldDevice[]
   /** Whether the driver is not answering, so that the probe result is stale. */
@@ -54,13 +59,18 @@ interface GpuFacts {
 type Verdict = Pick<OfferedGpu, 'state' | 'reason' | 'heldBy'>
 
 export function buildOfferedGpu(gpu: Gpu, facts: GpuFacts): OfferedGpu {
-  const { uuid, name, kind, memoryMib, usedMib, isSystemMemory, nvlinkGroup, device } = gpu
+  const { uuid, name, kind, memoryMib, usedMib, reservedMib, isSystemMemory, nvlinkGroup, device } = gpu
   const verdict = verdictOn(gpu, facts)
   return {
     uuid,
     name,
     kind,
     memoryMib,
+    // Rounded like the advertised free memory, or a task that asks for exactly this would wait forever.
+    ...(reservedMib > 0 && {
+      usableMib: Math.floor((memoryMib - reservedMib) / GPU_STEP_MIB) * GPU_STEP_MIB,
+    }),
+    ...(memoryMib < facts.largestMib && Boolean(gpu.drawing?.length) && { isScreenCard: true }),
     usedMib,
     isSystemMemory,
     nvlinkGroup,

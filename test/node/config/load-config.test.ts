@@ -86,6 +86,7 @@ describe('layers', () => {
       gpuDesktopMib: 1536,
       commandsNice: 10,
       containerEngine: 'auto',
+      gpuLend: [],
       gpuIgnorePrograms: [],
       gpuQuarantineMs: 3_600_000,
       advertiseVulkan: false,

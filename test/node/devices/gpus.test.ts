@@ -219,6 +219,23 @@ describe('a task that needs GPUs', () => {
     expect(machine.take(4, { gpus: 1 })).toBe('gpu_leased')
   })
 
+  it('gets the small card of the screen last', () => {
+    const machine = new Machine()
+    const screen = { graphics: { value: [process(77, 200, 'Xorg')] } }
+    machine.sample({ ...screen, memory: memory(2048, 200) }, screen)
+    for (const task of [1, 2]) machine.take(task, { gpus: 1 })
+    expect([machine.sees(1), machine.sees(2)]).toEqual(['GPU-1', 'GPU-0'])
+  })
+
+  it('with all memory of an empty card: refused for good, because the driver keeps a part', () => {
+    const machine = new Machine()
+    const [totalBytes, reservedBytes] = [24 * 2 ** 30, 322 * 2 ** 20]
+    machine.sample({ memory: { value: { totalBytes, usedBytes: reservedBytes, reservedBytes } } })
+    expect(machine.take(1, { gpus: 1, min_vram_mib: 24_576 })).toBe('gpu_too_small')
+    expect(machine.gpus.facts.gpus).toMatchObject([{ usableMib: 24_064 }])
+    expect(machine.take(1, { gpus: 1, min_vram_mib: 24_064 })).toBeUndefined()
+  })
+
   it('with more memory than is free: refused, and let in when it is', () => {
     const machine = new Machine()
     const ofThisProgram = { processes: { value: [process(NODE, 19_900, 'node')] } }

@@ -24,6 +24,10 @@ export const gpuSchema = z.object({
   /** The architecture of an AMD GPU, such as `gfx1030`. Absent if the kernel does not expose the GPU to ROCm. */
   architecture: text.optional(),
   memoryMib: count,
+  /** The most memory that a task can be promised. Absent if the driver does not tell its own reserve. */
+  usableMib: count.optional(),
+  /** True if the GPU draws, and its machine has a larger one. Tasks get it last. */
+  isScreenCard: z.boolean().optional(),
   /** The memory that a new task may use. */
   freeMib: count,
   state: text,
