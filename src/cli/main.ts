@@ -5,6 +5,9 @@
  */
 const NEEDED = [22, 18] as const
 
+// Without a listener, SIGUSR1 opens a debugger, and rsync sends it to its transport. An old Node.js would refuse `--disable-sigusr1`.
+process.on('SIGUSR1', () => undefined)
+
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 if (major > NEEDED[0] || (major === NEEDED[0] && minor >= NEEDED[1])) {
   if (!printVersionIfAsked()) {

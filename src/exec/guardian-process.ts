@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { CodedError, type ExecutionId, LIMITS, type Logger } from '../base/index.ts'
-import { isAlive, type ProcessIdentity, sendSignal } from '../os/index.ts'
+import { isAlive, NODE_FLAGS, type ProcessIdentity, sendSignal } from '../os/index.ts'
 import { prepareDelegatedCgroup } from './delegation.ts'
 import { FrameWriter, readFrames } from './frames.ts'
 import { guardianSocketPath, listGuardians, withShortSocketPath } from './guardian-socket.ts'
@@ -21,7 +21,7 @@ const PROGRAM = fileURLToPath(new URL(`./guardian-main${import.meta.url.slice(-3
  * Output passes through the guardian as short-lived buffers. With V8's default young generation (16 MiB and more) they
  * pile up before they are collected: a command that prints 1 GiB takes 175 MiB instead of 110.
  */
-const FLAGS = ['--max-semi-space-size=1']
+const FLAGS = [...NODE_FLAGS, '--max-semi-space-size=1']
 
 /** A guardian that misses this many pings (10 s) counts as lost, because a hung guardian cannot enforce deadlines. */
 const SILENT_PINGS_MAX = 20

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { LIMITS, type Logger, toCodedError, validateDecoded } from '../base/index.ts'
+import { NODE_FLAGS } from '../os/index.ts'
 import type { DriverLibraries } from './cuda-driver.ts'
 import { type DriverSample, driverSampleSchema } from './driver-sample.ts'
 import type { NvmlPaths } from './nvml-driver.ts'
@@ -22,7 +23,7 @@ export class ProbeProcess {
   private wasKilled = false
 
   constructor(source: ProbeSource, logger: Logger) {
-    this.child = spawn(process.execPath, [...SMALL_HEAP, PROGRAM, JSON.stringify(source)], {
+    this.child = spawn(process.execPath, [...NODE_FLAGS, ...SMALL_HEAP, PROGRAM, JSON.stringify(source)], {
       // In its own session, the probe does not receive the Ctrl-C that is meant for the node.
       detached: true,
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],

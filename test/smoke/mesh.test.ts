@@ -1,4 +1,5 @@
 /** The main job of a mesh, with nodes as processes: a command runs on another machine, and ends once when that machine is lost. */
+import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { PATIENT, processesOf } from '../e2e/support/conditions.ts'
 import { ran, TestMesh, taskShape } from '../e2e/support/mesh.ts'
@@ -23,6 +24,17 @@ describe('3 real nodes', () => {
   it('a command finds `populi`, and looks for the tools of its account', async () => {
     const { output } = await ran(mesh.get('a'), 'b', ['sh', '-c', 'command -v populi; echo $PATH'])
     expect(output).toMatch(/\/populi\n.*\/\.local\/bin\b/)
+  })
+
+  it('SIGUSR1 opens no debugger in a node or its guardian, and still reaches a command', async () => {
+    const [a, b] = [mesh.get('a'), mesh.get('b')]
+    const script = 'trap "echo trapped" USR1; kill -USR1 $$ $PPID; echo $PPID'
+    process.kill(b.pid, 'SIGUSR1')
+    const [trapped, guardian] = (await ran(a, 'b', ['sh', '-c', script])).output.split('\n')
+    expect(trapped).toBe('trapped')
+    expect(readFileSync(`/proc/${guardian}/cmdline`, 'utf8')).toContain('guardian-main')
+    expect(readFileSync(`/proc/${guardian}/status`, 'utf8')).toMatch(/^SigBlk:\t0*200$/m)
+    expect(readFileSync(`${b.dataDir}.log`, 'utf8')).not.toMatch(/Debugger listening|Starting inspector/)
   })
 
   it('kill -9 of the executing node: no process of the task is left, and the task ends once, elsewhere', async () => {

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
 import { type Clock, type ExecutionId, LIMITS, type Logger } from '../../base/index.ts'
+import { NODE_FLAGS } from '../../os/index.ts'
 import {
   type ExecutionDeadline,
   type ExecutionSpec,
@@ -64,7 +65,7 @@ export class FunctionHostProcess implements FunctionHostControl {
     this.execution = init.runner.runFed(
       {
         executionId: `${HOST_PREFIX}${randomUUID()}` as ExecutionId,
-        argv: [process.execPath, PROGRAM, url.href, name],
+        argv: [process.execPath, ...NODE_FLAGS, PROGRAM, url.href, name],
         cwd: undefined,
         env: first.spec.env,
         deadline: first.deadline,

@@ -3,11 +3,13 @@
  * separate process does them. It starts with the first call and exits after an idle minute. If it crashes, its calls
  * fail with `files.process_lost`, its trees are no longer served, and the next call starts a new one.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { CodedError, LIMITS, type Logger, validateDecoded } from '../../../base/index.ts'
+import { NODE_FLAGS } from '../../../os/index.ts'
 import { freeBytesForTaskFiles } from '../core/index.ts'
 import { readDiskSpace } from './disk.ts'
 import {
@@ -281,7 +283,7 @@ class FilesProcess {
   private wasKilled = false
 
   constructor({ folder, node, logger, onAnswer, onEnd }: FilesProcessInit) {
-    this.child = spawn(process.execPath, [PROGRAM, folder, node], {
+    this.child = spawn(process.execPath, [...NODE_FLAGS, PROGRAM, folder, node], {
       // Start a separate session, so that the child does not receive a Ctrl-C meant for the node.
       detached: true,
       env: { ...process.env, UV_THREADPOOL_SIZE: String(2 * LIMITS.concurrentSyncsMax) },

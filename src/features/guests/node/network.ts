@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { closeSync, readFileSync, readSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { CodedError, LIMITS } from '../../../base/index.ts'
+import { NODE_FLAGS } from '../../../os/index.ts'
 import type { CurrentProcessSyscalls } from '../../../os/native/index.ts'
 
 export interface NetworkPrograms {
@@ -81,12 +82,16 @@ dial(['127.0.0.1', '::1'])`
 /** Connects to a loopback port in the network of a process. A child does that, because a process with threads cannot enter a user namespace. */
 export function connectInNetworkOf(nsenter: string, pid: number, port: number): Promise<Socket | undefined> {
   return new Promise((resolve) => {
-    spawn(nsenter, [...buildNsenterOptions(pid), process.execPath, '-e', CONNECT_SCRIPT, String(port)], {
-      env: {},
-      cwd: '/',
-      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
-      timeout: LIMITS.sandboxTrialMsMax,
-    })
+    spawn(
+      nsenter,
+      [...buildNsenterOptions(pid), process.execPath, ...NODE_FLAGS, '-e', CONNECT_SCRIPT, String(port)],
+      {
+        env: {},
+        cwd: '/',
+        stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+        timeout: LIMITS.sandboxTrialMsMax,
+      },
+    )
       .on('message', (_, socket) => {
         if (!(socket instanceof Socket)) return
         socket.allowHalfOpen = true

@@ -65,6 +65,8 @@ const resolverOptions = (own: CurrentProcessSyscalls): readonly string[] =>
     return ['--ro-bind-data', String(own.memoryFile(Buffer.from(text))), path]
   })
 
+// This keeps the debugger closed. With `--disable-sigusr1`, the guest's command would inherit the signal as blocked.
+process.on('SIGUSR1', () => undefined)
 try {
   becomeBubblewrap(process.argv.slice(2))
 } catch (thrown) {
