@@ -115,6 +115,8 @@ check_linux() {
     aarch64-64) platform=linux-arm64 debian=arm64 ;;
     *) fail "Populi Mesh needs a system for 64-bit x86 or ARM processors, and this one is for $(uname -m)." ;;
   esac
+  # Synology has no getconf. There the trial start of the unpacked program decides.
+  command -v getconf >/dev/null || return 0
   glibc=$(getconf GNU_LIBC_VERSION 2>/dev/null) ||
     fail 'Populi Mesh needs the C library glibc, which this system does not have. Alpine Linux, for example, has musl instead.'
   glibc=${glibc#glibc }

@@ -233,6 +233,14 @@ test.for([
   expect(printed.trim().split('\n')).toHaveLength(1)
 })
 
+test('a system without getconf, as Synology’s, gets the program', async () => {
+  const tools = join(folder, 'tools')
+  const script = 'ln -s /usr/bin/* /bin/* "$1"; rm -f "$1/getconf"; PATH=$1 sh "$2/install.sh"'
+  const { code } = await shell(script, tools, await release('1.0.0'))
+  expect(code).toBe(0)
+  expect(existsSync(join(home, '.local/bin/populi'))).toBe(true)
+})
+
 test('a wrong option and a missing package say what to type', async () => {
   const place = await release('1.0.0')
   expect((await install(place, '--form')).printed).toMatch(/no option --form.* sh install\.sh --help/)
