@@ -51,6 +51,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     gpuIntegrated: undefined,
     gpuLookEveryMs: 5000,
     gpuDesktopMib: 1536,
+    gpuLend: [],
     gpuIgnorePrograms: [],
     gpuYieldAfterMs: undefined,
     gpuQuarantineMs: 3_600_000,
