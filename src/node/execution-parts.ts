@@ -10,7 +10,7 @@ import {
   readCommandDefaults,
 } from '../exec/index.ts'
 import { AmdClient, CudaCheck, NvidiaClient } from '../gpu/index.ts'
-import { readProcess } from '../os/index.ts'
+import { hasLoadedLibrary, readProcess } from '../os/index.ts'
 import { execPath } from './data-dir/surviving-tasks.ts'
 import { type CombinedGpuMonitor, combineGpuMonitors, GpuDriverMonitor } from './devices/device-watch.ts'
 import { GpuManager } from './devices/gpus.ts'
@@ -77,6 +77,11 @@ export function createExecutionParts(init: OpenNodeResources, delegation: Cgroup
     executor: containers,
     scheduler,
     gpuMibOf: (pids) => gpus.memoryMibOf(pids),
+    onSample: ({ executionId, env }, pids) => {
+      const isHidden =
+        env['CUDA_VISIBLE_DEVICES'] === '' && gpus.inventory.some(({ kind }) => kind === 'nvidia')
+      if (isHidden && pids.some((pid) => hasLoadedLibrary(pid, 'libcuda.so'))) gpus.onHiddenUse(executionId)
+    },
   })
   return {
     guardian,

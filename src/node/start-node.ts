@@ -124,6 +124,7 @@ async function bringUp(
   // A change of the GPUs is announced at once, and not with the next refresh of the record.
   gpus.onChanged(() => node.membership.refreshRecord())
   composed.containers.images.onProblem = () => node.membership.refreshRecord()
+  gpus.onHiddenUse = (execution) => node.worker.warnOfHiddenGpus(execution)
   gpus.onYielded((execution) => node.worker.yieldDevices(execution))
   lifecycle.onStop(() => facade.close())
   await listening.add(createFacadeListener(facade, config), {

@@ -58,6 +58,7 @@ export {
   commandLineOf,
   controlGroupOf,
   hasChildProcesses,
+  hasLoadedLibrary,
   isAlive,
   isSignalForbidden,
   listProcesses,

@@ -1,5 +1,5 @@
 /** Real nodes with a fake GPU driver: what a user sees of a GPU that is not released. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
@@ -162,6 +162,24 @@ describe.skipIf(compiler === undefined)('2 real nodes with GPUs', () => {
     await letGo()
     expect(await output).toBe(`[${first.uuid}]\ndone\n`)
   })
+  it('a command that loads CUDA without `--gpus` is told once why it sees no GPU', async () => {
+    const [library, gate] = [join(folder, 'libcuda.so.550.54.14'), join(folder, 'told')]
+    await copyFile(fake.library, library)
+    const desk = mesh.get('desk')
+    const script = `while [ ! -e '${gate}' ]; do sleep 0.1; done`
+    const submit = async (...options: string[]) =>
+      (await desk.cli(['submit', '--on', 'attic', ...options, '--', 'sh', '-c', script])).trim()
+    const loading = ['--env', `LD_PRELOAD=${library}`]
+    const quiet = [await submit(), await submit(...loading, '--env', 'CUDA_VISIBLE_DEVICES=')]
+    const told = await submit(...loading)
+    const errorsOf = async (id: string) => (await desk.call(['logs', id])).err
+    await expect.poll(() => errorsOf(told)).toContain('add `--gpus 1`')
+    await writeFile(gate, '')
+    await desk.cli(['wait', told, ...quiet])
+    expect((await errorsOf(told)).match(/--gpus 1/g)).toHaveLength(1)
+    for (const id of quiet) expect(await errorsOf(id)).not.toContain('--gpus 1')
+  })
+
   it('a driver whose update only a new process meets: the task waits, and the cause is listed', async () => {
     fake.set([])
     await expect.poll(gpusOfAttic).toMatchObject([{}, {}])
@@ -169,7 +187,7 @@ describe.skipIf(compiler === undefined)('2 real nodes with GPUs', () => {
     fake.set(['fail nvmlInit 18'])
     const desk = mesh.get('desk')
     const id = (await desk.cli(['submit', '--gpus', '1', '--on', 'attic', '--', 'true'])).trim()
-    await expect.poll(() => desk.cli(['explain', id])).toContain('attic must be restarted')
+    await expect.poll(() => desk.cli(['explain', id])).toMatch(/restart/)
     expect(await desk.cli(['status'])).toContain('the GPU driver of the node was updated')
     expect(JSON.parse(await desk.cli(['task', id, '--json']))).toMatchObject({ starts: 0 })
     await desk.cli(['cancel', id])

@@ -86,6 +86,8 @@ export class GpuManager implements TaskGpuAllocator {
   readonly lastXids = new LastXids()
   /** The model servers on this machine. Set only while the models feature is on. */
   models: UnloadableModelServers | undefined
+  /** Called repeatedly for a command that has loaded CUDA, although the GPUs are hidden from it. */
+  onHiddenUse: (execution: ExecutionId) => void = () => undefined
   private readonly init: GpusInit
   private readonly ledger = new GpuAssignmentTable()
   private readonly drawing = new IdleDrawingTracker()

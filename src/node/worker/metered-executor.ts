@@ -42,10 +42,13 @@ interface MeteredExecutorInit {
   readonly executor: Executor
   readonly scheduler: Scheduler
   readonly gpuMibOf: (pids: ReadonlySet<number>) => number
+  /** Called with the processes of each command, at each sample. */
+  readonly onSample?: (spec: ExecutionSpec, pids: readonly number[]) => void
   readonly countOomKills?: () => number
 }
 
 interface Metered extends CommandMemory {
+  readonly spec: ExecutionSpec
   pid: number | undefined
   /** Whether the command runs in a container. If so, `pid` is only the engine's client, and the command's processes do not descend from it. */
   readonly isContainer: boolean
@@ -71,6 +74,7 @@ export class MeteredExecutor implements Executor {
   run(spec: ExecutionSpec, onOutput: OutputReader): Execution {
     if (this.running.size === 0) this.oomKills = { ...this.pollOomKills(), unmatched: 0 }
     const metered: Metered = {
+      spec,
       pid: undefined,
       isContainer: spec.container !== undefined,
       taskId: spec.executionId.replace(/-.*/, ''),
@@ -187,6 +191,7 @@ export class MeteredExecutor implements Executor {
       if (pids.length === 0) continue
       const cpuMs = pids.reduce((sum, pid) => sum + cpuMsOf(pid), 0)
       processes.set(metered, pids)
+      this.init.onSample?.(metered.spec, pids)
       let kib = 0
       let largestKib = 0
       for (const pid of pids) {

@@ -132,6 +132,10 @@ export function controlGroupOf(pid: number): string | undefined {
   return /^0::(.*)$/m.exec(readProcessFile(pid, 'cgroup') ?? '')?.[1]
 }
 
+/** Whether the process has mapped a shared library whose file name begins like this. */
+export const hasLoadedLibrary = (pid: number, name: string): boolean =>
+  readProcessFile(pid, 'maps')?.includes(`/${name}`) === true
+
 /** The command line, for display. Empty when the process has ended. */
 export function commandLineOf(pid: number): string {
   const words = readProcessFile(pid, 'cmdline') ?? ''
