@@ -181,14 +181,14 @@ describe.skipIf(compiler === undefined)('2 real nodes with GPUs', () => {
   })
 
   it('a driver whose update only a new process meets: the task waits, and the cause is listed', async () => {
-    fake.set([])
-    await expect.poll(gpusOfAttic).toMatchObject([{}, {}])
     // The open library is not initialised again, so it goes on working.
-    fake.set(['fail nvmlInit 18'])
+    const { uuid, totalBytes, usedBytes, name } = DEVICES[1]
+    fake.write([`device ${uuid} ${totalBytes} ${usedBytes} ${name}`, 'fail nvmlInit 18'])
     const desk = mesh.get('desk')
     const id = (await desk.cli(['submit', '--gpus', '1', '--on', 'attic', '--', 'true'])).trim()
     await expect.poll(() => desk.cli(['explain', id])).toMatch(/restart/)
-    expect(await desk.cli(['status'])).toContain('the GPU driver of the node was updated')
+    expect(await gpusOfAttic()).toMatchObject([{ state: 'withheld', reason: 'gpu_driver_updated' }])
+    expect((await desk.call(['doctor'])).out).toMatch(/attic: .* driver of the node was updated/)
     expect(JSON.parse(await desk.cli(['task', id, '--json']))).toMatchObject({ starts: 0 })
     await desk.cli(['cancel', id])
   })
