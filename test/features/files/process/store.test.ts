@@ -22,11 +22,12 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
 import { mergeAppended, renameCollidingEntries } from '../../../../src/features/files/core/index.ts'
 import { FolderCopyIndex } from '../../../../src/features/files/process/copies/copy-record.ts'
+import { DiskFileMover } from '../../../../src/features/files/process/placing/moves.ts'
 import { ResultLog } from '../../../../src/features/files/process/store/result-log.ts'
 import { Snapshots } from '../../../../src/features/files/process/store/snapshots.ts'
 import { FolderSnapshotStore } from '../../../../src/features/files/process/store/store.ts'
 import { FolderWatch } from '../../../../src/os/native/index.ts'
-import { Household } from './household.ts'
+import { type Begun, Household } from './household.ts'
 import { write } from './support.ts'
 
 const DATA = randomBytes(2_000_000)
@@ -106,6 +107,36 @@ test('an edit is newer than what an earlier submission has built later, and its 
   expect(statSync(join(folder, 'rate.py')).mtimeMs).toBeGreaterThan(statSync(join(folder, 'built')).mtimeMs)
   expect(existsSync(join((await mesh.begin('attic', third)).folder, '__pycache__'))).toBe(false)
 })
+
+test.each(['name', 'move', 'exchange', 'remove'] as const)(
+  'a download that crashes before a `%s` keeps its lines in the table, also if another result overtakes it',
+  async (step) => {
+    for (const isFirst of [true, false]) {
+      const mesh = new Household()
+      write(mesh.folder, { 'results.csv': 'old\n' })
+      const { task: partOf } = await mesh.submit()
+      const members = []
+      for (const task of ['101', '102', '103']) members.push(await mesh.begin('attic', { task, partOf }))
+      for (const { folder, task } of members)
+        write(folder, { [`model-${task}`]: task, 'results.csv': `old\n${task}\n` })
+      for (const member of members) await mesh.end(member)
+      const [one, crashed, other] = members as [Begun, Begun, Begun]
+      if (!isFirst) await mesh.fetch(one)
+      const crash = vi.spyOn(DiskFileMover.prototype, step).mockImplementationOnce(() => {
+        throw new Error('killed')
+      })
+      onTestFinished(() => crash.mockRestore())
+      await expect(mesh.fetch(crashed)).rejects.toThrow('killed')
+      mesh.restart('desk')
+
+      for (const member of isFirst ? [other, one, crashed] : [other, crashed])
+        expect((await mesh.fetch(member)).beside).toEqual([])
+
+      const lines = readFileSync(join(mesh.folder, 'results.csv'), 'utf8').trim().split('\n')
+      expect(lines.sort()).toEqual(['101', '102', '103', 'old'])
+    }
+  },
+)
 
 test('a task that is submitted after a crash in the middle of a download gets its lines once', async () => {
   const mesh = new Household()

@@ -40,6 +40,7 @@ import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { isOwnInterim, setFetchedVersionsAside } from './fetched-versions.ts'
 import { placeDownloadedResults } from './place-home.ts'
 import { type DeliveredEntries, omitDownloadedChanges, PoolDownloadTracker } from './pool-copies.ts'
+import { unshelveResults } from './result-placer.ts'
 import { ResultBackdater } from './unseen-edits.ts'
 import type { SentEntry } from './versions.ts'
 import { compareFileContents, isUnchangedSinceUpload, mergeFiles } from './versions.ts'
@@ -374,6 +375,8 @@ export class Downloads {
   ): DownloadSummary {
     const { task, folder, node, deletes, label, isInterim } = request
     const entries = withLocalEntryNames(staging.folder, came.entries, label)
+    // Other results may have arrived since an interruption, so what is still unplaced is merged again.
+    unshelveResults(staging.folder, entries)
     const resultAt = (path: string) => this.store.placed.of(folder, [path]).get(path)
     const deleted = came.deleted.filter((path) => sent.has(path) || isOwnInterim(resultAt(path), request))
     const replaced = [...entries.map(({ path }) => path), ...(deletes ? deleted : [])]
@@ -413,8 +416,9 @@ export class Downloads {
       // A later command has written the old content again. That is its result, and not the version that this command saw.
       else if (result && isFile(seen) && now.size === seen.size && isSubmittedLater(result.task))
         sent.set(path, { ...seen, sha256: undefined })
-      else if (isFile(seen) && now.size > seen.size && statIfExists(staged)?.size === entry.size) {
-        const bytes = mergeFiles(here, staged, seen, request.mayOverlap || result === undefined)
+      else if (isFile(seen) && now.size > seen.size && entry.kind === 'file' && existsSync(staged)) {
+        const isMerged = lstatSync(staged).size > entry.size
+        const bytes = mergeFiles(here, staged, seen, request.mayOverlap || result === undefined || isMerged)
         // Equal lines in an edited file can be a copy of the result, or the rows of a second run. Only the user knows which.
         if (bytes && !request.mayOverlap && bytes.length < now.size + entry.size - seen.size)
           deduplicated.push(path)

@@ -7,6 +7,7 @@ import {
   readdirSync,
   readlinkSync,
   realpathSync,
+  renameSync,
   rmdirSync,
   rmSync,
   type Stats,
@@ -16,7 +17,14 @@ import {
 import { posix } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { syncPathSync } from '../../../../os/index.ts'
-import { conflictName, decideHowToSaveResult, isReadOnly, modeOf, WAL_SUFFIX } from '../../core/index.ts'
+import {
+  conflictName,
+  decideHowToSaveResult,
+  type Entry,
+  isReadOnly,
+  modeOf,
+  WAL_SUFFIX,
+} from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
 import { OpenFiles } from '../open-files.ts'
 import { chooseFileMode } from '../transfer/file-placer.ts'
@@ -288,6 +296,18 @@ export class ResultPlacer {
       this.shelves.set(shelf, new Map(whole.map(([key = '', inode = '']) => [key, inode])))
     }
     return shelf
+  }
+}
+
+/** Moves the results back into `staging` that an interrupted run has shelved there and not yet exchanged. */
+export function unshelveResults(staging: string, entries: readonly Entry[]): void {
+  const shelf = `${staging}/.populi`
+  const shelved = (namesIn(shelf) ?? []).filter((name) =>
+    name.endsWith(`-${lstatSync(`${shelf}/${name}`).ino}`),
+  )
+  for (const name of shelved) {
+    const entry = entries.find(({ path }) => name.startsWith(`${keyOf(path)}-`))
+    if (entry !== undefined) renameSync(`${shelf}/${name}`, `${staging}/${entry.path}`)
   }
 }
 
