@@ -35,9 +35,17 @@ export interface SeedInit {
   readonly seed: number
   readonly replay?: Replay | undefined
   readonly observers?: readonly Observer[] | undefined
+  /** Without it, `traceHash` says nothing. */
+  readonly isTraced?: boolean
 }
 
-export async function runSeed({ scenario, seed, replay, observers = [] }: SeedInit): Promise<SeedResult> {
+export async function runSeed({
+  scenario,
+  seed,
+  replay,
+  observers = [],
+  isTraced = true,
+}: SeedInit): Promise<SeedResult> {
   const random = new Random(seed)
   const plan: Plan = { ...scenario.plan(random.fork()), ...replay }
   let violation: Violation | undefined
@@ -66,7 +74,7 @@ export async function runSeed({ scenario, seed, replay, observers = [] }: SeedIn
   const statistics = await runPlan({
     plan,
     random,
-    observers: [trace, suite, ...observers],
+    observers: [...(isTraced ? [trace] : []), suite, ...observers],
     isOver: () => violation !== undefined,
   })
   if (violation === undefined) suite.finish()

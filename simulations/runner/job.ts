@@ -15,7 +15,7 @@ export interface Job {
 
 export async function runJob({ scenario: name, seed, replay, isTwice }: Job): Promise<SeedResult> {
   const scenario = scenarioNamed(name)
-  const first = await runSeed({ scenario, seed, replay })
+  const first = await runSeed({ scenario, seed, replay, isTraced: isTwice })
   if (!isTwice) return first
   const { traceHash } = await runSeed({ scenario, seed, replay })
   if (traceHash === first.traceHash) return first

@@ -1,5 +1,5 @@
 /** Converts objects of the cores into facts for observers, with digests instead of bytes. */
-import type { SavedAuthorityState } from '../../src/authority/index.ts'
+import { decodeSnapshot, type SavedAuthorityState } from '../../src/authority/index.ts'
 import {
   decodeConfiguration,
   type Entry,
@@ -65,4 +65,16 @@ export function stateDigest(records: SavedAuthorityState['records']): Digest {
     b = (b + part[1]) >>> 0
   }
   return hex([a, b])
+}
+
+const RECENT_SNAPSHOTS_MAX = 16
+const recentSnapshots: { readonly bytes: Uint8Array; readonly digest: Digest }[] = []
+
+/** `stateDigest` of a snapshot. Replicas make the same bytes, and decoding them for each would be a twentieth of a run. */
+export function digestSnapshot(bytes: Uint8Array): Digest {
+  const known = recentSnapshots.find((one) => Buffer.compare(one.bytes, bytes) === 0)
+  if (known !== undefined) return known.digest
+  const digest = stateDigest(decodeSnapshot(bytes))
+  if (recentSnapshots.unshift({ bytes, digest }) > RECENT_SNAPSHOTS_MAX) recentSnapshots.pop()
+  return digest
 }

@@ -26,7 +26,7 @@ import type { Entry, LogWrite, RaftMessage, SavedLog } from '../../src/raft/inde
 import type { NodeStores } from '../../src/store/index.ts'
 import type { LeaseCall, LeaseOutcome, ObservedFact } from '../observation.ts'
 import { scheduleFact } from '../schedule-facts.ts'
-import { baseFact, entryFact, hardStateFact, savedLogFact, stateDigest } from './facts.ts'
+import { baseFact, digestSnapshot, entryFact, hardStateFact, savedLogFact, stateDigest } from './facts.ts'
 
 type SnapshotWrite = Parameters<NodeStores['installSnapshot']>[0]
 
@@ -355,7 +355,7 @@ export class NodeTap {
     // The snapshot shows the state that a restart would find, but creating it costs in proportion to the size of the
     // state.
     const isCompared = index % COMPARED_EVERY === 0
-    this.tell(isCompared ? { ...fact, stateDigest: stateDigest(decodeSnapshot(machine.snapshot())) } : fact)
+    this.tell(isCompared ? { ...fact, stateDigest: digestSnapshot(machine.snapshot()) } : fact)
   }
 
   private recordEvent(index: number, event: AuthorityEvent): void {

@@ -8,6 +8,7 @@ import { digestOf } from './facts.ts'
 
 export const LINE_BYTES = 16
 const MARK_CHARS = 8
+const ZERO = 0x30
 const LINE = /^([0-9a-f]{8})(\d{7})\n$/
 /** Length of the longest notice that a submitter inserts into the output. */
 const NOTICE_BYTES_MAX = 1024
@@ -16,8 +17,15 @@ const NOTICE_BYTES_MAX = 1024
 export const markOf = (execution: string): string => digestOf(Buffer.from(execution)).slice(0, MARK_CHARS)
 
 export function printed(mark: string, firstLine: number, lines: number): Uint8Array {
-  const text = Array.from({ length: lines }, (_, at) => `${mark}${String(firstLine + at).padStart(7, '0')}\n`)
-  return Buffer.from(text.join(''))
+  const bytes = Buffer.alloc(lines * LINE_BYTES, `${mark}0000000\n`)
+  for (let line = 0; line < lines; line++)
+    for (
+      let left = firstLine + line, at = (line + 1) * LINE_BYTES - 2;
+      left > 0;
+      left = Math.floor(left / 10)
+    )
+      bytes[at--] = ZERO + (left % 10)
+  return bytes
 }
 
 /** A notice that a submitter inserts into the output: that the task begins again, or that output is missing. */
@@ -61,9 +69,16 @@ export function readPrinted(bytes: Uint8Array): readonly Printed[] {
       continue
     }
     const [, mark = '?', number = 0] = LINE.exec(text.slice(at, at + LINE_BYTES)) ?? []
-    at += LINE_BYTES
+    // Nearly always, all the rest follows this line. One comparison is much cheaper than reading each line.
+    const lines = Math.floor((text.length - at) / LINE_BYTES)
+    const isWhole =
+      at === 0 &&
+      mark !== '?' &&
+      Buffer.compare(printed(mark, Number(number), lines), bytes.subarray(0, lines * LINE_BYTES)) === 0
+    const length = isWhole ? lines * LINE_BYTES : LINE_BYTES
+    at += length
     const from = Number(number) * LINE_BYTES
-    const to = from + LINE_BYTES
+    const to = from + length
     const last = pieces.at(-1)
     if (last !== undefined && last.mark === mark && last.to === from)
       pieces[pieces.length - 1] = { ...last, to }
