@@ -21,6 +21,16 @@ permissions:
   contents: read
 
 jobs:
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      # Most development dependencies are bundled into the program, so none is left out.
+      - run: npm audit --package-lock-only --audit-level=moderate
+
   stages:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -49,6 +59,8 @@ jobs:
           STAGES: ${{ inputs.stages || (github.event_name == 'schedule' && 'all') || 'default' }}
         run: |
           chmod 1777 /tmp
+          # Ubuntu's kernel keeps plain users from making the user namespaces that rootless containers and sandboxes need.
+          echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
           git config --global --add safe.directory '*'
           read -ra stages <<<"$STAGES"
           .ci/run "${stages[@]}"
