@@ -54,9 +54,13 @@ export class NvmlLibrary {
     return this.functions.get(name)?.generation
   }
 
-  /** The library's own text for a return code. */
+  /** The library's own text for a return code, on one line. That of the toolkit's stub is a framed paragraph. */
   sentence(code: number): string {
-    return this.errorString?.(code) ?? 'error'
+    return (
+      this.errorString?.(code)
+        ?.replace(/[\s!]+/g, ' ')
+        .trim() ?? 'error'
+    )
   }
 
   private find(name: NvmlFunction, args: readonly string[]): Bound | undefined {
