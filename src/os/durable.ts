@@ -5,7 +5,6 @@
 import {
   closeSync,
   constants,
-  fsync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -14,9 +13,8 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
-import { mkdir, readdir } from 'node:fs/promises'
+import { mkdir, open, readdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { promisify } from 'node:util'
 
 /** Without `O_NONBLOCK`, opening a named pipe would wait for a writer. */
 const OPEN_FLAGS = constants.O_RDONLY | constants.O_NONBLOCK
@@ -29,9 +27,8 @@ const FOLDER_REFUSALS = ['EBADF', 'EACCES', 'EPERM']
 /** Syncs the content of a file, or the entries of a folder. */
 export async function syncPath(path: string): Promise<void> {
   try {
-    // Only the sync goes to the thread pool. With a `FileHandle` all three calls would, and each array member syncs twenty paths.
-    const file = openSync(path, OPEN_FLAGS)
-    await promisify(fsync)(file).finally(() => closeSync(file))
+    const file = await open(path, OPEN_FLAGS)
+    await file.sync().finally(() => file.close())
   } catch (cause) {
     if (!isUnsyncable(path, cause)) throw cause
   }
