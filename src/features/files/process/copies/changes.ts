@@ -188,7 +188,7 @@ class Scan {
     const [before, now] = [this.placed.get(path), statIfExists(location)]
     if (now === undefined) return
     const isInput = this.before.isUnsynced
-      ? now.ctimeMs <= this.beganMs
+      ? this.isFromBeforeCommand(now, before)
       : before !== undefined && haveSameStamps(before, now)
     if (isInput && !this.changedDatabases.has(path)) return void this.unchanged.add(path)
     if (before === undefined && takes === 'new' && now.ctimeMs < this.beganMs) return
@@ -200,6 +200,12 @@ class Scan {
     const target = toPortableLinkTarget(path, readlinkSync(location), this.roots)
     if (target === undefined) this.stays.push({ path, because: 'leads_out' })
     else this.entries.push(linkEntry(now, path, target))
+  }
+
+  /** The last input and the command's first write can share a tick of the kernel's clock. A cut never makes a file longer. */
+  private isFromBeforeCommand({ ctimeMs, size }: Stats, before: FileStamps | undefined): boolean {
+    if (ctimeMs !== this.beganMs) return ctimeMs < this.beganMs
+    return before === undefined ? this.placed.size === 0 : size <= before.size
   }
 
   private recordIfWritten(path: string, because: PathLeftOnWorker['because']): void {
