@@ -52,7 +52,8 @@ export class TaskOutput {
    * @param acknowledge called in output order, once both the client and the log have the chunk.
    */
   take({ stream, chunk }: TaskOutputChunk, read: Promise<void>, acknowledge: () => void): void {
-    const kept = chunk.length === 0 ? Promise.resolve() : this.change((log) => log.append(stream, chunk))
+    // A repeated chunk is empty, and its acknowledgement also covers a gap that may not be on disk yet.
+    const kept = chunk.length === 0 ? this.keptSoFar : this.change((log) => log.append(stream, chunk))
     this.acknowledgedSoFar = Promise.all([this.acknowledgedSoFar, kept, read]).then(acknowledge)
     // A rejection means that the log was removed, so no worker is waiting for the acknowledgement.
     this.acknowledgedSoFar.catch(() => undefined)
