@@ -1,7 +1,8 @@
-import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { TaskOutput } from '../../../src/node/submitter/task-output.ts'
 import type { OutputLogs } from '../../../src/task/index.ts'
+
+const turn = () => new Promise((resolve) => setImmediate(resolve))
 
 test('repeated output is acknowledged only when the gap before it is on disk', async () => {
   const disk = Promise.withResolvers<void>()
@@ -11,10 +12,10 @@ test('repeated output is acknowledged only when the gap before it is on disk', a
 
   output.skip(96)
   output.take({ stream: 'stdout', chunk: new Uint8Array() }, Promise.resolve(), acknowledge)
-  await setImmediate()
+  await turn()
   expect(acknowledge).not.toHaveBeenCalled()
 
   disk.resolve()
-  await setImmediate()
+  await turn()
   expect(acknowledge).toHaveBeenCalledOnce()
 })
