@@ -143,4 +143,19 @@ describe('3 nodes: the submitter is killed and started again', () => {
     const again = await scene.restart(detached.task.taskId)
     expect(await scene.finish(again)).toMatchObject({ state: 'completed', starts: 1 })
   })
+
+  it('stopped in order on a slow disk: the end that it has shown is there after the restart', async () => {
+    scene = await TaskScene.start()
+    const submission = await scene.running(['sleep', '100'], { attached: false })
+    const { time } = scene.mesh
+    const { disk, node } = scene.mesh.get('a')
+    disk.beforeWrite = () => new Promise((resolve) => time.after(50, resolve))
+    await time.until('it has ended', () => submission.isEnded)
+    let onDisk: string | undefined
+    void node.submitter.stop(new Promise(() => undefined)).then(() => {
+      onDisk = submission.onDisk?.state
+    })
+    await time.until('the submitter has stopped', () => onDisk !== undefined)
+    expect(onDisk).toBe('completed')
+  })
 })

@@ -323,6 +323,8 @@ export class Submitter {
     for (const submission of attached) submission.cancel()
     const ends = attached.map(({ ended }) => ended)
     await Promise.race([Promise.all([this.init.binder.bindAll(), ...ends]), timeout])
+    // Commands show a change before it is written, so a restart would take back what the user has seen.
+    await Promise.race([Promise.all(this.all().map((one) => one.written())), timeout])
     this.stage = 'stopped'
     this.context.returns.flush()
   }
