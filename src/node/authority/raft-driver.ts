@@ -277,12 +277,18 @@ export class RaftDriver {
   private receive(from: PeerId, bytes: Uint8Array): void | Promise<void> {
     if (this.stopped) return
     const met = this.init.untilMet(from)
-    if (met !== undefined) return met.then(() => this.receive(from, bytes))
+    if (met !== undefined) return this.hold(from, met, () => this.receive(from, bytes))
     this.ticks.catchUp()
     for (const message of decodeRaftFrame(bytes)) this.step(from, message)
     // Re-arm the timer even without a `Ready`, as after most heartbeat replies, because Raft's next deadline may now be earlier.
     if (this.core.hasReady()) this.kick()
     else this.ticks.wait()
+  }
+
+  /** Delays a frame until the rollback check is over. It is dropped if the connection has closed, because the check then ends without an answer. */
+  private async hold(from: PeerId, met: Promise<void>, receive: () => void | Promise<void>): Promise<void> {
+    await met
+    if (this.init.transport.isConnected(from)) await receive()
   }
 
   /** @returns whether the core handled the message. */
@@ -305,7 +311,7 @@ export class RaftDriver {
   private receiveSnapshot(from: PeerId, bytes: Uint8Array): void | Promise<void> {
     if (this.stopped) return
     const met = this.init.untilMet(from)
-    if (met !== undefined) return met.then(() => this.receiveSnapshot(from, bytes))
+    if (met !== undefined) return this.hold(from, met, () => this.receiveSnapshot(from, bytes))
     const frame = decodeSnapshotFrame(bytes)
     if (frame.type === 'refused') {
       this.sender.refused(from, frame.transfer)
