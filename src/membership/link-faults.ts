@@ -22,6 +22,8 @@ export function clearLinkFault(context: MembershipContext, member: Member): void
 
 /** Counts a probe that the member answered only indirectly, through other nodes. */
 export function recordLinkFailure(context: MembershipContext, member: Member, probe: Probe): void {
+  // A probe that is older than the connection says nothing about it.
+  if (probe.sentAt < member.connectedAt) return
   probe.faults += 1
   const { linkFaultProbes } = context.options
   if (probe.faults < linkFaultProbes) return

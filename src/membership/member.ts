@@ -56,6 +56,8 @@ export class Member {
   /** True once the member has been `dead` or `left` for `tombstoneMs`. Views then show it as `unseen`. */
   isForgotten = false
   isConnected = false
+  /** When the newest connection opened. */
+  connectedAt = 0 as BootMs
   isNeighbour = false
   /** True if the connection was closed by the member or the network, not by this node, and no message has arrived since. */
   hasClosed = false

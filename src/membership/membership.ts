@@ -256,6 +256,7 @@ export class Membership {
     const member = this.table.find(peer)
     if (member === undefined || member === this.table.self || member.isConnected) return
     member.isConnected = true
+    member.connectedAt = this.context.now
     member.hasClosed = false
     member.roundTrip?.startOver()
     this.connections += 1
