@@ -127,13 +127,14 @@ export class Commitments implements Observer {
 
   /**
    * Whether a quorum has this index durably, as an entry of this term or below its base. A node that has gone on to a later
-   * log counts with what it had before.
+   * log counts with what it had before. So does a node whose disk was wiped, until it starts again: its acknowledgement may
+   * still be in flight, and to the leader that equals a wipe just after the commit.
    */
   private isOnQuorum(configuration: VotersFact, index: number, term: Term): boolean {
     const holds = (peer: PeerId): boolean => {
       const { durable, former } = this.logs.of(peer)
       const isInLater = this.takeovers.logOf(durable.base.index) > this.takeovers.logOf(index)
-      const log = isInLater && former !== undefined ? former : durable
+      const log = isInLater && former !== undefined ? former : (this.logs.lostBy(peer) ?? durable)
       return index < log.base.index || log.termAt(index) === term
     }
     return isQuorum(configuration, holds)

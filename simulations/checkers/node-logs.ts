@@ -159,6 +159,7 @@ export class NodeLogs implements Observer {
   private readonly disks = new Map<PeerId, NodeDisk>()
   /** Nodes whose disk holds an older copy that no process has read yet. */
   private readonly restored = new Set<PeerId>()
+  private readonly wiped = new Map<PeerId, NodeLog>()
 
   /** The disk of a node, which is empty for an unknown node. */
   of(node: PeerId): NodeDisk {
@@ -174,6 +175,11 @@ export class NodeLogs implements Observer {
     return this.disks.has(node) && !this.restored.has(node)
   }
 
+  /** The log that a node had before its disk was wiped or replaced, until it starts again. */
+  lostBy(node: PeerId): NodeLog | undefined {
+    return this.wiped.get(node)
+  }
+
   observe(observation: Observation): void {
     switch (observation.type) {
       case 'life-began': {
@@ -182,9 +188,11 @@ export class NodeLogs implements Observer {
         disk.durable = new NodeLog(base, entries, hardState)
         disk.pending = undefined
         this.restored.delete(observation.node)
+        this.wiped.delete(observation.node)
         return
       }
       case 'wiped':
+        this.wiped.set(observation.node, this.of(observation.node).durable)
         this.disks.delete(observation.node)
         if (observation.isRestored) this.restored.add(observation.node)
         return

@@ -22,11 +22,18 @@ export class Reconnects implements Checker {
       const message = `the link to ${peer} is still ${state} after ${withinMs} ms, although this node can dial it`
       this.sink.violation({ checker: this.name, message, node, atMs: observation.atMs })
     }
+    if (observation.type === 'disturbed') return this.restart(observation)
     if (observation.type !== 'link-state') return
     const { node, peer, state } = observation
     const pair = `${node} ${peer}`
     if (state === 'connected' || state === 'impossible') this.waiting.delete(pair)
     else this.waiting.set(pair, { ...observation, withinMs: WITHIN_MS[state] })
+  }
+
+  /** Link states are polled, so a connection that a fault breaks at once is never seen. The next dial needs its full time. */
+  private restart({ node, atMs }: Observed<'disturbed'>): void {
+    for (const [pair, link] of this.waiting)
+      if (link.node === node || link.peer === node) this.waiting.set(pair, { ...link, atMs })
   }
 
   finish(): void {

@@ -166,6 +166,7 @@ export class FaultInjector {
       case 'slow-machine':
         return this.slow(machine, fault.stallMs, this.world.queue.nowMs + fault.forMs)
       case 'leave':
+        if (this.isOnlyVoter(machine)) return
         machine.hasLeft = true
         machine.kill(fault.how ?? 'power')
         return this.mesh.left(machine)
@@ -217,6 +218,14 @@ export class FaultInjector {
       default:
         return unreachable(fault)
     }
+  }
+
+  /** Early faults can delay the promotion of the others. No lease is promised once the only voter is gone for good. */
+  private isOnlyVoter({ peer }: Machine): boolean {
+    return this.world.machines.some(({ running }) => {
+      const { voters = [], votersOutgoing = [] } = running?.core.status.configuration ?? {}
+      return [voters, votersOutgoing].some((half) => half.length === 1 && half[0] === peer)
+    })
   }
 
   /**

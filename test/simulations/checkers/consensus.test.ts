@@ -321,6 +321,20 @@ describe('acknowledged-durable finds', () => {
     ])
   })
 
+  test('3 voters: a commit that counts a wiped disk only once its node is back without the entry', () => {
+    const wiped = () =>
+      threeVoters()
+        .elects(ada, 2, [ada, bob])
+        .writes(ada, [entry(2, 2)])
+        .writes(bob, [entry(2, 2)])
+        .crashes(bob)
+        .tell({ type: 'wiped', node: bob })
+    expect(wiped().commits(ada, 2).judged()).toEqual([])
+    expect(wiped().begins(bob).commits(ada, 2).judged()).toEqual([
+      'acknowledged-durable: treats entry 2 as committed; it is durable on ada only',
+    ])
+  })
+
   test('3 voters: a leader that counts itself before its own disk', () => {
     const told = threeVoters()
       .elects(ada, 2, [ada, bob])
