@@ -11,6 +11,7 @@ import {
   explainNoRestart,
   isContainerProblem,
   isExemptFromAttemptLimit,
+  isMemberWithoutProgram,
   mayStartNewAttempt,
   recordMeshCausedStop,
   withRestartRefusal,
@@ -93,7 +94,7 @@ export class AttemptResultHandler {
       outcome.errorCode === 'files.changed' && recorder.record.folder?.followsChanges === true
     if (isOutdated && !recorder.record.cancelRequested && mayStartNewAttempt(recorder.record, outcome))
       return this.placeAgain(outcome, 'its folder has changed before it arrived')
-    if (this.triesAnotherEngine(outcome)) return
+    if (this.triesAnotherMachine(outcome)) return
     recorder.update({ outcome })
     const { cause, error, exitCode } = outcome
     const unproven = outcome.quiet ? undefined : error
@@ -104,7 +105,7 @@ export class AttemptResultHandler {
     recorder.finish(exitCode === 0 ? 'completed' : 'failed', { error: unproven, agoMs })
   }
 
-  private triesAnotherEngine(outcome: Outcome): boolean {
+  private triesAnotherMachine(outcome: Outcome): boolean {
     const { recorder, attempt } = this.parts
     const { on, cancelRequested, refusedBy } = recorder.record
     if (
@@ -114,7 +115,7 @@ export class AttemptResultHandler {
       !outcome.quiet
     )
       return false
-    if (!isContainerProblem(outcome)) return false
+    if (!isMemberWithoutProgram(recorder.record, outcome) && !isContainerProblem(outcome)) return false
     const { peer, nodeId } = attempt.current
     recorder.update({ refusedBy: [...refusedBy, peer] })
     this.placeAgain(outcome, `it could not start on ${nodeId}: ${outcome.error}`)

@@ -33,14 +33,20 @@ const CONTAINER_PROBLEMS: ReadonlySet<string | undefined> = new Set([
   'container.no_path',
 ] satisfies ErrorCode[])
 
-export const isContainerProblem = (outcome: Outcome | undefined): outcome is Outcome =>
+export const isContainerProblem = (outcome: Outcome | undefined): boolean =>
   outcome?.cause === 'spawn-failed' && CONTAINER_PROBLEMS.has(outcome.errorCode)
+
+/** Whether an array member has not started because its machine lacks the program. A single task then fails at once, as it does in a shell. */
+export const isMemberWithoutProgram = (
+  { partOf, attempt }: TaskRecord,
+  outcome = attempt?.outcome,
+): boolean => partOf !== undefined && outcome?.cause === 'spawn-failed' && outcome.errorCode === 'exec.not_found'
 
 /** Whether the container would fail again on the same machine, until somebody changes something there. */
 export const isLastingContainerProblem = (outcome: Outcome | undefined): boolean =>
   isContainerProblem(outcome) &&
-  outcome.errorCode !== 'container.pull_failed' &&
-  outcome.errorCode !== 'container.engine_failed'
+  outcome?.errorCode !== 'container.pull_failed' &&
+  outcome?.errorCode !== 'container.engine_failed'
 
 /**
  * Whether `--restart never` forbids another attempt. An attempt counts as begun until the opposite is proved, because a crash can keep

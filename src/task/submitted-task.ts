@@ -30,6 +30,7 @@ import { type AttemptName, isSameAttempt, readAttemptName } from './attempt-name
 import { AttemptResultHandler } from './attempt-outcome.ts'
 import {
   isContainerProblem,
+  isMemberWithoutProgram,
   isRestartForbidden,
   mayStartNewAttempt,
   waitsForRequestedNode,
@@ -219,8 +220,9 @@ export class SubmittedTask {
   private onUnplaceable(reason: Reason, detail: string): void {
     if (this.record.state !== 'placing') return
     const outcome = this.record.attempt?.outcome
-    if (!isContainerProblem(outcome)) return this.recorder.finish('failed', { reason, error: detail })
-    // No other machine can try, so the last machine's container error becomes the task's result.
+    if (outcome === undefined || !(isMemberWithoutProgram(this.record) || isContainerProblem(outcome)))
+      return this.recorder.finish('failed', { reason, error: detail })
+    // No other machine can try, so the last machine's error becomes the task's result.
     this.recorder.update({ outcome })
     this.attempt.change({ outcome: undefined })
     this.recorder.finish('failed', { reason: 'cannot_start', error: outcome.error })

@@ -246,3 +246,33 @@ describe('lines and machines', () => {
     expect(['a', 'b', 'c'].map((name) => mesh.spansAt(name).length)).toEqual([0, 1, 1])
   })
 })
+
+describe('a program that not every machine has', () => {
+  const lack = (...names: string[]) => {
+    for (const name of names) mesh.scene.mesh.get(name).executor.lacks.add('sleep')
+  }
+
+  it('3 nodes: members go to the machine that has it, and wait for its cores', async () => {
+    mesh = await twoWorkers()
+    lack('b')
+    expect(await mesh.scene.finish(mesh.sweep('a', 24, 'sleep 15000'))).toMatchObject({ state: 'completed' })
+    expect(['a', 'b', 'c'].map((name) => mesh.spansAt(name).length)).toEqual([0, 4, 24])
+  })
+
+  it.each([
+    ['lacks it too', () => lack('c')],
+    ['is off', () => mesh.scene.mesh.kill('c')],
+  ])('3 nodes: every member fails if the other worker %s', async (_, breaks) => {
+    mesh = await twoWorkers()
+    lack('b')
+    breaks()
+    await mesh.time.run(20_000)
+    const sweep = mesh.sweep('a', 12, 'sleep 100')
+    expect(await mesh.scene.finish(sweep)).toMatchObject({ state: 'failed', array: { failed: [[1, 12]] } })
+    const members = mesh.scene.mesh.get('a').node.submitter.records()
+    expect(members.filter(({ partOf }) => partOf).map(({ outcome }) => outcome?.errorCode)).toEqual(
+      Array(12).fill('exec.not_found'),
+    )
+    expect(mesh.spansAt('a')).toEqual([])
+  })
+})

@@ -47,6 +47,7 @@ import {
   findSessionPredecessors,
   hasEndlessAttempts,
   isLastingContainerProblem,
+  isMemberWithoutProgram,
   isPastPlacement,
   isTaskOnHold,
   readTaskPriority,
@@ -67,6 +68,7 @@ import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts
 import type { PlacementMeshState } from './candidates.ts'
 import { buildPlacementCandidates, type PlacementFilter, type WakeableMachines } from './candidates.ts'
 import { CapacityClaims, CLAIM_AFTER_MS } from './claims.ts'
+import { MissingPrograms } from './missing-programs.ts'
 import { applyOwnPlacements } from './placed-tasks.ts'
 import {
   buildPlacementPolicy,
@@ -129,6 +131,11 @@ export class PlacementQueue {
   /** Workers that have refused a task for lack of free cores or memory. */
   private readonly shortages = new Map<PeerId, Refusal & WorkerResourceShortage>()
   private readonly claims: CapacityClaims
+  private readonly missingPrograms = new MissingPrograms({
+    find: (array) => this.node.submitter.get(array),
+    candidates: () => this.members(),
+    policy: () => this.policy(),
+  })
   /** Maps each reserved node to the long-waiting task for which it is kept free. */
   private reserved: ReadonlyMap<PeerId, TaskId> = new Map()
   private basis = new ScanBasis()
@@ -159,7 +166,11 @@ export class PlacementQueue {
       this.claims.refused(short.peer)
     }
     const { remote } = this.init.config
+    const lacking = isMemberWithoutProgram(record) ? record.attempt?.peer : undefined
+    if (lacking !== undefined) this.missingPrograms.add(record, lacking)
     const task = this.taskOf(record)
+    if (lacking !== undefined && !task.rejected?.has(lacking))
+      return { type: 'unplaceable', reason: 'cannot_start', detail: 'no other machine can try its program' }
     const candidates = this.candidates()
     const policy = this.policy(exclude)
     const choice = choosePlacement(task, candidates, excludeFailedNodes(record, task, candidates, policy))
@@ -402,12 +413,12 @@ export class PlacementQueue {
     const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
     const task = this.applyFilters(buildPlacementTask(isFiller ? withOneCoreReserved(judged) : judged))
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
-    return {
+    return this.missingPrograms.apply(about, {
       ...task,
       overbooking: overbooking || undefined,
       isOutsideCanary: this.isOutsideCanary(about),
       isBackground: this.node.submitter.pools.isBackground(about.taskId),
-    }
+    })
   }
 
   applyFilters(task: PlacementTask): PlacementTask {

@@ -62,6 +62,8 @@ export class VirtualExecutor {
     env: ExecutionSpec['env']
     argv: readonly string[]
   }[] = []
+  /** Programs that this machine does not have. */
+  readonly lacks = new Set<string>()
   /** Tells the node of an end as soon as its process can receive it. */
   tell: (work: () => void) => void = (work) => work()
   private readonly time: VirtualTime
@@ -100,6 +102,10 @@ export class VirtualExecutor {
     const stop = (cause: ExecutionEnd['cause']): void => finish(cause)
     this.stops.add(stop)
     const [name, amount = '0', size = '0'] = spec.argv
+    if (this.lacks.has(name)) {
+      const error = new CodedError('exec.not_found', { command: name, where: '/bin' }).toShape()
+      finish('spawn-failed', undefined, { error })
+    }
     if (name === 'sleep') this.time.after(Number(amount), () => finish('exited', 0))
     if (name === 'fail') this.time.after(Number(amount), () => finish('exited', 3))
     if (name === 'says') {
@@ -131,7 +137,7 @@ export class VirtualExecutor {
     watch()
     return {
       executionId: spec.executionId,
-      started: Promise.resolve({ pid: 1 }),
+      started: this.lacks.has(name) ? Promise.reject(new Error('not started')) : Promise.resolve({ pid: 1 }),
       ended,
       extend: (deadline) => {
         killAt = deadline.killAt
