@@ -28,11 +28,12 @@ services:
     command: up --join /run/secrets/invite --node-id gpu --no-service --lend
     # The data loaders of PyTorch need more than the default of 64 MB.
     shm_size: 8gb
+    # With `driver: nvidia`, a `systemctl daemon-reload` takes the GPUs away again (nvidia-container-toolkit, issue 1227).
     deploy:
       resources:
         reservations:
           devices:
-            - { driver: nvidia, count: all, capabilities: [gpu] }
+            - { driver: cdi, device_ids: [nvidia.com/gpu=all], capabilities: [gpu] }
 
 secrets:
   invite:

@@ -20,7 +20,19 @@ test.skipIf(labBlocker() !== undefined)(
     await cp(inject('release'), path('release'), { recursive: true })
     await mkdir(path('project'))
     await lab.give(lab.home)
-    await podman('import', await systemArchive(), 'localhost/base')
+    await podman('import', await systemArchive(), 'localhost/debian')
+    // Ubuntu's images have an account with the id 1000.
+    await podman(
+      'run',
+      '--name=base',
+      '--network=host',
+      'localhost/debian',
+      'useradd',
+      '-o',
+      '-u1000',
+      'ubuntu',
+    )
+    await podman('commit', 'base', 'localhost/base')
     const file = join(ROOT, 'bootstrap/image/Containerfile')
     await podman(
       'build',
@@ -46,9 +58,9 @@ test.skipIf(labBlocker() !== undefined)(
     async function expectRuns(word: string): Promise<void> {
       await untilConnected([desk], 2)
       await writeFile(path('project/in'), `${word} `)
-      const run = ['run', '--on', 'nas', '--files', '--', 'sh', '-c', 'id -un | cat in - >out']
+      const run = ['run', '--on', 'nas', '--files', '--', 'sh', '-c', 'echo $(id -un) $HOME | cat in - >out']
       await desk.cli(run, '', path('project'))
-      expect(await readFile(path('project/out'), 'utf8')).toBe(`${word} populi\n`)
+      expect(await readFile(path('project/out'), 'utf8')).toBe(`${word} populi /data\n`)
     }
 
     await create()
