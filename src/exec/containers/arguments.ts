@@ -3,12 +3,14 @@
 import { LIMITS } from '../../base/index.ts'
 import { findNvidiaDeviceNodes, isWsl } from '../../os/index.ts'
 import type { ContainerSpec, ExecutionSpec, TaskMountPath } from '../execution.ts'
-import type { EngineName } from './engine.ts'
+import type { EngineCliRunner, EngineName } from './engine.ts'
 import { GATE_MOUNT_PATH, NODE_CONTAINER_LABEL } from './places.ts'
 
 type Variables = Readonly<Record<string, string>>
 
 const OWN_NETWORK = { podman: 'slirp4netns:allow_host_loopback=false', docker: 'bridge' } as const
+/** Podman 6 has only pasta. Like slirp4netns above, it must not map the gateway or any port to this machine's loopback. */
+const PASTA = 'pasta:--no-map-gw,-T,none,-U,none'
 
 export interface ContainerPlan {
   readonly engine: EngineName
@@ -38,7 +40,20 @@ interface CreatePlan extends ContainerPlan {
   readonly sharedMemoryMib: number
 }
 
-export function buildCreateArguments(plan: CreatePlan): readonly string[] {
+/** @param run calls the engine with these arguments. */
+export async function createContainer(
+  plan: CreatePlan,
+  run: (words: readonly string[]) => ReturnType<EngineCliRunner>,
+): ReturnType<EngineCliRunner> {
+  const answer = await run(buildCreateArguments(plan))
+  const needsPasta = !answer.isOk && answer.stderr.includes('slirp4netns support has been removed')
+  return needsPasta ? run(buildCreateArguments(plan, PASTA)) : answer
+}
+
+export function buildCreateArguments(
+  plan: CreatePlan,
+  ownNetwork: string = OWN_NETWORK[plan.engine],
+): readonly string[] {
   const { engine, spec, container, name } = plan
   const { memoryMib, cores } = spec.limits ?? {}
   const isConfined = container.isConfined === true
@@ -50,7 +65,7 @@ export function buildCreateArguments(plan: CreatePlan): readonly string[] {
     ...[
       '--log-driver=none',
       '--no-healthcheck',
-      `--network=${container.hasOwnNetwork ? OWN_NETWORK[engine] : 'host'}`,
+      `--network=${container.hasOwnNetwork ? ownNetwork : 'host'}`,
     ],
     // Run as the node's account, so that the node can signal every process and owns the result files.
     ...[`--user=${plan.user}`, ...(plan.userOptions ?? ['--userns=host']), '--security-opt=label=disable'],

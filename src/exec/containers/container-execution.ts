@@ -18,10 +18,10 @@ import type {
 import { buildMarkerVariables } from '../markers.ts'
 import {
   buildContainerCommand,
-  buildCreateArguments,
   buildExecArguments,
   buildStartArguments,
   type ContainerPlan,
+  createContainer,
   splitEnvForFileAndPipe,
 } from './arguments.ts'
 import type { ContainerEngine, EngineCliRunner } from './engine.ts'
@@ -216,11 +216,12 @@ export class ContainerExecution implements Execution {
     void writeToNamedPipe(path, text, this.over.signal)
   }
 
-  private async create(plan: Parameters<typeof buildCreateArguments>[0]): Promise<void> {
+  private async create(plan: Parameters<typeof createContainer>[0]): Promise<void> {
     const { engine, call } = this.context
     const volumes = await planNamedVolumes(this.context, plan, this.over.signal)
-    const argv = [engine.path, ...buildCreateArguments({ ...plan, volumes })] as const
-    const { isOk, stderr } = await call(argv, LIMITS.enginePrepareMsMax, this.over.signal)
+    const { isOk, stderr } = await createContainer({ ...plan, volumes }, (words) =>
+      call([engine.path, ...words], LIMITS.enginePrepareMsMax, this.over.signal),
+    )
     rmSync(plan.envFile, { force: true })
     if (!isOk) throw parseContainerStartError({ engine: engine.name, image: this.container.image }, stderr)
     const said = this.spec.limits && findIgnoredLimitWarning(stderr)

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { parsePathMount } from '../../../src/base/values/index.ts'
-import { buildCreateArguments } from '../../../src/exec/containers/arguments.ts'
+import { buildCreateArguments, createContainer } from '../../../src/exec/containers/arguments.ts'
 import { parseContainerStartError, parseImageInspection } from '../../../src/exec/containers/engine-output.ts'
 import { chooseGpuEngine } from '../../../src/exec/containers/gpu-engine.ts'
 import { formatImageUserWarning, resolveImageUser } from '../../../src/exec/containers/image-user.ts'
@@ -75,6 +75,18 @@ test.each([
   const folders = [{ path: '/disk', isNamedPath: true, mounts: [parsePathMount(text)] }]
   const plan = { gate: '/gate', marks: {}, container: { isConfined }, spec: { argv: ['ls'], folders } }
   expect(buildCreateArguments(Object(plan)).filter((word) => /disk.*readonly/.test(word))).toHaveLength(count)
+})
+
+test('Podman 6 gives a guest pasta, without the loopback of the machine', async () => {
+  const container = { hasOwnNetwork: true }
+  const plan = { engine: 'podman', gate: '/gate', marks: {}, container, spec: { argv: ['ls'] } }
+  // From `ParseNetworkFlag` of Podman 6.
+  const refusal = 'Error: slirp4netns support has been removed, use --network=pasta instead'
+  const { stdout } = await createContainer(Object(plan), async (words) => {
+    const network = words.find((word) => word.startsWith('--network')) ?? ''
+    return { isOk: !network.includes('slirp4netns'), stdout: network, stderr: refusal }
+  })
+  expect(stdout).toBe('--network=pasta:--no-map-gw,-T,none,-U,none')
 })
 
 test.each(['data:here', 'data:/', '/disk:/data', 'data:/a/..', 'data:/.populi', 'data:/a:z'])(
