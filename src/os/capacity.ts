@@ -3,6 +3,7 @@ import { availableParallelism, totalmem } from 'node:os'
 import { KiB } from '../base/index.ts'
 import { readSwapKib } from './linux/out-of-memory.ts'
 import { OwnCgroupLimits } from './linux/own-limits.ts'
+import { readZfsReclaimableBytes } from './linux/zfs.ts'
 import { hostAvailableMemoryBytes } from './macos/memory.ts'
 
 let known: OwnCgroupLimits | undefined
@@ -25,7 +26,7 @@ export const countOomKills = (): number => limits().countOomKills()
 
 /** The memory that a new program can get. */
 export const availableMemoryBytes = (): number =>
-  Math.min(hostAvailableMemoryBytes(), limits().availableBytes())
+  Math.min(hostAvailableMemoryBytes() + readZfsReclaimableBytes(), limits().availableBytes())
 
 /** The CPU time used and allowed under the cgroup quota. `undefined` without a quota, where the machine's CPU times apply. */
 export function readCpuQuotaTimes(): { readonly busyMs: number; readonly totalMs: number } | undefined {

@@ -91,6 +91,7 @@ const CHAINS = JSON.stringify({
 test.each([
   ['ufw', { ufw: 'ENABLED=yes\n', nft: CHAINS }, { kind: 'ufw', chains: [] }],
   ['firewalld', { ufw: 'ENABLED=no\n', 'firewall-cmd': 'running' }, { kind: 'firewalld', chains: [] }],
+  ['firewalld that polkit hides', { systemctl: 'active' }, { kind: 'firewalld', chains: [] }],
   ['nftables', { nft: CHAINS }, { kind: 'nft', chains: ['inet filter input'] }],
   [
     'nftables with a chain of the owner',

@@ -36,7 +36,10 @@ export async function findFirewall(host = LOCAL_FIREWALL_HOST): Promise<Firewall
 async function firewallOfLinux(host: FirewallHost): Promise<FirewallView | undefined> {
   const [ufw, firewalld, chains] = await Promise.all([
     host.read('/etc/ufw/ufw.conf'),
-    host.run('firewall-cmd', ['--state']),
+    // polkit can deny `firewall-cmd --state` to an ordinary account.
+    host
+      .run('firewall-cmd', ['--state'])
+      .then((state) => state ?? host.run('systemctl', ['is-active', 'firewalld'])),
     host.run('nft', ['--json', 'list', 'ruleset']),
   ])
   if (ufw !== undefined && /^ENABLED=yes\b/m.test(ufw)) return { kind: 'ufw', chains: [] }
