@@ -9,6 +9,7 @@ export {
   usableMemoryBytes,
 } from './capacity.ts'
 export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync, syncTree } from './durable.ts'
+export { ignoresModes, isOpenByConsent } from './file-modes.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
 export { listLockedInodes } from './linux/locks.ts'
@@ -61,6 +62,7 @@ export {
   hasLoadedLibrary,
   isAlive,
   isSignalForbidden,
+  LIST_MARKED_PROCESSES_SCRIPT,
   listProcesses,
   type ProcessIdentity,
   type ProcessInfo,

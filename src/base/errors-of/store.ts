@@ -68,6 +68,12 @@ export const STORE_ERRORS = {
     6,
     'run `chmod {wanted} {path}`; if another person may have read a key in it, join again with a new invite',
   ),
+  'store.ignores_modes': entry(
+    'the volume of {path} ignores `chmod`, so every account that reaches it can read the keys of the node and control it',
+    403,
+    6,
+    'if only you reach it, as in a rented container, type `export POPULI_TRUST_VOLUME=1`; otherwise choose another disk with --data-dir',
+  ),
   'store.unreadable': entry(
     'cannot read {path}: {reason}',
     500,

@@ -19,7 +19,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../base/index.ts'
-import { makeFolder } from '../../os/index.ts'
+import { isOpenByConsent, makeFolder } from '../../os/index.ts'
 
 const SOCKET_NAME = 'control.sock'
 
@@ -112,7 +112,8 @@ async function assertPrivate(folder: string, absent?: CodedError): Promise<void>
   const user = process.getuid?.() ?? 0
   // Root is exempt from the owner check, and may control any user's node.
   if (user !== 0 && found.uid !== user) throw refuse(`${folder} belongs to another user`)
-  if ((found.mode & WRITABLE_BY_OTHERS) !== 0) throw refuse(`other users may write to ${folder}`)
+  if ((found.mode & WRITABLE_BY_OTHERS) !== 0 && !isOpenByConsent(folder))
+    throw refuse(`other users may write to ${folder}`)
 }
 
 async function removeStale(path: string, dataDir: string): Promise<void> {

@@ -10,7 +10,7 @@ import { randomBytes } from 'node:crypto'
 import { constants, link, open, rm, stat, unlink, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { CodedError } from '../../base/index.ts'
-import { makeFolder, syncPath } from '../../os/index.ts'
+import { isOpenByConsent, makeFolder, syncPath } from '../../os/index.ts'
 
 /** File modes are not checked on Windows, which uses access control lists instead. */
 const HAS_POSIX_MODES = process.platform !== 'win32'
@@ -23,7 +23,7 @@ export async function ensurePrivateFolder(path: string): Promise<void> {
   try {
     await makeFolder(path, 0o700)
     const { mode } = await stat(path)
-    if (HAS_POSIX_MODES && (mode & 0o022) !== 0) throw notPrivate(path, mode, '700')
+    if (HAS_POSIX_MODES && (mode & 0o022) !== 0 && !isOpenByConsent(path)) throw notPrivate(path, mode, '700')
   } catch (cause) {
     throw writeFailed(path, cause)
   }
@@ -57,7 +57,8 @@ export async function readPrivateFile(path: string, bytesMax: number): Promise<U
     const file = await open(path, constants.O_RDONLY)
     try {
       const { mode, size } = await file.stat()
-      if (HAS_POSIX_MODES && (mode & 0o077) !== 0) throw notPrivate(path, mode, '600')
+      if (HAS_POSIX_MODES && (mode & 0o077) !== 0 && !isOpenByConsent(dirname(path)))
+        throw notPrivate(path, mode, '600')
       if (size > bytesMax)
         throw new CodedError('store.corrupt', {
           path,

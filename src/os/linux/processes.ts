@@ -251,3 +251,6 @@ export function tryReadProcFile<Text>(read: () => Text): Text | undefined {
 /** The text of `/proc/PID/NAME`, with the error handling of `tryReadProcFile`. */
 export const readProcessFile = (pid: number | string, name: string): string | undefined =>
   tryReadProcFile(() => readFileSync(`/proc/${pid}/${name}`, 'utf8'))
+
+/** A shell script that prints one line with the pids of the processes whose environment contains `$0`. */
+export const LIST_MARKED_PROCESSES_SCRIPT = 'grep -ls "$0" /proc/[0-9]*/environ | cut -d/ -f3 | xargs echo'

@@ -73,6 +73,7 @@ export {
   modeOf,
   toCopiedMode,
   toModeField,
+  withUploadedMode,
 } from './modes.ts'
 export {
   conflictName,

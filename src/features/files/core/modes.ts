@@ -38,6 +38,16 @@ export function withKeptMode(result: Entry, current: Entry | undefined, seen: En
   return { ...rest, isExecutable, ...(isPrivate && { isPrivate }), ...(mode && { mode }) }
 }
 
+/** A result from a volume that ignores `chmod` gets the mode of the uploaded version, or else the default. */
+export function withUploadedMode(result: Entry, uploaded: Entry | undefined): Entry {
+  if (result.kind === 'link') return result
+  const { isPrivate: _, mode: _mode, ...rest } = result
+  if (uploaded?.kind !== result.kind) return rest
+  const { isPrivate, mode } = uploaded
+  const flags = { ...(isPrivate && { isPrivate }), ...(mode && { mode }) }
+  return { ...rest, ...flags, ...(uploaded.kind === 'file' && { isExecutable: uploaded.isExecutable }) }
+}
+
 /** The uploaded folders among the results that have nothing new below them. If the user has deleted one, it does not come back. */
 export function listOnlyTouchedFolders(
   results: readonly Entry[],

@@ -83,6 +83,10 @@ export class FolderCopyIndex {
     return { placed: new Map(stamps.filter(([, { ino }]) => ino !== 0)), folders }
   }
 
+  entryAt(path: string): Entry | undefined {
+    return this.all.get(path)?.entry
+  }
+
   /** The optional files (large earlier results) that were not transferred to this copy. */
   missing(): Entry[] {
     const { all, lacking } = this

@@ -6,7 +6,7 @@
 import { existsSync, lstatSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { CodedError, LIMITS, MiB, tryOrUndefined } from '../../../../base/index.ts'
-import { filesOpenForWriting } from '../../../../os/index.ts'
+import { filesOpenForWriting, ignoresModes } from '../../../../os/index.ts'
 import {
   type Entry,
   filterEntries,
@@ -16,6 +16,7 @@ import {
   isOfAllAttempts,
   STATE_FOLDER_NAME,
   setupFileOf,
+  withUploadedMode,
 } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
 import { isBlank } from '../damage.ts'
@@ -68,6 +69,7 @@ export class WorkerCopies {
   private readonly root: string
   private readonly workspaces: Workspaces
   private readonly held: HeldResults
+  private ignoresModes: boolean | undefined
   private readonly kept: TaskFileStorage
   private readonly local = new LocalFilePreloader()
   /** The records of recently used copies, keyed by `Workspace.place`. */
@@ -263,7 +265,7 @@ export class WorkerCopies {
   madeTree(execution: string): ServedTree {
     const workspace = this.workspaceOf(execution)
     const { before, about } = this.stateOf(workspace)
-    const { entries } = findCopyChanges(workspace.folder, before, {})
+    const entries = this.withKnownModes(workspace, findCopyChanges(workspace.folder, before, {}).entries)
     const { folder } = workspace
     return new ServedTree({ folder, within: folder, entries, about, tolerates: 'changes' })
   }
@@ -287,7 +289,8 @@ export class WorkerCopies {
     }
     const workspace = this.workspaceOf(execution)
     const { folder } = workspace
-    const { entries, gone } = findCopyChanges(folder, this.stateOf(workspace).before, { below })
+    const { entries: found, gone } = findCopyChanges(folder, this.stateOf(workspace).before, { below })
+    const entries = this.withKnownModes(workspace, found)
     for (const { path } of entries) gone.delete(path)
     const open = entries.length === 0 ? new Map() : filesOpenForWriting(folder)
     return buildCheckpointTree({ folder, entries, deleted: [...gone], below, nowMs: Date.now(), open })
@@ -351,6 +354,13 @@ export class WorkerCopies {
     }
   }
 
+  private withKnownModes(workspace: Workspace, results: Entry[]): Entry[] {
+    this.ignoresModes ??= ignoresModes(this.root)
+    if (!this.ignoresModes) return results
+    const record = this.recordOf(workspace)
+    return results.map((one) => withUploadedMode(one, record.entryAt(one.path)))
+  }
+
   private workspaceOf(execution: string): Workspace {
     const workspace = this.workspaces.of(execution)
     if (workspace === undefined) throw new CodedError('files.forgotten', { id: execution })
@@ -375,7 +385,9 @@ export class WorkerCopies {
     const { stays, folderTimes } = collected
     // The files of a renamed folder look untouched, so they must not be deleted under their old names.
     const deleted = isUnsynced ? [] : collected.deleted
-    const entries = isInterrupted ? trimLostAppends(folder, collected.entries, before) : collected.entries
+    const found = this.withKnownModes(workspace, collected.entries)
+    const entries = isInterrupted ? trimLostAppends(folder, found, before) : found
+    const hasTopMode = !this.ignoresModes && (hasChmod || entries.length + deleted.length > 0)
     const left = stays.filter(({ because }) => because === 'leads_out' || because === 'too_deep')
     const { keep, kept } = readKeptPaths(workspace)
     if (left.length > 0) writeKeptPaths(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
@@ -408,7 +420,7 @@ export class WorkerCopies {
       folder,
       entries,
       deleted,
-      about: { ...about, folderTimes, ...((hasChmod || entries.length + deleted.length > 0) && { topMode }) },
+      about: { ...about, folderTimes, ...(hasTopMode && { topMode }) },
       completeUntilMs,
       stays: named,
       damaged: isInterrupted ? listBlankFiles(folder, entries, this.recordOf(workspace)) : [],

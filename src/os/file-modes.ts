@@ -1,0 +1,27 @@
+/** Volumes that ignore `chmod`, as the network volumes of GPU providers do. Every file there is open to all accounts. */
+import { chmodSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { CodedError, tryOrUndefined } from '../base/index.ts'
+
+/** False if the folder cannot be written. */
+export function ignoresModes(folder: string): boolean {
+  const path = join(folder, `.populi-mode-${crypto.randomUUID()}`)
+  const mode = tryOrUndefined(() => {
+    writeFileSync(path, '', { flag: 'wx', mode: 0o600 })
+    tryOrUndefined(() => chmodSync(path, 0o600))
+    return statSync(path).mode
+  })
+  tryOrUndefined(() => rmSync(path))
+  return ((mode ?? 0) & 0o077) !== 0
+}
+
+/**
+ * Whether a data directory may be used although it, or a key in it, is open to other accounts. The consent is a variable, because
+ * those accounts could write a setting into the directory.
+ * @throws CodedError `store.ignores_modes` if `chmod` cannot help, and the owner has not consented.
+ */
+export function isOpenByConsent(folder: string): boolean {
+  if (!ignoresModes(folder)) return false
+  if (/^(1|true|yes|on)$/i.test(process.env['POPULI_TRUST_VOLUME'] ?? '')) return true
+  throw new CodedError('store.ignores_modes', { path: folder })
+}
