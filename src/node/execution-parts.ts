@@ -10,7 +10,7 @@ import {
   readCommandDefaults,
 } from '../exec/index.ts'
 import { AmdClient, CudaCheck, NvidiaClient } from '../gpu/index.ts'
-import { hasLoadedLibrary, readProcess } from '../os/index.ts'
+import { hasLoadedLibrary, isInHostPidNamespace, readProcess } from '../os/index.ts'
 import { execPath } from './data-dir/surviving-tasks.ts'
 import { type CombinedGpuMonitor, combineGpuMonitors, GpuDriverMonitor } from './devices/device-watch.ts'
 import { GpuManager } from './devices/gpus.ts'
@@ -117,6 +117,7 @@ function createGpus(
   const gpus: GpuManager = new GpuManager({
     ...common,
     ownerOf: (pid) => guardian.ownerOfProcess(pid),
+    isHostPid: (pid) => !isInHostPidNamespace() && readProcess(pid) === undefined,
     withheld: () => devices.withheld(),
     desktopMib: config.gpuDesktopMib,
     ignoredPrograms: config.gpuIgnorePrograms,

@@ -1,7 +1,6 @@
 /** Builds the user-facing GPU views: from the node record for other nodes, and with all local details for this node. */
 
 import { MiB } from '../../base/index.ts'
-import type { DeviceProcess } from '../../gpu/index.ts'
 import type { MemberView } from '../../membership/index.ts'
 import { readGpuKind } from '../../placement/index.ts'
 import type { GpuLiveMetricsView, GpuView, NodeGpusView } from '../control/views/gpu-view.ts'
@@ -89,8 +88,14 @@ function nowOf({ usedMib, facts, users, evidence }: OfferedGpu): GpuLiveMetricsV
   }
 }
 
-const programOf = ({ pid, name, usedBytes }: DeviceProcess): GpuLiveMetricsView['programs'][number] => ({
+const programOf = ({
+  pid,
+  name,
+  usedBytes,
+  isTask,
+}: OfferedGpu['users'][number]): GpuLiveMetricsView['programs'][number] => ({
   pid,
   name,
   usedMib: usedBytes === undefined ? undefined : Math.ceil(usedBytes / MiB),
+  ...(isTask && { isTask }),
 })

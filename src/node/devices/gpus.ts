@@ -18,7 +18,7 @@ import {
   present,
   type Reason,
 } from '../../base/index.ts'
-import type { DeviceFile } from '../../exec/index.ts'
+import type { DeviceFile, ProcessOwner } from '../../exec/index.ts'
 import {
   type CudaCheck,
   type DriverSample,
@@ -37,6 +37,7 @@ import { ForeignGpuUseTracker } from './foreign-use.ts'
 import { GpuHealth, gpuHealthEntrySchema } from './gpu-health.ts'
 import { GpuMetricsHistory } from './gpu-hours.ts'
 import type { GpuProcessRules } from './gpu-users.ts'
+import { HostPidTracker } from './host-pids.ts'
 import { IdleDrawingTracker } from './idle-drawing.ts'
 import {
   buildAmdDeviceEnv,
@@ -65,6 +66,8 @@ interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
   readonly events: EventSink
   readonly self: NodeId
   readonly withheld: () => readonly WithheldDevice[]
+  /** Whether the node runs in a container that has no process with this pid. */
+  readonly isHostPid?: (pid: number) => boolean
   /** Whether the machine has an NVIDIA driver, which may not have answered yet. */
   readonly hasDriver: () => boolean
   /** Whether integrated AMD GPUs are offered; `undefined`: only on a machine without a discrete GPU. */
@@ -91,6 +94,9 @@ export class GpuManager implements TaskGpuAllocator {
   private readonly init: GpusInit
   private readonly ledger = new GpuAssignmentTable()
   private readonly drawing = new IdleDrawingTracker()
+  private readonly hostPids = new HostPidTracker((pid) => this.init.isHostPid?.(pid) === true)
+  private readonly ownerOf = (pid: number): ProcessOwner =>
+    this.hostPids.isTask(pid) ? 'task' : this.init.ownerOf(pid)
   private readonly health: GpuHealth
   private readonly foreign: ForeignGpuUseTracker
   private readonly samples: Partial<Record<GpuKind, DriverSample>> = {}
@@ -110,6 +116,7 @@ export class GpuManager implements TaskGpuAllocator {
     this.health = new GpuHealth(init.quarantineMs, entries)
     this.foreign = new ForeignGpuUseTracker({
       ...init,
+      ownerOf: this.ownerOf,
       isModelServer: (process) => this.models?.isServer(process) === true,
     })
   }
@@ -160,7 +167,9 @@ export class GpuManager implements TaskGpuAllocator {
     this.found = this.forTasks()
     void this.cuda?.checkIfDue()
     const now = clock.now()
-    this.foreign.observe(this.found, (uuid) => this.ledger.holdersOf(uuid).length > 0, now)
+    const isLeased = (uuid: string): boolean => this.ledger.holdersOf(uuid).length > 0
+    this.hostPids.observe(this.found, isLeased)
+    this.foreign.observe(this.found, isLeased, now)
     this.refresh()
     this.yieldDevices(now)
   }
@@ -204,6 +213,7 @@ export class GpuManager implements TaskGpuAllocator {
     this.ledger.assign(executionIdOf(record), String(record.taskId), record.resources ?? {}, uuids)
     // A probe before the task was resumed may have mistaken its command for one of the owner's programs, so clear that record.
     for (const uuid of uuids) this.foreign.forget(uuid)
+    this.hostPids.forget(this.found.filter(({ uuid }) => uuids.includes(uuid)))
     this.refresh()
   }
 
@@ -289,7 +299,7 @@ export class GpuManager implements TaskGpuAllocator {
 
   /** Recomputes the state of each device, without probing the driver. */
   refresh(): void {
-    const { clock, ownerOf, withheld } = this.init
+    const { clock, withheld } = this.init
     const before = new Map(this.offered.map((gpu) => [gpu.uuid, gpu]))
     const wall = clock.wall()
     const facts = {
@@ -297,7 +307,7 @@ export class GpuManager implements TaskGpuAllocator {
       ledger: this.ledger,
       foreign: this.foreign,
       models: this.models,
-      ownerOf,
+      ownerOf: this.ownerOf,
       withheld: withheld(),
       cudaFailure: this.init.cuda?.failure,
       isSilent: (kind: GpuKind) => this.samples[kind]?.state === 'silent',

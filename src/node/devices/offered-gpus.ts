@@ -25,7 +25,7 @@ export interface OfferedGpu extends PlacementGpu {
   /** Everything that the driver reports about the device, or about the parent device of a MIG instance. */
   readonly facts: Gpu['facts']
   /** Programs on the device, as far as the driver lists them. */
-  readonly users: readonly DeviceProcess[]
+  readonly users: readonly (DeviceProcess & { readonly isTask?: true })[]
   /** The GPU's recorded faults, including older ones that no longer block tasks. */
   readonly evidence: readonly GpuFaultEvidence[]
 }
@@ -78,7 +78,9 @@ export function buildOfferedGpu(gpu: Gpu, facts: GpuFacts): OfferedGpu {
     ...(verdict.reason === 'gpu_foreign_use' && facts.foreign.isSmallOn(uuid) && { isHolderSmall: true }),
     freeMib: verdict.state === 'leased' ? 0 : freeMib(gpu, facts.ledger),
     facts: gpu.facts,
-    users: listProcessesOnGpu(gpu),
+    users: listProcessesOnGpu(gpu).map((one) =>
+      facts.ownerOf(one.pid) === 'task' ? { ...one, isTask: true } : one,
+    ),
     evidence: facts.healthOf(device)?.evidence ?? [],
   }
 }

@@ -19,6 +19,7 @@ const HOUR_MS = 3_600_000
 const OURS = 100
 const NODE = 101
 const GONE = 200
+const ON_HOST = 3_000_000
 
 const OWNERS: ReadonlyMap<number, ProcessOwner> = new Map([
   [OURS, 'task'],
@@ -51,6 +52,7 @@ class Machine {
       events: { record: (event) => this.events.push(event) },
       self: nodeId('attic'),
       ownerOf: (pid) => OWNERS.get(pid) ?? 'foreign',
+      isHostPid: (pid) => pid >= ON_HOST,
       withheld: () => this.withheld,
       desktopMib: 1536,
       ignoredPrograms: [],
@@ -561,3 +563,33 @@ it.each(['gpu_cuda_failed', 'gpu_driver_updated'] as const)(
     expect(machine.events).toMatchObject([{ type: 'gpu:withheld' }, { type: 'gpu:released' }])
   },
 )
+
+describe('a container whose driver reports the pids of the host (nvidia-docker, issue 1483)', () => {
+  const shared = { gpus: 1, min_vram_mib: 4000, share_gpu: true }
+  const computing = (...pids: number[]) => ({ processes: { value: pids.map((pid) => process(pid, 900)) } })
+
+  it('a second task shares the GPU, which is free as soon as both have ended', () => {
+    const machine = new Machine()
+    machine.sample({})
+    machine.take(1, shared)
+    machine.sample(computing(ON_HOST))
+    expect(machine.take(2, shared)).toBeUndefined()
+    machine.sample(computing(ON_HOST, ON_HOST + 1))
+    machine.sample({})
+    for (const task of [1, 2]) machine.giveBack(task)
+    expect(machine.offers).toEqual(['free'])
+  })
+
+  it('a program that was there before, outlasts the task, or draws belongs to the owner', () => {
+    const machine = new Machine()
+    machine.sample(computing(ON_HOST), {}, {})
+    for (const task of [1, 2]) machine.take(task, { gpus: 1 })
+    const game = { value: [process(ON_HOST + 2, 9000)] }
+    const all = [computing(ON_HOST), computing(ON_HOST + 1), { processes: game, graphics: game }]
+    machine.sample(...all)
+    expect(machine.gpus.facts.gpus.map(({ users }) => users[0]?.isTask)).toEqual([undefined, true, undefined])
+    for (const task of [1, 2]) machine.giveBack(task)
+    machine.sample(...all)
+    expect(machine.gpus.facts.gpus.map(({ state }) => state)).toEqual(['foreign', 'foreign', 'foreign'])
+  })
+})

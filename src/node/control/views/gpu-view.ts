@@ -10,7 +10,9 @@ const nowSchema = z.lazy(() =>
     powerW: absent(count),
     /** Why the device is throttled. */
     slowdowns: list(text),
-    programs: list(z.object({ pid: count, name: absent(text), usedMib: absent(count) })),
+    programs: list(
+      z.object({ pid: count, name: absent(text), usedMib: absent(count), isTask: z.boolean().optional() }),
+    ),
     evidence: list(z.object({ reason: text, detail: text, atUnixMs: unixMsField })),
   }),
 )
