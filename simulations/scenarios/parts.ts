@@ -52,6 +52,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     gpuLookEveryMs: 5000,
     gpuDesktopMib: 1536,
     gpuLend: [],
+    gpuIndices: false,
     gpuIgnorePrograms: [],
     gpuYieldAfterMs: undefined,
     gpuQuarantineMs: 3_600_000,

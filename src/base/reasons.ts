@@ -490,6 +490,14 @@ export const REASONS = {
     'the command of the task could not be started',
     'check the program, the working directory and the permissions on the worker',
   ),
+  gpu_hidden: reason(
+    'the command has loaded CUDA but sees no GPU, because it asked for none',
+    'add `--gpus 1`',
+  ),
+  gpu_uuid_refused: reason(
+    'the command has failed on the uuids in `CUDA_VISIBLE_DEVICES`, because it needs indices',
+    'add `--env CUDA_DEVICE_ORDER=PCI_BUS_ID`, or set `gpu.indices = true` in populi.toml on the worker',
+  ),
   function_failed: reason(
     'the function that the task called has failed',
     'the error contains its message, and the log of the worker has the stack trace',

@@ -40,7 +40,8 @@ export const isContainerProblem = (outcome: Outcome | undefined): boolean =>
 export const isMemberWithoutProgram = (
   { partOf, attempt }: TaskRecord,
   outcome = attempt?.outcome,
-): boolean => partOf !== undefined && outcome?.cause === 'spawn-failed' && outcome.errorCode === 'exec.not_found'
+): boolean =>
+  partOf !== undefined && outcome?.cause === 'spawn-failed' && outcome.errorCode === 'exec.not_found'
 
 /** Whether the container would fail again on the same machine, until somebody changes something there. */
 export const isLastingContainerProblem = (outcome: Outcome | undefined): boolean =>

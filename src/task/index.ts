@@ -13,7 +13,12 @@ export {
   copyAttemptIdFields,
   readAttemptName,
 } from './attempt-name.ts'
-export { isLastingContainerProblem, isMemberWithoutProgram, isRestartForbidden, RESTART_FORBIDDEN } from './beginning-again.ts'
+export {
+  isLastingContainerProblem,
+  isMemberWithoutProgram,
+  isRestartForbidden,
+  RESTART_FORBIDDEN,
+} from './beginning-again.ts'
 export { BIND_CAUSES, type BindDecision, decideBindCause } from './binding.ts'
 export { listAttemptsWithUnfetchedFiles, mayBeRunning } from './earlier-attempts.ts'
 export { buildCancelledOfferRecord, deadlineLeftMs, parseOfferEnvelope } from './envelope.ts'

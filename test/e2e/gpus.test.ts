@@ -175,9 +175,19 @@ describe.skipIf(compiler === undefined)('2 real nodes with GPUs', () => {
     const errorsOf = async (id: string) => (await desk.call(['logs', id])).err
     await expect.poll(() => errorsOf(told)).toContain('add `--gpus 1`')
     await writeFile(gate, '')
-    await desk.cli(['wait', told, ...quiet])
+    expect((await desk.call(['wait', told, ...quiet])).err.match(/--gpus 1/g)).toHaveLength(1)
+    expect(await desk.cli(['status', '--since', '1h'])).toMatch(/completed +1 task: .*--gpus 1/s)
     expect((await errorsOf(told)).match(/--gpus 1/g)).toHaveLength(1)
     for (const id of quiet) expect(await errorsOf(id)).not.toContain('--gpus 1')
+  })
+
+  it('a launcher that reads `CUDA_VISIBLE_DEVICES` as a number is told how to get indices', async () => {
+    // The error of Python, from DeepSpeed's issue 5278.
+    const script = `case $CUDA_VISIBLE_DEVICES in GPU-*) echo "ValueError: invalid literal for int() with base 10: '$CUDA_VISIBLE_DEVICES'" >&2; exit 1; esac`
+    const run = (...options: string[]) =>
+      mesh.get('desk').call(['run', '--on', 'attic', '--gpus', '1', ...options, '--', 'sh', '-c', script])
+    const [, variable = ''] = /add `--env (\S+)`/.exec((await run()).err) ?? []
+    expect(await run('-q', '--env', variable)).toMatchObject({ code: 0, err: '' })
   })
 
   it('a driver whose update only a new process meets: the task waits, and the cause is listed', async () => {

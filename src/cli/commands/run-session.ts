@@ -24,6 +24,7 @@ import {
   findTaskFailureHint,
   formatLeftoverProcesses,
   formatReasonWithCode,
+  formatTaskAdvice,
   formatTaskEndClause,
   stateColour,
   USUAL_REASONS,
@@ -299,6 +300,9 @@ export class RunSession {
     const stays = formatPathsKeptOnWorker(task)
     if (stays !== undefined) await this.tell(stays, 'cyan')
     for (const remark of formatDownloadRemarks(task)) await this.tell(remark, 'yellow', true)
+    // The worker has already written `gpu_hidden` into the output.
+    const advice = task.advice === 'gpu_hidden' ? undefined : formatTaskAdvice(task)
+    if (advice !== undefined) await this.tell(advice, 'yellow', true)
     if (!this.options.quiet) await this.tellLeft()
   }
 

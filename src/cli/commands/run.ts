@@ -35,7 +35,7 @@ export function addRunCommand(cli: Cli, program: Command): void {
       'populi run -- nvidia-smi',
       'tar c photos | populi run --on attic -- tar x',
       'populi run --everywhere -- df -h /',
-      'populi run --on attic --env STEPS=500 --timeout 2h -- python3 train.py --fast',
+      'populi run --gpus 1 --env STEPS=500 --timeout 2h -- python3 train.py --fast',
     ],
     run: async (typed, argv) => {
       const options = await applyProjectOptions(cli, command, 'run', typed)

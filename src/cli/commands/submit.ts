@@ -159,7 +159,7 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
     description:
       'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. A line on standard error says which machines have to stay on. The command gets no standard input.',
     examples: [
-      'populi submit --on attic -- python3 train.py',
+      'populi submit --on attic --gpus 1 -- python3 train.py',
       'id=$(populi submit --deadline 8h -- make all) && populi logs -f $id && populi wait $id',
     ],
     run: async (options, argv) => {

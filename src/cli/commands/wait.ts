@@ -7,7 +7,12 @@ import { mentionEarlierResults, RECENT_HOURS } from '../earlier-results.ts'
 import { exitCodeOfDamage, exitCodeOfTask } from '../exit-code.ts'
 import { conflictRemarks, formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
 import { formatTruncatedList } from '../render/index.ts'
-import { formatLeftoverProcesses, formatTaskEndSentence, formatUnreachableWorker } from '../render/task.ts'
+import {
+  formatLeftoverProcesses,
+  formatTaskAdvice,
+  formatTaskEndSentence,
+  formatUnreachableWorker,
+} from '../render/task.ts'
 import { printable } from '../render/text.ts'
 import { warnAboutRepeatedStarts } from '../repeated-starts.ts'
 import {
@@ -145,6 +150,7 @@ function listRemarks(task: TaskView): readonly string[] {
   return [
     formatPathsKeptOnWorker(task) ?? [],
     formatDownloadRemarks(task),
+    formatTaskAdvice(task) ?? [],
     left === undefined ? [] : `ended what the command had left running: ${printable(left)}`,
   ].flat()
 }

@@ -26,6 +26,7 @@ export {
   formatLeftoverProcesses,
   formatReasonSentence,
   formatReasonWithCode,
+  formatTaskAdvice,
   formatTaskOutcome,
   formatUnreachableWorker,
   stateColour,

@@ -211,6 +211,8 @@ async function askAndEnrol(
     const answers = {
       ...(on.length > 0 && { peerOn: on }),
       ...(lend !== undefined && { lend }),
+      // Machines that were set up before keep uuids, on which their scripts may rely.
+      ...(!isMacos() && { gpuIndices: true }),
     }
     return await enrolWithRetries(
       cli,

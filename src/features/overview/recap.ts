@@ -5,6 +5,7 @@ import {
   findWaitingResults,
   formatFileCountAndSize,
   formatReasonSentence,
+  formatTaskAdvice,
   formatTaskOutcome,
   formatTruncatedList,
 } from '../../cli/render/index.ts'
@@ -65,12 +66,7 @@ export async function collectRecap(
     ...summarize('restarted', restarted.slice(max), ' more', []),
     // Only the local view says whether results have come from the keeper to this machine.
     ...describeWaitingResults(keepLastViews([...found, ...local]), query),
-    ...summarize(
-      'completed',
-      tasks.filter(({ state }) => state === 'completed'),
-      '',
-      [],
-    ),
+    ...describeCompleted(tasks.filter(({ state }) => state === 'completed')),
     ...gaps.map((text): RecapEntry => ({ kind: 'missing', text, commands: [] })),
   ]
 }
@@ -98,6 +94,14 @@ function summarize(
   const text = `${length}${more} ${length === 1 ? 'task' : 'tasks'}: ${listNames(tasks)}`
   return [{ kind, text, commands, taskId: length === 1 ? tasks[0]?.taskId : undefined }]
 }
+
+/** One entry for each advice, and one for the tasks that need none. */
+const describeCompleted = (tasks: readonly TaskView[]): readonly RecapEntry[] =>
+  [...Map.groupBy(tasks, formatTaskAdvice)].flatMap(([advice, group]) =>
+    summarize('completed', group, '', []).map((entry) =>
+      advice === undefined ? entry : { ...entry, text: `${entry.text}: ${advice}` },
+    ),
+  )
 
 async function describeFailure(
   control: TaskSearchClient,

@@ -71,6 +71,7 @@ export interface NodeConfig {
   readonly gpuLookEveryMs: number
   readonly gpuDesktopMib: number
   readonly gpuLend: readonly string[]
+  readonly gpuIndices: boolean
   readonly gpuIgnorePrograms: readonly string[]
   /** How long a task may keep a GPU after the owner's programs start using it. `undefined`: until the task finishes. */
   readonly gpuYieldAfterMs: number | undefined
@@ -194,7 +195,7 @@ export function loadConfig(init: {
       'gpuIgnorePrograms',
       'gpuYieldAfterMs',
     ),
-    ...read('gpuSystemRoot', 'gpuIntegrated'),
+    ...read('gpuSystemRoot', 'gpuIntegrated', 'gpuIndices'),
     ...read('gpuQuarantineMs', 'advertiseGpu', 'advertiseVulkan', 'advertiseWebgpu', 'advertiseNpu'),
     ...read('labels', 'provider', 'deviceClass', 'paths', 'commandsEnv', 'commandsCwd', 'logLevel'),
     ...read('commandsCores', 'commandsMemoryMib', 'commandsNice', 'containerEngine'),

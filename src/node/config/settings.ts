@@ -351,6 +351,14 @@ export const SETTINGS = {
     defaultText: 'all',
     doc: 'The GPUs that tasks can have. The others stay out of the mesh.',
   }),
+  gpuIndices: defineSetting({
+    key: 'gpu.indices',
+    env: ['POPULI_GPU_INDICES'],
+    flag: 'gpu-indices',
+    kind: onOffKind,
+    default: false,
+    doc: 'Whether `CUDA_VISIBLE_DEVICES` has indices instead of uuids, which DeepSpeed and other launchers need. The questions of `populi up` switch it on.',
+  }),
   gpuLookEveryMs: defineSetting({
     key: 'gpu.lookEveryMs',
     env: ['POPULI_GPU_LOOK_EVERY_MS'],

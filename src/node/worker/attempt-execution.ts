@@ -5,6 +5,8 @@ import {
   CodedError,
   type Logger,
   present,
+  REASONS,
+  type Reason,
   toCodedError,
   usesImageDefaults,
 } from '../../base/index.ts'
@@ -57,6 +59,8 @@ import type { RestartSafeOutput } from './replayed-output.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { type PrestartHook, renumberRocmDevices } from './worker-context.ts'
 
+/** What Python prints when a launcher calls `int()` on `CUDA_VISIBLE_DEVICES` (DeepSpeed, issue 5278). */
+const UUID_AS_INTEGER = "invalid literal for int() with base 10: 'GPU-"
 const LINE_FEED = 0x0a
 /** A shell's exit code for "command not found". */
 const EXIT_NOT_FOUND = 127
@@ -111,6 +115,7 @@ export class AttemptExecution {
   /** Set while `warnOnce` may still insert a warning into the running command's output. */
   private warnable: { readonly since: number; readonly hasSecrets: boolean } | undefined
   private warning: Promise<void> | undefined
+  private advice: Extract<Reason, 'gpu_hidden' | 'gpu_uuid_refused'> | undefined
   private piecesUnderWay = 0
   private lastErrorByte: number | undefined
   private cancelTimeout: StopTimer | undefined
@@ -365,6 +370,14 @@ export class AttemptExecution {
     this.started = this.warning
   }
 
+  /** Tells the user of a command that looks for a GPU how to get one, unless the user has hidden them too. */
+  reportHiddenGpus({ work, resources }: OfferRecord): void {
+    const env = work && commandOf(work)?.env
+    if (resources?.gpus !== undefined || env?.['CUDA_VISIBLE_DEVICES'] === '') return
+    this.advice = 'gpu_hidden'
+    this.warnOnce(`populi: ${REASONS.gpu_hidden.sentence}; ${REASONS.gpu_hidden.hint}`, 0)
+  }
+
   /** Interrupts the command. A group rank also stops watching the other ranks, so that their exit does not kill it while it saves its work. */
   interrupt(): void {
     if (this.execution?.interrupt === undefined) return this.end('cancelled')
@@ -471,14 +484,19 @@ export class AttemptExecution {
   private devicesOf(record: OfferRecord, env: Command['env']): Readonly<Record<string, string>> {
     const { devices, config, images } = this.init.context
     const execution = executionIdOf(record)
+    const byBus = { CUDA_DEVICE_ORDER: 'PCI_BUS_ID' }
     if (record.resources?.image === undefined)
-      return devices.environmentOf(execution, { ...config.commandsEnv, ...env })
+      return devices.environmentOf(execution, {
+        ...(config.gpuIndices && byBus),
+        ...config.commandsEnv,
+        ...env,
+      })
     const given = renumberRocmDevices(devices.environmentOf(execution))
     const uuids = given['CUDA_VISIBLE_DEVICES']
     if (!uuids?.startsWith('GPU-')) return given
     return images?.showsAllGpus()
       ? {
-          ...devices.environmentOf(execution, { CUDA_DEVICE_ORDER: 'PCI_BUS_ID' }),
+          ...devices.environmentOf(execution, byBus),
           NVIDIA_VISIBLE_DEVICES: 'all',
         }
       : { ...given, CUDA_VISIBLE_DEVICES: [...uuids.split(',').keys()].join() }
@@ -531,6 +549,11 @@ export class AttemptExecution {
 
   private async passOn(stream: 'stdout' | 'stderr', chunk: Uint8Array): Promise<void> {
     if (stream === 'stderr') this.lastErrorByte = chunk.at(-1) ?? this.lastErrorByte
+    if (
+      stream === 'stderr' &&
+      Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length).includes(UUID_AS_INTEGER)
+    )
+      this.advice = 'gpu_uuid_refused'
     this.piecesUnderWay += 1
     try {
       // The submitter must receive the start notification before any output.
@@ -559,6 +582,7 @@ export class AttemptExecution {
       ...buildAttemptOutcome(end, output.totalBytes, resources),
       inputBytes,
       sleptMs: this.init.context.sleptMs(),
+      ...(this.advice && (this.advice === 'gpu_hidden' || exitCode !== 0) && { advice: this.advice }),
     }
     // The guardian may notice an expiry first and reports it only as `lease-lost`. Work out which lease ended, and why.
     const lost = leases?.first === 'submitter-lost' ? 'submitter-lost' : watch.leaseLost

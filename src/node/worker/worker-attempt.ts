@@ -218,6 +218,10 @@ export class WorkerAttempt {
     this.execution.warnOnce(line, afterMs)
   }
 
+  reportHiddenGpus(): void {
+    this.execution.reportHiddenGpus(this.task.record)
+  }
+
   /** Stops the execution, or prevents its start. */
   leaseRevoked(): void {
     this.leases?.revoked()

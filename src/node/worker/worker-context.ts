@@ -182,7 +182,7 @@ export interface WorkerContext {
   readonly reservations: { readonly hasWorkAhead: boolean }
   readonly files: () => TaskFiles
   readonly prestartHooks?: () => readonly PrestartHook[]
-  readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv' | 'runsNoCommands'>
+  readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv' | 'gpuIndices' | 'runsNoCommands'>
   readonly groups?: WorkerRankRegistry
   readonly authority: AuthorityClient
   readonly journal: OfferJournal

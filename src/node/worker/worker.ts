@@ -20,7 +20,6 @@ import { findNewWorkBlocker, isPastDrainDeadline } from '../../membership/index.
 import {
   attemptKey,
   buildCancelledOfferRecord,
-  commandOf,
   copyAttemptIdFields,
   deadlineLeftMs,
   decodeOfferRecord,
@@ -246,16 +245,9 @@ export class Worker {
       if (executionIdOf(attempt.task.record) === execution) void attempt.stop('gpu-yielded')
   }
 
-  /** Tells the user of a command that looks for a GPU how to get one, unless the user has hidden them too. */
   warnOfHiddenGpus(execution: ExecutionId): void {
-    const line =
-      'populi: this command has loaded CUDA but sees no GPU, because it asked for none; add `--gpus 1`'
-    for (const attempt of this.attemptTable.live) {
-      const { record } = attempt.task
-      const env = record.work && commandOf(record.work)?.env
-      const isAsked = record.resources?.gpus !== undefined || env?.['CUDA_VISIBLE_DEVICES'] === ''
-      if (executionIdOf(record) === execution && !isAsked) attempt.warnOnce(line, 0)
-    }
+    for (const attempt of this.attemptTable.live)
+      if (executionIdOf(attempt.task.record) === execution) attempt.reportHiddenGpus()
   }
 
   /** Prepares for a restart: detached commands keep running, and the next node process reattaches to them. */

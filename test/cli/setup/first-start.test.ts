@@ -87,7 +87,7 @@ test('a person founds a mesh: the service runs, and the invite for the next mach
     {
       dataDir: '/d',
       nodeId: undefined,
-      settings: { facadeLegacy: false, peerOn: ['enp3s0'], lend: true },
+      settings: { facadeLegacy: false, gpuIndices: true, peerOn: ['enp3s0'], lend: true },
     },
   ])
   expect(service.calls).toEqual(['install /d'])
@@ -172,7 +172,7 @@ test.each([
   expect(out).toContain('type these three words:\n\n  tiger maple canoe\n')
   expect(err).toContain(`The node runs in the foreground and not as a service, because ${refusal.message}.\n`)
   expect(err).toMatch(/nothing starts it after a reboot.*`populi up --detach/)
-  const flags = { facadeLegacy: false, logLevel: 'error' }
+  const flags = { facadeLegacy: false, gpuIndices: true, logLevel: 'error' }
   expect(start).toHaveBeenLastCalledWith({ dataDir: '/d', flags })
 })
 

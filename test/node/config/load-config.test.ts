@@ -87,6 +87,7 @@ describe('layers', () => {
       commandsNice: 10,
       containerEngine: 'auto',
       gpuLend: [],
+      gpuIndices: false,
       gpuIgnorePrograms: [],
       gpuQuarantineMs: 3_600_000,
       advertiseVulkan: false,

@@ -200,7 +200,7 @@ export class WorkerWorld {
         scheduler: this.life,
         serves: () => true,
       }),
-      config: { paths: {}, bindsTasks: true, commandsEnv: {} },
+      config: { paths: {}, bindsTasks: true, commandsEnv: {}, gpuIndices: false },
       transport,
       link,
       executor: this.executor,

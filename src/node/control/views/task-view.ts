@@ -184,6 +184,8 @@ export const taskSchema = z.object({
   error: absent(text),
   /** The code of `error` when the command could not be started, such as `exec.not_found`. */
   errorCode: optional(text),
+  /** A reason code for a mistake in the command's use of GPUs, such as `gpu_hidden`. */
+  advice: optional(text),
   /** Processes that were killed because they were still running when the command exited. */
   left: optional(list(z.object({ pid: number, command: text }))),
   /** Resource usage of the last attempt. For an array: the CPU time of all members, and the highest peaks among them. A peak is missing if the command was too short to measure it. */
