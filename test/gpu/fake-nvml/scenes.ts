@@ -58,6 +58,9 @@ export const JETSON: Scene = {
   ],
 }
 
+/** snowflakedb/ArcticTraining, pull request 345. */
+const spark: Scene = { totalMib: 0, unlistedMib: 0, programs: [], lacks: ['nvmlDeviceGetMemoryInfo'] }
+
 export const IDLE_SCENES: Readonly<Record<string, Scene>> = {
   KDE: kde,
   GNOME: gnome,
@@ -69,6 +72,32 @@ export const IDLE_SCENES: Readonly<Record<string, Scene>> = {
   'an Ubuntu server': server,
   WSL2: wsl,
   'a Jetson': JETSON,
+  'a DGX Spark': spark,
+  // maliit/keyboard, issue 226. The other programs are one here.
+  'a laptop with half of 4 GiB in use': {
+    totalMib: 4096,
+    unlistedMib: 60,
+    loadPercent: 17,
+    programs: [
+      ['G', 'maliit-keyboard', 374],
+      ['G', 'kwin_wayland', 1625],
+    ],
+  },
+  // NVIDIA/egl-wayland, issue 126: the programs add up to half of the used memory.
+  'a card of 2 GiB': { totalMib: 2048, unlistedMib: 746, programs: [['G', 'Xwayland', 790]] },
+  // hyprwm/Hyprland, issue 2302.
+  'Hyprland on the other GPU': { totalMib: 4096, unlistedMib: 0, programs: [['G', 'Hyprland', 1]] },
+  // NVIDIA/nvidia-docker, issue 1264.
+  'a login screen': {
+    totalMib: 4096,
+    unlistedMib: 0,
+    programs: [
+      ['G', '/usr/lib/xorg/Xorg', 28],
+      ['G', '/usr/bin/gnome-shell', 46],
+    ],
+  },
+  // noonghunna/club-3090, issue 32.
+  'WSL2 with a busy Windows desktop': { totalMib: 24_576, unlistedMib: 830, loadPercent: 9, programs: [] },
 }
 
 const beside = (scene: Scene, program: Program): Scene => ({
@@ -84,6 +113,23 @@ export const BUSY_SCENES: Readonly<Record<string, Scene>> = {
   'a hybrid laptop with a notebook': beside(laptop, ['C', '/usr/bin/python3', 120]),
   'an Ubuntu server with a notebook': beside(server, ['C', '/usr/bin/python3', 20_480]),
   'WSL2 with a game in Windows': { ...wsl, totalMib: 24_564, unlistedMib: 19_968 },
+  // Project-HAMi/HAMi, issue 700.
+  'a container beside the training of another': {
+    totalMib: 20_000,
+    unlistedMib: 18_472,
+    loadPercent: 73,
+    programs: [],
+  },
+  // Syllo/nvtop, issue 426.
+  'a DGX Spark with a model': beside(spark, ['C', 'python', 63_931]),
+  // ollama/ollama, issue 11676.
+  'a home server with Frigate': beside(beside(server, ['C', 'frigate.detector.onnx', 364]), [
+    'C',
+    'frigate.embeddings_manager',
+    958,
+  ]),
+  // Nomadcxx/gSlapper, issue 7.
+  'Hyprland with a video as its wallpaper': { ...beside(server, ['G', 'Hyprland', 7000]), loadPercent: 100 },
   'WSL2 with a notebook': beside(wsl, ['C', '/python3.11']),
 }
 
