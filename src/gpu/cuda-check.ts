@@ -25,7 +25,6 @@ const FAILURES: Partial<Record<DriverSample['state'], CudaFailure>> = {
 }
 
 interface CudaCheckInit {
-  /** The setting `gpu.nvmlLibrary`. CUDA's library lies beside it. */
   readonly nvmlLibrary: string | undefined
   /** The interval of checks that no task has asked for. GPUs that can sleep get none. */
   readonly everyMs: number
@@ -34,6 +33,10 @@ interface CudaCheckInit {
   readonly onChange: () => void
   readonly readClocks?: typeof readClocks
 }
+
+/** @param nvmlLibrary the setting `gpu.nvmlLibrary`. CUDA's library lies beside it. */
+export const findCudaLibrary = (nvmlLibrary = DEFAULT_NVML_LIBRARY): string =>
+  join(dirname(nvmlLibrary), 'libcuda.so.1')
 
 export class CudaCheck {
   failure: CudaFailure | undefined
@@ -74,8 +77,7 @@ export class CudaCheck {
 
   private async probe(): Promise<void> {
     const { nvmlLibrary = DEFAULT_NVML_LIBRARY, logger, onChange } = this.init
-    const cudaLibrary = join(dirname(nvmlLibrary), 'libcuda.so.1')
-    const probe = new ProbeProcess({ nvmlLibrary, cudaLibrary }, logger)
+    const probe = new ProbeProcess({ nvmlLibrary, cudaLibrary: findCudaLibrary(nvmlLibrary) }, logger)
     this.hasProbe = true
     const { state } = await probe.ask(LIMITS.gpuAnswerMsMax, false)
     probe.kill()

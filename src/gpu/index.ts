@@ -6,6 +6,7 @@
  *   NvidiaClient ── ProbeProcess ══ IPC ══ probe-main ── NvmlDriver ── NvmlLibrary (koffi) ── libnvidia-ml.so.1
  *   AmdClient    ── ProbeProcess ══ IPC ══ probe-main ── AmdDriver ── /sys and /proc
  */
+export { ALLOCATION_MIB, type Allocation, allocateOnGpus } from './allocation.ts'
 export { captureGpus, type GpuCapture } from './capture.ts'
 export { CudaCheck, type CudaFailure } from './cuda-check.ts'
 export type { GpuPowerState } from './device-power.ts'

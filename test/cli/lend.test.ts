@@ -58,6 +58,8 @@ test('a word that is neither on nor off is refused', async () => {
 
 test('lend on passes on the advice of features about missing permissions, and lend off does not', async () => {
   const features = [{ adviseOwner: async () => ['Warning: add a rule'] }]
-  expect((await cli(['lend', 'on'], { features })).err).toBe('Warning: add a rule\n')
+  expect((await cli(['lend', 'on'], { features })).err).toMatch(
+    /^Warning: add a rule\n`populi doctor --test` proves/,
+  )
   expect((await cli(['lend', 'off'], { features })).err).toBe('')
 })

@@ -12,6 +12,7 @@ const UNSYNCED: Readonly<Record<string, string>> = {
   'src/exec/containers/wrappers.ts': 'a script that differs is written again',
   'src/exec/delegation.ts': 'it writes to the kernel',
   'src/exec/journal.ts': 'the processes that it names end with the power',
+  'src/features/doctor/cli/self-test/index.ts': 'the input of a test, in a temporary folder',
   'src/node/control/control-socket.ts': 'each start makes the link again',
   'src/node/data-dir/folder-access.ts': 'the probe is deleted at once',
 }

@@ -2,6 +2,26 @@ import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** Errors that only `populi doctor` reports, because these problems cause no immediate failure. */
 export const DOCTOR_ERRORS = {
+  'doctor.test_failed': entry(
+    'the test task for {kind} has failed: {why}',
+    503,
+    1,
+    '`populi task {taskId}` shows its history',
+  ),
+  'doctor.gpu_driver': entry(
+    'the machine has an NVIDIA card, but the node cannot use its driver: {why}',
+    503,
+    1,
+    'install or repair the driver until `nvidia-smi` works for the account of the node',
+  ),
+  'doctor.gpu_unusable': entry('{gpu} takes no tasks: {why}', 503, 1, '`populi gpus` shows more'),
+  'doctor.cuda_failed': entry('a task cannot use CUDA: {why}', 503, 1, 'on {node}, {fix}'),
+  'doctor.gpu_untracked': entry(
+    'a task has allocated memory on {gpu}, but the node {why}',
+    503,
+    1,
+    'send us the file of `populi doctor --test --report report.json`',
+  ),
   'net.interface_absent': entry(
     'the interface {interface} has no address, so other machines do not reach this one there',
     503,

@@ -4,7 +4,7 @@ import { onOffKind, parseValueOrThrow } from '../../base/values/index.ts'
 import type { LendingStatusView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { printPermissionAdvice } from '../setup/introduction.ts'
+import { formatPopuliCommand, printPermissionAdvice } from '../setup/introduction.ts'
 
 /** The exit code when another setting overrides the requested change. */
 const EXIT_WITHOUT_EFFECT = 1
@@ -25,7 +25,10 @@ export function addLendCommand(cli: Cli, program: Command): void {
       const answer = await requestLend(cli, on)
       if (on !== undefined && answer.lends !== on) cli.exitCode = EXIT_WITHOUT_EFFECT
       await cli.answer(answer, textOf)
-      if (on === true && answer.lends) await printPermissionAdvice(cli, true)
+      if (on !== true || !answer.lends) return
+      await printPermissionAdvice(cli, true)
+      if (!cli.json && !isMacos())
+        await cli.say(`${formatPopuliCommand(cli, 'doctor', '--test')} proves it with real tasks.\n`)
     },
   }).argument('[on|off]', 'whether this machine runs tasks of the others')
 }

@@ -14,11 +14,12 @@
  *   fail FUNCTION CODE [INDEX]    FUNCTION returns CODE, for every device or for one
  *   hang FUNCTION                 FUNCTION does not return while the scenario says so
  *   crash FUNCTION                FUNCTION ends the process
+ *   lists allocations NUMBER      how the memory of `cuMemAlloc` shows: 0 while its process lives, 1 never, 2 for ever, or else under this pid
  *   calls PATH                    each call appends its name to the file PATH
  *
  * FUNCTION is a name without `_v2`, `_v3`. Names, codes and sizes are facts of NVIDIA's public header. What an older library lacks is
  * left out at build time: -DWITHOUT_V3, -DWITHOUT_V2, -DWITHOUT_PROCESSES, -DWITHOUT_MEMORY, -DOLD (all that a driver of 2014 has not);
- * -DV3_ENTRY_BYTES=32 builds the one that writes longer entries than its header says.
+ * -DV3_ENTRY_BYTES=32 builds the one that writes longer entries than its header says. A copy named libcuda.so.1 plays CUDA.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -604,11 +605,14 @@ static int list(const char *function, const struct seen *handle, unsigned *count
   for (unsigned at = 0; at < process_count; at++) {
     const struct process *process = &processes[at];
     unsigned char *entry = entries + (size_t)found * entry_bytes;
-    if (process->where != handle->index || strcmp(process->verb, verb) != 0) continue;
+    const struct rule *shown = rule_for("lists", "allocations", -1);
+    int how = shown == NULL ? 0 : shown->code, is_allocation = strcmp(process->verb, "allocation") == 0;
+    if (process->where != handle->index || strcmp(is_allocation ? "process" : process->verb, verb) != 0) continue;
+    if (is_allocation && (how == 1 || (how != 2 && kill(process->pid, 0) != 0))) continue;
     found++;
     if (found > room) continue;
     memset(entry, 0, entry_bytes);
-    memcpy(entry, &process->pid, 4);
+    memcpy(entry, is_allocation && how > 2 ? (const unsigned *)&how : &process->pid, 4);
     memcpy(entry + 8, &process->used, 8);
     if (entry_bytes >= 24) {
       memcpy(entry + 16, &none, 4);
@@ -635,3 +639,51 @@ LISTS(_v2, 24)
 LISTS(_v3, V3_ENTRY_BYTES)
 #endif
 #endif
+
+/* The calls of CUDA's driver API, with the signatures of cuda.h. A device is its index, and a context its device. */
+static long current;
+
+static int cuda(const char *function) {
+  is_open = 1;
+  return enter(function, -1);
+}
+
+int cuInit(unsigned flags) { return flags != 0 ? 1 : cuda("cuInit"); }
+
+int cuDeviceGet(int *device, int ordinal) {
+  char visible[1024];
+  const char *given = getenv("CUDA_VISIBLE_DEVICES"), *name;
+  snprintf(visible, sizeof visible, "%s", given == NULL ? "" : given);
+  for (name = strtok(visible, ","); name != NULL && ordinal > 0; ordinal--) name = strtok(NULL, ",");
+  if (name == NULL) return 101;
+  *device = atoi(name);
+  for (unsigned at = 0; at < device_count; at++)
+    if (strcmp(devices[at].uuid, name) == 0) *device = at;
+  return cuda("cuDeviceGet");
+}
+
+int cuDevicePrimaryCtxRetain(void **context, int device) {
+  *context = &devices[device];
+  return cuda("cuDevicePrimaryCtxRetain");
+}
+
+int cuCtxSetCurrent(struct device *context) {
+  current = context - devices;
+  return cuda("cuCtxSetCurrent");
+}
+
+/* Appends the allocation to the scenario, where the library of the node finds it. */
+int cuMemAlloc_v2(u64 *memory, size_t bytes) {
+  int code = cuda("cuMemAlloc");
+  FILE *file = code == SUCCESS ? fopen(getenv("FAKE_NVML_SCENARIO"), "a") : NULL;
+  if (file == NULL) return code;
+  fprintf(file, "allocation %ld %d %zu\n", current, getpid(), bytes);
+  *memory = 0x7f0000000000;
+  return fclose(file);
+}
+
+int cuMemsetD8_v2(u64 memory, unsigned char value, size_t bytes) {
+  return memory != 0x7f0000000000 || value == 0 || bytes == 0 ? 1 : cuda("cuMemsetD8");
+}
+
+int cuCtxSynchronize(void) { return cuda("cuCtxSynchronize"); }

@@ -1,6 +1,6 @@
 /** `populi doctor`: finds what is wrong, and names the command that fixes it. */
 
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { CodedError } from '../../../base/index.ts'
 import {
   adaptErrorToDataDir,
@@ -26,6 +26,7 @@ import {
   isThisMachineLaptop,
   mayBeOnOtherNetwork,
 } from './path-findings.ts'
+import type { TestResult } from './self-test/index.ts'
 import { checkWslMachine, wslNotices } from './wsl-findings.ts'
 
 const LEADER_POLLS = 10
@@ -40,16 +41,26 @@ interface Diagnosis {
   readonly notes: readonly string[]
 }
 
+interface DoctorOptions {
+  readonly report?: string
+  readonly test?: true
+  readonly allocate?: string
+}
+
 export function addDoctorCommand(cli: Cli, program: Command): void {
   addCommand(cli, program, 'doctor', {
     group: 'mesh',
     summary: 'find what is wrong with a machine or its connections',
     description:
-      'The command checks this machine and its connections to all other nodes, in both directions. With a node, it checks that one in more detail. For each problem it prints the command that fixes it. It changes nothing. Its exit code is 1 when something is wrong.',
-    examples: ['populi doctor', 'populi doctor attic', 'populi doctor --report populi-report.json'],
-    run: async ({ report }: { readonly report?: string }, [about]) => {
-      const { facts, ...diagnosis } = await diagnose(cli, about)
-      if (report !== undefined) await writeReport(cli, report, diagnosis, facts)
+      'The command checks this machine and its connections to all other nodes, in both directions. With a node, it checks that one in more detail. For each problem it prints the command that fixes it. Without --test it changes nothing. Its exit code is 1 when something is wrong.',
+    examples: ['populi doctor', 'populi doctor attic', 'populi doctor --test --report populi-report.json'],
+    run: async ({ report, test, allocate }: DoctorOptions, [about]) => {
+      if (allocate !== undefined)
+        return (await import('./self-test/index.ts')).holdAllocation(cli, Number(allocate))
+      const { facts, ...found } = await diagnose(cli, about)
+      const tests = test && facts ? await runTests(cli, facts) : undefined
+      const diagnosis = addTestResults(found, tests)
+      if (report !== undefined) await writeReport(cli, report, diagnosis, facts, tests)
       if (diagnosis.findings.length > 0) cli.exitCode = EXIT_FAILED
       const wrote =
         report === undefined ? '' : `Wrote ${printable(report)}. You can read it before you send it.\n`
@@ -57,7 +68,46 @@ export function addDoctorCommand(cli: Cli, program: Command): void {
     },
   })
     .argument('[node]', 'as `populi nodes` lists it')
+    .option('--test', 'also prove the machine with real tasks: files, a cancel, and each idle NVIDIA GPU')
+    .addOption(new Option('--allocate <gpus>', 'the command of the GPU task of --test').hideHelp())
     .option('--report <file>', 'also write a new file for a bug report, without secrets, names and addresses')
+}
+
+/** @throws CodedError `input.invalid` if the role of this machine does not allow the test. */
+async function runTests(cli: Cli, { about, status }: DoctorFacts): Promise<readonly TestResult[]> {
+  const { nodeId, role = 'admin', remoteExecute } = status
+  const node = about ?? nodeId
+  const isSelf = node === nodeId
+  if (role !== 'admin' && !(isSelf && role === 'submitter'))
+    throw new CodedError('input.invalid', {
+      field: 'option',
+      got: '--test',
+      accepts: `a machine with the role admin; type \`populi doctor --test ${node}\` there`,
+    })
+  if (isSelf && remoteExecute.reason === 'worker_runs_no_commands')
+    return [
+      {
+        kind: 'files',
+        outcome: 'skipped',
+        text: 'No task was tested, because this machine runs no commands.',
+      },
+    ]
+  const { testMachine } = await import('./self-test/index.ts')
+  return testMachine({ cli, node, isSelf })
+}
+
+function addTestResults(
+  { findings, checked, notes }: Diagnosis,
+  tests: readonly TestResult[] = [],
+): Diagnosis {
+  const textsOf = (wanted: TestResult['outcome']): string[] =>
+    tests.flatMap(({ outcome, text }) => (outcome === wanted && text ? text : []))
+  const failures = tests.flatMap(({ finding }) => finding ?? [])
+  return {
+    findings: [...findings, ...failures.filter(({ hint }) => !findings.some((one) => one.hint === hint))],
+    checked: [...checked, ...textsOf('passed')],
+    notes: [...notes, ...textsOf('skipped')],
+  }
 }
 
 async function writeReport(
@@ -65,13 +115,15 @@ async function writeReport(
   path: string,
   { findings }: Diagnosis,
   facts: DoctorFacts | undefined,
+  results: readonly TestResult[] | undefined,
 ): Promise<void> {
   const { buildDoctorReport } = await import('./report.ts')
   // Leave out the GPUs if the settings cannot be read. That problem is already a finding, and must not prevent the report.
   const gpus = await captureLocalGpus(cli).catch((thrown: unknown) => {
     if (!(thrown instanceof CodedError)) throw thrown
   })
-  await writeBugReportFile(cli, '--report', path, { ...buildDoctorReport(findings, facts), gpus })
+  const tests = results?.map(({ kind, outcome, call, code }) => ({ kind, outcome, call, code }))
+  await writeBugReportFile(cli, '--report', path, { ...buildDoctorReport(findings, facts), gpus, tests })
 }
 
 async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis & { facts?: DoctorFacts }> {

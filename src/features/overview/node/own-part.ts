@@ -43,8 +43,11 @@ export function buildNodeOverviewReport(facts: OwnFacts): NodeOverviewReport {
     gpus: gpus.map((gpu) => ({
       ...gpu,
       hour: hourOf(gpu.uuid),
-      // Omit the GPU's other programs: they are private to this machine's owner.
-      now: gpu.now && { ...gpu.now, programs: [] },
+      // Omit the GPU's other programs, and all names: they are private to this machine's owner.
+      now: gpu.now && {
+        ...gpu.now,
+        programs: gpu.now.programs.flatMap((one) => (one.isTask ? { ...one, name: undefined } : [])),
+      },
     })),
     tasks: reported,
     ended: endedOf(facts).map((record) => reportTask(record, facts)),
