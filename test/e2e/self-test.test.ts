@@ -31,9 +31,13 @@ describe.skipIf(compiler === undefined)('2 real nodes, one with 2 GPUs', () => {
 
   beforeEach(async () => {
     fake.set([])
-    await expect
-      .poll(async () => JSON.parse(await mesh.get('desk').cli(['gpus', '--json']))[0].gpus)
-      .toMatchObject(Array(2).fill({ state: expect.stringMatching(/free|probation/) }))
+    // Placement reads the gossiped record, which lags behind the view of desk itself.
+    for (const node of mesh.nodes)
+      await expect
+        .poll(async () =>
+          JSON.parse(await node.cli(['gpus', '--json'])).flatMap(({ gpus }: { gpus: object[] }) => gpus),
+        )
+        .toMatchObject(Array(2).fill({ state: expect.stringMatching(/free|probation/) }))
   })
 
   async function test(options: string[] = [], at = 'desk') {
