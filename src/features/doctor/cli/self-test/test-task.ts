@@ -12,7 +12,7 @@ export interface TestResult {
   readonly outcome: 'passed' | 'failed' | 'skipped'
   readonly call?: string | undefined
   readonly code?: number | undefined
-  /** What has passed, or why it was skipped. */
+  /** The description of a passed test, or the reason for a skipped one. */
   readonly text?: string
   readonly finding?: Finding
 }
