@@ -98,4 +98,13 @@ export const FIXED_PLANS: readonly Plan[] = [
   { ...AFTER_ACKNOWLEDGEMENT, seed: 9_000_002, scene: 'upload', victims: ['desk'] },
   { ...AFTER_ACKNOWLEDGEMENT, seed: 9_000_003, scene: 'checkpoint', victims: ['desk'] },
   { ...AFTER_ACKNOWLEDGEMENT, seed: 9_000_004, scene: 'end', victims: ['desk'] },
+  // The download has begun, and needs the snapshot to tell which files it may replace.
+  {
+    ...AFTER_ACKNOWLEDGEMENT,
+    seed: 9_000_005,
+    scene: 'run',
+    victims: ['laptop'],
+    keeper: 'laptop',
+    progress: 0.5,
+  },
 ]

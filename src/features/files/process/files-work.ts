@@ -140,9 +140,11 @@ export class FilesOperationRunner {
     if (!request.isDryRun) await this.downloads.finishInterrupted(request.folder)
     const summary = await new Snapshots(this.store).scan(request, this.keeperCopies.gitOf(request.folder))
     this.folders.forget(request.task)
+    // The sync always begins now: without its snapshot, a result would replace no file of the user.
+    const synced = this.store.barrier.sync()
     // After a failure the content has no seal, and the next scan stores it again.
-    if (request.syncsLater) this.store.barrier.syncLater()
-    else await this.store.barrier.sync()
+    if (request.syncsLater) synced.catch(() => undefined)
+    else await synced
     return summary
   }
 

@@ -153,7 +153,7 @@ const homeRequest = {
   node: z.string().optional(),
 }
 
-/** The answer does not wait for the disk, because nothing relies on these files after a power cut. */
+/** The answer does not wait for the disk, because nothing is acknowledged yet. */
 const syncsLater = z.boolean().optional()
 
 const idRanges = z.array(z.tuple([z.number(), z.number()]))

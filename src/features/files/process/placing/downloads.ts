@@ -96,18 +96,12 @@ export class Downloads {
       [task, isInterim ? 'interim' : earlierAttempt].filter(Boolean).join('-'),
     )
     const id = isInterim ? randomUUID() : hashedName(request.execution)
-    let facts: TaskResultMetadata | undefined
-    const came = await this.download(request, staging, running, (told) => {
-      facts = this.describe({ ...request, isLayer }, id, { ...told, entries: told.placed.entries })
-      return { ...told, about: told.about && { ...told.about, result: facts } }
-    })
-    return this.accept(
-      request,
-      facts ?? this.describe({ ...request, isLayer }, id, came),
-      staging,
-      came,
-      'placed',
-    )
+    const describe = (came: Arrived): TaskResultMetadata => this.describe({ ...request, isLayer }, id, came)
+    const came = await this.download(request, staging, running, (told) => ({
+      ...told,
+      about: told.about && { ...told.about, result: describe({ ...told, entries: told.placed.entries }) },
+    }))
+    return this.accept(request, came.about?.result ?? describe(came), staging, came, 'placed')
   }
 
   /** Places the rest of the results that a crash has interrupted. A snapshot of half a result would get its appended lines twice. */
