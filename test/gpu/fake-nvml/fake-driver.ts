@@ -27,12 +27,7 @@ if (compiler === undefined)
 
 /** Functions that an older library lacks; see `fake-nvml.c`. */
 type Defect =
-  | 'WITHOUT_V3'
-  | 'WITHOUT_V2'
-  | 'WITHOUT_PROCESSES'
-  | 'WITHOUT_MEMORY'
-  | 'OLD'
-  | 'V3_ENTRY_BYTES=32'
+  'WITHOUT_V3' | 'WITHOUT_V2' | 'WITHOUT_PROCESSES' | 'WITHOUT_MEMORY' | 'OLD' | 'V3_ENTRY_BYTES=32'
 
 const GiB = 1024 ** 3
 

@@ -1,6 +1,6 @@
 /**
- * Machines as public outputs of `nvidia-smi` show them. Names, types and sizes of the desktop programs are from those
- * outputs; the totals and the games and notebooks are made up.
+ * Machines as public outputs of `nvidia-smi` show them. Each names its source on GitHub. Sizes that a source
+ * lacks are made up, and so are the games and notebooks that stand beside an idle scene.
  */
 const MiB = 1024n ** 2n
 /** `NVML_VALUE_NOT_AVAILABLE` */
@@ -19,17 +19,22 @@ export interface Scene {
   readonly lacks?: readonly string[]
 }
 
+/** charMlessMan80/workstation-config, docs/machine-facts.md. */
 const kde: Scene = {
-  totalMib: 24_564,
-  unlistedMib: 60,
+  totalMib: 16_376,
+  unlistedMib: 360,
+  loadPercent: 17,
   programs: [
     ['C+G', '/usr/bin/kwin_wayland', 85],
     ['G', '/usr/bin/plasma-keyboard', 130],
     ['G', '/usr/bin/Xwayland', 24],
     ['G', '/usr/bin/plasmashell', 145],
     ['G', '/usr/bin/xwaylandvideobridge', 3],
+    ['G', '/usr/bin/rog-control-center', 44],
+    ['G', '/usr/lib64/firefox/firefox', 273],
   ],
 }
+/** The page "Image Annotation" of SiMuR-UO's project WearablePerMed, without its ollama. */
 const gnome: Scene = {
   totalMib: 32_607,
   unlistedMib: 97,
@@ -41,11 +46,14 @@ const gnome: Scene = {
     ['G', '/usr/bin/nautilus', 368],
   ],
 }
+/** charMlessMan80/workstation-config, docs/dgpu-power.md. */
 const laptop: Scene = { totalMib: 16_376, unlistedMib: 34, programs: [['C+G', '/usr/bin/kwin_wayland', 13]] }
-const server: Scene = { totalMib: 24_576, unlistedMib: 1, programs: [] }
+/** ollama/ollama, issue 8963. */
+const server: Scene = { totalMib: 32_768, unlistedMib: 3, programs: [] }
 /** microsoft/wslg, issue 919. The memory is that of the Windows desktop. */
 const wsl: Scene = { totalMib: 8192, unlistedMib: 2844, programs: [['G', '/Xwayland']] }
 
+/** exo-explore/exo, issue 285, and XuehaiPan/nvitop, issue 168. The uuid is the example of NVIDIA/go-nvlib. */
 export const JETSON: Scene = {
   uuid: '54d0709b-558d-5a59-9c65-0c5fc14a21a4',
   totalMib: 0,
@@ -69,7 +77,7 @@ export const IDLE_SCENES: Readonly<Record<string, Scene>> = {
   // pop-os/cosmic-epoch, issue 3405.
   COSMIC: { totalMib: 8151, unlistedMib: 60, programs: [['G', 'cosmic-comp', 4000]] },
   'a hybrid laptop': laptop,
-  'an Ubuntu server': server,
+  'a server': server,
   WSL2: wsl,
   'a Jetson': JETSON,
   'a DGX Spark': spark,
@@ -111,7 +119,7 @@ export const BUSY_SCENES: Readonly<Record<string, Scene>> = {
   'KDE with a notebook': beside(kde, ['C', '/usr/bin/python3', 386]),
   'GNOME with a game': { ...beside(gnome, ['G', 'dota2', 2600]), loadPercent: 90 },
   'a hybrid laptop with a notebook': beside(laptop, ['C', '/usr/bin/python3', 120]),
-  'an Ubuntu server with a notebook': beside(server, ['C', '/usr/bin/python3', 20_480]),
+  'a server with a notebook': beside(server, ['C', '/usr/bin/python3', 20_480]),
   'WSL2 with a game in Windows': { ...wsl, totalMib: 24_564, unlistedMib: 19_968 },
   // Project-HAMi/HAMi, issue 700.
   'a container beside the training of another': {
