@@ -73,12 +73,7 @@ type MachineType =
   | 'phase'
   | 'fault'
 type ConsensusType =
-  | 'role-changed'
-  | 'vote-sent'
-  | 'append-accepted'
-  | 'commit-advanced'
-  | 'entry-applied'
-  | 'acknowledged'
+  'role-changed' | 'vote-sent' | 'append-accepted' | 'commit-advanced' | 'entry-applied' | 'acknowledged'
 
 function describeConsensus(observation: Exclude<Observation, { type: MachineType }>): string {
   switch (observation.type) {
@@ -111,11 +106,7 @@ function describeConsensus(observation: Exclude<Observation, { type: MachineType
 }
 
 type WorkType =
-  | WorkFact['type']
-  | MailFact['type']
-  | ExpulsionFact['type']
-  | HandOverFact['type']
-  | 'schedule-changed'
+  WorkFact['type'] | MailFact['type'] | ExpulsionFact['type'] | HandOverFact['type'] | 'schedule-changed'
 function describeLeases(
   observation: Exclude<Observation, { type: MachineType | ConsensusType | WorkType }>,
 ): string {

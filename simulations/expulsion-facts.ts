@@ -67,10 +67,4 @@ interface TakeoverWaived {
 }
 
 export type ExpulsionFact =
-  | MachineStolen
-  | ExpulsionsKnown
-  | ExpelledHeard
-  | ThiefAdmitted
-  | MeshSeen
-  | TookOver
-  | TakeoverWaived
+  MachineStolen | ExpulsionsKnown | ExpelledHeard | ThiefAdmitted | MeshSeen | TookOver | TakeoverWaived

@@ -19,7 +19,7 @@ export async function bundleTypes(root: string, folder: string): Promise<void> {
       // The types of the library use no package but zod, and not its translations.
       external: (id) => (/^[@a-z]/.test(id) && !id.startsWith('zod')) || id.includes('/locales/'),
       treeshake: { moduleSideEffects: 'no-external' },
-      plugins: [dts({ dtsInput: true, generator: 'oxc', resolver: 'oxc' })],
+      plugins: [dts({ dtsOnly: true, generator: 'oxc', resolver: 'oxc' })],
     })
     await bundle.write({ dir: folder, format: 'esm' })
   } finally {

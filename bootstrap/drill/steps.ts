@@ -2,14 +2,7 @@
 import type { HookName } from './hooks.ts'
 
 export type Phase =
-  | 'placing'
-  | 'leasing'
-  | 'offered'
-  | 'running'
-  | 'cancelling'
-  | 'ended'
-  | 'reporting'
-  | 'final'
+  'placing' | 'leasing' | 'offered' | 'running' | 'cancelling' | 'ended' | 'reporting' | 'final'
 
 export interface Step {
   readonly name: string

@@ -18,9 +18,7 @@ export interface LiveLease {
 }
 
 type LeaseEvent =
-  | Observed<'lease-granted' | 'lease-ended'>
-  | Observed<'lease-renewed'>
-  | Observed<'lease-revoked'>
+  Observed<'lease-granted' | 'lease-ended'> | Observed<'lease-renewed'> | Observed<'lease-revoked'>
 
 class LogLeases {
   readonly live: Map<LeaseId, LiveLease>

@@ -75,7 +75,7 @@ export function decodeUnchecked(bytes: Uint8Array, what: string, readings: Decod
   const plain = tryFastDecodeCbor(bytes)
   if (plain !== undefined) return plain
   try {
-    if (readings === 0 || !mayContainBom(bytes)) return cborDecode(bytes, DECODE_OPTIONS)
+    if (!mayContainBom(bytes)) return cborDecode(bytes, DECODE_OPTIONS)
     const view = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
     const tokenizer = new BomPreservingTokenizer(view, DECODE_OPTIONS, readings)
     return cborDecode(bytes, { ...DECODE_OPTIONS, tokenizer })

@@ -1,5 +1,5 @@
 /**
- * Preserves texts that begin with U+FEFF. cborg decodes texts with a `TextDecoder`, which takes this character for a byte order mark and drops it.
+ * Preserves texts that begin with U+FEFF. Version 0.1 takes this character for a byte order mark when it decodes a text, and drops it.
  * So a text that begins with U+FEFF gets one extra U+FEFF for each time that it will be decoded
  * ([ADR 0026](../../docs/decisions/0026-entries-that-every-replica-reads-alike.md)).
  */
@@ -32,22 +32,15 @@ export class BomPreservingTokenizer extends Tokenizer {
   }
 
   override next(): Token {
-    const start = this.pos()
     const token = super.next()
-    if (token.type === Type.string && this.hasMark(start)) token.value = this.unmarked(MARK + token.value)
+    if (token.type === Type.string) token.value = this.unmarked(token.value)
     return token
-  }
-
-  /** Whether the CBOR string at offset `start` begins with U+FEFF. */
-  private hasMark(start: number): boolean {
-    const info = (this.data[start] ?? 0) & 0x1f
-    const at = start + 1 + (info < 24 ? 0 : 1 << (info - 24))
-    return MARK_BYTES.every((byte, place) => this.data[at + place] === byte)
   }
 
   private unmarked(text: string): string {
     let marks = 0
     while (text.charCodeAt(marks) === MARK_CODE) marks += 1
+    if (this.readings === 0) return text.slice(Math.min(marks, 1))
     return marks > this.readings ? text.slice(this.readings) : text
   }
 }

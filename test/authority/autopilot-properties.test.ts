@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   type AutopilotInput,
@@ -91,8 +91,8 @@ function after(view: AutopilotInput, plan: VoterPlan): AutopilotInput {
 }
 
 describe('from any view', () => {
-  it('a change leads to 1, 3 or 5 voters; most of them are connected and caught up, and most of the old ones connected', () => {
-    fc.assert(
+  it('a change leads to 1, 3 or 5 voters; most of them are connected and caught up, and most of the old ones connected', async () => {
+    await fc.assert(
       fc.property(anyView, (view) => {
         const plan = planVoters(view, NOW, OPTIONS)
         if (plan.type !== 'change') return
@@ -110,8 +110,8 @@ describe('from any view', () => {
     )
   })
 
-  it('only a stable learner whose policy allows it gets a vote', () => {
-    fc.assert(
+  it('only a stable learner whose policy allows it gets a vote', async () => {
+    await fc.assert(
       fc.property(anyView, (view) => {
         const plan = planVoters(view, NOW, OPTIONS)
         if (plan.type !== 'change') return
@@ -128,8 +128,8 @@ describe('from any view', () => {
     )
   })
 
-  it('no voter loses its vote without a reason, and no admitted one is forgotten', () => {
-    fc.assert(
+  it('no voter loses its vote without a reason, and no admitted one is forgotten', async () => {
+    await fc.assert(
       fc.property(anyView, (view) => {
         const plan = planVoters(view, NOW, OPTIONS)
         if (plan.type !== 'change') return
@@ -155,8 +155,8 @@ describe('from any view', () => {
     )
   })
 
-  it('leadership goes only to a healthy voter that keeps its vote', () => {
-    fc.assert(
+  it('leadership goes only to a healthy voter that keeps its vote', async () => {
+    await fc.assert(
       fc.property(anyView, (view) => {
         const plan = planVoters(view, NOW, OPTIONS)
         if (plan.type !== 'transfer') return
@@ -168,8 +168,8 @@ describe('from any view', () => {
     )
   })
 
-  it('the same facts in another order give the same plan', () => {
-    fc.assert(
+  it('the same facts in another order give the same plan', async () => {
+    await fc.assert(
       fc.property(anyView, (view) => {
         const turned: AutopilotInput = {
           ...view,
@@ -185,8 +185,8 @@ describe('from any view', () => {
     )
   })
 
-  it('repeated planning ends within four steps', () => {
-    fc.assert(
+  it('repeated planning ends within four steps', async () => {
+    await fc.assert(
       fc.property(anyView, (given) => {
         let view = given
         let steps = 0
@@ -259,8 +259,8 @@ class Mesh {
 }
 
 describe('machines that come and go', () => {
-  it('flapping faster than the delays changes nothing, for hours', () => {
-    fc.assert(
+  it('flapping faster than the delays changes nothing, for hours', async () => {
+    await fc.assert(
       fc.property(
         fc.integer(),
         fc.constantFrom([3, 3], [5, 1], [1, 1], [3, 1]),
@@ -288,8 +288,8 @@ describe('machines that come and go', () => {
     )
   })
 
-  it('after any history, a mesh without further changes settles and stays settled', () => {
-    fc.assert(
+  it('after any history, a mesh without further changes settles and stays settled', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.array(kind, { minLength: 1, maxLength: 8 }), (seed, kinds) => {
         const mesh = new Mesh(1, kinds.length - 1, kinds)
         const random = new Random(seed)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   decodeProposal,
@@ -140,9 +140,9 @@ describe('commands as bytes', () => {
     }
   })
 
-  it('the readers by hand accept only values that the schema accepts, and give the same result', () => {
+  it('the readers by hand accept only values that the schema accepts, and give the same result', async () => {
     let accepted = 0
-    fc.assert(
+    await fc.assert(
       fc.property(list(4, text, anyRequest, fc.nat(), anyCommand), (value) => {
         const read = tryFastParseProposal(value)
         if (read === undefined) return
@@ -151,7 +151,7 @@ describe('commands as bytes', () => {
       }),
       { numRuns: 20_000 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(list(2, anyRequest, anyCommand), (value) => {
         const read = tryFastParseRequest(value)
         if (read !== undefined) expect(parseRequestWithSchema(value)).toEqual(read)

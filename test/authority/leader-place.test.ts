@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { findNearerVoter, isFarFromMajority, majorityRoundTripMs } from '../../src/authority/index.ts'
 import type { PeerId } from '../../src/base/index.ts'
@@ -31,9 +31,9 @@ test('a gain that is small or less than half causes no change, and neither does 
   expect(findNearerVoter(200, new Map([[peer('nas'), []]]), 3)).toBeUndefined()
 })
 
-test('for any round trips: under the new leader no voter is clearly nearer, so leadership does not swing back', () => {
+test('for any round trips: under the new leader no voter is clearly nearer, so leadership does not swing back', async () => {
   const roundTrips = fc.array(fc.integer({ min: 0, max: 300 }), { minLength: 10, maxLength: 10 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(3, 5), roundTrips, (size, trips) => {
       const between = (a: number, b: number) => trips[Math.min(a, b) * 2 + Math.max(a, b) - 1] ?? 0
       const all = Array.from({ length: size }, (_, at) => at)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { DeadlineHeap, type DeadlineHeapItem } from '../../src/authority/deadline-heap.ts'
 import { type Lease, LeaseExpiry } from '../../src/authority/index.ts'
@@ -87,8 +87,8 @@ interface Item extends DeadlineHeapItem {
 describe('the heap of deadlines', () => {
   const step = fc.record({ id: fc.nat({ max: 60 }), at: fc.nat({ max: 50 }), isRemoval: fc.boolean() })
 
-  it('finds the same due items as a search of the whole list, after any additions, moves and removals', () => {
-    fc.assert(
+  it('finds the same due items as a search of the whole list, after any additions, moves and removals', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300, size: 'max' }), (steps) => {
         const heap = new DeadlineHeap<Item>()
         const items = new Map<number, Item>()

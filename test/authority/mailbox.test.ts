@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Inbox } from '../../src/authority/inbox.ts'
 import { decodeSnapshot } from '../../src/authority/index.ts'
@@ -208,14 +208,14 @@ describe('claims of messages', () => {
 })
 
 describe('an inbox', () => {
-  it('returns ids by priority and age, or the newest first, after any additions and removals', () => {
+  it('returns ids by priority and age, or the newest first, after any additions and removals', async () => {
     const steps = fc.array(
       fc.record({ priority: fc.constantFrom(0, 7, 128, 255), drop: fc.nat({ max: 40 }) }),
       {
         maxLength: 60,
       },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.nat({ max: 60 }), fc.integer({ min: 1, max: 10 }), (list, before, max) => {
         const inbox = new Inbox()
         let model: { id: number; priority: number }[] = []

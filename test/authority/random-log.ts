@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { AuthorityCommand, Proposal } from '../../src/authority/commands.ts'
 import { type LeaseId, type PeerId, unixMs } from '../../src/base/index.ts'
 import { A, B, C, entryOf, key, Replica } from './support.ts'

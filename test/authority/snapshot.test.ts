@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { AuthorityStateMachine, decodeSnapshot } from '../../src/authority/index.ts'
 import {
@@ -40,8 +40,8 @@ const failure = (work: () => unknown): CodedError | undefined => {
 }
 
 describe('a snapshot of the replicated state', () => {
-  it('gives the same state as the log, and continues in the same way, for any log', () => {
-    fc.assert(
+  it('gives the same state as the log, and continues in the same way, for any log', async () => {
+    await fc.assert(
       fc.property(steps, steps, (before, after) => {
         const log = logOf([...before])
         const machine = restored(log.replica)
@@ -57,8 +57,8 @@ describe('a snapshot of the replicated state', () => {
     )
   })
 
-  it('has the same bytes at every replica, including restarted ones and those that received it', () => {
-    fc.assert(
+  it('has the same bytes at every replica, including restarted ones and those that received it', async () => {
+    await fc.assert(
       fc.property(steps, steps, (before, after) => {
         const log = logOf([...before])
         log.replica.restart()
@@ -72,8 +72,8 @@ describe('a snapshot of the replicated state', () => {
     )
   })
 
-  it('contains the records of the store', () => {
-    fc.assert(
+  it('contains the records of the store', async () => {
+    await fc.assert(
       fc.property(steps, (list) => {
         const { replica } = logOf([...list])
         expect(new Map([...decodeSnapshot(replica.machine.snapshot())].sort())).toEqual(
@@ -141,11 +141,11 @@ describe('a snapshot of the replicated state', () => {
     expect(machine.leases()).toEqual([])
   })
 
-  it('with flipped, cut or appended bytes is either valid or refused with a code', () => {
+  it('with flipped, cut or appended bytes is either valid or refused with a code', async () => {
     const log = new RandomLog()
-    for (const step of fc.sample(steps, { numRuns: 3, seed: 1 }).flat()) log.take(step)
+    for (const step of (await fc.sample(steps, { numRuns: 3, seed: 1 })).flat()) log.take(step)
     const good = log.replica.machine.snapshot()
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: good.length - 1 }), fc.integer({ min: 1, max: 255 }), (at, mask) => {
         const flipped = Uint8Array.from(good)
         flipped[at] = (flipped[at] ?? 0) ^ mask

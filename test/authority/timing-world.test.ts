@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LeaseWorld, RHO } from './lease-world.ts'
 
@@ -11,9 +11,9 @@ function ran(options: { seed: number; driftMax: number }): LeaseWorld {
 }
 
 describe('holder and leaders in a world of delays, suspensions, lost messages and changes of leader', () => {
-  it('clock rates within the bound: the holder is quiet before its lease expires, and every lease ends', () => {
+  it('clock rates within the bound: the holder is quiet before its lease expires, and every lease ends', async () => {
     let renewals = 0
-    fc.assert(
+    await fc.assert(
       fc.property(seed, (given) => {
         const world = ran({ seed: given, driftMax: RHO })
         expect(world.endedHow).toBe('expired')
@@ -25,9 +25,9 @@ describe('holder and leaders in a world of delays, suspensions, lost messages an
     expect(renewals).toBeGreaterThan(2000)
   })
 
-  it('clock rates beyond the bound: spans can overlap, but later messages of the first holder change nothing', () => {
+  it('clock rates beyond the bound: spans can overlap, but later messages of the first holder change nothing', async () => {
     let overlaps = 0
-    fc.assert(
+    await fc.assert(
       fc.property(seed, (given) => {
         const world = ran({ seed: given, driftMax: 0.4 })
         if ((world.endedAt ?? 0) < world.executedUntil) overlaps += 1

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { HeldLease, type Lease, LeaseExpiry, planLeaseDeadlines } from '../../src/authority/index.ts'
 import { bootMs, type LeaseId, LIMITS } from '../../src/base/index.ts'
@@ -19,8 +19,8 @@ function lease(id: number, ttlMs: number, renewals = 0): Lease {
 }
 
 describe('the timing argument', () => {
-  it('the holder is quiet before the leader expires, for any delay, TTL and clock rates within the drift bound', () => {
-    fc.assert(
+  it('the holder is quiet before the leader expires, for any delay, TTL and clock rates within the drift bound', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1000, max: 3_600_000 }),
         fc.double({ min: 0, max: 1e9, noNaN: true }),
@@ -149,8 +149,8 @@ describe('a held lease', () => {
     expect(lease.plan.terminatedBy).toBe(5000 + 8910)
   })
 
-  it('with a TTL too short for the whole budget keeps the time after KILL and shortens the grace', () => {
-    fc.assert(
+  it('with a TTL too short for the whole budget keeps the time after KILL and shortens the grace', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1000, max: 5000 }),
         fc.integer({ min: 0, max: 20_000 }),
@@ -164,8 +164,8 @@ describe('a held lease', () => {
     )
   })
 
-  it('gives a renewal a sixth of the TTL for its answer before the work is ended, whatever the grace', () => {
-    fc.assert(
+  it('gives a renewal a sixth of the TTL for its answer before the work is ended, whatever the grace', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: LIMITS.leaseTtlMsMin, max: LIMITS.leaseTtlMsMax }),
         fc.integer({ min: 0, max: LIMITS.leaseTtlMsMax }),

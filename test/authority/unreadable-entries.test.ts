@@ -1,6 +1,6 @@
 /** Committed entries that no replica can read or execute, and the checks that keep such entries out of the log. */
 import { encode as encode01 } from 'cborg'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   decodeClientRequest,
@@ -89,8 +89,8 @@ describe('the check of a command before it is proposed', () => {
     text.map((name) => ({ type: 'mail.claim', receiver: name, claimer: name, ttlMs: 5000 }) as const),
   )
 
-  it('any Unicode text is the same after request, log and restart', () => {
-    fc.assert(
+  it('any Unicode text is the same after request, log and restart', async () => {
+    await fc.assert(
       fc.property(text, (name) => {
         const legacy = new LegacyReplica()
         const provider = [name, { [name]: name }]
@@ -109,7 +109,7 @@ describe('the check of a command before it is proposed', () => {
       }),
       { numRuns: 60 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(command, (asked) => {
         expect(decodeClientRequest(encodeClientRequest({ command: asked })).command).toEqual(asked)
       }),

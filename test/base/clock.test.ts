@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type ClockSource, SystemClock } from '../../src/base/index.ts'
 
@@ -117,9 +117,9 @@ describe('a clock that counts suspended time', () => {
     expect(machine.polls - before).toBe(20)
   })
 
-  test('over any course of running and sleeping it never goes back and stays within 25 ms of the truth per sleep', () => {
+  test('over any course of running and sleeping it never goes back and stays within 25 ms of the truth per sleep', async () => {
     const step = fc.record({ ms: fc.double({ min: 0, max: 1e6, noNaN: true }), sleeps: fc.boolean() })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
         const machine = new Machine(1000)
         const clock = new SystemClock(machine)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { CodedError, decode, encode } from '../../src/base/index.ts'
@@ -18,7 +18,7 @@ function refusal(input: Uint8Array, into: z.ZodType = z.unknown()): CodedError {
 }
 
 describe('round trip', () => {
-  test('every value of the schema survives, bytes as bytes', () => {
+  test('every value of the schema survives, bytes as bytes', async () => {
     const values = fc.record(
       {
         term: fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
@@ -27,7 +27,7 @@ describe('round trip', () => {
       },
       { requiredKeys: ['term', 'body'] },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(values, (value) => {
         expect(decode(schema, encode(value), 'test message')).toEqual({ ...value })
       }),
@@ -104,8 +104,8 @@ describe('garbage', () => {
     }
   })
 
-  test('random bytes either decode or are malformed; nothing else comes out', () => {
-    fc.assert(
+  test('random bytes either decode or are malformed; nothing else comes out', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         expect(['decoded', 'wire.malformed']).toContain(outcome(garbage))
       }),

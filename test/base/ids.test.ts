@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CodedError, nodeId, parseLeaseId, parsePeerId, parseScopeId, taskId } from '../../src/base/index.ts'
 
@@ -57,8 +57,8 @@ describe.each<[string, (text: string) => unknown, readonly string[], readonly st
   )
 })
 
-test('every lease id that is accepted survives the way to a number and back', () => {
-  fc.assert(
+test('every lease id that is accepted survives the way to a number and back', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 999_999_999_999_999 }), (index) => {
       expect(String(parseLeaseId(String(index)))).toBe(String(index))
     }),

@@ -1,5 +1,5 @@
 import { decode as cborDecode, encode as cborEncode } from 'cborg'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { tryFastDecodeCbor, tryFastEncodeCbor } from '../../src/base/plain-cbor.ts'
 
@@ -51,9 +51,9 @@ const other = fc.oneof(
 const mixed = fc.oneof(plain, other, fc.array(fc.oneof(plain, other), { maxLength: 5 }))
 
 describe('plain CBOR', () => {
-  test('is written byte for byte as cborg writes it, or left to it', () => {
+  test('is written byte for byte as cborg writes it, or left to it', async () => {
     let written = 0
-    fc.assert(
+    await fc.assert(
       fc.property(mixed, (value) => {
         const bytes = tryFastEncodeCbor(value)
         if (bytes === undefined) return
@@ -65,9 +65,9 @@ describe('plain CBOR', () => {
     expect(written).toBeGreaterThan(2000)
   })
 
-  test('is read as cborg reads it, or left to it', () => {
+  test('is read as cborg reads it, or left to it', async () => {
     let read = 0
-    fc.assert(
+    await fc.assert(
       fc.property(plain, (value) => {
         const bytes = cborEncode(value)
         const got = tryFastDecodeCbor(bytes)
@@ -80,7 +80,7 @@ describe('plain CBOR', () => {
     expect(read).toBeGreaterThan(2500)
   })
 
-  test('of damaged and random bytes it accepts none that cborg refuses', () => {
+  test('of damaged and random bytes it accepts none that cborg refuses', async () => {
     let read = 0
     const damaged = fc
       .tuple(plain, fc.nat(), fc.nat({ max: 255 }), fc.nat({ max: 2 }))
@@ -89,7 +89,7 @@ describe('plain CBOR', () => {
         bytes[at % bytes.length] = byte
         return bytes.subarray(0, bytes.length - cut)
       })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(damaged, fc.uint8Array({ maxLength: 12 })), (bytes) => {
         const got = tryFastDecodeCbor(bytes)
         if (got === undefined) return

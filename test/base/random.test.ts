@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Random } from '../../src/base/index.ts'
 
@@ -21,8 +21,8 @@ describe('Random', () => {
     expect(draws(new Random(1), 100)).toEqual(draws(new Random(1), 100))
   })
 
-  test('neighbouring seeds have nothing in common', () => {
-    fc.assert(
+  test('neighbouring seeds have nothing in common', async () => {
+    await fc.assert(
       fc.property(seed, (value) => {
         const first = new Set(draws(new Random(value), 100))
         const shared = draws(new Random(value + 1), 100).filter((draw) => first.has(draw))
@@ -71,8 +71,8 @@ describe('Random', () => {
     expect(random.integer(5, 5)).toBe(5)
   })
 
-  test('what is drawn from a fork does not shift the stream that it came from', () => {
-    fc.assert(
+  test('what is drawn from a fork does not shift the stream that it came from', async () => {
+    await fc.assert(
       fc.property(seed, fc.nat(50), (value, drawnFromFork) => {
         const quiet = new Random(value)
         quiet.fork()

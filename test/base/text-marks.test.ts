@@ -1,11 +1,21 @@
 /** Texts that begin with U+FEFF, between nodes of this version and of version 0.1, which used plain cborg. */
-import { decode as decode01, encode as encode01 } from 'cborg'
-import fc from 'fast-check'
+import { decode, encode as encode01, Tokenizer, Type } from 'cborg'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { decodeUnchecked, encode } from '../../src/base/index.ts'
 
 const MARK = '\ufeff'
 const read = (bytes: Uint8Array, readings?: 0 | 1 | 2): unknown => decodeUnchecked(bytes, 'test', readings)
+
+/** Up to 6.1.5, cborg read texts with a plain `TextDecoder`. */
+class Tokenizer01 extends Tokenizer {
+  override next() {
+    const token = super.next()
+    if (token.type === Type.string) token.value = new TextDecoder().decode(Buffer.from(token.value))
+    return token
+  }
+}
+const decode01 = (bytes: Uint8Array): unknown => decode(bytes, { tokenizer: new Tokenizer01(bytes) })
 
 /** U+FEFF where decoders drop it, where they keep it, and beside every other kind of character. */
 const text = fc
@@ -31,8 +41,8 @@ describe('texts with U+FEFF at their beginning', () => {
     expect(read(encode(given))).toEqual(given)
   })
 
-  test('every value comes back as it was, and version 0.1 reads the same', () => {
-    fc.assert(
+  test('every value comes back as it was, and version 0.1 reads the same', async () => {
+    await fc.assert(
       fc.property(value, (given) => {
         const bytes = encode(given)
         expect(read(bytes)).toEqual(given)
@@ -42,8 +52,8 @@ describe('texts with U+FEFF at their beginning', () => {
     )
   })
 
-  test('a request that a leader of version 0.1 reads and writes again arrives as it was', () => {
-    fc.assert(
+  test('a request that a leader of version 0.1 reads and writes again arrives as it was', async () => {
+    await fc.assert(
       fc.property(value, (given) => {
         const bytes = encode(given, 2)
         expect(read(bytes, 2)).toEqual(given)
@@ -60,8 +70,8 @@ describe('texts with U+FEFF at their beginning', () => {
     expect(read(encode01(given), 0)).toEqual(['payload', { name: '' }, `in${MARK}side`])
   })
 
-  test('bytes to be signed are those that version 0.1 signs', () => {
-    fc.assert(
+  test('bytes to be signed are those that version 0.1 signs', async () => {
+    await fc.assert(
       fc.property(value, (given) => {
         expect(encode(given, 0)).toEqual(new Uint8Array(encode01(given)))
       }),

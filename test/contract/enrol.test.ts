@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { enrolRequestSchema, fromBase64url, toBase64url } from '../../src/contract/index.ts'
@@ -41,13 +41,13 @@ describe('contract', () => {
     expect(enrolRequestSchema.safeParse({ ...request, ...change }).success).toBe(false)
   })
 
-  it('bytes have exactly one text', () => {
-    fc.assert(
+  it('bytes have exactly one text', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(fromBase64url(toBase64url(bytes))).toEqual(bytes)
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ maxLength: 20 }), (text) => {
         const bytes = fromBase64url(text)
         expect(bytes === undefined || toBase64url(bytes) === text).toBe(true)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
 import { LEGACY_ROUTES, object } from '../../src/contract/index.ts'
@@ -24,15 +24,15 @@ const isJson = (text: string): boolean => {
 }
 
 describe('what is JSON', () => {
-  test('is what the runtime accepts as JSON', () => {
-    fc.assert(
+  test('is what the runtime accepts as JSON', async () => {
+    await fc.assert(
       fc.property(fc.json(), (text) => {
         expect(kindOf(text, anything)).toBe(text.trim().startsWith('{') ? 'fits' : 'wrongShape')
       }),
     )
   })
 
-  test('and nothing else is, wherever a text was damaged', () => {
+  test('and nothing else is, wherever a text was damaged', async () => {
     const damaged = fc
       .tuple(
         fc.json(),
@@ -44,7 +44,7 @@ describe('what is JSON', () => {
         const start = at % (text.length + 1)
         return text.slice(0, start) + instead + text.slice(start + length)
       })
-    fc.assert(
+    await fc.assert(
       fc.property(damaged, (text) => {
         // Excludes two cases that the runtime accepts, but the old server did not.
         fc.pre(!/\\u[dD][89a-fA-F]/.test(text) && !/\d[eE]\+?\d{3}|\d{300}/.test(text))

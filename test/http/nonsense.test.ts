@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LEGACY_ROUTES } from '../../src/contract/index.ts'
 import { listening } from './support/client.ts'
@@ -42,7 +42,7 @@ const nonsense = fc
 test('any bytes get a valid HTTP answer without a defect, and the next client is served', async () => {
   const { port, ask, logger } = await listening()
   await fc.assert(
-    fc.asyncProperty(nonsense, async (bytes) => {
+    fc.property(nonsense, async (bytes) => {
       const socket = connect(port, '127.0.0.1').on('error', () => undefined)
       let heard = ''
       socket.on('data', (chunk) => {

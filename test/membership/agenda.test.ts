@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bootMs } from '../../src/base/index.ts'
 import { Timer, TimerHeap } from '../../src/membership/agenda.ts'
@@ -12,8 +12,8 @@ const commands = fc.array(
   { maxLength: 60 },
 )
 
-test('the agenda returns due timers, the earliest first, however timers are set, moved and cancelled', () => {
-  fc.assert(
+test('the agenda returns due timers, the earliest first, however timers are set, moved and cancelled', async () => {
+  await fc.assert(
     fc.property(commands, (script) => {
       const agenda = new TimerHeap()
       const timers = Array.from({ length: 10 }, () => new Timer(() => undefined))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { PeerId } from '../../src/base/index.ts'
 import { AdminOrderTable, type Expulsion, resolveExpelledPeers } from '../../src/membership/index.ts'
@@ -49,16 +49,16 @@ describe('who belongs to the mesh', () => {
 })
 
 describe('for any expulsions', () => {
-  it('the sequence and repetitions make no difference', () => {
-    fc.assert(
+  it('the sequence and repetitions make no difference', async () => {
+    await fc.assert(
       fc.property(anyExpulsions, fc.option(someone, { nil: undefined }), (all, self) => {
         expect(outOf([...all.toReversed(), ...all], self)).toEqual(outOf(all, self))
       }),
     )
   })
 
-  it('both rules hold, and nobody is out whom nobody has expelled', () => {
-    fc.assert(
+  it('both rules hold, and nobody is out whom nobody has expelled', async () => {
+    await fc.assert(
       fc.property(anyExpulsions, (all) => {
         const { out, undecided } = resolveExpelledPeers(all)
         for (const machine of MACHINES) {
@@ -73,8 +73,8 @@ describe('for any expulsions', () => {
     )
   })
 
-  it('an expulsion holds where it was typed', () => {
-    fc.assert(
+  it('an expulsion holds where it was typed', async () => {
+    await fc.assert(
       fc.property(anyExpulsions, someone, someone, (all, self, subject) => {
         fc.pre(self !== subject && !all.some((one) => one.issuer === self && one.subject === self))
         expect(outOf([...all, ...by(self, subject)], self)).toContain(subject)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CodedError, encode, LIMITS } from '../../src/base/index.ts'
 import { decodeGossip, encodeGossip, type NodeRecord } from '../../src/membership/index.ts'
@@ -106,13 +106,13 @@ describe('the gossip codec', () => {
       expect(decodeGossip(encodeGossip(message))).toEqual(message)
   })
 
-  test('unknown fields of a record and of its capabilities are kept, whatever plain data they hold', () => {
+  test('unknown fields of a record and of its capabilities are kept, whatever plain data they hold', async () => {
     const unknown = fc.dictionary(
       fc.string({ maxLength: 8 }).map((name) => `x_${name}`),
-      fc.jsonValue({ maxDepth: 4, noUnicodeString: true, depthSize: 'small' }),
+      fc.jsonValue({ maxDepth: 4, depthSize: 'small' }),
       { maxKeys: 4 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(unknown, unknown, (fields, hints) => {
         const about = { ...record('attic', { record_version: 1, capabilities: hints }), ...fields }
         const message = heartbeat({ record: signed(ATTIC, 'attic', { record: about }) })
@@ -211,8 +211,8 @@ describe('the gossip codec', () => {
     expect(codeOf(() => decodeGossip(encode(large)))).toBe('limit.exceeded')
   })
 
-  test('any bytes give a message or a coded error', () => {
-    fc.assert(
+  test('any bytes give a message or a coded error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         expect(['no error', 'wire.malformed', 'wire.unknown_type']).toContain(
           codeOf(() => decodeGossip(bytes)),

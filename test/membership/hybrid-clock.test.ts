@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
 import { compareHybridTimes, HybridClock } from '../../src/membership/hybrid-clock.ts'
@@ -32,9 +32,9 @@ describe('hybrid logical time', () => {
     expect(clock.next(1000)).toEqual({ wallMs: 1001, counter: 0 })
   })
 
-  it('always rises, whatever times are observed and whatever the wall clock does', () => {
+  it('always rises, whatever times are observed and whatever the wall clock does', async () => {
     const step = fc.oneof(anyTime, fc.nat(1000))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const clock = new HybridClock()
         const seen = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { NeighbourRings } from '../../src/membership/neighbours.ts'
 import { peerHash } from '../../src/membership/peer-hash.ts'
@@ -15,8 +15,8 @@ function around(rings: NeighbourRings, peer: number, isOn: (other: number) => bo
 }
 
 describe('rings', () => {
-  test('being next to each other is symmetric, whichever members are on the rings', () => {
-    fc.assert(
+  test('being next to each other is symmetric, whichever members are on the rings', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.nat(59), { minLength: 2, maxLength: 60 }), (there) => {
         const rings = new NeighbourRings(places(60), RINGS)
         const isOn = (peer: number): boolean => there.includes(peer)

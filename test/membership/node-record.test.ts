@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { decode, encode, validateDecoded } from '../../src/base/index.ts'
@@ -73,16 +73,16 @@ describe('the contract', () => {
 })
 
 describe('versions among each other', () => {
-  test('any record is the same byte for byte after encoding and decoding, so its signature still fits', () => {
-    fc.assert(
+  test('any record is the same byte for byte after encoding and decoding, so its signature still fits', async () => {
+    await fc.assert(
       fc.property(anyRecord, (record) => {
         expect(asSent(decode(nodeRecordSchema, asSent(record), 'record'))).toEqual(asSent(record))
       }),
     )
   })
 
-  test('an older node passes on unknown fields unchanged, and a newer one can read them', () => {
-    fc.assert(
+  test('an older node passes on unknown fields unchanged, and a newer one can read them', async () => {
+    await fc.assert(
       fc.property(anyRecord, (record) => {
         const passedOn = asSent(decode(olderSchema, asSent(record), 'record'))
         expect(passedOn).toEqual(asSent(record))
@@ -91,8 +91,8 @@ describe('versions among each other', () => {
     )
   })
 
-  test('a newer node can read a record of an older one, which lacks the additive fields', () => {
-    fc.assert(
+  test('a newer node can read a record of an older one, which lacks the additive fields', async () => {
+    await fc.assert(
       fc.property(anyRecord, (record) => {
         const older = Object.fromEntries(
           Object.entries(record).filter(([name]) => !ADDITIVE_FIELDS.includes(name)),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type PeerId, unixMs } from '../../src/base/index.ts'
 import {
   type DecodedAdminOrder,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LIMITS, unixMs } from '../../src/base/index.ts'
 import {
@@ -87,22 +87,26 @@ describe('the order in force', () => {
 })
 
 describe('merging, for any orders', () => {
-  it('is commutative and associative: any sequence gives the same book', () => {
-    fc.assert(
-      fc.property(fc.array(anyOrder, { maxLength: 12 }), fc.infiniteStream(fc.nat()), (orders, keys) => {
-        const shuffled = orders
-          .map((one) => ({ one, key: keys.next().value ?? 0 }))
-          .toSorted((left, right) => left.key - right.key)
-          .map(({ one }) => one)
-        const [left, right] = [registryOf(orders), registryOf(shuffled)]
-        expect(contents(left)).toEqual(contents(right))
-        expect(left.digest()).toEqual(right.digest())
-      }),
+  it('is commutative and associative: any sequence gives the same book', async () => {
+    await fc.assert(
+      fc.property(
+        fc.array(anyOrder, { maxLength: 12 }),
+        fc.iterator(fc.nat(), { minLength: Infinity }),
+        (orders, keys) => {
+          const shuffled = orders
+            .map((one) => ({ one, key: keys.next().value ?? 0 }))
+            .toSorted((left, right) => left.key - right.key)
+            .map(({ one }) => one)
+          const [left, right] = [registryOf(orders), registryOf(shuffled)]
+          expect(contents(left)).toEqual(contents(right))
+          expect(left.digest()).toEqual(right.digest())
+        },
+      ),
     )
   })
 
-  it('is idempotent: merging an order a second time changes nothing', () => {
-    fc.assert(
+  it('is idempotent: merging an order a second time changes nothing', async () => {
+    await fc.assert(
       fc.property(fc.array(anyOrder, { maxLength: 12 }), (orders) => {
         const registry = registryOf(orders)
         const before = contents(registry)
@@ -112,8 +116,8 @@ describe('merging, for any orders', () => {
     )
   })
 
-  it('two books that exchange the orders that their rows lack are equal after one round', () => {
-    fc.assert(
+  it('two books that exchange the orders that their rows lack are equal after one round', async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyOrder, { maxLength: 10 }),
         fc.array(anyOrder, { maxLength: 10 }),
@@ -133,8 +137,8 @@ describe('merging, for any orders', () => {
     )
   })
 
-  it('books with different contents have different digests', () => {
-    fc.assert(
+  it('books with different contents have different digests', async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyOrder, { maxLength: 6 }),
         fc.array(anyOrder, { maxLength: 6 }),

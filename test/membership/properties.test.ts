@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CodedError, type PeerId } from '../../src/base/index.ts'
 import type { GossipMessage, MembershipInput, StreamMessage } from '../../src/membership/index.ts'
@@ -20,8 +20,8 @@ const greater = (one: MemberStatusFact, other: MemberStatusFact): MemberStatusFa
   supersedesMemberStatus(other, one) ? other : one
 
 describe('the rule that decides between two facts', () => {
-  test('merging is commutative, associative and idempotent', () => {
-    fc.assert(
+  test('merging is commutative, associative and idempotent', async () => {
+    await fc.assert(
       fc.property(facts, facts, facts, (one, two, three) => {
         expect(greater(one, one)).toEqual(one)
         expect(greater(one, two)).toEqual(greater(two, one))
@@ -30,8 +30,8 @@ describe('the rule that decides between two facts', () => {
     )
   })
 
-  test('dead members come back only by a higher incarnation', () => {
-    fc.assert(
+  test('dead members come back only by a higher incarnation', async () => {
+    await fc.assert(
       fc.property(facts, facts, (known, said) => {
         fc.pre(known.status === 'dead' && said.status !== 'dead' && said.status !== 'left')
         expect(supersedesMemberStatus(said, known)).toBe(said.incarnation > known.incarnation)
@@ -46,9 +46,9 @@ const rows = fc.array(fc.record({ of: others, incarnation: incarnations, status:
 })
 
 describe('tables', () => {
-  test('nodes that received the same facts from the members themselves have the same hash, in any order and number', () => {
-    fc.assert(
-      fc.property(rows, fc.infiniteStream(fc.nat()), (said, draws) => {
+  test('nodes that received the same facts from the members themselves have the same hash, in any order and number', async () => {
+    await fc.assert(
+      fc.property(rows, fc.iterator(fc.nat(), { minLength: Infinity }), (said, draws) => {
         const inOrder = new Driven()
         for (const row of said) tell(inOrder, row)
         const shuffled = [...said, ...said]
@@ -66,8 +66,8 @@ describe('tables', () => {
     }
   })
 
-  test('a hash that was updated with every fact equals that of a table that received only the result', () => {
-    fc.assert(
+  test('a hash that was updated with every fact equals that of a table that received only the result', async () => {
+    await fc.assert(
       fc.property(rows, (said) => {
         const node = new Driven()
         for (const { of, incarnation, status } of said)
@@ -230,8 +230,8 @@ describe('any sequence of inputs', () => {
     }
   }
 
-  test('breaks no invariant; time advances; no member returns to a lower incarnation, or from dead to alive without a higher one', () => {
-    fc.assert(
+  test('breaks no invariant; time advances; no member returns to a lower incarnation, or from dead to alive without a higher one', async () => {
+    await fc.assert(
       fc.property(scripts, (script) => {
         const node = new Driven()
         node.taken()
@@ -252,8 +252,8 @@ describe('any sequence of inputs', () => {
     )
   })
 
-  test('gives the same result with the same seed', () => {
-    fc.assert(
+  test('gives the same result with the same seed', async () => {
+    await fc.assert(
       fc.property(scripts, (script) => {
         const [one, other] = [new Driven(), new Driven()]
         play(script, one)
@@ -264,7 +264,7 @@ describe('any sequence of inputs', () => {
     )
   })
 
-  test('does not make this node declare a member dead that answers every probe', () => {
+  test('does not make this node declare a member dead that answers every probe', async () => {
     const [attic = SELF, ...accusers] = OTHERS
     const said = fc.array(
       fc.record({
@@ -274,7 +274,7 @@ describe('any sequence of inputs', () => {
       }),
       { maxLength: 20 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(said, (script) => {
         const node = new Driven()
         node.connectWell(...OTHERS)

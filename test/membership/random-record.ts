@@ -1,5 +1,5 @@
 /** Node records as machines of any version may send them: known fields in any combination, and unknown ones. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { NodeRecord } from '../../src/membership/index.ts'
 import { CAPABILITY_FIELDS, type ContractField, RECORD_FIELDS } from './contract-fields.ts'
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { decode, encode, LIMITS } from '../../src/base/index.ts'
@@ -19,7 +19,7 @@ const OLD = record('attic', {
 
 /** Two records that have much in common, like two versions of one record. */
 const versions = fc
-  .tuple(anyRecord, anyRecord, fc.infiniteStream(fc.integer({ min: 0, max: 9 })))
+  .tuple(anyRecord, anyRecord, fc.iterator(fc.integer({ min: 0, max: 9 }), { minLength: Infinity }))
   .map(([old, other, dice]): [NodeRecord, NodeRecord] => {
     const roll = (): number => Number(dice.next().value)
     const kept = Object.entries(old).filter(([name]) => name in REQUIRED || roll() > 0)
@@ -86,8 +86,8 @@ describe('a change', () => {
 })
 
 describe('any two versions of a record', () => {
-  test('the change, sent and applied, gives the next version byte for byte, and is smaller', () => {
-    fc.assert(
+  test('the change, sent and applied, gives the next version byte for byte, and is smaller', async () => {
+    await fc.assert(
       fc.property(versions, ([old, next]) => {
         const change = diffNodeRecords(old, next)
         fc.pre(change !== undefined)

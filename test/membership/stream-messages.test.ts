@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { encode, LIMITS } from '../../src/base/index.ts'
 import { decodeStreamMessage, encodeStreamMessage, type StreamMessage } from '../../src/membership/index.ts'
@@ -63,8 +63,8 @@ describe('the codec of stream messages', () => {
     expect(codeOf(() => decodeStreamMessage(encode(message)))).toBe('wire.malformed')
   })
 
-  test('any bytes give a message or a coded error', () => {
-    fc.assert(
+  test('any bytes give a message or a coded error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         expect(['no error', 'wire.malformed', 'wire.unknown_type']).toContain(
           codeOf(() => decodeStreamMessage(bytes)),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { encodeCredit, encodeFrames, FrameParser, frameCost, SendCreditTracker } from '../../src/net/frame.ts'
 
@@ -22,8 +22,8 @@ const messages = fc.array(message, { maxLength: 20 })
 const cuts = fc.array(fc.nat(30_000), { maxLength: 40 })
 
 describe('frames', () => {
-  test('messages survive any cutting into chunks, and cost what they should', () => {
-    fc.assert(
+  test('messages survive any cutting into chunks, and cost what they should', async () => {
+    await fc.assert(
       fc.property(messages, cuts, (sent, places) => {
         const reader = parser()
         const got = chunks(encodeFrames(sent).subarray(), places).flatMap((chunk) => {
@@ -39,8 +39,8 @@ describe('frames', () => {
     )
   })
 
-  test('arbitrary bytes never make it hold more than its credit, nor throw', () => {
-    fc.assert(
+  test('arbitrary bytes never make it hold more than its credit, nor throw', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 30 }),
         fc.nat(5000),
@@ -99,8 +99,8 @@ describe('frames', () => {
 })
 
 describe('credit', () => {
-  test('words add up, however they are cut', () => {
-    fc.assert(
+  test('words add up, however they are cut', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 1000 }), { minLength: 1, maxLength: 20 }),
         cuts,

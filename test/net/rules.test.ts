@@ -2,7 +2,7 @@
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bootMs, Random } from '../../src/base/index.ts'
 import { PeerBanTracker } from '../../src/net/abuse-ledger.ts'
@@ -182,8 +182,8 @@ describe('addresses', () => {
   })
 })
 
-test('back-off doubles up to its maximum, and takes a random value from the upper half', () => {
-  fc.assert(
+test('back-off doubles up to its maximum, and takes a random value from the upper half', async () => {
+  await fc.assert(
     fc.property(fc.integer(), fc.integer({ min: 1, max: 5000 }), (randomSeed, failures) => {
       const full = Math.min(30_000, 100 * 2 ** Math.min(failures - 1, 30))
       const pause = backoffMs(new Random(randomSeed), failures, 100, 30_000)

@@ -2,7 +2,7 @@
  * Any text in any field: the mesh accepts or refuses it, continues, and its replicas stay the same. The fields come
  * from the tables of the contract, so a new field is tested as well.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { decodeSnapshot } from '../../src/authority/index.ts'
 import { CodedError, MiB, silentLogger } from '../../src/base/index.ts'
@@ -28,7 +28,7 @@ const TEXTS = [
   '',
   'x'.repeat(300),
   // All characters except lone surrogates, which are refused. They are the same in each run.
-  ...fc.sample(fc.string({ unit: 'binary', maxLength: 60 }), { seed: 1, numRuns: 12 }),
+  ...(await fc.sample(fc.string({ unit: 'binary', maxLength: 60 }), { seed: 1, numRuns: 12 })),
 ]
 const HALF = '\ud800'
 /** The statuses of the contract, without failures of the node. */

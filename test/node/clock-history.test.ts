@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { bootMs, DAY_MS, LIMITS, MINUTE_MS, silentLogger, unixMs } from '../../src/base/index.ts'
 import { ClockHistory } from '../../src/node/data-dir/clock-history.ts'
@@ -95,13 +95,13 @@ it('a suspend counts, but not for the years that a wrong hardware clock reports'
   expect(machine.history.measureAge(stamp)).toBe(8 * HOUR_MS + LIMITS.countedSleepMsMax)
 })
 
-it('whatever the clock shows and whenever the power fails, nothing counts as older than it is', () => {
+it('whatever the clock shows and whenever the power fails, nothing counts as older than it is', async () => {
   const step = fc.record({
     errorMs: fc.constantFrom(0, HOUR_MS, -HOUR_MS, DAY_MS, 60 * DAY_MS, -8 * YEAR_MS),
     isCut: fc.boolean(),
     minutes: fc.integer({ min: 1, max: 200 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
       const machine = new Machine()
       const made: { stamp: number; trueMs: number }[] = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { nodeId, REASONS, type Resources, taskId, WORK_TYPES, type WorkType } from '../../src/base/index.ts'
 import {
@@ -139,12 +139,12 @@ const eligibleOf = ({ task, candidates, policy }: Question): ReadonlySet<string>
 const without = (resources: Resources, key: keyof Resources): Resources =>
   Object.fromEntries(Object.entries(resources).filter(([name]) => name !== key))
 
-const checked = (holds: (question: Question) => void): void =>
+const checked = (holds: (question: Question) => void): Promise<void> =>
   fc.assert(fc.property(questions, holds), { numRuns: 500 })
 
 describe('properties of place', () => {
-  test('every candidate has one verdict, with at least one reason of the vocabulary', () => {
-    checked(({ task, candidates, policy }) => {
+  test('every candidate has one verdict, with at least one reason of the vocabulary', async () => {
+    await checked(({ task, candidates, policy }) => {
       const { verdicts } = planPlacement(task, candidates, policy)
       expect(verdicts.map(({ peer }) => peer).toSorted()).toEqual(
         candidates.map(({ peer }) => peer).toSorted(),
@@ -159,8 +159,8 @@ describe('properties of place', () => {
     })
   })
 
-  test('the chosen node is eligible, and none is chosen only when none is', () => {
-    checked((question) => {
+  test('the chosen node is eligible, and none is chosen only when none is', async () => {
+    await checked((question) => {
       const { task, candidates, policy } = question
       const choice = choosePlacement(task, candidates, policy)
       const eligible = eligibleOf(question)
@@ -169,8 +169,8 @@ describe('properties of place', () => {
     })
   })
 
-  test('no node gets work that the switches, its own word, its state or the asker forbid', () => {
-    checked(({ task, candidates, policy }) => {
+  test('no node gets work that the switches, its own word, its state or the asker forbid', async () => {
+    await checked(({ task, candidates, policy }) => {
       const choice = choosePlacement(task, candidates, policy)
       if (choice.surface === 'none') return
       expect(policy.exclude.has(choice.peer)).toBe(false)
@@ -183,8 +183,8 @@ describe('properties of place', () => {
     })
   })
 
-  test('no node gets work that its machine has no room for', () => {
-    checked(({ task, candidates, policy }) => {
+  test('no node gets work that its machine has no room for', async () => {
+    await checked(({ task, candidates, policy }) => {
       const choice = choosePlacement(task, candidates, policy)
       if (choice.surface === 'none') return
       const machine = candidates.find(({ peer }) => peer === choice.peer)?.machine
@@ -201,8 +201,8 @@ describe('properties of place', () => {
     })
   })
 
-  test('labels never add capacity: for a task that asks for none, nothing changes', () => {
-    checked(({ task, candidates, policy }) => {
+  test('labels never add capacity: for a task that asks for none, nothing changes', async () => {
+    await checked(({ task, candidates, policy }) => {
       const asking = { ...task, resources: without(task.resources, 'labels') }
       const boasting = candidates.map((one) =>
         one.machine === undefined
@@ -213,8 +213,8 @@ describe('properties of place', () => {
     })
   })
 
-  test('removing a constraint never removes a candidate', () => {
-    checked((question) => {
+  test('removing a constraint never removes a candidate', async () => {
+    await checked((question) => {
       const { task, candidates } = question
       const { resources } = task
       const constraints = (Object.keys(resources) as (keyof Resources)[]).filter((key) => key !== 'share_gpu')
@@ -235,22 +235,22 @@ describe('properties of place', () => {
     })
   })
 
-  test('the order of the candidates does not matter', () => {
+  test('the order of the candidates does not matter', async () => {
     const shuffled = questions.chain((question) =>
       fc.tuple(
         fc.constant(question),
         fc.shuffledSubarray([...question.candidates], { minLength: question.candidates.length }),
       ),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(shuffled, ([{ task, candidates, policy }, reordered]) => {
         expect(planPlacement(task, reordered, policy)).toEqual(planPlacement(task, candidates, policy))
       }),
     )
   })
 
-  test('explain names every candidate and no undefined reason', () => {
-    checked(({ task, candidates, policy }) => {
+  test('explain names every candidate and no undefined reason', async () => {
+    await checked(({ task, candidates, policy }) => {
       const text = explainPlacement(planPlacement(task, candidates, policy))
       for (const { nodeId } of candidates) expect(text).toContain(`  ${nodeId}`)
       expect(text).not.toContain('undefined')

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { LIMITS, type Resources } from '../../src/base/index.ts'
 import {
@@ -98,7 +98,7 @@ describe('one placement leaves the rest to the next', () => {
   })
 })
 
-test('no round gives a GPU to two tasks, and what it decides does not depend on the order of the list', () => {
+test('no round gives a GPU to two tasks, and what it decides does not depend on the order of the list', async () => {
   const machines = fc.array(fc.nat(3), { minLength: 1, maxLength: 4 }).map((sizes) =>
     sizes.map((size, at) => {
       const gpus = Array.from({ length: size }, (_, number) => gpu(`${number}`))
@@ -115,7 +115,7 @@ test('no round gives a GPU to two tasks, and what it decides does not depend on 
     }),
     { selector: ({ id }) => id, maxLength: 12 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(machines, tasks, (nodes, drawn) => {
       const all = drawn.map(({ id, gpus, ...fields }) => waiting(String(id), fields, { gpus }))
       const { turns: given } = placeWaitingTasks(

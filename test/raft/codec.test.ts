@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   CodedError,
@@ -103,8 +103,8 @@ const heartbeat = (extra: Partial<RaftMessage> = {}): RaftMessage =>
   ({ type: 'timeout-now', from: n1, to: n2, term: term(1), ...extra }) as RaftMessage
 
 describe('messages', () => {
-  test('every list of messages fits one frame and is the same after decoding', () => {
-    fc.assert(
+  test('every list of messages fits one frame and is the same after decoding', async () => {
+    await fc.assert(
       fc.property(frames, (messages) => {
         const [frame, ...others] = encodeRaftFrames(messages)
         expect(others).toEqual([])
@@ -114,8 +114,8 @@ describe('messages', () => {
     )
   })
 
-  test('garbage gives a coded error and no other one', () => {
-    fc.assert(
+  test('garbage gives a coded error and no other one', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         expect(refusal(garbage)).toMatch(/^wire\./)
       }),
@@ -123,8 +123,8 @@ describe('messages', () => {
     )
   })
 
-  test('any CBOR value gives a list of messages or a coded error', () => {
-    fc.assert(
+  test('any CBOR value gives a list of messages or a coded error', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), fc.jsonValue(), (value, other) => {
         for (const frame of [value, [n1, n2, value], [n1, n2, [[value]]], [n1, n2, [[4, 1, value, other]]]])
           refusal(encode(frame))
@@ -133,9 +133,9 @@ describe('messages', () => {
     )
   })
 
-  test('a damaged frame gives a list of messages or a coded error', () => {
+  test('a damaged frame gives a list of messages or a coded error', async () => {
     const random = new Random(1)
-    fc.assert(
+    await fc.assert(
       fc.property(frames, (messages) => {
         const frame = present(encodeRaftFrames(messages)[0], 'a frame').slice()
         frame[random.integer(0, frame.length - 1)] = random.integer(0, 255)

@@ -2,7 +2,7 @@
  * Peers that send any message at any time. The core refuses, ignores or handles each of them in every role, and never
  * throws. Its committed entries never change. A failure of the property names the seed.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { logIndex, type PeerId, Random, term } from '../../src/base/index.ts'
 import { NO_CONFIGURATION } from '../../src/raft/configuration.ts'
@@ -160,8 +160,8 @@ function act(machine: Machine, babble: Babble): void {
   }
 }
 
-test('any message at any moment: the core does not throw, and never takes back an applied entry', () => {
-  fc.assert(
+test('any message at any moment: the core does not throw, and never takes back an applied entry', async () => {
+  await fc.assert(
     fc.property(fc.integer(), fc.boolean(), (seed, isRebuilt) => {
       const babble = new Babble(new Random(seed))
       const group = savedLog(savedGroup(['n1', 'n2', 'n3']), [1, 1, 2], { term: 2, commit: 2 })

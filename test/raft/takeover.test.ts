@@ -2,7 +2,7 @@
  * Random takeovers (ADR 0050): servers lose their connections and crash, and any of them may take over at any moment. After
  * that all follow the latest takeover, and the term stays.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { logIndex, type PeerId, term, unixMs } from '../../src/base/index.ts'
 import { firstIndexAfterTakeover, RAFT_DEFAULTS, type RaftMessage } from '../../src/raft/index.ts'
@@ -104,8 +104,8 @@ class World {
 describe('any takeovers on any sides', () => {
   test.each([1, 3])(
     '%i voters at first: nobody goes back, and in the end all follow the latest takeover',
-    (voters) => {
-      fc.assert(
+    async (voters) => {
+      await fc.assert(
         fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
           const world = new World(voters)
           for (const one of steps) world.run(one)

@@ -112,7 +112,7 @@ describe('the rules find', () => {
   })
 
   test('a package that only a test imports and nothing declares', () => {
-    const files = sample({ 'test/base/x.test.ts': "import fc from 'fast-check'" })
+    const files = sample({ 'test/base/x.test.ts': "import * as fc from 'fast-check'" })
     expect(checkDependencies({ dependencies: {}, devDependencies: {} }, '', files)).toEqual([
       'package.json: fast-check is missing',
     ])

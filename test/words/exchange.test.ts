@@ -1,5 +1,5 @@
 /** The exchange of both machines, without a network: who knows the words gets the key, and nobody else. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
 import { parseJoinWords, WordExchangeInitiator, WordExchangeResponder } from '../../src/words/index.ts'
@@ -113,9 +113,9 @@ test('a side that only pretends to show the words cannot compute the key', () =>
   )
 })
 
-test('random messages never get a key', () => {
+test('random messages never get a key', async () => {
   const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
-  fc.assert(
+  await fc.assert(
     fc.property(bytes(16), bytes(32), bytes(64), (session, share, proof) => {
       const shown = new WordExchangeResponder(WORDS)
       try {

@@ -43,7 +43,7 @@ export class TaskReader {
     this.endReport = resolve
     this.read(event)
       .catch((error: unknown) => this.logger.debug({ err: error }, 'the reader of this task has gone away'))
-      .then(resolve)
+      .finally(resolve)
     return promise
   }
 }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { durationKind, formatDuration } from '../../../src/base/values/index.ts'
 import { readAs } from './support.ts'
@@ -52,8 +52,8 @@ test('where the unit is known, a number alone is milliseconds', () => {
   expect(readAs(setting, '2m')).toBe(2 * MINUTE)
 })
 
-test('what is shown as a span is read as the same span', () => {
-  fc.assert(
+test('what is shown as a span is read as the same span', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 30 * DAY }), (ms) => {
       const shown = formatDuration(ms)
       const read = kind.read(shown)

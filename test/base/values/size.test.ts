@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MiB } from '../../../src/base/index.ts'
 import { byteSizeKind } from '../../../src/base/values/index.ts'
@@ -45,8 +45,8 @@ test('where the unit is known, a number alone counts it', () => {
   expect(readAs(bytes, '9MiB')).toBe('refused: 9MiB is too large')
 })
 
-test('any number of MiB is read as itself in each binary unit', () => {
-  fc.assert(
+test('any number of MiB is read as itself in each binary unit', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 2 ** 20 }), (mib) => {
       for (const text of [`${mib}MiB`, `${mib} m`, `${mib * 1024}KiB`, `${mib * MiB} bytes`])
         expect(readAs(mebibytes, text)).toBe(mib)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { formatLocalTime, timeKind } from '../../../src/base/values/index.ts'
 import { readAs } from './support.ts'
@@ -60,9 +60,9 @@ test('of a time that has passed, a time of day is the last one', () => {
   expect(readAs(gone, '2027-01-02')).toBe('refused: 2027-01-01 23:00 UTC is 11 h in the future')
 })
 
-test('every moment that is shown, and every ISO time, is read as itself; its date alone as the begin of that day', () => {
+test('every moment that is shown, and every ISO time, is read as itself; its date alone as the begin of that day', async () => {
   const any = timeKind({ now: NOW, zoneMinutesAt })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: Date.UTC(2100, 0) }), (unixMs) => {
       const iso = new Date(unixMs).toISOString()
       expect(readAs(any, iso)).toBe(unixMs)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
 import {
@@ -72,7 +72,7 @@ const KINDS = [
   integerKind(0, 10),
 ]
 
-test('no text makes a kind throw anything but an error that names the field', () => {
+test('no text makes a kind throw anything but an error that names the field', async () => {
   const pieces = fc.constantFrom(
     ...'0123456789.,:+-/ TZhmsdGiB"“％\u00a0\ufeff\n\0',
     '12',
@@ -85,7 +85,7 @@ test('no text makes a kind throw anything but an error that names the field', ()
     fc.string({ unit: 'binary' }),
     fc.array(pieces, { maxLength: 12 }).map((all) => all.join('')),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...KINDS), texts, (kind, text) => {
       try {
         parseValueOrThrow<unknown>(kind, 'field', text)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
 import { buildTools } from '../../../src/features/mcp/cli/tools.ts'
@@ -14,9 +14,9 @@ import { allTaskOptions } from '../../../src/node/task-options/index.ts'
 const TOOLS = buildTools(allTaskOptions([]))
 const WORK = TOOLS['submit']?.input ?? {}
 
-test('pages of any size give the whole text', () => {
+test('pages of any size give the whole text', async () => {
   const texts = fc.string({ unit: fc.constantFrom('a', '\n', 'é', '€', '😀', '\ufeff') })
-  fc.assert(
+  await fc.assert(
     fc.property(texts, fc.integer({ min: 4, max: 9 }), (text, size) => {
       const bytes = Buffer.from(text)
       let read = ''

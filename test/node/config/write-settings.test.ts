@@ -11,7 +11,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { FEATURES } from '../../../src/features/index.ts'
 import { loadConfig, updateLendSetting } from '../../../src/node/config/index.ts'
@@ -58,13 +58,13 @@ test.each([
   expect(setTomlValue(after, 'remote.lend', true)).toBe(after)
 })
 
-test('any file of known settings: all other lines stay, and off after on gives back the value', () => {
+test('any file of known settings: all other lines stay, and off after on gives back the value', async () => {
   const line = fc.constantFrom(
     ...['# lend = true', '', 'peer.port = 1', 'log.level = "warn"', 'remote.lending = "last"'],
     'remote.lend = false # no',
   )
   const tables = fc.constantFrom('', '[remote]\n', '[lease]\nttlMs = 9000\n', '[remote]\nlend = false\n')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(line), tables, fc.constantFrom('\n', '\r\n'), (lines, table, eol) => {
       const text = `${lines.join('\n')}\n${table}`.replaceAll('\n', eol)
       let on: string | undefined

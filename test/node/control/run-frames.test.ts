@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decodeFrames, encodeFrame, type Frame } from '../../../src/node/control/run-frames.ts'
 
@@ -9,9 +9,9 @@ const frame = fc.record({
 
 test('frames survive however the connection cuts them; a cut last frame is no frame', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(frame),
-      fc.infiniteStream(fc.integer({ min: 1, max: 60 })),
+      fc.iterator(fc.integer({ min: 1, max: 60 }), { minLength: Infinity }),
       fc.nat(4),
       async (frames, cuts, lost) => {
         const bytes = Buffer.concat(frames.map(({ kind, payload }) => encodeFrame(kind, payload)))

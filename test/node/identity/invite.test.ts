@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { CodedError, LIMITS } from '../../../src/base/index.ts'
 import { createInvite, parseInvite, SigningKey } from '../../../src/node/identity/index.ts'
@@ -128,7 +128,7 @@ describe('invite', () => {
     expect(reasonOf(forged)).toBe('its content is not that of an invite')
   })
 
-  it('whatever the text, the only failure is a malformed invite', () => {
+  it('whatever the text, the only failure is a malformed invite', async () => {
     const anything = fc.oneof(
       fc.string({ maxLength: 300 }),
       fc.string({ maxLength: 300 }).map((text) => `populi1.${text}`),
@@ -139,7 +139,7 @@ describe('invite', () => {
         return forgeInvite(create().text, (content) => content.with(position, plain))
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(anything, (text) => {
         reasonOf(text)
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { KiB, LIMITS } from '../../../src/base/index.ts'
 import { TaskInput } from '../../../src/node/submitter/task-input.ts'
@@ -51,7 +51,7 @@ test('behind a full piece, input is gathered, and its source waits until the com
 test('all input arrives in order and then its end, however the command reads and the connection breaks', async () => {
   const sizes = fc.array(fc.oneof(fc.nat(100), fc.nat(2 * WINDOW), fc.constant(PIECE)), { maxLength: 6 })
   const reads = fc.array(fc.tuple(fc.integer({ min: 64 * KiB, max: WINDOW }), fc.boolean()), { minLength: 1 })
-  const property = fc.asyncProperty(sizes, reads, async (sent, steps) => {
+  const property = fc.property(sizes, reads, async (sent, steps) => {
     const { chunks, state, worker, connect } = await sending(sent)
     while (worker.readBytes < sum(state.given))
       for (const [bytes, reconnects] of steps) {

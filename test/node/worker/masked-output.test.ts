@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
 import { MaskedOutput } from '../../../src/node/worker/masked-output.ts'
@@ -33,11 +33,11 @@ function masking(
   return { time, seen, output, print }
 }
 
-test('however the output is cut into chunks, exactly the bytes of the values are masked', () => {
+test('however the output is cut into chunks, exactly the bytes of the values are masked', async () => {
   const text = (minLength: number, maxLength: number) =>
     fc.string({ unit: fc.constantFrom('a', 'b'), minLength, maxLength, size: 'max' })
   const secrets = fc.array(text(8, 10), { minLength: 1, maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(secrets, fc.array(text(0, 12), { maxLength: 40, size: 'max' }), (values, chunks) => {
       const whole = chunks.join('') + values.join('')
       const expected = Buffer.from(whole)
@@ -127,7 +127,7 @@ test('random bytes with values in them pass a pipe unchanged, with any pauses an
   const cut = (bytes: Buffer, by: number) =>
     Array.from({ length: Math.ceil(bytes.length / by) }, (_, at) => bytes.subarray(at * by, (at + 1) * by))
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(part),
       size,
       fc.option(size, { freq: 2 }),
@@ -164,7 +164,7 @@ test('random bytes with values in them pass a pipe unchanged, with any pauses an
   )
 })
 
-test('a replay from any byte continues the same placeholders, even where values overlap', () => {
+test('a replay from any byte continues the same placeholders, even where values overlap', async () => {
   const secrets = [
     ['A', 'abababab'],
     ['B', 'babababaa'],
@@ -172,7 +172,7 @@ test('a replay from any byte continues the same placeholders, even where values 
   const patterns = buildSecretPatterns(secrets)
   const { replayOverlapBytes } = masking(Object.fromEntries(secrets)).output
   const text = fc.string({ unit: fc.constantFrom('abab', 'abababab', 'a'), maxLength: 30, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.nat(80), (data, stored) => {
       const restorer = new SecretRestorer(true)
       const maskFrom = (at: number) =>

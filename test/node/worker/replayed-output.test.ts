@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bootMs, type ExecutionId } from '../../../src/base/index.ts'
 import { NO_DEADLINE } from '../../../src/exec/index.ts'
@@ -32,7 +32,7 @@ const step = fc.oneof(
 
 test('wherever the node crashes, each byte is stored once, secrets are masked, and the command gets all its credit', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 80, size: 'max' }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 80, size: 'max' }), async (steps) => {
       const text = Array.from({ length: 200 }, (_, at) => `${at} ${SECRET}\n`).join('')
       const printed = { stdout: 0, stderr: 0 }
       const [log, events] = [[] as [string, string][], [] as GuardianEvent[]]

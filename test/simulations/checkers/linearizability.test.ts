@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { NEVER_GRANTED } from '../../../simulations/checkers/lease-model.ts'
 import { type HistoryOp, searchOrders } from '../../../simulations/checkers/linear-search.ts'
@@ -259,8 +259,8 @@ function toldId(action: HistoryOp['action']): number[] {
   return isGrant && action.outcome.leaseId !== undefined ? [action.outcome.leaseId] : []
 }
 
-test('tiny histories: the search and brute force agree', () => {
-  fc.assert(
+test('tiny histories: the search and brute force agree', async () => {
+  await fc.assert(
     fc.property(anyHistory, anyUntold, (ops, untold) => void sameVerdict(ops, untold)),
     { numRuns: 3000 },
   )
@@ -391,8 +391,8 @@ function atomicRun(steps: readonly Step[]): Told {
   return run.told
 }
 
-test('histories of an atomic key pass, even with lost and late answers', () => {
-  fc.assert(
+test('histories of an atomic key pass, even with lost and late answers', async () => {
+  await fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 400, size: 'max' }), (steps) => {
       const { violations, undecided } = judge(atomicRun(steps).observations, { driftBounded: false })
       expect(violations.filter((line) => line.startsWith('linearizability'))).toEqual([])
@@ -402,13 +402,13 @@ test('histories of an atomic key pass, even with lost and late answers', () => {
   )
 })
 
-test('tiny histories of an atomic key, one answer changed: the search and brute force agree', () => {
+test('tiny histories of an atomic key, one answer changed: the search and brute force agree', async () => {
   const changed = fc.tuple(
     fc.nat(5),
     fc.oneof(fc.constantFrom(ok(), ok(10), ok(20)), fc.constantFrom(...CODES).map(no)),
   )
   let [found, tried] = [0, 0]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyStep, { minLength: 10, maxLength: 30 }), changed, (steps, [which, outcome]) => {
       const { ops, untold } = tinyHistory(steps)
       const victim = ops[which % ops.length]

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   type CachedFolderCopy,
@@ -52,9 +52,9 @@ it('makes room when that is asked for', () => {
   expect(chooseDeletions(kept, 10).copies).toEqual(['a', 'b'])
 })
 
-it('never deletes more than is needed', () => {
+it('never deletes more than is needed', async () => {
   const copies = fc.array(fc.record({ bytes: fc.nat(300), usedUnixMs: fc.nat(50), isTaken: fc.boolean() }))
-  fc.assert(
+  await fc.assert(
     fc.property(copies, fc.nat(1000), (sizes, freeBytes) => {
       const kept = {
         copies: sizes.map((one, at) => ({ id: String(at), ...one })),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { encode } from '../../../../src/base/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../../../../src/features/files/core/index.ts'
@@ -43,8 +43,8 @@ const tree: fc.Arbitrary<Entry[]> = fc.letrec<{ tree: Entry[]; node: Entry[] }>(
   ),
 })).tree
 
-test('a manifest is read as it was written', () => {
-  fc.assert(
+test('a manifest is read as it was written', async () => {
+  await fc.assert(
     fc.property(tree, (entries) => {
       expect(decodeManifest(encodeManifest(entries))).toEqual(entries)
     }),

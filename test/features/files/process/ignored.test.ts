@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { scanFolder } from '../../../../src/features/files/process/scan/scan.ts'
 
@@ -99,8 +99,8 @@ function write({ files, folders, ignored }: Tree, prefix = ''): string[] {
   ]
 }
 
-test('a folder goes along without exactly what git ignores, except empty folders', () => {
-  fc.assert(
+test('a folder goes along without exactly what git ignores, except empty folders', async () => {
+  await fc.assert(
     fc.property(treeOf(2), ignored, (tree, excluded) => {
       for (const name of readdirSync(folder))
         if (name !== '.git') rmSync(join(folder, name), { recursive: true })

@@ -16,7 +16,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type AtomicFileMover, DiskFileMover } from '../../../../src/features/files/process/placing/moves.ts'
 import {
@@ -171,8 +171,8 @@ describe('whatever the three versions of the files are', () => {
     vi.spyOn(Date, 'now').mockImplementation(() => realNow() + (isOld ? 10_000 : 0))
   }
 
-  test('nothing that was here is lost, and no result', () => {
-    fc.assert(
+  test('nothing that was here is lost, and no result', async () => {
+    await fc.assert(
       fc.property(versions, fc.boolean(), (versions, isOld) => {
         age(isOld)
         const request = prepare(versions)
@@ -192,8 +192,8 @@ describe('whatever the three versions of the files are', () => {
     )
   })
 
-  test('placing twice is placing once, also after an interruption at any step', () => {
-    fc.assert(
+  test('placing twice is placing once, also after an interruption at any step', async () => {
+    await fc.assert(
       fc.property(
         versions,
         fc.nat(12),
@@ -218,7 +218,7 @@ describe('whatever the three versions of the files are', () => {
     )
   })
 
-  test('a file that is saved in that very moment is not lost', () => {
+  test('a file that is saved in that very moment is not lost', async () => {
     const saves = fc.constantFrom<(path: string) => void>(
       (path) => writeFileSync(path, 'saved'),
       (path) => {
@@ -226,7 +226,7 @@ describe('whatever the three versions of the files are', () => {
         renameSync(`${path}~`, path)
       },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         versions,
         fc.nat(12),

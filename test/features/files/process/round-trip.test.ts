@@ -10,7 +10,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { collectResults } from '../../../../src/features/files/process/copies/changes.ts'
 import { placeDownloadedResults } from '../../../../src/features/files/process/placing/place-home.ts'
@@ -61,9 +61,9 @@ const contentOf = (folder: string): readonly (readonly [string, string])[] =>
     ]
   })
 
-test('a folder that nobody changed meanwhile becomes as the command has left its copy', () => {
+test('a folder that nobody changed meanwhile becomes as the command has left its copy', async () => {
   const steps = fc.array(step, { maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     // An empty folder would keep its name.
     fc.property(
       steps.map((all) => all.filter(({ kind }) => kind !== 'delete')),

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { gzipSync, zstdCompressSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { CodedError, LIMITS } from '../../../../src/base/index.ts'
 import { authorizeProxyRequest } from '../../../../src/features/models/http/callers.ts'
@@ -141,7 +141,7 @@ it('a deep body is refused, and a wide one is never parsed as a whole', async ()
 
 it('whatever else a body has, its model is found and replaced as JSON.parse reads it', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.dictionary(fc.string(), fc.jsonValue()),
       fc.string({ minLength: 1 }),
       fc.nat(2),
@@ -223,7 +223,7 @@ it.each([
   async (path, type, part, error) => {
     const bytes = Buffer.from(part.repeat(3))
     await fc.assert(
-      fc.asyncProperty(fc.nat(bytes.length), fc.integer({ min: 1, max: 25 }), async (cut, step) => {
+      fc.property(fc.nat(bytes.length), fc.integer({ min: 1, max: 25 }), async (cut, step) => {
         answer = async (_, reply) => {
           const sink = reply.from('desk')
           sink.head(200, type)

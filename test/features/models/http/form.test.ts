@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { CodedError, LIMITS, MiB } from '../../../../src/base/index.ts'
 import { buildFormContentType, parseFormBoundary } from '../../../../src/features/models/http/form.ts'
@@ -28,7 +28,7 @@ const part = (name: string, value: string): string =>
 it('wherever a form has its model, or if it has none, the server gets its own name and the same files', async () => {
   const decoy = Buffer.from(part('model', 'decoy'))
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.uint8Array(), { minLength: 1 }), fc.nat(), async (files, place) => {
+    fc.property(fc.array(fc.uint8Array(), { minLength: 1 }), fc.nat(), async (files, place) => {
       const contents = files.map((bytes) => Buffer.concat([decoy, bytes]))
       const form = new FormData()
       const modelAt = place % (files.length + 2)

@@ -1,6 +1,6 @@
 /** Plays answers that real servers have given (test/testdata/models), and scripted faults. */
 import { readFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type CodedError, LIMITS, MiB } from '../../../../src/base/index.ts'
 import { translateOllamaRequest } from '../../../../src/features/models/core/ollama/index.ts'
@@ -76,7 +76,7 @@ it('a tool call arrives whole, from a stream and from a document', () => {
   expect(linesOf(whole.text)).toMatchObject([{ ...WEATHER, ...last, eval_duration: 6_684_014_000 }])
 })
 
-it('however a stream is cut into chunks, thoughts, text and interleaved calls stay the same', () => {
+it('however a stream is cut into chunks, thoughts, text and interleaved calls stay the same', async () => {
   const piece = (index: number, name: string, text: string) => ({
     tool_calls: [{ index, function: { name, arguments: text } }],
   })
@@ -91,7 +91,7 @@ it('however a stream is cut into chunks, thoughts, text and interleaved calls st
     { function: { name: 'a', arguments: { x: 1 } } },
     { function: { index: 1, name: 'b', arguments: {} } },
   ]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 200 }), (step) => {
       const lines = linesOf(play(CHAT, `${stream}: ping\n\n${ending('tool_calls')}`, { step }).text)
       expect(lines.map(({ message }) => message)).toMatchObject([

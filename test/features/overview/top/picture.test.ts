@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { NodeId } from '../../../../src/base/index.ts'
 import { textWidth } from '../../../../src/cli/render/text.ts'
@@ -131,7 +131,7 @@ test('text of other machines cannot move the cursor, change colours or break a l
   expect([...lines, ...renderTopSnapshot(view, display(80))].join('')).not.toMatch(/[\p{Cc}\u202e]/u)
 })
 
-test('in a window of any size every pane fits, and what is selected is on the screen', () => {
+test('in a window of any size every pane fits, and what is selected is on the screen', async () => {
   const keys = [
     'down',
     'up',
@@ -152,7 +152,7 @@ test('in a window of any size every pane fits, and what is selected is on the sc
   ]
   const tasks = Array.from({ length: 30 }, (_, at) => meshTask(`${100 + at}`, `task 日本 ${at}`))
   const what = of({ tasks })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.constantFrom(...keys), { maxLength: 12 }),
       fc.integer({ min: 1, max: 220 }),
