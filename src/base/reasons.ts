@@ -494,6 +494,7 @@ export const REASONS = {
     'the command has loaded CUDA but sees no GPU, because it asked for none',
     'add `--gpus 1`',
   ),
+  gpu_needed: reason('the command has failed without a GPU, and asked for none', 'add `--gpus 1`'),
   gpu_uuid_refused: reason(
     'the command has failed on the uuids in `CUDA_VISIBLE_DEVICES`, because it needs indices',
     'add `--env CUDA_DEVICE_ORDER=PCI_BUS_ID`, or set `gpu.indices = true` in populi.toml on the worker',

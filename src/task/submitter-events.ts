@@ -85,6 +85,7 @@ export type SubmitterEvent =
       readonly isCompleted: boolean
       readonly how: string
       readonly usage?: Usage | undefined
+      readonly advice?: string | undefined
       readonly home?: DownloadState | undefined
     }
   | {

@@ -122,14 +122,28 @@ export function onArrayEvent(
 function memberEnded(
   recorder: TaskRecorder,
   before: TaskArray,
-  { position, isCompleted, how, home, usage, node }: Extract<SubmitterEvent, { type: 'member-ended' }>,
+  {
+    position,
+    isCompleted,
+    how,
+    home,
+    usage,
+    advice,
+    node,
+  }: Extract<SubmitterEvent, { type: 'member-ended' }>,
 ): void {
   const index = arrayIndexAt(before, position)
   const open = before.open.filter((one) => one !== position)
   const { folder } = recorder.record
   const failed = isCompleted ? before.failed : addToRanges(before.failed, index)
   recorder.update({
-    array: { ...before, open, failed, ...(usage && { usage: sumUsage(usage, before.usage) }) },
+    array: {
+      ...(advice && { advice }),
+      ...before,
+      open,
+      failed,
+      ...(usage && { usage: sumUsage(usage, before.usage) }),
+    },
   })
   if (folder && home && node) recorder.update({ folder: addMemberDownload(folder, node, home) })
   recorder.mustWrite()

@@ -191,6 +191,8 @@ const arraySchema = arrayInputsSchema.extend({
   next: z.number(),
   /** The total CPU time and the highest memory peaks of the array members that have ended. */
   usage: usageSchema.optional(),
+  /** The advice of the first member that got one from its worker. */
+  advice: z.string().optional(),
   /** The index ranges of the array members that ended unsuccessfully. Also accepts single indices, as written by version 0.2. */
   failed: z
     .array(z.union([z.number(), rangeSchema]))

@@ -181,6 +181,17 @@ describe.skipIf(compiler === undefined)('2 real nodes with GPUs', () => {
     for (const id of quiet) expect(await errorsOf(id)).not.toContain('--gpus 1')
   })
 
+  it('a sweep that PyTorch ends at once for lack of a GPU is told of `--gpus`', async () => {
+    const desk = mesh.get('desk')
+    const command = ['sh', '-c', 'echo RuntimeError: No CUDA GPUs are available >&2; exit 1']
+    const run = async (...options: string[]) =>
+      (await desk.call(['run', '--on', 'attic', ...options, '--', ...command])).err.match(/--gpus 1/g)
+    expect(await run('--array', '1-2')).toHaveLength(1)
+    expect(await run('--gpus', '1')).toBeNull()
+    const id = (await desk.cli(['submit', '--on', 'attic', '--array', '1-2', '--', ...command])).trim()
+    expect((await desk.call(['wait', id])).err).toContain('add `--gpus 1`')
+  })
+
   it('a launcher that reads `CUDA_VISIBLE_DEVICES` as a number is told how to get indices', async () => {
     // The error of Python, from DeepSpeed's issue 5278.
     const script = `case $CUDA_VISIBLE_DEVICES in GPU-*) echo "ValueError: invalid literal for int() with base 10: '$CUDA_VISIBLE_DEVICES'" >&2; exit 1; esac`

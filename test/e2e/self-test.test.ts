@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
+import { NIGHTLY } from '../nightly.ts'
 import { TestMesh } from './support/mesh.ts'
 
 describe.skipIf(compiler === undefined)('2 real nodes, one with 2 GPUs', () => {
@@ -66,7 +67,7 @@ describe.skipIf(compiler === undefined)('2 real nodes, one with 2 GPUs', () => {
     expect(checked.match(/on desk|attributed to its task and freed/g)).toHaveLength(4)
   })
 
-  it('leaves a running task and its GPU alone', async () => {
+  it('leaves a running task and its GPU alone', NIGHTLY, async () => {
     const desk = mesh.get('desk')
     const id = (await desk.cli(['submit', '--gpus', '1', '--', 'sleep', '600'])).trim()
     const task = async () => JSON.parse(await desk.cli(['task', id, '--json']))
@@ -91,15 +92,27 @@ describe.skipIf(compiler === undefined)('2 real nodes, one with 2 GPUs', () => {
     ['a forbidding compute mode', 'fail cuDevicePrimaryCtxRetain 46', /returned 46.*--compute-mode/],
     ['a driver that shows no allocation', 'lists allocations 1', /neither its process nor its memory/],
     ['memory that is never freed', 'lists allocations 2', /does not see it freed/],
-  ])('names %s', async (_, line, cause) => {
+  ])('names %s', NIGHTLY, async (_, line, cause) => {
     fake.set([line])
     expect((await test()).failures[0]).toMatch(cause)
   })
 
-  it('names a driver that reports the pid of another program', async () => {
+  it('names a driver that reports the pid of another program', NIGHTLY, async () => {
     const other = spawn('cat')
     onTestFinished(() => void other.kill())
     fake.set([`lists allocations ${other.pid}`])
     expect((await test()).failures[0]).toContain(`takes ${other.pid} for a program of the owner`)
+  })
+
+  it('names a driver update that the node has not noticed yet', async () => {
+    fake.set(['fail nvmlInit 18'])
+    expect((await test(['desk'], 'laptop')).failures[0]).toMatch(/driver of the node was updated.*restart/)
+  })
+
+  it('says in one line that a machine takes no tasks', async () => {
+    await mesh.get('laptop').cli(['admin', 'maintenance', 'desk'])
+    expect((await test(['desk'], 'laptop')).failures).toEqual([
+      expect.stringMatching(/^[^\n\\]*maintenance[^\n\\]*$/),
+    ])
   })
 })

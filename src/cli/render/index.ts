@@ -23,6 +23,7 @@ export { type Column, renderFields, renderTable } from './table.ts'
 export {
   describeEarlierAttempt,
   type EarlierAttemptView,
+  findTaskFailureHint,
   formatLeftoverProcesses,
   formatReasonSentence,
   formatReasonWithCode,

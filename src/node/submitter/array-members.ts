@@ -232,6 +232,7 @@ function endOf(
     node: record.attempt?.nodeId,
     home: record.folder?.home,
     usage: record.outcome?.usage,
+    advice: record.outcome?.advice,
     how: `task ${record.taskId} ${describeTaskState(record).split('\n')[0]}${files}`,
   }
 }

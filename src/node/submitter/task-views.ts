@@ -62,7 +62,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
     error: record.error,
     errorCode: outcome?.errorCode,
     left: outcome?.left,
-    advice: outcome?.advice,
+    advice: array?.advice ?? outcome?.advice,
     ...(usage && { usage }),
     ...describeRestarts(record),
     ...(mayBeRunning(record) ? { mayBeRunning: true } : {}),

@@ -54,13 +54,12 @@ import {
   listPathMounts,
   runsImageDefaultCommand,
 } from './execution-spec.ts'
+import { chooseGpuSymptom, findGpuAdvice, type GpuSymptom, hasChosenGpus } from './gpu-advice.ts'
 import type { WorkerGroupRank } from './group-seat.ts'
 import type { RestartSafeOutput } from './replayed-output.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { type PrestartHook, renumberRocmDevices } from './worker-context.ts'
 
-/** What Python prints when a launcher calls `int()` on `CUDA_VISIBLE_DEVICES` (DeepSpeed, issue 5278). */
-const UUID_AS_INTEGER = "invalid literal for int() with base 10: 'GPU-"
 const LINE_FEED = 0x0a
 /** A shell's exit code for "command not found". */
 const EXIT_NOT_FOUND = 127
@@ -115,7 +114,8 @@ export class AttemptExecution {
   /** Set while `warnOnce` may still insert a warning into the running command's output. */
   private warnable: { readonly since: number; readonly hasSecrets: boolean } | undefined
   private warning: Promise<void> | undefined
-  private advice: Extract<Reason, 'gpu_hidden' | 'gpu_uuid_refused'> | undefined
+  private advice: Reason | undefined
+  private gpuSymptom: GpuSymptom | undefined
   private piecesUnderWay = 0
   private lastErrorByte: number | undefined
   private cancelTimeout: StopTimer | undefined
@@ -371,9 +371,8 @@ export class AttemptExecution {
   }
 
   /** Tells the user of a command that looks for a GPU how to get one, unless the user has hidden them too. */
-  reportHiddenGpus({ work, resources }: OfferRecord): void {
-    const env = work && commandOf(work)?.env
-    if (resources?.gpus !== undefined || env?.['CUDA_VISIBLE_DEVICES'] === '') return
+  reportHiddenGpus(record: OfferRecord): void {
+    if (hasChosenGpus(record)) return
     this.advice = 'gpu_hidden'
     this.warnOnce(`populi: ${REASONS.gpu_hidden.sentence}; ${REASONS.gpu_hidden.hint}`, 0)
   }
@@ -403,6 +402,7 @@ export class AttemptExecution {
     const spec = this.specOf(record, around, asked)
     const meant = expandNamedPaths(asked, (around ?? record).resources?.paths, context.config.paths)
     this.notices += formatEnvOverrideNotices(meant.env, spec.env)
+    this.gpuSymptom = chooseGpuSymptom(record, spec.env)
     const survival = this.survivalTerms(record, timeoutMsOf(work))
     return context.executor.run(
       {
@@ -549,11 +549,7 @@ export class AttemptExecution {
 
   private async passOn(stream: 'stdout' | 'stderr', chunk: Uint8Array): Promise<void> {
     if (stream === 'stderr') this.lastErrorByte = chunk.at(-1) ?? this.lastErrorByte
-    if (
-      stream === 'stderr' &&
-      Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length).includes(UUID_AS_INTEGER)
-    )
-      this.advice = 'gpu_uuid_refused'
+    if (stream === 'stderr' && this.gpuSymptom) this.advice ??= findGpuAdvice(this.gpuSymptom, chunk)
     this.piecesUnderWay += 1
     try {
       // The submitter must receive the start notification before any output.

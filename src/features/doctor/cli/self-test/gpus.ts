@@ -106,7 +106,13 @@ async function testAllocation(machine: Machine, before: readonly GpuView[]): Pro
     allocation = tryOrUndefined(() => allocationSchema.parse(JSON.parse(line)))
     if (allocation && allocation.call === undefined) during = await pollGpus(machine, before, hasTaskProgram)
   })
-  if (allocation === undefined) return [failedTask(machine, 'gpu', task)]
+  if (allocation === undefined) {
+    // The worker asks its driver again before a start, and may have found a fault or another user.
+    const now = task?.exitCode === undefined ? await pollGpus(machine, before, (gpu) => !isIdle(gpu)) : before
+    return now.every(isIdle)
+      ? [failedTask(machine, 'gpu', task)]
+      : now.filter((gpu) => !isIdle(gpu)).map((gpu) => describeUntested(machine, gpu))
+  }
   const { call, code } = allocation
   if (call !== undefined) {
     const why = code === undefined ? 'libcuda.so.1 cannot be loaded' : `${call} returned ${code}`

@@ -1,6 +1,6 @@
 /** Runs one task of `populi doctor --test`. */
 import type { Cli } from '../../../../cli/index.ts'
-import { formatTaskOutcome } from '../../../../cli/render/index.ts'
+import { findTaskFailureHint, formatTaskOutcome } from '../../../../cli/render/index.ts'
 import type { RunRequest, TaskView } from '../../../../node/control/index.ts'
 import { buildFinding, type Finding } from '../finding.ts'
 
@@ -65,8 +65,9 @@ export function failedTask(
   { node }: Machine,
   kind: TestResult['kind'],
   task: TaskView | undefined,
-  why = (task && formatTaskOutcome(task)) ?? 'it has no result',
+  why = (task && formatTaskOutcome(task)?.split('\n')[0]) ?? 'it has no result',
 ): TestResult {
   const finding = buildFinding(node, 'doctor.test_failed', { kind, why, taskId: task?.taskId ?? 'last' })
-  return { kind, outcome: 'failed', finding }
+  const hint = task?.reason === 'no_eligible_node' ? findTaskFailureHint(task) : undefined
+  return { kind, outcome: 'failed', finding: { ...finding, ...(hint && { hint }) } }
 }
