@@ -1,10 +1,10 @@
 /** The program of a released version, taken from the history of this repository. */
 import { execFile } from 'node:child_process'
-import { access, copyFile, mkdir, mkdtemp, readFile, rename, rm, symlink } from 'node:fs/promises'
+import { access, mkdir, mkdtemp, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { z } from 'zod'
-import type { Release } from './releases.ts'
+import { RELEASES, type Release } from './releases.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const MANIFEST = ['package.json', 'package-lock.json'] as const
@@ -31,7 +31,7 @@ export async function unpackProgram(
   await run('git', ['archive', '--format=tar', `--output=${archive}`, commit, ...paths], { cwd: repository })
   await run('tar', ['-xf', archive, '-C', folder])
   await rm(archive)
-  await symlink(await modulesFor(folder, commit), join(folder, 'node_modules'))
+  await symlink(await modulesFor(commit), join(folder, 'node_modules'))
   return join(folder, 'src/cli/main.ts')
 }
 
@@ -61,18 +61,22 @@ async function expectInHistory(version: string, commit: string, repository: stri
   )
 }
 
-/** Uses today's modules if they include those that the release locks. Otherwise installs those of the release, once for all runs. */
-async function modulesFor(folder: string, commit: string): Promise<string> {
+/** Uses today's modules if they include those that the release locks. Otherwise installs those of the newest release that does, once for all runs. */
+async function modulesFor(commit: string): Promise<string> {
   const todays = join(ROOT, 'node_modules')
-  const installed = new Set(await lockedModules(ROOT))
-  if ((await lockedModules(folder)).every((module) => installed.has(module))) return todays
-  const kept = join(todays, '.cache/releases', commit)
+  const needed = [...(await listLockedModules(commit))]
+  const suffice = (locked: ReadonlySet<string>): boolean => needed.every((module) => locked.has(module))
+  if (suffice(await listLockedModules())) return todays
+  let source = commit
+  for (const release of RELEASES)
+    if (suffice(await listLockedModules(release.commit))) source = release.commit
+  const kept = join(todays, '.cache/releases', source)
   const modules = join(kept, 'node_modules')
   if (await exists(modules)) return modules
   await mkdir(dirname(kept), { recursive: true })
   // The folder gets its name only when it is complete, because an installation can be interrupted.
   const unfinished = await mkdtemp(`${kept}-`)
-  for (const name of MANIFEST) await copyFile(join(folder, name), join(unfinished, name))
+  for (const name of MANIFEST) await writeFile(join(unfinished, name), await readAt(source, name))
   await run('npm', ['ci', '--ignore-scripts', '--no-fund', '--no-audit'], { cwd: unfinished })
   await rename(unfinished, kept).catch(async (failure: unknown) => {
     // Another test file may have installed the same modules in the meantime.
@@ -83,12 +87,20 @@ async function modulesFor(folder: string, commit: string): Promise<string> {
 }
 
 /** Leaves out the program itself, and Node.js, because every version runs on today's. */
-async function lockedModules(folder: string): Promise<readonly string[]> {
-  const lock = lockShape.parse(JSON.parse(await readFile(join(folder, 'package-lock.json'), 'utf8')))
-  return Object.entries(lock.packages)
-    .filter(([path]) => path !== '' && path !== 'node_modules/node')
-    .map(([path, { version }]) => `${path}@${version}`)
+async function listLockedModules(commit?: string): Promise<ReadonlySet<string>> {
+  const lock = lockShape.parse(JSON.parse(await readAt(commit, 'package-lock.json')))
+  return new Set(
+    Object.entries(lock.packages)
+      .filter(([path]) => path !== '' && path !== 'node_modules/node')
+      .map(([path, { version }]) => `${path}@${version}`),
+  )
 }
+
+/** Without a commit, reads today's file. */
+const readAt = async (commit: string | undefined, name: string): Promise<string> =>
+  commit === undefined
+    ? readFile(join(ROOT, name), 'utf8')
+    : (await run('git', ['show', `${commit}:${name}`], { cwd: ROOT })).stdout
 
 const exists = (path: string): Promise<boolean> =>
   access(path).then(

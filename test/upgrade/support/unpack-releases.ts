@@ -15,12 +15,12 @@ declare module 'vitest' {
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const folder = await mkdtemp(join(tmpdir(), 'populi-released-'))
   await chmod(folder, 0o755)
-  const programs = RELEASES.map(async (release) => {
-    const root = join(folder, release.version)
-    await mkdir(root)
-    await unpackProgram(release, root)
-    return [release.version, await bundleRelease(root)]
-  })
+  // One after another, because they share their installed modules.
+  for (const release of RELEASES) {
+    await mkdir(join(folder, release.version))
+    await unpackProgram(release, join(folder, release.version))
+  }
+  const programs = RELEASES.map(async ({ version }) => [version, await bundleRelease(join(folder, version))])
   const compileCache = join(folder, 'compile-cache')
   project.provide('released', { compileCache, programs: Object.fromEntries(await Promise.all(programs)) })
   return () => rm(folder, { recursive: true, force: true, maxRetries: 10 })
