@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
-import { isShortRun, NIGHTLY_FILES } from './test/nightly.ts'
+import { listSkippedFiles } from './test/slices.ts'
 
 /** These files replace modules, which needs vite. */
 const MOCKING = [
@@ -98,8 +98,8 @@ export default defineConfig({
     maxWorkers: 2,
     // Failures and a summary. `--reporter=default` lists the files too.
     reporters: ['minimal'],
-    exclude: isShortRun ? NIGHTLY_FILES : [],
-    tags: [{ name: 'nightly', ...(isShortRun && { skip: true }) }],
+    exclude: listSkippedFiles(),
+    tags: [{ name: 'nightly', skip: true }],
     setupFiles: ['test/setup.ts'],
     sequence: { sequencer: LongestFirst },
     env: {

@@ -1,37 +1,13 @@
-/**
- * The tests that the default stages of `.ci/run` leave out (ADR 0098). The stages that end in `-full` run them, and so does
- * every `npm run test:…`.
- */
-export const isShortRun = process.env['SHORT_RUN'] === '1'
+/** Marks single tests as nightly, in a file whose other tests always run. `slices.ts` has the whole files. */
+import { relative } from 'node:path'
+import { expect } from 'vitest'
+import { ROOT, skipsNightlyTests } from './slices.ts'
 
-/** The options of a single test or suite, in a file whose other tests stay. */
-export const NIGHTLY = { tags: ['nightly'] }
+/** For the importing test file. The projects that use this give each file a process of its own. */
+export const isShortRun = skipsNightlyTests(relative(ROOT, expect.getState().testPath ?? ''))
+
+/** The options of a test or suite. The tag skips it. */
+export const NIGHTLY = isShortRun ? { tags: ['nightly'] } : {}
 
 /** Use this instead of `runIf`, whose true condition would override the tag. */
 export const nightlyIf = (canRun: boolean) => ({ ...NIGHTLY, ...(!canRun && { skip: true }) })
-
-export const NIGHTLY_FILES = [
-  // Short forms of benchmarks and drills.
-  'test/bootstrap/bench/{bench,load-process}.test.ts',
-  'test/e2e/{drill,facade-drill,files-drill}.test.ts',
-  // More seeds and inputs, for code of which the default stages have some.
-  'test/simulations/{corpus,more-runs,wrong-clock,membership/targets}.test.ts',
-  'test/authority/autopilot-properties.test.ts',
-  'test/node/{group-faults,nonsense,random-faults,virtual-members}.test.ts',
-  'test/features/{keepers/crash-points,schedules/crontab}.test.ts',
-  'test/store/two-bytes.test.ts',
-  // Further combinations of features, faults and outside programs.
-  'test/e2e/{desktops,guest-containers,guest-reach,restart-always,terminal-failures,wsl}.test.ts',
-  'test/e2e/{examples,model-copy,model-servers,started-models,trained-models}.test.ts',
-  'test/page/{anywhere,appearance,morning,queue}.test.ts',
-  'test/e2e/legacy/{bridge,three-nodes}.test.ts',
-  // Real nodes for operations whose rules `npm test` checks in virtual time or with fakes.
-  'test/e2e/{away,background,backup,events,expel,fleet,mesh-file,problems,reactions}.test.ts',
-  'test/e2e/{rejoin,reused-node-id,rollout,saving,takeover,top,votes,waking}.test.ts',
-  // Single features beside 0.1 and 0.2. Each release keeps its stored data and a mixed mesh in the default stages.
-  'test/upgrade/{amd-gpus,anywhere,arrays,bound-tasks,expel,files,fleet,guests}.test.ts',
-  'test/upgrade/{images-and-secrets,interrupt,mac,models,own-keys,python}.test.ts',
-  // Further builds and systems.
-  'test/e2e/package.test.ts',
-  'test/packages/{all-platforms,awake,image,limits,newcomer,restarts}.test.ts',
-]

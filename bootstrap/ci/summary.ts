@@ -41,7 +41,7 @@ export function summarize(
   const failed = tests.filter(({ status }) => status === 'failed')
   const skipped = tests
     .filter(({ status }) => status !== 'passed' && status !== 'failed')
-    .filter(({ tags, stage }) => !tags.includes('nightly') || stage.name.endsWith('-full'))
+    .filter(({ tags }) => !tags.includes('nightly'))
   const unlisted = skipped.filter(
     ({ file, fullName }) => !skips.some((skip) => skip.file === file && fullName.includes(skip.test)),
   )

@@ -1,8 +1,8 @@
-import { globSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { summarize } from '../../bootstrap/ci/summary.ts'
-import { NIGHTLY_FILES } from '../nightly.ts'
-import { ROOT } from '../tidy/repository.ts'
+import { listSkippedFiles, NIGHTLY_FILES, ROOT } from '../slices.ts'
 
 const SKIPS = [{ file: 'a.test.ts', test: 'needs a GPU', reason: 'There is none.' }]
 
@@ -18,14 +18,9 @@ test.each([
     '0 passed, 1 failed, 0 skipped',
   ],
   [
-    'a nightly test in a default stage',
+    'a nightly test of another slice',
     { status: 'skipped', tags: ['nightly'] },
     '0 passed, 0 failed, 0 skipped',
-  ],
-  [
-    'a nightly test that its own stage skips',
-    { status: 'skipped', tags: ['nightly'], name: 'long-full' },
-    '0 passed, 1 failed, 0 skipped',
   ],
 ])('the last line and the exit code for %s', (_, change, last) => {
   const usual = {
@@ -44,4 +39,16 @@ test.each([
 
 test('each pattern of the nightly tests matches a file', () => {
   expect(NIGHTLY_FILES.filter((pattern) => globSync(pattern, { cwd: ROOT }).length === 0)).toEqual([])
+})
+
+test('the slices of .ci/run take each nightly file once, and a full run takes all', () => {
+  const [, count] = /--count HEAD\) % (\d+)/.exec(readFileSync(join(ROOT, '.ci/run'), 'utf8')) ?? []
+  const all = listSkippedFiles({ SHORT_RUN: '1' })
+  const slices = Array.from({ length: Number(count) }, (_, slice) => {
+    const skipped = listSkippedFiles({ SHORT_RUN: '1', SLICE: `${slice}` })
+    return all.filter((file) => !skipped.includes(file))
+  })
+  expect(slices.filter(({ length }) => length === 0)).toEqual([])
+  expect(slices.flat().toSorted()).toEqual(all.toSorted())
+  expect(listSkippedFiles({ SLICE: '1' })).toEqual([])
 })

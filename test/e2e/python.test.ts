@@ -11,6 +11,7 @@ import { z } from 'zod'
 import { PYTHON, pathWithProgram } from '../../bootstrap/python/environment.ts'
 import { writeWheel } from '../../bootstrap/release/wheel.ts'
 import { CLI, type DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { NIGHTLY } from '../nightly.ts'
 import { PATIENT } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 
@@ -41,6 +42,11 @@ describe.runIf(hasPython)('the Python package', () => {
       once(child, 'close'),
     ])
     return { out, err, code }
+  }
+
+  async function play(scene: string) {
+    const { err, ...rest } = await ran([SCENES, scene])
+    expect(rest, err).toEqual({ out: '', code: 0 })
   }
 
   beforeAll(async () => {
@@ -87,13 +93,13 @@ print(m.version("populi"), m.requires("populi"), (r.files("populi") / "py.typed"
     ['strangers', 'a connection without the key feeds no pickle and blocks nobody'],
     ['habits', 'an initializer, multiprocessing in a call and a reused argument work as people expect'],
     ['broken_link', 'a call runs once, and its result arrives over a new connection'],
+    ['commands', 'a submitted task has logs, a wait with a timeout, and a cancel'],
+  ])('2 real nodes, %s: %s', play)
+
+  it.each([
     ['memory', 'queued calls share one copy of an array, and wait when they have too many'],
     ['cells', 'a dropped pool and an interrupted map free their machine, and a wait names its cause'],
-    ['commands', 'a submitted task has logs, a wait with a timeout, and a cancel'],
-  ])('2 real nodes, %s: %s', async (scene) => {
-    const { err, ...rest } = await ran([SCENES, scene])
-    expect(rest, err).toEqual({ out: '', code: 0 })
-  })
+  ])('2 real nodes, %s: %s', NIGHTLY, play)
 
   it('2 real nodes: a script in a subfolder has its modules, setup and secrets, and only its result comes home', async () => {
     const project = join(mesh.folder, 'project')
