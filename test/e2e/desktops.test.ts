@@ -36,7 +36,7 @@ describe.skipIf(compiler === undefined)('1 real node', () => {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'populi-scenes-'))
     fake = FakeDriver.buildIn(folder)
-    programs = Array.from({ length: 6 }, () => spawn('cat'))
+    programs = Array.from({ length: 8 }, () => spawn('cat'))
     mesh = await TestMesh.form(['desk'], {
       POPULI_NVML_LIBRARY: fake.library,
       FAKE_NVML_SCENARIO: fake.scenario,
