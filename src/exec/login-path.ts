@@ -150,7 +150,9 @@ export class LoginShellPathCache {
       clearTimeout(timer)
       signal.removeEventListener('abort', giveUp)
       stdout.destroy()
-      killGroup(pid)
+      // SIGKILL would leave the lock of `pyenv rehash`, for which each later login of the user waits a minute.
+      signalGroup(pid, 'SIGHUP')
+      setTimeout(() => signalGroup(pid, 'SIGKILL'), LIMITS.loginShellGraceMs).unref()
     })
   }
 }
@@ -164,9 +166,9 @@ function changeTimeOf(path: string): number | undefined {
   return tryOrUndefined(() => statSync(path, { throwIfNoEntry: false })?.ctimeMs)
 }
 
-function killGroup(pid: number): void {
+function signalGroup(pid: number, signal: NodeJS.Signals): void {
   try {
-    process.kill(-pid, 'SIGKILL')
+    process.kill(-pid, signal)
   } catch {
     // The process group no longer exists, so there is nothing to kill.
   }

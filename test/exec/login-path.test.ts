@@ -1,6 +1,14 @@
 /** The `PATH` of commands, from real shells with the profiles of a temporary home folder. */
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
@@ -81,6 +89,15 @@ test('a profile that hangs holds up no program that is found, and ends with the 
   const shell = readProcess(pid())
   path.stop()
   await expect.poll(() => shell && isAlive(shell)).toBe(false)
+})
+
+test('a profile that is interrupted can release its lock, as `pyenv rehash` must', async () => {
+  const path = loginPath(`bash -c 'trap "rm ~/lock" EXIT; : >~/lock; sleep infinity'`, { waitMs: 1 })
+  await path.refresh('sh')
+  const isLocked = (): boolean => existsSync(join(home, 'lock'))
+  await expect.poll(isLocked).toBe(true)
+  path.stop()
+  await expect.poll(isLocked).toBe(false)
 })
 
 test.for([

@@ -57,6 +57,8 @@ export const EXEC_LIMITS = {
   loginShellMsMax: 5000,
   /** Commands whose program is already found wait for the login shell's `PATH` until this long after the shell started. Then they use the previous `PATH`. */
   loginShellWaitMsMax: 2000,
+  /** Time for the programs of a login profile to release their locks after SIGHUP. */
+  loginShellGraceMs: 2000,
   /** Output of the login shell. A profile that prints more is assumed to loop forever, and is ended. */
   loginShellOutputBytesMax: 4 * MiB,
   /** Time for systemd to say whether it has delegated a control group, which can be long while a machine boots. After it, the node starts and takes no commands with limits. */
