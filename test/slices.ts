@@ -6,13 +6,15 @@ import { crc32 } from 'node:zlib'
 /** `.ci/run` has this number too. */
 const SLICES = 10
 /** With this one, the slices take about the same time. */
-const SEED = 0
+const SEED = 11_721
+/** It repeats `npm ci`, the demo and `npm test`, which takes as long as two slices. */
+export const IN_NO_SLICE = 'test/packages/newcomer.test.ts'
 
 export const ROOT = join(import.meta.dirname, '..')
 
 /** @param file relative to the repository. */
 export const skipsNightlyTests = (file: string, { SHORT_RUN, SLICE } = process.env): boolean =>
-  SHORT_RUN === '1' && `${crc32(file, SEED) % SLICES}` !== SLICE
+  SHORT_RUN === '1' && (file === IN_NO_SLICE || `${crc32(file, SEED) % SLICES}` !== SLICE)
 
 export const listSkippedFiles = (env = process.env): string[] =>
   globSync(NIGHTLY_FILES, { cwd: ROOT }).filter((file) => skipsNightlyTests(file, env))

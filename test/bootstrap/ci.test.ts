@@ -2,7 +2,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { summarize } from '../../bootstrap/ci/summary.ts'
-import { listSkippedFiles, NIGHTLY_FILES, ROOT } from '../slices.ts'
+import { IN_NO_SLICE, listSkippedFiles, NIGHTLY_FILES, ROOT } from '../slices.ts'
 
 const SKIPS = [{ file: 'a.test.ts', test: 'needs a GPU', reason: 'There is none.' }]
 
@@ -49,6 +49,6 @@ test('the slices of .ci/run take each nightly file once, and a full run takes al
     return all.filter((file) => !skipped.includes(file))
   })
   expect(slices.filter(({ length }) => length === 0)).toEqual([])
-  expect(slices.flat().toSorted()).toEqual(all.toSorted())
+  expect([...slices.flat(), IN_NO_SLICE].toSorted()).toEqual(all.toSorted())
   expect(listSkippedFiles({ SLICE: '1' })).toEqual([])
 })
