@@ -115,6 +115,8 @@ export default defineConfig({
       POPULI_TAILSCALE_SOCKET: '/nonexistent',
       // Times for people are local.
       TZ: 'UTC',
+      // Container images set no locale, and tmux then draws with ASCII.
+      LANG: 'C.UTF-8',
     },
     projects: [
       {
