@@ -3,8 +3,8 @@ import type { Mutation } from './mutation.ts'
 
 const scenarios = ['keepers']
 const KEEPER = 'src/features/keepers/node/keeper.ts'
-const LAPTOP = 'src/features/keepers/node/hand-overs.ts'
-const SAVED = 'src/features/keepers/node/saved.ts'
+const LAPTOP = 'src/features/keepers/node/hand-over-sender.ts'
+const SAVED = 'src/features/keepers/node/per-task-store.ts'
 
 export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
   {

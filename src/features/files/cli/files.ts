@@ -23,7 +23,7 @@ import {
 } from '../../../cli/render/index.ts'
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../spec.ts'
-import { formatKeptFiles, formatKeptResults } from './kept.ts'
+import { formatKeptFiles, formatKeptResults } from './render-kept-files.ts'
 
 const POLL_EVERY_MS = 250
 /** The same exit code as `net.peer_unreachable`. */

@@ -44,6 +44,16 @@ export {
   stampsFromNumbers,
   stampsToNumbers,
 } from './entry.ts'
+export {
+  type ContentRelation,
+  decideHowToSaveResult,
+  findDatabaseOfJournal,
+  isConfigOrGitFileName,
+  isHarmlessConfigResult,
+  isJournalOfResult,
+  mergeAppended,
+  WAL_SUFFIX,
+} from './file-types.ts'
 export { buildUnignoreLine, IgnoreFile } from './ignore-file.ts'
 export { isInIdRanges, LayeredFolder } from './layers.ts'
 export {
@@ -57,7 +67,7 @@ export {
   SETUP_RUNNING_MARKER,
   STATE_FOLDER_NAME,
   setupFileOf,
-} from './machine.ts'
+} from './machine-paths.ts'
 export {
   decodeManifest,
   encodeManifest,
@@ -85,18 +95,8 @@ export {
   toPortableFileName,
 } from './names.ts'
 export {
-  type ContentRelation,
-  decideHowToSaveResult,
-  findDatabaseOfJournal,
-  isConfigOrGitFileName,
-  isHarmlessConfigResult,
-  isJournalOfResult,
-  mergeAppended,
-  WAL_SUFFIX,
-} from './placing.ts'
-export {
   FolderUploadRules,
   type IgnoreFiles,
   MACHINE_SPECIFIC_REASON,
   type UploadExclusionReason,
-} from './rules.ts'
+} from './upload-rules.ts'

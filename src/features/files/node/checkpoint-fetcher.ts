@@ -9,9 +9,9 @@ import { type Clock, type Logger, type PeerId, toCodedError } from '../../../bas
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { type Attempt, type SubmitterEvent, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import { type FileTransferNetwork, releaseFiles, requestFileTree } from './file-links.ts'
 import { LIST_CHECKPOINTS, type TreeRequest } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
+import { type FileTransferNetwork, releaseFiles, requestFileTree } from './tree-requests.ts'
 
 const POLL_EVERY_MS = 5000
 const ANSWER_TIMEOUT_MS = 15_000

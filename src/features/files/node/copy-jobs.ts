@@ -24,13 +24,13 @@ import {
 import type { CopySummary, FilesClient, Progress } from '../process/index.ts'
 import { namesFolderContents } from '../spec.ts'
 import { type CopyPathResolver, requireMatchingSourceName, updatesTargetInPlace } from './copy-paths.ts'
+import { type CopyAnswer, type CopyJob, END_COPY, type PathRequest, START_OR_POLL_COPY } from './messages.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,
   releaseFiles,
   requestTreeWithMetadata,
-} from './file-links.ts'
-import { type CopyAnswer, type CopyJob, END_COPY, type PathRequest, START_OR_POLL_COPY } from './messages.ts'
+} from './tree-requests.ts'
 
 /** How long a poll waits for the copy to finish before replying, so that a small copy takes only one request. */
 const LONG_POLL_MS = 250

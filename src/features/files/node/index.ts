@@ -30,21 +30,20 @@ import { FilesClient } from '../process/files-client.ts'
 import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
 import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
-import { CopyCoordinator } from './copies.ts'
+import { CopyCoordinator } from './copy-coordinator.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATH_RESOLVER } from './copy-paths.ts'
-import { type OpenTask, warnAboutMissingResults } from './earlier-tasks.ts'
-import { type FileTransferNetwork, isTransientTransferError, resolveTransferSource } from './file-links.ts'
+import { type OpenTask, warnAboutMissingResults } from './earlier-task-warnings.ts'
 import { FileTunnels } from './file-tunnels.ts'
-import { type NodeFreeSpaceLookup, SubmitterFiles } from './home-files.ts'
 import { KeeperFiles } from './keeper-files.ts'
-import { KeptFilesManager } from './kept-by-nodes.ts'
+import { KeptFilesManager } from './kept-files-manager.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
 import { FILES_STREAM } from './messages.ts'
 import { OwnTasks } from './own-tasks.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
+import { type NodeFreeSpaceLookup, SubmitterFiles } from './submitter-files.ts'
 import { TaskInputs } from './task-inputs.ts'
 import {
   createTaskPathResolver,
@@ -52,6 +51,7 @@ import {
   type TaskFilesLocation,
   type TaskPathResolver,
 } from './task-paths.ts'
+import { type FileTransferNetwork, isTransientTransferError, resolveTransferSource } from './tree-requests.ts'
 import { WorkerFiles } from './worker-files.ts'
 
 /** Lets other features transfer single files. The calling feature is responsible for access control. */

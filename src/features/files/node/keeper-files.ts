@@ -13,15 +13,15 @@ import { workspaceIdOf } from '../../../node/index.ts'
 import { type DownloadState, mergeDownloadStates } from '../../../task/index.ts'
 import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import type { EarlierServer } from './earlier-servers.ts'
-import type { OpenTask } from './earlier-tasks.ts'
+import type { OpenTask } from './earlier-task-warnings.ts'
+import type { EarlierServer } from './server-data.ts'
 import {
   type FileTransferNetwork,
   type ReportProgress,
   releaseFiles,
   releaseFilesAndWait,
   requestFileTree,
-} from './file-links.ts'
+} from './tree-requests.ts'
 import { qualifyWorkspaceId } from './worker-files.ts'
 
 /** The most batches of results fetched in one download from a version 0.3 keeper. The rest wait for the next download. */

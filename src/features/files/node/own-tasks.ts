@@ -10,8 +10,8 @@ import {
   uploadedFolderOf,
 } from '../../../task/index.ts'
 import { areOverlapping } from '../core/index.ts'
-import type { EarlierServer } from './earlier-servers.ts'
-import type { OpenTask } from './earlier-tasks.ts'
+import type { OpenTask } from './earlier-task-warnings.ts'
+import type { EarlierServer } from './server-data.ts'
 
 /** After a sleep or a new connection, a worker has reported the ends of its tasks within this time. */
 const REPORTED_MS = 10_000

@@ -4,7 +4,7 @@ import { CodedError, present } from '../../../base/index.ts'
 import { formatPathsByCause } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import type { SnapshotRequest, SnapshotView } from '../spec.ts'
-import type { SubmitterFiles } from './home-files.ts'
+import type { SubmitterFiles } from './submitter-files.ts'
 
 const CHANGED = 'the folder has changed since the first call of this pool, and only a new pool gets'
 const LEFT_OUT = 'not uploaded unless `with_` names them'

@@ -12,7 +12,7 @@ import {
 import { readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
 import { formatPathsByCause } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import { warnAboutLeftFiles } from './earlier-tasks.ts'
+import { warnAboutLeftFiles } from './earlier-task-warnings.ts'
 import type { KeeperFiles } from './keeper-files.ts'
 import type { ServeAnswer } from './messages.ts'
 import { resultsIdOf, taskIdFromResultsId } from './results-id.ts'

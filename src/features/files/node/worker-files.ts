@@ -24,6 +24,10 @@ import {
 } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
 import { type FilesClient, type SyncedWorkspace, staysInsideFolder } from '../process/index.ts'
+import type { LastCheckpoints } from './last-checkpoints.ts'
+import { buildResultsId, resultsIdOf } from './results-id.ts'
+import { ensureSetupFile, wrapWithSetup } from './setup.ts'
+import { SharedCopies } from './shared-copies.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,
@@ -31,11 +35,7 @@ import {
   releaseFiles,
   requestFileTree,
   requestTreeWithMetadata,
-} from './file-links.ts'
-import type { LastCheckpoints } from './last-checkpoints.ts'
-import { buildResultsId, resultsIdOf } from './results-id.ts'
-import { ensureSetupFile, wrapWithSetup } from './setup.ts'
-import { SharedCopies } from './shared-copies.ts'
+} from './tree-requests.ts'
 
 /** If an upload receives no data for this long, the lease is released. The received data is kept for the next attempt. */
 const SILENCE_MS_MAX = 600_000

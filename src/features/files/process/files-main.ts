@@ -8,7 +8,7 @@ import { flushCompileCache } from 'node:module'
 import { resolve } from 'node:path'
 import { CodedError, present, toCodedError, validateDecoded } from '../../../base/index.ts'
 import { setMachineNameForErrors } from './disk.ts'
-import { FilesOperationRunner } from './files-work.ts'
+import { FilesOperationRunner } from './operation-runner.ts'
 import { type FilesIpcRequest, type FilesIpcResponse, filesIpcRequestSchema } from './operations.ts'
 import type { FilesOperationContext } from './transfer/transfer.ts'
 

@@ -26,5 +26,5 @@ export {
   type TransferSource,
   type WorkspaceSyncRequest,
 } from './operations.ts'
+export { KeyedSerialQueue } from './serial-queue.ts'
 export type { GitState } from './transfer/wire.ts'
-export { KeyedSerialQueue } from './turns.ts'

@@ -16,7 +16,7 @@ import {
   resultsFingerprint,
   withLateResults,
 } from './hand-over-record.ts'
-import type { KeeperHandOverSender } from './hand-overs.ts'
+import type { KeeperHandOverSender } from './hand-over-sender.ts'
 
 const RETRY_MS = 30_000
 

@@ -13,11 +13,11 @@ import {
   isHandOverAbandoned,
   toLocalTaskView,
 } from './hand-over-record.ts'
-import { KeeperHandOverSender } from './hand-overs.ts'
-import { KeeperTaskCallProxy } from './handed-tasks.ts'
+import { KeeperHandOverSender } from './hand-over-sender.ts'
+import { describeKeeperCandidate, HandOverStarter } from './hand-over-starter.ts'
 import { Keeper } from './keeper.ts'
-import { describeKeeperCandidate, HandOverStarter } from './new-tasks.ts'
-import { KeeperOutputCache } from './output-copies.ts'
+import { KeeperOutputCache } from './output-cache.ts'
+import { KeeperTaskCallProxy } from './task-call-proxy.ts'
 
 export {
   type HandOverRecord,
@@ -27,7 +27,7 @@ export {
   markEndedLocally,
 } from './hand-over-record.ts'
 // For simulations.
-export { KeeperHandOverSender } from './hand-overs.ts'
+export { KeeperHandOverSender } from './hand-over-sender.ts'
 export { Keeper } from './keeper.ts'
 export { OFFER_TASK_TO_KEEPER } from './messages.ts'
 

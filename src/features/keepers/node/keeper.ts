@@ -46,8 +46,8 @@ import {
   type TaskReport,
   UPDATE_KEEPER_SECRETS,
 } from './messages.ts'
+import { PerTaskStore } from './per-task-store.ts'
 import { ReportedTasks } from './reported-tasks.ts'
-import { PerTaskStore } from './saved.ts'
 
 /** How long the keeper waits for its own decision on an offer before it replies `pending`. */
 const ANSWER_MS = 500

@@ -1,7 +1,7 @@
 /** Three nodes that copy files to each other in virtual time. Their disks are lists of paths. */
 
 import { CodedError, type PeerId, present, silentLogger } from '../../../../src/base/index.ts'
-import { CopyCoordinator } from '../../../../src/features/files/node/copies.ts'
+import { CopyCoordinator } from '../../../../src/features/files/node/copy-coordinator.ts'
 import { CopyJobs } from '../../../../src/features/files/node/copy-jobs.ts'
 import { RELEASE_FILE_TREE, SERVE_FILE_TREE } from '../../../../src/features/files/node/messages.ts'
 import { ServedPaths } from '../../../../src/features/files/node/served-paths.ts'

@@ -1,8 +1,5 @@
 import { expect, it } from 'vitest'
-import {
-  checkServerData,
-  warnAboutRunningServer,
-} from '../../../../src/features/files/node/earlier-servers.ts'
+import { checkServerData, warnAboutRunningServer } from '../../../../src/features/files/node/server-data.ts'
 
 const WEB = { name: 'web', argv: ['python3', 'app.py', '8000'] }
 const OTHER = { name: 'wiki', argv: ['wiki', 'serve'] }

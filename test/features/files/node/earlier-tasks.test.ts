@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { warnAboutOpenTasks } from '../../../../src/features/files/node/earlier-tasks.ts'
+import { warnAboutOpenTasks } from '../../../../src/features/files/node/earlier-task-warnings.ts'
 
 it.each([
   ['all its checkpoints are still on its worker', undefined, 1],

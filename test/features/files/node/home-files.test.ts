@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest'
 import { CodedError, type PeerId, silentLogger } from '../../../../src/base/index.ts'
-import { SubmitterFiles } from '../../../../src/features/files/node/home-files.ts'
+import { SubmitterFiles } from '../../../../src/features/files/node/submitter-files.ts'
 import type { FilesClient, ScanSummary } from '../../../../src/features/files/process/index.ts'
 import type { Rpc } from '../../../../src/node/peers/rpc.ts'
 import { unpredictableTaskIds } from '../../../../src/node/submitter/task-ids.ts'

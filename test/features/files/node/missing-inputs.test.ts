@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
-import { warnAboutMissingInputs } from '../../../../src/features/files/node/missing-inputs.ts'
+import { warnAboutMissingInputs } from '../../../../src/features/files/node/missing-input-warnings.ts'
 import { write } from '../process/support.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'populi-above-'))

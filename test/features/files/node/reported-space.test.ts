@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { roundAdvertisedFreeBytes } from '../../../../src/features/files/node/kept-by-nodes.ts'
+import { roundAdvertisedFreeBytes } from '../../../../src/features/files/node/kept-files-manager.ts'
 
 it('rounds down to two digits', () => {
   expect([6_098_765_432, 99, 1234, 7, 0].map((bytes) => roundAdvertisedFreeBytes(bytes, undefined))).toEqual([

@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../../../../src/base/index.ts'
-import { FilesOperationRunner } from '../../../../src/features/files/process/files-work.ts'
+import { FilesOperationRunner } from '../../../../src/features/files/process/operation-runner.ts'
 import type {
   DownloadSummary,
   FilesOpRequest,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { DAY_MS, LIMITS } from '../../../../src/base/index.ts'
-import { TaskFileStorage } from '../../../../src/features/files/process/copies/kept-files.ts'
+import { TaskFileStorage } from '../../../../src/features/files/process/copies/task-file-storage.ts'
 
 let folder: string
 let kept: TaskFileStorage

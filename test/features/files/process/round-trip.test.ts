@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { collectResults } from '../../../../src/features/files/process/copies/changes.ts'
-import { placeDownloadedResults } from '../../../../src/features/files/process/placing/place-home.ts'
+import { placeDownloadedResults } from '../../../../src/features/files/process/placing/placement.ts'
 import { scanFolder } from '../../../../src/features/files/process/scan/scan.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 

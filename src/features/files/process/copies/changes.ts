@@ -45,7 +45,7 @@ import {
   walk,
   withPrivacy,
 } from '../walk.ts'
-import type { PartialScanScope } from './copy-record.ts'
+import type { PartialScanScope } from './copy-index.ts'
 
 /** The state of the folder copy when the command started, against which changes are detected. */
 export interface CopyBaseline {

@@ -11,9 +11,9 @@ import { type FileEntry, haveSameStamps, isFile } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
 import { endsInZeros, renameDamaged } from '../damage.ts'
 import { readNonEmptyText, statIfExists } from '../disk.ts'
-import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { TreeMetadata } from '../transfer/wire.ts'
+import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import { walk, withPrivacy } from '../walk.ts'
 
 const BLOCK_BYTES = 512

@@ -12,7 +12,7 @@ import {
   parentOf,
 } from '../../core/index.ts'
 import { removeTree, statIfExists, staysInsideFolder } from '../disk.ts'
-import type { StoredFileTree } from '../kept-trees.ts'
+import type { StoredFileTree } from '../tree-manifests.ts'
 import { walk } from '../walk.ts'
 
 /** Log files in a checkpoint folder, which are useful even if they were still being written. */

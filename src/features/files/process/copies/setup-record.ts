@@ -12,7 +12,7 @@ import {
 import { listFolderIfExists, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
 import { walk } from '../walk.ts'
 import { type CopyBaseline, findCopyChanges } from './changes.ts'
-import type { FolderCopyIndex } from './copy-record.ts'
+import type { FolderCopyIndex } from './copy-index.ts'
 import type { Workspace } from './workspaces.ts'
 
 /** Deletes every environment or cache that an interrupted setup wrote to, because tools would trust a half-installed package. */

@@ -31,7 +31,6 @@ import {
   systemErrorCode,
   toReadError,
 } from '../disk.ts'
-import type { StoredFileTree } from '../kept-trees.ts'
 import type {
   CollectedResults,
   FilesOpRequest,
@@ -41,10 +40,11 @@ import type {
 } from '../operations.ts'
 import { buildCheckpointTree } from '../store/checkpoints.ts'
 import { copyTree } from '../transfer/copy.ts'
-import type { TransferredTreeRecord } from '../transfer/placed.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
+import type { TransferredTreeRecord } from '../transfer/tree-record.ts'
 import type { TreeMetadata } from '../transfer/wire.ts'
+import type { StoredFileTree } from '../tree-manifests.ts'
 import { sizeOf } from '../walk.ts'
 import {
   type CopyBaseline,
@@ -53,16 +53,16 @@ import {
   findCopyChanges,
   listLostProperties,
 } from './changes.ts'
-import { FolderCopyIndex, type PartialScanScope } from './copy-record.ts'
+import { FolderCopyIndex, type PartialScanScope } from './copy-index.ts'
 import { RunningCopySync } from './copy-sync.ts'
+import { LocalFilePreloader, saveFileForReuse } from './file-preloader.ts'
 import { readKeptPaths, syncFolderCopy, writeKeptPaths } from './fill.ts'
 import { findDamagedResults, HeldResults } from './held-results.ts'
-import type { TaskFileStorage } from './kept-files.ts'
-import { LocalFilePreloader, saveFileForReuse } from './local-content.ts'
 import { trimLostAppends } from './lost-appends.ts'
+import { restoreResultsToCopy } from './restored-results.ts'
 import { LOG_FILE_PATTERN, restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
-import { restoreResultsToCopy } from './returned.ts'
 import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
+import type { TaskFileStorage } from './task-file-storage.ts'
 import { type Workspace, Workspaces } from './workspaces.ts'
 
 export class WorkerCopies {

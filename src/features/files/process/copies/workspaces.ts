@@ -40,8 +40,8 @@ export interface Workspace {
  * user finds most files in place.
  *
  *   <id>/<name>              the folder, with the name that it has at its user
- *   <id>/.populi/placed      the record of transferred files; `changes` has its deltas (`copy-record.ts`)
- *   <id>/.populi/spare/      files removed from the folder, kept for reuse (`local-content.ts`)
+ *   <id>/.populi/placed      the record of transferred files; `changes` has its deltas (`copy-index.ts`)
+ *   <id>/.populi/spare/      files removed from the folder, kept for reuse (`file-preloader.ts`)
  *   <id>/.populi/execution   the executions that hold the workspace, one per line
  *   <id>/.populi/name        the name of the folder, because a command can write beside it
  *   <id>/.populi/last        the execution that held the workspace last

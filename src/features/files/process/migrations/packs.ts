@@ -6,8 +6,8 @@ import { z } from 'zod'
 import { bytesSchema, decode, tryOrUndefined } from '../../../../base/index.ts'
 import { decodeManifest, indexByPath, isFile, stampsFromNumbers } from '../../core/index.ts'
 import { escapeIdAsFolderName, removeTree, statIfExists } from '../disk.ts'
-import type { StoredFileTree } from '../kept-trees.ts'
 import { type ContentStore, linkOrCopy } from '../store/content-store.ts'
+import type { StoredFileTree } from '../tree-manifests.ts'
 
 const indexSchema = z.object({
   manifest: bytesSchema,

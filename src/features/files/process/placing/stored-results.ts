@@ -11,10 +11,10 @@ import { makeLink, wrapWriteErrors } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import type { LoggedResult } from '../store/result-log.ts'
 import type { FolderSnapshotStore } from '../store/store.ts'
-import { chooseFileMode } from '../transfer/file-placer.ts'
+import { chooseFileMode } from '../transfer/file-writer.ts'
 import { withLocalEntryNames } from '../transfer/pull.ts'
 import { DownloadStagingArea } from '../transfer/staging.ts'
-import { placeDownloadedResults } from './place-home.ts'
+import { placeDownloadedResults } from './placement.ts'
 
 /** No file in `to` is replaced: a result that differs from it gets a conflict name. */
 export async function copyStoredResults(

@@ -29,9 +29,9 @@ import {
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import { copyTree } from '../transfer/copy.ts'
 import { buildTreeFromPath } from '../transfer/path-tree.ts'
-import { TransferredTreeRecord } from '../transfer/placed.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
+import { TransferredTreeRecord } from '../transfer/tree-record.ts'
 import { walk } from '../walk.ts'
 
 interface Made {

@@ -36,11 +36,11 @@ import { OpenFiles } from '../open-files.ts'
 import type { CopyRequest, CopySummary } from '../operations.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { hashedName } from './blocks.ts'
-import { chooseFileMode } from './file-placer.ts'
-import { TransferredTreeRecord } from './placed.ts'
+import { chooseFileMode } from './file-writer.ts'
 import { applyChanges } from './pull.ts'
 import { DownloadStagingArea } from './staging.ts'
 import { type FilesOperationContext, IncomingTreeTransfer, type SourceTreeInfo } from './transfer.ts'
+import { TransferredTreeRecord } from './tree-record.ts'
 import { malformedTransferError } from './wire.ts'
 
 interface CopyOrder extends CopyRequest {

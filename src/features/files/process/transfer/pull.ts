@@ -25,7 +25,6 @@ import type { WriteBarrier } from '../barrier.ts'
 import { makeWritable, removeTree, setOwnMtime, systemErrorCode, wrapWriteErrors } from '../disk.ts'
 import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
-import { TransferredTreeRecord } from './placed.ts'
 import type { DownloadStagingArea } from './staging.ts'
 import {
   type FilesOperationContext,
@@ -34,6 +33,7 @@ import {
   type ReceiveSummary,
   type SourceTreeInfo,
 } from './transfer.ts'
+import { TransferredTreeRecord } from './tree-record.ts'
 
 /**
  * Downloads a tree to the user's disk. Names that collide on that disk are renamed with `label`.

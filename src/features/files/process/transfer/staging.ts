@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { type Entry, STATE_FOLDER_NAME } from '../../core/index.ts'
 import { isSealed, WriteBarrier } from '../barrier.ts'
 import { listFolderIfExists, readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
-import { type StoredFileTree, TreeManifestStore } from '../kept-trees.ts'
+import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import type { SourceTreeInfo } from './transfer.ts'
 
 /** Hides the staging folder from git. */

@@ -10,10 +10,10 @@ import {
   createBlockChecksummer,
   sendBlockChecksums,
 } from './blocks.ts'
-import { IncomingContent, readTransferError } from './content.ts'
-import { type MtimeChooser, ReceivedFileWriter } from './file-placer.ts'
-import { TransferredTreeRecord } from './placed.ts'
+import { type MtimeChooser, ReceivedFileWriter } from './file-writer.ts'
+import { IncomingContent, readTransferError } from './incoming-content.ts'
 import { type Channel, dialTransferSource } from './secure-channel.ts'
+import { TransferredTreeRecord } from './tree-record.ts'
 import {
   encodeTransferMessage,
   type Hello,

@@ -89,7 +89,7 @@ export const submissionOrderSchema = z.object({
   order: number,
   after: z.array(z.array(number)).max(LIMITS.resultsNeededTasksMax),
   edited: z.array(z.tuple([path, number, number])),
-  /** Results whose mtime the submitter set back for tools like `make`, as `[path, mtime]` (`../placing/unseen-edits.ts`). */
+  /** Results whose mtime the submitter set back for tools like `make`, as `[path, mtime]` (`../placing/result-backdater.ts`). */
   backdated: z.array(z.tuple([path, number])).optional(),
   pinned: paths,
   /** The paths of `--with` and `--checkpoint`. */
@@ -114,7 +114,7 @@ export const resultSchema = z.object({
   sharedCopy: z.object({ array: id, basis: z.string().optional() }).optional(),
   /** Attempt `last` made the result, and had the files of the attempts since `first`. */
   attempts: z.object({ first: number, last: number }).optional(),
-  /** For a pool's results: the folder copy that they came from (see `../placing/pool-copies.ts`). */
+  /** For a pool's results: the folder copy that they came from (see `../placing/pool-downloads.ts`). */
   poolCopy: z.string().optional(),
   /** `seen` is a manifest of the file versions that the command started with. `hashes` adds SHA-256 where `stat` values are not enough. */
   seen: bytesSchema,

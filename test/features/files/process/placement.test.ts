@@ -18,11 +18,14 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import * as fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { type AtomicFileMover, DiskFileMover } from '../../../../src/features/files/process/placing/moves.ts'
+import {
+  type AtomicFileMover,
+  DiskFileMover,
+} from '../../../../src/features/files/process/placing/file-mover.ts'
 import {
   type PlaceResultsRequest,
   placeDownloadedResults,
-} from '../../../../src/features/files/process/placing/place-home.ts'
+} from '../../../../src/features/files/process/placing/placement.ts'
 import type { SentEntry } from '../../../../src/features/files/process/placing/versions.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 

@@ -25,10 +25,10 @@ import { chooseFolderTime, type FolderTimes, readFolderTimes, setFolderTimes } f
 import type { DownloadSummary } from '../operations.ts'
 import { hasModes } from '../transfer/wire.ts'
 import { walk } from '../walk.ts'
+import { DestinationGuard } from './destination-guard.ts'
+import { type AtomicFileMover, DiskFileMover } from './file-mover.ts'
 import { findRenames, inheritProperties } from './inheritance.ts'
-import { DestinationGuard } from './landing.ts'
-import { type AtomicFileMover, DiskFileMover } from './moves.ts'
-import { ResultPlacer } from './result-placer.ts'
+import { ResultPlacer } from './result-mover.ts'
 import type { SentEntry } from './versions.ts'
 
 export interface PlaceResultsRequest {

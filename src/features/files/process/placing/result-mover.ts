@@ -27,10 +27,10 @@ import {
 } from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
 import { OpenFiles } from '../open-files.ts'
-import { chooseFileMode } from '../transfer/file-placer.ts'
+import { chooseFileMode } from '../transfer/file-writer.ts'
 import { isPrivate } from '../walk.ts'
+import type { AtomicFileMover } from './file-mover.ts'
 import { inheritProperties, setOwner } from './inheritance.ts'
-import type { AtomicFileMover } from './moves.ts'
 import { compareFileContents, isUnchangedSinceUpload, isUntouched, type SentEntry } from './versions.ts'
 
 interface Init {

@@ -24,10 +24,10 @@ import {
   toLocalTaskView,
   withLateResults,
 } from './hand-over-record.ts'
-import type { KeeperHandOverSender } from './hand-overs.ts'
+import type { KeeperHandOverSender } from './hand-over-sender.ts'
+import { describeKeeperCandidate } from './hand-over-starter.ts'
 import { GET_KEEPER_RETRY_REQUEST } from './messages.ts'
-import { describeKeeperCandidate } from './new-tasks.ts'
-import type { KeeperOutputCache } from './output-copies.ts'
+import type { KeeperOutputCache } from './output-cache.ts'
 
 /** The routes whose responses must include the state of this machine's local folder. */
 const WITH_FOLDER: readonly string[] = [

@@ -6,11 +6,11 @@ import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/ind
 import { KEEP_CONNECTED_MS, type Scheduler, sleep } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import { type CopyNotice, type CopyRequestView, namesFolderContents } from '../spec.ts'
-import { isTransientTransferError } from './file-links.ts'
+import { FilePeers, type FilePeersInit } from './file-peers.ts'
 import { type CopyAnswer, END_COPY, START_OR_POLL_COPY } from './messages.ts'
-import { FilePeers, type FilePeersInit } from './other-nodes.ts'
 import type { ServedPaths } from './served-paths.ts'
 import type { CopyEndpoint, TaskPathResolver } from './task-paths.ts'
+import { isTransientTransferError } from './tree-requests.ts'
 
 const ID_BYTES = 16
 const TIMEOUT_MS = 10_000

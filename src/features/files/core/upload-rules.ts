@@ -6,7 +6,7 @@
 
 import { toByteString } from './glob.ts'
 import type { IgnoreFile } from './ignore-file.ts'
-import { isMachineSpecificName, STATE_FOLDER_NAME } from './machine.ts'
+import { isMachineSpecificName, STATE_FOLDER_NAME } from './machine-paths.ts'
 import { isConflictName } from './names.ts'
 
 /** Why a file or folder is excluded from the upload. */

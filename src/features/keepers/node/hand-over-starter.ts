@@ -41,7 +41,7 @@ import {
 } from './choice.ts'
 import type { KeeperResultDownloader } from './downloads.ts'
 import type { HandOverRecord } from './hand-over-record.ts'
-import type { KeeperHandOverSender } from './hand-overs.ts'
+import type { KeeperHandOverSender } from './hand-over-sender.ts'
 
 /** How long `submit` waits for the keeper's answer. After that, the hand-over continues in the background. */
 const ANSWER_MS_MAX = 3000

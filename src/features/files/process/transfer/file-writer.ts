@@ -15,7 +15,7 @@ import {
 import { KiB } from '../../../../base/index.ts'
 import { type FileEntry, isReadOnly, modeOf, type WantedFile } from '../../core/index.ts'
 import { toWriteError } from '../disk.ts'
-import type { IncomingContent } from './content.ts'
+import type { IncomingContent } from './incoming-content.ts'
 import { malformedTransferError, TRANSFER_MESSAGE } from './wire.ts'
 
 const { COPYFILE_FICLONE, O_CREAT, O_EXCL, O_NOFOLLOW, O_WRONLY } = constants

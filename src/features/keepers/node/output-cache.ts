@@ -11,7 +11,7 @@ import { COPIED_LOG_PREFIX, readTaskLog } from '../../../node/index.ts'
 import type { OutputLogs } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import type { HandOverRecord } from './hand-over-record.ts'
-import type { KeeperHandOverSender } from './hand-overs.ts'
+import type { KeeperHandOverSender } from './hand-over-sender.ts'
 
 interface OutputCopiesInit {
   readonly logs: OutputLogs

@@ -5,8 +5,8 @@ import { type EventSink, findInboundAccessError, type Scheduler } from '../../..
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { FilesClient, StoredFilesListing } from '../process/index.ts'
 import type { StoredFilesRequest, StoredFilesView } from '../spec.ts'
+import { FilePeers, type FilePeersInit } from './file-peers.ts'
 import { LIST_KEPT_FILES } from './messages.ts'
-import { FilePeers, type FilePeersInit } from './other-nodes.ts'
 import { taskIdFromResultsId } from './results-id.ts'
 import { findWorkspaceOwner, type WorkerFiles } from './worker-files.ts'
 

@@ -20,7 +20,7 @@ import {
 } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
 import { readNonEmptyText, statIfExists } from '../disk.ts'
-import { TransferredTreeRecord } from '../transfer/placed.ts'
+import { TransferredTreeRecord } from '../transfer/tree-record.ts'
 import type { Workspace } from './workspaces.ts'
 
 type Placed = { readonly entry: Entry; readonly tree: TransferredTreeRecord; readonly index: number }

@@ -37,13 +37,10 @@ import type {
   ScanSummary,
   TransferSource,
 } from '../process/index.ts'
-import {
-  checkServerData,
-  type EarlierServer,
-  listServerData,
-  warnAboutRunningServer,
-} from './earlier-servers.ts'
-import { type OpenTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-tasks.ts'
+import { type OpenTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-task-warnings.ts'
+import { warnAboutMissingInputs } from './missing-input-warnings.ts'
+import { resultsIdOf } from './results-id.ts'
+import { checkServerData, type EarlierServer, listServerData, warnAboutRunningServer } from './server-data.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,
@@ -51,9 +48,7 @@ import {
   releaseFiles,
   releaseFilesAndWait,
   requestFileTree,
-} from './file-links.ts'
-import { warnAboutMissingInputs } from './missing-inputs.ts'
-import { resultsIdOf } from './results-id.ts'
+} from './tree-requests.ts'
 
 /** How often to try asking a worker to release downloaded results. This adds up to ten minutes. */
 const RELEASE_TRIES_MAX = 60

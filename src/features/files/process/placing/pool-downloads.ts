@@ -5,8 +5,8 @@
 
 import { LIMITS } from '../../../../base/index.ts'
 import { ancestorFoldersOf, decodeManifest, type Entry, indexByPath, isSameEntry } from '../../core/index.ts'
-import type { StoredFileTree } from '../kept-trees.ts'
 import type { ResultLog } from '../store/result-log.ts'
+import type { StoredFileTree } from '../tree-manifests.ts'
 
 /** The entries already downloaded from a folder copy, by path. `undefined` marks a deletion. */
 export type DeliveredEntries = ReadonlyMap<string, Entry | undefined>

@@ -46,7 +46,7 @@ import {
   type TaskReport,
   UPDATE_KEEPER_SECRETS,
 } from './messages.ts'
-import { PerTaskStore } from './saved.ts'
+import { PerTaskStore } from './per-task-store.ts'
 
 const POLL_MS = 2000
 /** The poll interval for a keeper without unfinished tasks. These polls only discover retries requested on other machines. */
