@@ -49,6 +49,19 @@ export { findFirstDifference, isPlainData, requireEncodableData } from './plain-
 export { Random } from './random.ts'
 export { REASONS, type Reason } from './reasons.ts'
 export {
+  abridgeReceipt,
+  type Conflict,
+  combineReceipts,
+  type DownloadState,
+  downloadStateSchema,
+  EMPTY_RECEIPT,
+  isAbridged,
+  listOutcomes,
+  type Outcome,
+  type Receipt,
+  receiptSchema,
+} from './receipt.ts'
+export {
   acceptsGpuKind,
   type Demand,
   GPU_KIND_CHOICES,
@@ -72,6 +85,13 @@ export { ROLES, type Role } from './roles.ts'
 export { isNodeSecretVariable } from './secret-variables.ts'
 export { raceStaggered } from './side-by-side.ts'
 export { formatMemory, formatSize, SIZE_UNITS } from './size-text.ts'
+export {
+  includesTask,
+  listTasksOfRanges,
+  rangesOfDependencies,
+  rangesOfTask,
+  type TaskRanges,
+} from './task-ranges.ts'
 export { TASK_STATES, UNFINISHED_TASK_STATES } from './task-states.ts'
 export { tryOrUndefined } from './try-or-undefined.ts'
 export { DAY_MS, KiB, MINUTE_MS, MiB, SECOND_MS } from './units.ts'

@@ -38,11 +38,13 @@ export async function mentionEarlierResults(cli: Cli, { waits = false, told }: O
   }
 }
 
-function listOpenConflicts({ folder, partOf }: TaskView, nowUnixMs: number): string[] {
+function listOpenConflicts({ taskId, folder, partOf }: TaskView, nowUnixMs: number): string[] {
   const home = partOf === undefined ? folder?.home : undefined
   if (home === undefined || nowUnixMs - (home.atUnixMs ?? 0) > RECENT_HOURS * 3_600_000) return []
   const beside = home.beside.filter(({ as }) => existsSync(`${folder?.path}/${as}`))
   return beside.length === 0
     ? []
-    : conflictRemarks({ ...home, beside }).map((one) => `${one} (in ${printable(folder?.path ?? '')})`)
+    : conflictRemarks({ ...home, beside }, taskId).map(
+        (one) => `${one} (in ${printable(folder?.path ?? '')})`,
+      )
 }

@@ -18,20 +18,27 @@ export const exitCodeOfDamage = (folder: TaskView['folder']): number | undefined
     ? new CodedError('files.damaged').exitCode
     : undefined
 
-type End = Pick<TaskView, 'state' | 'reason' | 'exitCode' | 'signal' | 'errorCode' | 'folder'>
+type End = Pick<TaskView, 'state' | 'reason' | 'exitCode' | 'signal' | 'errorCode' | 'folder' | 'members'> & {
+  readonly error?: string | undefined
+}
+
+/** The error of a completed group names the ranks whose files are still on their workers. */
+export const hasResultsElsewhere = ({ state, folder, members, error }: End): boolean =>
+  state === 'completed' &&
+  folder !== undefined &&
+  ((folder.home?.state ?? 'home') !== 'home' ||
+    folder.unfetched !== undefined ||
+    (members !== undefined && error !== undefined))
 
 /**
  * The exit code for a task that has ended. It is 0 only for a completed task, because a cancelled command may exit with 0 although its work
  * is not done.
  */
-export function exitCodeOfTask({ state, reason, exitCode, signal, errorCode, folder }: End): number {
+export function exitCodeOfTask(task: End): number {
+  const { state, reason, exitCode, signal, errorCode, folder } = task
   // A completed task whose results were not downloaded exits non-zero, so that a script that needs them stops.
-  const ofMembers = folder?.unfetched?.expected ? 'net.peer_unreachable' : undefined
-  // No download is tried, and so none fails, while a keeper is out of reach.
-  const atKeeper = folder?.isCopy ? 'net.peer_unreachable' : undefined
-  const missing = folder?.home?.state === 'waiting' ? (folder.home.error?.code ?? atKeeper) : ofMembers
-  if (state === 'completed' && missing !== undefined)
-    return isErrorCode(missing) ? new CodedError(missing).exitCode : EXIT_FAILED
+  const cause = folder?.home?.error?.code ?? 'net.peer_unreachable'
+  if (hasResultsElsewhere(task)) return isErrorCode(cause) ? new CodedError(cause).exitCode : EXIT_FAILED
   if (state === 'completed') return exitCodeOfDamage(folder) ?? exitCode ?? 0
   // Like a shell: 127 for a program that does not exist, and 126 for one that cannot be started.
   if (reason === 'cannot_start' && errorCode !== undefined && isErrorCode(errorCode))

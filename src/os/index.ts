@@ -12,8 +12,7 @@ export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync, sy
 export { ignoresModes, isOpenByConsent } from './file-modes.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
-export { listLockedInodes } from './linux/locks.ts'
-export { listBoundPaths, listMountPoints } from './linux/mounts.ts'
+export { listBoundPaths } from './linux/mounts.ts'
 export {
   isFolderMountedInProcess,
   isInOtherNamespace,

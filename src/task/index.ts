@@ -100,10 +100,7 @@ export {
   addInterruptedMember,
   addMemberDownload,
   findInterruptedFiles,
-  hasLateResults,
-  LATE_RESULTS_MS,
   mergeDownloadStates,
-  withLateResultsWarning,
 } from './task-folder.ts'
 export { findRankBlocker, formatGroupMachines, hasActiveGroupRound, listGroupRanks } from './task-group.ts'
 export {

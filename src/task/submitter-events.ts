@@ -92,7 +92,7 @@ export type SubmitterEvent =
       readonly type: 'folder-updated'
       readonly change: Pick<
         NonNullable<TaskRecord['folder']>,
-        'git' | 'checkpoint' | 'warnings' | 'home' | 'unfetched' | 'isLate'
+        'git' | 'checkpoint' | 'warnings' | 'home' | 'unfetched'
       >
     }
   /** All ranks of the group have their leases, GPUs and files, and can reach each other. */

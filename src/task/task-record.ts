@@ -1,5 +1,7 @@
 import { z } from 'zod'
 import {
+  type DownloadState,
+  downloadStateSchema,
   type LeaseId,
   type NodeId,
   neverRestarts,
@@ -80,52 +82,7 @@ const changeSchema = z.object({
   detail: z.string().optional(),
 })
 
-/** The download state of the files that a task created or changed. */
-const downloadStateSchema = z.object({
-  /** `home`: downloaded. `kept`: left on the worker until a user asks for the files. `waiting`: the download failed and will be retried. */
-  state: z.enum(['home', 'kept', 'waiting']),
-  files: z.number().default(0),
-  bytes: z.number().default(0),
-  /** The names of the largest files. */
-  names: z.array(z.string()).default([]),
-  /** Conflicts: files that also changed locally, each with the name under which the result was saved instead. */
-  beside: z
-    .array(
-      z.object({
-        path: z.string(),
-        as: z.string(),
-        because: z.string().optional(),
-        isCollision: z.boolean().optional(),
-        /** The task or array that made the file, in a download from a keeper, which covers several. */
-        task: z.string().optional(),
-      }),
-    )
-    .default([]),
-  /** Text files in which lines appended by several writers were merged. */
-  merged: z.array(z.string()).optional(),
-  /** Text files in which equal lines from the command and from a local writer were kept only once. */
-  deduplicated: z.array(z.string()).optional(),
-  /** Files that were deleted or moved here after the submission, and that the results have brought back. */
-  recreated: z.array(z.string()).optional(),
-  /** Where files fetched from another attempt were saved before these results replaced them. */
-  setAside: z.array(z.string()).optional(),
-  /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */
-  stale: z.array(z.string()).optional(),
-  /** Files that `--delete` has deleted, unless they are also in `stayed`. */
-  removed: z.array(z.string()).optional(),
-  /** The folder was made after the submission, so it is not the one that the command saw. */
-  isFolderReplaced: z.boolean().optional(),
-  /** The number of further conflicts that did not fit into the `beside` list. */
-  moreBeside: z.number().optional(),
-  /** Result files that were not allowed to be written to their destination. */
-  refused: z.array(z.string()).optional(),
-  /** Files that the command deleted on the worker, but that were kept in the local folder. */
-  stayed: z.array(z.string()).default([]),
-  atUnixMs: unixMs.optional(),
-  /** Why the files have not been downloaded yet. */
-  error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).optional(),
-})
-export type DownloadState = z.output<typeof downloadStateSchema>
+export type { DownloadState }
 
 /** An attempt that was given up (`earlier-attempts.ts`). `outputBytes` is the part of its output in the task's log. */
 const earlierSchema = attemptSchema
@@ -166,11 +123,14 @@ const folderSchema = z.object({
   followsEdits: z.boolean().optional(),
   /** If true, the folder is rescanned for each attempt and array member. Versions up to 0.3 set this for all tasks with retries, members or `--after`. */
   followsChanges: z.boolean().optional(),
-  /** Results were downloaded long after their command had ended, and no command has told the user since. */
-  isLate: z.boolean().optional(),
   /** The download state of the result files. Absent until the download is first requested. */
   home: downloadStateSchema.optional(),
 })
+
+const dependenciesSchema = z
+  .array(z.object({ taskId: branded<TaskId>(), anyEnd: z.boolean() }))
+  .readonly()
+  .optional()
 
 /** The immutable part of an array. A long list is journalled separately from the task record (`array-list.ts`). */
 export const arrayInputsSchema = z.object({
@@ -252,10 +212,11 @@ const recordSchema = z.object({
   /** For `--restart always`: the length of the last pause, and its end while it lasts. */
   restartPause: z.object({ ms: z.number(), untilUnixMs: unixMs.optional() }).optional(),
   /** The dependencies that have not ended yet. */
-  after: z
-    .array(z.object({ taskId: branded<TaskId>(), anyEnd: z.boolean() }))
-    .readonly()
-    .optional(),
+  after: dependenciesSchema,
+  /** All tasks that `--after` has named, for this task or the one that it repeats. */
+  submittedAfter: dependenciesSchema,
+  /** The task that this one repeats. */
+  retryOf: branded<TaskId>().optional(),
   /** Set by `populi queue --hold`: no attempt starts until the task is released. */
   isHeld: z.boolean().optional(),
   array: arraySchema.optional(),
@@ -391,6 +352,8 @@ export type TaskSpec = Pick<
   | 'model'
   | 'retries'
   | 'after'
+  | 'submittedAfter'
+  | 'retryOf'
   | 'isHeld'
   | 'array'
   | 'group'

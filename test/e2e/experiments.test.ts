@@ -173,7 +173,7 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     await user.does(`populi cancel ${again}`)
   })
 
-  it('a database that was also fetched while it was open has all rows, and a deleted file is named', async () => {
+  it('a database that was also fetched while it was open has all rows, and a deleted file is gone', async () => {
     write(
       'serve.py',
       `import os, sqlite3
@@ -183,11 +183,11 @@ os.system("touch lock ${outside}/began; ${until('go')}; rm lock")
 db.execute("insert into t values (2)")
 db.close()`,
     )
-    const { out, err } = await user.does(`id=$(${S} -- python3 serve.py); ${until('began')}
+    const { out } = await user.does(`id=$(${S} -- python3 serve.py); ${until('began')}
       until [ -e db-wal ]; do populi files $id --get >&2; done; touch ${outside}/go; populi wait $id >&2
       python3 -c 'import sqlite3; print(*sqlite3.connect("db").execute("select n from t"))'`)
     expect(out.trim()).toBe('(1,) (2,)')
-    expect(err).toContain('the command deleted lock; here it is kept')
+    expect(await user.out('ls')).toBe('db\nserve.py')
   })
 
   it('a late result does not replace that of a later command, which has the old content', async () => {

@@ -8,7 +8,7 @@ import { TestMesh } from './support/mesh.ts'
 const HISTORIES = Number(process.env['HISTORIES'] ?? 8)
 const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1)
 /** The histories of a round have a folder each, and share the mesh with its sleeps and reboots. */
-const AT_ONCE = Math.min(HISTORIES, 25)
+const AT_ONCE = Math.min(HISTORIES, 20)
 const ROUNDS = Array.from({ length: Math.ceil(HISTORIES / AT_ONCE) }, (_, at) => FIRST_SEED + at * AT_ONCE)
 const MACHINES = ['nas', 'desk', 'laptop']
 
@@ -18,10 +18,10 @@ it.each(ROUNDS)(
     const mesh = await TestMesh.form(MACHINES, { POPULI_LEASE_TTL_MS: '120000' })
     onTestFinished(() => mesh.end())
     const histories = Array.from({ length: AT_ONCE }, (_, at) => new FolderHistory(mesh, first + at))
-    const each = (step: (history: FolderHistory) => Promise<void>) =>
+    const each = (step: (history: FolderHistory, seed: number) => Promise<void>) =>
       Promise.all(
         histories.map((history, at) =>
-          step(history).catch((error: Error) => {
+          step(history, first + at).catch((error: Error) => {
             error.message += `\nseed ${first + at}:\n${history.steps.join('\n')}`
             throw error
           }),
@@ -49,7 +49,12 @@ it.each(ROUNDS)(
     await each((history) => history.work(5))
     while (faults.length > 0) {
       await faults.splice(random.integer(0, faults.length - 1), 1)[0]?.()
-      await each((history) => history.work(3))
+      await each(async (history, seed) => {
+        await history.work(3)
+        // Each history has two of the episodes, and the default seeds have all.
+        for (const second of [0, 1])
+          if ((seed + 2 * second) % 5 === faults.length) await history.episode(seed + 3 * second)
+      })
     }
     await each((history) => history.end())
   },

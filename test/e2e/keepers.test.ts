@@ -9,7 +9,6 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
-import { LATE_RESULTS_MS } from '../../src/task/index.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
 import { TestMesh, typedIn } from './support/mesh.ts'
@@ -65,7 +64,7 @@ function sleeps(node: DemoNode): () => void {
   return () => node.signal('SIGCONT')
 }
 
-/** Submits a task that makes a file and ends long before the lid is opened. */
+/** Submits a task that makes a file and ends before the lid is opened. */
 async function endWhileLaptopSleeps(options: string[], beforeOpening?: () => void): Promise<string> {
   const script = `${until('go')}; mkdir -p out; touch out/model "$0/ended"`
   const id = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
@@ -73,8 +72,6 @@ async function endWhileLaptopSleeps(options: string[], beforeOpening?: () => voi
   const openLid = sleeps(laptop)
   await writeFile(join(outside, 'go'), '')
   await expect.poll(() => readdir(outside)).toContain('ended')
-  const { mtimeMs } = await stat(join(outside, 'ended'))
-  await expect.poll(() => Date.now() - mtimeMs).toBeGreaterThan(2 * LATE_RESULTS_MS)
   beforeOpening?.()
   openLid()
   return id
@@ -375,7 +372,7 @@ it('3 real nodes: a step can be added to a pipeline after a reboot away from hom
     'copy',
   )
   expect(code).toBe(0)
-  expect(err.match(/warning: [^;]*/g)).toEqual([`warning: task ${training} from this folder is out of reach`])
+  expect(err).not.toContain('warning')
   await writeFile(join(outside, 'go'), '')
   for (const wake of wakers) wake()
 
@@ -441,7 +438,7 @@ it('3 real nodes: a task that is submitted offline is warned of the files that h
   expect(resuming.err).toContain(
     `task ${old} also saves into ck, so this task may resume from its checkpoints`,
   )
-  expect(other.err).toContain(`task ${old} from this folder is out of reach`)
+  expect(other.err).not.toContain('warning')
   await writeFile(join(outside, 'go'), '')
   for (const wake of wakers) wake()
   expect((await typed(laptop, 'wait', old, resuming.out.trim(), other.out.trim())).code).toBe(0)
@@ -472,24 +469,7 @@ it.each(['SIGTERM', 'SIGKILL'] as const)(
 )
 
 it.each(['nas', 'here'])(
-  '3 real nodes, keeper %s: results that arrive after the lid is opened are named once, also after a restart',
-  async (keeper) => {
-    const old = await endWhileLaptopSleeps(['--files', '--keeper', keeper, '--on', 'desk'])
-    await untilTask(laptop, old, { folder: { home: { state: 'home' } } })
-    await laptop.end('SIGTERM')
-    await laptop.up()
-
-    const next = () => typed(laptop, 'submit', '--files', '--', 'true')
-    const warned = await next()
-    expect(warned.err).toContain(`the results of task ${old} arrive late`)
-    const quiet = await next()
-    expect(quiet.err).not.toContain('arrive late')
-    await typed(laptop, 'wait', warned.out.trim(), quiet.out.trim())
-  },
-)
-
-it.each(['nas', 'here'])(
-  '3 real nodes, keeper %s: late results stay out of a folder that was renewed, and a task from there is told of them',
+  '3 real nodes, keeper %s: late results stay out of a folder that was renewed',
   async (keeper) => {
     const out = join(project, 'out')
     await mkdir(out)
@@ -499,13 +479,7 @@ it.each(['nas', 'here'])(
       mkdirSync(out)
     })
     await untilTask(laptop, old, { folder: { home: { state: 'home' } } })
-    const parent = project
-    project = out
-    const next = await typed(laptop, 'submit', ...options, '--', 'true')
-    await typed(laptop, 'wait', next.out.trim())
-    project = parent
 
-    expect(next.err).toContain(`the results of task ${old} arrive late`)
     expect(await readdir(out)).not.toContain('model')
     const [, path = ''] =
       /came home.*: (out\.from-\S+\/model)/.exec((await typed(laptop, 'wait', old)).out) ?? []
@@ -513,30 +487,20 @@ it.each(['nas', 'here'])(
   },
 )
 
-it.each(['nas', 'here'])(
-  '3 real nodes, keeper %s: a copy just as the lid opens says that it lacks results',
-  async (keeper) => {
-    await mkdir(join(project, 'out'))
-    // The results cannot arrive during the copy.
-    const [holder, target] = keeper === 'nas' ? [nas, 'desk'] : [desk, 'nas']
-    const options = ['--files', '--keeper', keeper, '--on', 'desk']
-    const old = await endWhileLaptopSleeps(options, () => sleeps(holder))
+it('3 real nodes: a copy has the results at a keeper, or says that it may lack them', async () => {
+  await mkdir(join(project, 'out'))
+  const old = await endWhileLaptopSleeps(['--files', '--keeper', 'nas', '--on', 'desk'], () => sleeps(nas))
+  await untilAllSee([laptop], 'nas', { status: expect.stringMatching(/suspect|dead/) })
+  const copy = () => typed(laptop, 'cp', 'out', `desk:${outside}/`)
 
-    // A copy is refused until the laptop has reconnected.
-    let copied: { code: number | null; err: string } = { code: null, err: '' }
-    await expect
-      .poll(async () => {
-        copied = await typed(laptop, 'cp', 'out', `${target}:${outside}/backup`)
-        return copied.code
-      })
-      .toBe(0)
+  await expect.poll(async () => (await copy()).err).toContain(`may lack results of task ${old}`)
 
-    holder.signal('SIGCONT')
-    expect(copied.err).toContain(`may lack results of task ${old}`)
-    await untilConnected(mesh.nodes)
-    await typed(laptop, 'wait', old)
-  },
-)
+  nas.signal('SIGCONT')
+  await untilConnected(mesh.nodes)
+  await untilAllSee([laptop], 'nas', { status: 'alive' })
+  expect((await copy()).err).not.toContain('may lack')
+  expect(await readdir(join(outside, 'out'))).toEqual(['model'])
+})
 
 it.each(['nas', 'here'])('3 real nodes, keeper %s: overwritten results can be restored', async (keeper) => {
   const script = `${until('go')}; mkdir -p out; echo $POPULI_ARRAY_INDEX > out/r$POPULI_ARRAY_INDEX; ln -sf out latest`
@@ -606,33 +570,6 @@ it.each(['nas', 'here'])(
   },
 )
 
-it.each(['nas', 'here'])('3 real nodes, keeper %s: a wait names late results once', async (keeper) => {
-  const options = ['--files', '--keeper', keeper, '--on', 'desk']
-  const old = await endWhileLaptopSleeps(options)
-
-  expect((await typed(laptop, 'wait', '--quiet', old)).err).toContain(
-    `the results of task ${old} arrived late`,
-  )
-  expect((await typed(laptop, 'wait', old)).err).not.toContain('arrived late')
-})
-
-it.each(['nas', 'here'])(
-  '3 real nodes, keeper %s: a step that is typed just as the lid opens is warned of the results before it',
-  async (keeper) => {
-    const options = ['--files', '--keeper', keeper, '--on', 'desk']
-    const reporter = keeper === 'nas' ? nas : desk
-    // The report cannot come before the submission.
-    const old = await endWhileLaptopSleeps(options, () => sleeps(reporter))
-
-    const next = await typed(laptop, 'submit', ...options, '--after', old, '--', 'true')
-
-    reporter.signal('SIGCONT')
-    expect(next.err).toContain(`tidy up after \`populi wait ${old}\``)
-    await untilConnected(mesh.nodes)
-    await typed(laptop, 'wait', next.out.trim())
-  },
-)
-
 it('3 real nodes: a step is cancelled with the step before it, if neither has reached the keeper', async () => {
   for (const node of [nas, desk]) await node.end('SIGTERM')
   for (const name of ['nas', 'desk']) await untilAllSee([laptop], name, { status: 'left' })
@@ -651,7 +588,7 @@ it('3 real nodes: a step is cancelled with the step before it, if neither has re
 })
 
 it.each(['was given up', 'is in --after'])(
-  '3 real nodes: offline, a task says that it gets the results of one that %s',
+  '3 real nodes: a task that is submitted offline gets the results of one that %s',
   async (how) => {
     const old = await submit(['--files', '--on', 'desk', '--keeper', 'nas'], `${until('go')}; echo old > out`)
     const openLid = sleeps(laptop)
@@ -665,8 +602,7 @@ it.each(['was given up', 'is in --after'])(
     const next = await typed(laptop, 'submit', '--files', '--on', 'desk', ...after, '--', 'cat', 'out')
     for (const node of [nas, desk]) await node.up()
 
-    expect(next.err).toContain(`task ${old} from this folder is out of reach`)
-    await typed(laptop, 'wait', next.out.trim())
+    expect(await typed(laptop, 'logs', '-f', next.out.trim())).toMatchObject({ out: 'old\n' })
   },
 )
 
@@ -722,7 +658,7 @@ it('3 real nodes: the wait for the last step names the conflicts of the step bef
   )
 })
 
-it('3 real nodes: the files of a sweep that was cancelled offline are named at the next submission', async () => {
+it('3 real nodes: the files of a sweep that was cancelled offline reach the next submission', async () => {
   const script = `touch made$POPULI_ARRAY_INDEX; echo >> "$0/starts"; [ $POPULI_ARRAY_INDEX = 1 ] || { ${until('never')}; }`
   const sweep = await submit(['--files', '--on', 'desk', '--keeper', 'nas', '--array', '1-2%1'], script)
   await untilStarts(2)
@@ -736,10 +672,9 @@ it('3 real nodes: the files of a sweep that was cancelled offline are named at t
   await desk.up()
   await untilTask(laptop, sweep, { state: 'cancelled' })
 
-  const next = await typed(laptop, 'submit', '--files', '--', 'true')
+  const next = await typed(laptop, 'submit', '--files', '--', 'cat', 'made1')
 
-  expect(next.err).toContain(`the results of task ${sweep} arrive late`)
-  await typed(laptop, 'wait', next.out.trim())
+  expect((await typed(laptop, 'wait', next.out.trim())).code).toBe(0)
 })
 
 it.each(['nas', 'here'])(
@@ -823,15 +758,7 @@ it.each(['nas', 'here'])(
     const again = await typed(laptop, 'retry', server)
 
     await expect.poll(starts).toEqual(['mine', 'x', 'x'])
-
-    const old = project
-    project = `${old}-renamed`
-    await rename(old, project)
     await typed(laptop, 'cancel', again.out.trim())
-    const moved = await typed(laptop, 'submit', ...options, '--', 'sleep', '600')
-    await typed(laptop, 'cancel', moved.out.trim())
-    await rename(project, old)
-    expect(moved.err).toContain(`move the folder back to ${old}`)
   },
 )
 

@@ -86,12 +86,12 @@ describe('2 nodes: nothing is lost', () => {
     expect(await user.out(`id=$(populi retry ${id}); populi wait -q $id; populi logs $id`)).toBe('2')
   })
 
-  it('R5: a shorter result does not vanish behind a file that the command has not seen', async () => {
+  it('R5: a result takes the name of an ignored file, which stays beside it', async () => {
     const { out, err } = await user.does(
-      `echo score.txt >.gitignore; printf 0.95 >score.txt; R sh -c 'printf 0.9 >score.txt'; cat score.txt; echo; cat score.from-*`,
+      `echo score.txt >.gitignore; printf 0.95 >score.txt; R sh -c 'printf 0.9 >score.txt'; cat score.txt; echo; cat score.from-before-*`,
     )
-    expect(out).toBe('0.95\n0.9')
-    expect(err).toContain('score.txt exists here and the command has not seen it')
+    expect(out).toBe('0.9\n0.95')
+    expect(err).toMatch(/were not uploaded; those are now score\.from-before-\d+\.txt$/m)
   })
 
   it('R6: what a command saves after Ctrl-C comes home', async () => {

@@ -36,7 +36,7 @@ export const FILES_LIMITS = {
   keptPathsMax: 256,
   /** Length of the path of a result within its folder. Deeper ones stay in the copy and are named, because Linux opens no path above 4096 bytes. */
   resultPathBytesMax: 3000,
-  /** Conflicts, and paths that were not downloaded, that the record of one task names. The others are only counted. */
+  /** Paths that the record of one task names for each outcome, such as conflicts. `populi files ID` lists all. */
   namedPathsMax: 100,
   /** Files that are examined to tell whether a command has written into a folder that stays on the worker. */
   keptFolderProbesMax: 300,
@@ -74,7 +74,7 @@ export const FILES_LIMITS = {
   reusedRecordsKeptMs: 14 * 24 * 3_600_000,
   /** Free space that a download leaves on a disk of more than 20 GiB. Results that would take it wait at their worker. */
   downloadReserveBytesMax: 1024 * MiB,
-  /** Files that a command has saved after Ctrl-C, and the data of a cancelled server, are downloaded at once up to this size. Larger results wait for `populi files --get`. */
+  /** Files that a command has saved after Ctrl-C, and the data of a cancelled server, are downloaded at once up to this size. Larger results wait for `populi files --get`. So much of the smallest files comes from results that are too large or do not fit. */
   interruptedResultsBytesMax: 256 * MiB,
   /** Time for each call of git. After it, the folder is uploaded without git's view of it. */
   gitCallMsMax: 30_000,

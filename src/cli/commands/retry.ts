@@ -29,7 +29,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
       group: 'tasks',
       summary: 'submit a task again, or the failed members of an array',
       description:
-        'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. The results of the tasks that the old one came after still replace newer files. Secrets are read again from this shell, their env file or the store.',
+        'Prints the id of a new task with the same command and options, except --deadline. It waits only for those tasks in --after that were retried too. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. The results of the tasks that the old one came after still replace newer files. Secrets are read again from this shell, their env file or the store.',
       examples: ['populi retry 4711', 'populi retry --failed 4711'],
       run: async (options, [id = '']) => {
         const { failed: onlyFailed = false, force } = options
@@ -57,8 +57,10 @@ export function addRetryCommand(cli: Cli, program: Command): void {
           ...formatUploadWarnings(sent ?? {}, undefined),
           old && unfetchedText(old, again, onlyFailed, cli.io.now()),
           old && unreachableFilesText(old),
-          old?.reason === 'dependency_failed'
-            ? `warning: the new task does not wait for the tasks in --after, or for their retries; to wait, cancel it and submit its command with --after`
+          again.afterRetries &&
+            `the new task comes after task ${again.afterRetries.join(', ')}, the retry of its --after`,
+          old?.reason === 'dependency_failed' && again.afterRetries === undefined
+            ? 'warning: the new task does not wait for the tasks in --after; to wait, cancel it, retry those, and then retry it again'
             : undefined,
           retryText(again),
         ]

@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
-import type { TaskId } from '../../base/index.ts'
+import { listTasksOfRanges, type TaskId } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { mentionEarlierResults, RECENT_HOURS } from '../earlier-results.ts'
-import { exitCodeOfDamage, exitCodeOfTask } from '../exit-code.ts'
+import { exitCodeOfDamage, exitCodeOfTask, hasResultsElsewhere } from '../exit-code.ts'
 import { conflictRemarks, formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
 import { formatTruncatedList } from '../render/index.ts'
 import {
@@ -103,12 +103,10 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: b
         await progress.clear()
         if (error !== '') await cli.say(error)
         if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
-        // The node names late results only once, so `--quiet` must not hide them.
-        const warnings = cli.json ? [] : (task.folder?.warnings ?? []).map(printable)
-        const { home } = task.folder ?? {}
-        const remarks =
-          quiet || cli.json
-            ? [...(cli.json || home === undefined ? [] : conflictRemarks(home)), ...warnings]
+        const remarks = cli.json
+          ? []
+          : quiet
+            ? listWarnings(task)
             : [...listRemarks(task), ...(await listEarlierRemarks(cli, task, found))]
         for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
         await warnAboutRepeatedStarts(cli, task)
@@ -128,13 +126,16 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: b
 
 /** A user who waits only for the last step of a pipeline would not learn what has happened to the files of earlier steps. */
 async function listEarlierRemarks(cli: Cli, last: TaskView, told: readonly TaskId[]): Promise<string[]> {
-  const ids = (last.folder?.after ?? []).map(([id]) => `${id}` as TaskId).filter((id) => !told.includes(id))
+  const ids = listTasksOfRanges(last.folder?.after).filter((id) => !told.includes(id))
   const steps = await Promise.all(ids.map((id) => cli.client.task(id).catch(() => undefined)))
   return steps.flatMap((step) => {
     if (step === undefined || step.partOf !== undefined) return []
     const { warnings = [], home } = step.folder ?? {}
-    const { beside = [], deduplicated, setAside, atUnixMs = 0 } = home ?? {}
-    const once = home && (deduplicated ?? setAside) ? conflictRemarks({ ...home, beside: [] }) : []
+    const { beside = [], deduplicated, setAside, displaced, atUnixMs = 0 } = home ?? {}
+    const once =
+      home && (deduplicated ?? setAside ?? displaced)
+        ? conflictRemarks({ ...home, beside: [], moreBeside: undefined }, step.taskId)
+        : []
     const conflict =
       beside.length === 0 || atUnixMs < last.createdUnixMs
         ? []
@@ -143,6 +144,13 @@ async function listEarlierRemarks(cli: Cli, last: TaskView, told: readonly TaskI
       .flat()
       .map((remark) => `about the earlier task ${step.taskId}: ${remark}`)
   })
+}
+
+function listWarnings(task: TaskView): readonly string[] {
+  if (hasResultsElsewhere(task))
+    return [...(task.error ? [printable(task.error)] : []), ...formatDownloadRemarks(task)]
+  const { home, warnings = [] } = task.folder ?? {}
+  return [...(home ? conflictRemarks(home, task.taskId) : []), ...warnings.map(printable)]
 }
 
 function listRemarks(task: TaskView): readonly string[] {

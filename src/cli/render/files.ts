@@ -1,7 +1,16 @@
 /** Describes the uploads and downloads of commands. */
 
 import { relative } from 'node:path'
-import { formatSize, LIMITS, MINUTE_MS, quoteForShell, SIZE_UNITS } from '../../base/index.ts'
+import {
+  type Conflict,
+  formatSize,
+  LIMITS,
+  MINUTE_MS,
+  type Outcome,
+  quoteForShell,
+  type Receipt,
+  SIZE_UNITS,
+} from '../../base/index.ts'
 import type {
   DownloadStateView,
   ExcludedPathView,
@@ -195,62 +204,60 @@ export function formatPathsKeptOnWorker(
   return `${formatTruncatedList(paths)} ${paths.length === 1 ? 'stays' : 'stay'} on ${node} for the next command; \`populi cp ${taskId}:PATH .\` fetches from there`
 }
 
-export function conflictRemarks({
-  beside,
-  moreBeside,
-  refused = [],
-  merged = [],
-  deduplicated = [],
-  recreated = [],
-  setAside = [],
-  stale = [],
-  isFolderReplaced,
-}: DownloadStateView): string[] {
-  const collisions = beside.filter(({ isCollision, because }) => isCollision && because !== 'steers')
-  const damaged = beside.filter(({ because }) => because === 'damaged')
-  const remarks = beside
-    .filter((one) => !collisions.includes(one) && !damaged.includes(one))
-    .map(
-      ({ path, as, because = '' }) =>
-        `${printable(path)} ${Object.hasOwn(BESIDE, because) ? BESIDE[because] : 'was changed here as well'}, so the result lies beside it: ${printable(as)}`,
-    )
-  if (damaged.length > 0)
-    remarks.unshift(
-      `these results were missing, cut short or filled with NUL bytes, as after a power cut, and have replaced no file here: ${formatTruncatedList(damaged.map(({ as }) => as))}; \`populi cp TASK:PATH FOLDER/\` fetches what the worker still has, and \`populi retry\` makes them again`,
-    )
-  if (collisions.length > 0)
-    remarks.push(
-      `several commands have written ${formatTruncatedList([...new Set(collisions.map(({ path }) => path))])} in copies of their own, so the other versions lie beside: ${formatTruncatedList(collisions.map(({ as }) => as))}; with \`--shared-folder\`, the members of an array on one machine use one copy, and \`--after\` lets one task wait for another`,
-    )
-  if (merged.length > 0)
-    remarks.push(`lines that were appended at the same time are merged in ${formatTruncatedList(merged)}`)
-  if (isFolderReplaced)
-    remarks.push(
+/** The text for each list of a receipt. Those about deletions depend on the task, and `resultRemarks` has them. */
+const OUTCOME_TEXTS: Readonly<Record<Exclude<Outcome, 'stayed' | 'removed'>, (paths: string) => string>> = {
+  merged: (paths) => `lines that were appended at the same time are merged in ${paths}`,
+  deduplicated: (paths) =>
+    `lines or other changes of the command were made here or by another command as well, and are kept only once in ${paths}; if each must count, use one file per command, \`--after\`, or \`--shared-folder\` with \`--on\``,
+  recreated: (paths) =>
+    `the command changed files that were deleted or moved here meanwhile, so they are back: ${paths}`,
+  setAside: (paths) =>
+    `the task was restarted, and these results replace files that you had fetched from another attempt; those are saved as ${paths}`,
+  displaced: (paths) =>
+    `results have taken the names of files that were not uploaded; those are now ${paths}`,
+  stale: (paths) =>
+    `a program here has ${paths} open or mounted, and sees the result only if it opens that again, as \`tail -F\` does`,
+  refused: (paths) =>
+    `not downloaded, because no other machine may write into a repository or a data directory: ${paths}`,
+}
+
+function describeConflict({ path, as, because = '', isDeferred }: Conflict): string {
+  const cause = Object.hasOwn(BESIDE, because) ? BESIDE[because] : 'was changed here as well'
+  return isDeferred
+    ? `${printable(path)} is open in a program here, so the result waits beside it as ${printable(as)}; later commands go on from it, and it gets the name when the program has closed the file`
+    : `${printable(path)} ${cause}, so the result lies beside it: ${printable(as)}`
+}
+
+/** @param listsAll names every conflict, instead of a few and the command for all. */
+export function conflictRemarks(receipt: Receipt, taskId: string, listsAll = false): string[] {
+  const {
+    damaged = [],
+    collisions = [],
+    others = [],
+  } = Object.groupBy(receipt.beside, ({ because, isCollision }) => {
+    if (because === 'damaged') return 'damaged'
+    return isCollision && because !== 'steers' ? 'collisions' : 'others'
+  })
+  const list = (paths: readonly string[]): string =>
+    listsAll ? paths.map(printable).join(', ') : formatTruncatedList(paths)
+  const named = listsAll ? others : others.slice(0, NAMED_MAX)
+  const more = others.length - named.length + (receipt.moreBeside ?? 0)
+  const isCut = more > 0 || (!listsAll && collisions.length > NAMED_MAX)
+  return [
+    damaged.length > 0 &&
+      `these results were missing, cut short or filled with NUL bytes, as after a power cut, and have replaced no file here: ${list(damaged.map(({ as }) => as))}; \`populi cp ${taskId}:PATH FOLDER/\` fetches what the worker still has, and \`populi retry\` makes them again`,
+    ...named.map(describeConflict),
+    collisions.length > 0 &&
+      `several commands have written ${formatTruncatedList([...new Set(collisions.map(({ path }) => path))])} in copies of their own, so the other versions lie beside: ${list(collisions.map(({ as }) => as))}; with \`--shared-folder\`, the members of an array on one machine use one copy, and \`--after\` lets one task wait for another`,
+    isCut &&
+      `${receipt.beside.length + (receipt.moreBeside ?? 0)} results in all lie beside your files${listsAll ? '' : `; \`populi files ${taskId}\` lists them`}`,
+    receipt.isFolderReplaced &&
       'the folder was replaced after the submission, and the results are in the new one at that path',
-    )
-  if (deduplicated.length > 0)
-    remarks.push(
-      `lines or other changes of the command were made here or by another command as well, and are kept only once in ${formatTruncatedList(deduplicated)}; if each must count, use one file per command, \`--after\`, or \`--shared-folder\` with \`--on\``,
-    )
-  if (recreated.length > 0)
-    remarks.push(
-      `the command changed files that were deleted or moved here meanwhile, so they are back: ${formatTruncatedList(recreated)}`,
-    )
-  if (setAside.length > 0)
-    remarks.push(
-      `the task was restarted, and these results replace files that you had fetched from another attempt; those are saved as ${formatTruncatedList(setAside)}`,
-    )
-  if (stale.length > 0)
-    remarks.push(
-      `a program here has ${formatTruncatedList(stale)} open or mounted, and sees the result only if it opens that again, as \`tail -F\` does`,
-    )
-  if (moreBeside !== undefined)
-    remarks.push(`${moreBeside} more results lie beside files of yours, with \`.from-\` in their names`)
-  if (refused.length > 0)
-    remarks.push(
-      `not downloaded, because no other machine may write into a repository or a data directory: ${formatTruncatedList(refused)}`,
-    )
-  return remarks
+    ...Object.entries(OUTCOME_TEXTS).map(([outcome, text]) => {
+      const paths = receipt[outcome as Outcome] ?? []
+      return paths.length > 0 && text(list(paths))
+    }),
+  ].filter((remark) => typeof remark === 'string')
 }
 
 /** A checkpoint that the cancel of a task has left on its worker. */
@@ -261,7 +268,7 @@ export function findRecentCheckpoint({ folder }: TaskView): string | undefined {
 }
 
 /** Remarks on the files of a finished task, such as conflicts and pending downloads, one sentence each. */
-export function formatDownloadRemarks(task: TaskView): readonly string[] {
+export function formatDownloadRemarks(task: TaskView, listsAll = false): readonly string[] {
   const { taskId, node = 'the worker', folder } = task
   const { home, checkpoint, stays = [], unfetched } = folder ?? {}
   const lost = Object.entries(LOST).flatMap(([cause, text]) => {
@@ -300,14 +307,25 @@ export function formatDownloadRemarks(task: TaskView): readonly string[] {
   if (checkpoint?.home !== undefined && home?.state !== 'home')
     remarks.push(
       `its checkpoints came home: ${formatTruncatedList(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them${first}`,
-      ...conflictRemarks(checkpoint.home),
+      ...conflictRemarks(checkpoint.home, taskId, listsAll),
     )
   if (recent !== undefined)
     remarks.push(
       `its newest checkpoint ${recent} is from the last seconds and may be incomplete, so only \`populi files ${taskId} --get\` brings it`,
     )
-  return home === undefined ? remarks : [...conflictRemarks(home), ...remarks, ...resultRemarks(task, home)]
+  if (home?.small?.files)
+    remarks.push(
+      `only its small files came home: ${formatTruncatedList(home.small.names, home.small.files)}`,
+      ...conflictRemarks(home.small, taskId, listsAll),
+    )
+  return home === undefined
+    ? remarks
+    : [...conflictRemarks(home, taskId, listsAll), ...remarks, ...resultRemarks(task, home)]
 }
+
+/** How long a worker keeps the results of an ended task. */
+const keptMsOf = ({ state }: TaskView): number =>
+  state === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
 
 function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   const { taskId, endedUnixMs } = task
@@ -318,7 +336,7 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   const removed = state === 'home' ? (home.removed ?? []).filter((path) => !stayed.includes(path)) : []
   if (removed.length > 0) {
     const named =
-      home.removed?.length === LIMITS.placedNamesMax
+      home.removed?.length === LIMITS.namedPathsMax
         ? `${formatTruncatedList(removed, 0)} and many more`
         : formatTruncatedList(removed)
     remarks.push(
@@ -344,7 +362,7 @@ function resultRemarks(task: TaskView, home: DownloadStateView): string[] {
   const hasOnlyCheckpoints = files === checkpoints?.files && home.bytes === checkpoints.bytes
   if (state === 'kept' && !hasOnlyCheckpoints)
     remarks.push(
-      `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + LIMITS.cancelledResultsKeptMs)}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,
+      `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + keptMsOf(task))}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,
       ...(endedUnixMs === undefined ? [] : [LEFT_FILES_WARNING]),
     )
   if (state === 'waiting') {
@@ -372,14 +390,13 @@ export function hasArrivingResults(task: TaskView, nowUnixMs: number): boolean {
 
 /** The results of an ended task that another machine still keeps for `populi files --get`. */
 export function findWaitingResults(task: TaskView, nowUnixMs: number): (Size & { node: string }) | undefined {
-  const { folder, partOf, state, endedUnixMs, source } = task
+  const { folder, partOf, endedUnixMs, source } = task
   if (folder === undefined || endedUnixMs === undefined || partOf !== undefined || source === 'history')
     return undefined
   const { home, unfetched, isCopy } = folder
   const waiting = home?.state === 'home' ? undefined : home
   const isAtKeeper = isCopy === true && waiting !== undefined && waiting.names.length > 0
-  const atWorkerMs = state === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
-  if (nowUnixMs - endedUnixMs > (isAtKeeper ? LIMITS.gatheredResultsKeptMs : atWorkerMs)) return undefined
+  if (nowUnixMs - endedUnixMs > (isAtKeeper ? LIMITS.gatheredResultsKeptMs : keptMsOf(task))) return undefined
   return (
     unfetched ?? (waiting && { ...waiting, node: (isAtKeeper ? task.submitter : task.node) ?? 'its worker' })
   )

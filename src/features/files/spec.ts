@@ -1,7 +1,7 @@
 /** The control calls of `populi cp` and `populi files`. */
 
 import { z } from 'zod'
-import { LIMITS } from '../../base/index.ts'
+import { LIMITS, receiptSchema } from '../../base/index.ts'
 import {
   absent,
   count,
@@ -165,6 +165,15 @@ export const FILES_CALLS = {
     output: z.object({ ...size, beside: list(text), missing: list(text) }),
     isSlow: true,
     audit: ({ task, to }) => ({ action: 'files.copy', subject: `results of ${task} to ${to}` }),
+  }),
+  /** What has happened to each result of a task that this machine has downloaded. The lists of a task's view are cut. */
+  receipt: defineCall({
+    route: 'POST /v1/results/receipt',
+    roles: ADMIN,
+    input: z.object({ task: taskIdField }),
+    output: receiptSchema,
+    isSlow: true,
+    audit: NO_AUDIT,
   }),
   /** Downloads or deletes the results of a task that wait at its worker. */
   results: defineCall({

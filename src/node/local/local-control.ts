@@ -14,7 +14,6 @@ import {
 } from '../../base/index.ts'
 import { findMatchingName } from '../../base/values/index.ts'
 import type { GuardianClient } from '../../exec/index.ts'
-import { withLateResultsWarning } from '../../task/index.ts'
 import {
   disableSettingAfterError,
   type FullNodeConfig,
@@ -61,7 +60,7 @@ import { buildExplanationView, describeTaskState } from '../submitter/explaining
 import { buildGroupTaskFields, validateGroupRequest } from '../submitter/group-request.ts'
 import { buildBatchTaskFields, checkRestartRequest } from '../submitter/new-task.ts'
 import { checkRequestedNode, resolveFallbackPolicy } from '../submitter/placing.ts'
-import { buildRetryRequest } from '../submitter/repeated-task.ts'
+import { buildRetryRequest, findRetriedDependencies } from '../submitter/repeated-task.ts'
 import { steerTask } from '../submitter/steering.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { describeSubmitterDependence, waitForTaskStart } from '../submitter/task-dependence.ts'
@@ -358,9 +357,7 @@ export class CoreControlHandlers implements CoreHandlers {
       signal.addEventListener('abort', stop, { once: true })
     })
     await Promise.race([submission.home(), aborted])
-    const late = submission.task.record.folder?.isLate ? [id] : []
-    submission.markResultsSeen()
-    return withLateResultsWarning(buildTaskView(submission.task.record), late)
+    return buildTaskView(submission.task.record)
   }
 
   async logs(
@@ -504,7 +501,6 @@ export class CoreControlHandlers implements CoreHandlers {
     })
     const stopWatching = this.readers.watchReader(submission, signal)
     await submission.done
-    if (!signal.aborted) submission.markResultsSeen()
     stopWatching()
   }
 
@@ -533,17 +529,23 @@ export class CoreControlHandlers implements CoreHandlers {
     await submission.accepted
     await submitter.memberOutput.read(submission, { follow: true }, pass, signal)
     await submission.done
-    if (!signal.aborted) submission.markResultsSeen()
     stopWatching()
     await report({ type: 'result', task: buildTaskView(submission.task.record) })
   }
 
   readonly stop = (): void => this.init.stop()
 
-  async submit(request: RunRequest): Promise<TaskView> {
-    const handed = await this.init.node.hooks.one('handOver')?.(request)
-    if (typeof handed === 'object') return handed
-    return { ...(await this.submitHere(request)), ...(handed && { noKeeper: handed }) }
+  async submit(asked: RunRequest): Promise<TaskView> {
+    const { hooks, submitter } = this.init.node
+    const tasks = asked.retryOf ? [...submitter.records(), ...(hooks.one('handedTasks')?.() ?? [])] : []
+    const after = findRetriedDependencies(asked, tasks)
+    const request = after.length === 0 ? asked : { ...asked, after }
+    const handed = await hooks.one('handOver')?.(request)
+    const task =
+      typeof handed === 'object'
+        ? handed
+        : { ...(await this.submitHere(request)), ...(handed && { noKeeper: handed }) }
+    return after.length === 0 ? task : { ...task, afterRetries: after.map(({ taskId }) => taskId) }
   }
 
   async submitHere(request: RunRequest): Promise<TaskView> {
@@ -578,7 +580,8 @@ export class CoreControlHandlers implements CoreHandlers {
     const repeated = buildRetryRequest(task.record, request)
     await resultDownload.getServerFiles()
     await resultDownload.checkpoints(true)
-    if (resumesWithLeftFiles(buildTaskView(task.record))) await resultDownload.try(true)
+    if (await resumesWithLeftFiles(buildTaskView(task.record), resultDownload.listCheckpoints))
+      await resultDownload.try(true)
     return this.submit(repeated)
   }
 

@@ -7,7 +7,7 @@ import { createTaskArrayState, runsInSessionOrder, type TaskSpec } from '../../t
 import type { RunRequest } from '../control/views/task-view.ts'
 import { SMALL_MESH_ARRAY_CONCURRENCY } from './placing.ts'
 
-type Batch = Pick<TaskRecord, 'retries' | 'after' | 'array'>
+type Batch = Pick<TaskRecord, 'retries' | 'after' | 'submittedAfter' | 'retryOf' | 'array'>
 
 export interface NewTask extends TaskSpec {
   /** A fixed task id and idempotency key, for a task that must be identical whichever node submits it. Random if omitted. */
@@ -16,11 +16,13 @@ export interface NewTask extends TaskSpec {
 
 /** @throws CodedError `input.invalid` */
 export function buildBatchTaskFields(request: RunRequest): Batch {
-  const { retries = 0, after } = request
+  const { retries = 0, after, submittedAfter = after, retryOf } = request
   const array = arrayOf(request)
   return {
     ...(retries === 0 ? {} : { retries: { max: retries, failedOn: [] } }),
     ...(after && { after }),
+    ...(submittedAfter && { submittedAfter }),
+    ...(retryOf && { retryOf }),
     ...(array && { array }),
   }
 }

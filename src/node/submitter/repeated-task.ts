@@ -2,7 +2,7 @@
 import { CodedError, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields } from '../../base/index.ts'
 import { collapseToRanges, expandRanges } from '../../base/values/index.ts'
 import { type Command, commandOf, listIncompleteIndices, type TaskRecord } from '../../task/index.ts'
-import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
+import type { RetryRequest, RunRequest, TaskView } from '../control/views/task-view.ts'
 
 /**
  * Builds a request that repeats a finished task. Omits the deadline and dependencies, since a past deadline or failed dependency would
@@ -41,7 +41,9 @@ export function buildRetryRequest(
     ...(record.typedOn && { typedOn: record.typedOn }),
     ...(files?.owner && { copyOf: { owner: files.owner, workspace: files.workspace } }),
     retries: retries?.max,
-    folderSeen: folder && { after: folder.after, retried: taskId },
+    folderSeen: folder && { after: folder.after },
+    retryOf: taskId,
+    submittedAfter: record.submittedAfter,
     array: array && {
       indices: collapseToRanges(onlyFailed ? listIncompleteIndices(array) : expandRanges(array.indices)),
       atOnce: array.atOnce,
@@ -62,6 +64,24 @@ export function buildRetryRequest(
       checkpoint,
     },
   }
+}
+
+/** The newest retries of the tasks in `--after`. One that has failed too is left out, because it would end the new task at once. */
+export function findRetriedDependencies(
+  { submittedAfter = [] }: RunRequest,
+  tasks: readonly Pick<TaskView, 'taskId' | 'retryOf' | 'state' | 'createdUnixMs'>[],
+): NonNullable<RunRequest['after']> {
+  const oldestFirst = tasks
+    .filter(({ retryOf }) => retryOf)
+    .sort((one, other) => one.createdUnixMs - other.createdUnixMs)
+  return submittedAfter.flatMap(({ taskId, anyEnd }) => {
+    const family = new Set([taskId])
+    const newest = oldestFirst
+      .filter((one) => family.has(one.retryOf ?? taskId) && family.add(one.taskId))
+      .at(-1)
+    const hasFailed = newest?.state === 'failed' || newest?.state === 'cancelled'
+    return newest === undefined || (hasFailed && !anyEnd) ? [] : { taskId: newest.taskId, anyEnd }
+  })
 }
 
 function blockerOf(

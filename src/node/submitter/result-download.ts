@@ -3,7 +3,14 @@
  * worker is unreachable, it is retried periodically, and at once when a user waits for the task. Files of earlier attempts are downloaded
  * only on request.
  */
-import { CodedError, LIMITS, restartsAlways, toCodedError } from '../../base/index.ts'
+import {
+  CodedError,
+  EMPTY_RECEIPT,
+  LIMITS,
+  type Receipt,
+  restartsAlways,
+  toCodedError,
+} from '../../base/index.ts'
 import {
   type DownloadState,
   type EarlierAttempt,
@@ -105,6 +112,9 @@ export class ResultDownload {
       })
     return this.placingCheckpoints
   }
+
+  readonly listCheckpoints = (folder: string, taskId: string): Promise<readonly string[]> =>
+    this.init.context.resultDownloads().listCheckpoints(folder, taskId)
 
   /** Downloads the result files; resolves on success or failure. @param isAsked also download files that stay on the worker unless a user asks. */
   try(isAsked = false): Promise<void> {
@@ -251,14 +261,22 @@ export class ResultDownload {
     if (record().outcome?.files === undefined && !hasUncountedFiles(record())) return
     const { files: count = 0, bytes = 0 } = record().outcome?.files ?? {}
     const state = chooseStateWithoutDownload(record(), isAsked)
-    if (state !== undefined) return told(buildDownloadState({ state, files: count, bytes }))
+    const isTooLarge =
+      state === 'kept' && record().outcome?.files !== undefined && record().outcome?.cause !== 'cancelled'
+    if (state !== undefined && !isTooLarge) return told(buildDownloadState({ state, files: count, bytes }))
+    const left = (small = record().folder?.home?.small) => ({ files: count, bytes, ...(small && { small }) })
+    const bringSmall = (): Promise<Receipt> =>
+      this.enqueue(() => context.resultDownloads().bringSmall(record(), report))
     try {
       await this.placingCheckpoints?.catch(() => undefined)
-      told(await this.enqueue(() => context.resultDownloads().bringHome(record(), report)))
+      if (isTooLarge) told(buildDownloadState({ state: 'kept', ...left(await bringSmall()) }))
+      else told(await this.enqueue(() => context.resultDownloads().bringHome(record(), report)))
     } catch (thrown) {
       const error = toCodedError(thrown)
+      const mayFitSome = error.code === 'files.no_room_here' && !isTooLarge && left().small === undefined
+      const small = mayFitSome ? await bringSmall().catch(() => undefined) : undefined
       if (context.isStopped()) return
-      told(buildDownloadState({ state: 'waiting', files: count, bytes, error: shapeOf(error) }))
+      told(buildDownloadState({ state: 'waiting', ...left(small), error: shapeOf(error) }))
       context.resultDownloads().later(() => {
         if (this.isExpected && !context.isStopped()) void this.try(isAsked)
       })
@@ -291,10 +309,6 @@ function shapeOf(error: CodedError): NonNullable<DownloadState['error']> {
 }
 
 const buildDownloadState = (known: Partial<DownloadState> & Pick<DownloadState, 'state'>): DownloadState => ({
-  files: 0,
-  bytes: 0,
-  names: [],
-  beside: [],
-  stayed: [],
+  ...EMPTY_RECEIPT,
   ...known,
 })

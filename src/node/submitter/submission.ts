@@ -26,7 +26,6 @@ import {
   copyAttemptIdFields,
   type DownloadState,
   encodeTaskRows,
-  hasLateResults,
   hasSecrets,
   hasTerminal,
   isFinal,
@@ -186,22 +185,10 @@ export class Submission {
     if (warnings.length > known.length) this.handle({ type: 'folder-updated', change: { warnings } })
   }
 
-  /** Call this when a command has told the user about the results in the folder. */
-  markResultsSeen(): void {
-    this.setLate(undefined)
-  }
-
-  private setLate(isLate: true | undefined): void {
-    if (this.task.record.folder?.isLate !== isLate)
-      this.handle({ type: 'folder-updated', change: { isLate } })
-  }
-
   /** Records a result download. Also updates the parent array for late downloads and earlier attempts, which `member-ended` does not report. */
   private recordHome(home: DownloadState, attempt: number | undefined): void {
     const { partOf, folder, taskId, attempt: newest, earlier } = this.task.record
     const whole = partOf && this.context.find(partOf)
-    const told = whole || this
-    if (home.state === 'home' && home.files > 0 && hasLateResults(this.task.record)) told.setLate(true)
     const { array, folder: all } = whole?.task.record ?? {}
     const node = (earlier?.find(({ number }) => number === attempt) ?? newest)?.nodeId
     if (

@@ -2,9 +2,11 @@ import {
   type BootMs,
   type Clock,
   type CodedError,
+  EMPTY_RECEIPT,
   type Logger,
   type PeerId,
   present,
+  type Receipt,
   type TaskId,
 } from '../../base/index.ts'
 import type {
@@ -57,6 +59,10 @@ export interface ResultDownloadService {
   ): Promise<DownloadState | undefined>
   /** Puts the checkpoints of a task that has ended into its folder. @returns `undefined` when there are none. @throws CodedError */
   bringCheckpoints(record: TaskRecord): Promise<DownloadState | undefined>
+  /** Downloads the small files of results that stay on their worker. @throws CodedError */
+  bringSmall(record: TaskRecord, report: (progress: FilesProgress) => void): Promise<Receipt>
+  /** The checkpoints of a task that were put into its folder. */
+  listCheckpoints(folder: string, taskId: string): Promise<readonly string[]>
   /** Rescans the folder of a task that is not running, so that its current content is uploaded. @throws CodedError */
   rescan(record: TaskRecord): Promise<FolderGitState>
   /** Called when the task has ended, so that the snapshot of its folder can be released. */
@@ -147,6 +153,8 @@ export function maySendTaskMessage(
 export const NO_RESULT_DOWNLOADS: ResultDownloadService = {
   bringHome: async () => present<never>(undefined, 'the feature files'),
   bringSoFar: async () => undefined,
+  bringSmall: () => Promise.resolve(EMPTY_RECEIPT),
+  listCheckpoints: () => Promise.resolve([]),
   bringCheckpoints: async () => undefined,
   ended: () => undefined,
   drop: async () => undefined,

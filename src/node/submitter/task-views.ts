@@ -30,6 +30,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
     ...(record.name === undefined ? {} : { name: record.name }),
     ...(partOf && { partOf }),
     ...(typedOn && { typedOn }),
+    ...(record.retryOf && { retryOf: record.retryOf }),
     ...(array && { array: countArrayMembersByState(array) }),
     ...(record.schedule && { schedule: record.schedule.name }),
     ...(record.model && { model: record.model }),

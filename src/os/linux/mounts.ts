@@ -44,11 +44,3 @@ export function listBoundPaths(folder: string): Set<string> {
       .map(({ source }) => source.slice(prefix.length)),
   )
 }
-
-/** The mount points below `folder`, relative to it. Empty on other systems than Linux. */
-export function listMountPoints(folder: string): Set<string> {
-  const real = withSlash(realpathSync(folder))
-  return new Set(
-    readMounts('self').flatMap(({ point }) => (point.startsWith(real) ? point.slice(real.length) : [])),
-  )
-}

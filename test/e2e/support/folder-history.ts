@@ -1,8 +1,8 @@
-/** One random history of a folder on real nodes. Each command reports what it sees, and then waits until the history lets it end. */
+/** One random history of a folder on real nodes. Each command reports what it sees, and then does what the history tells it. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { expect, vi } from 'vitest'
 import type { DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 import { Random } from '../../../src/base/index.ts'
@@ -11,8 +11,9 @@ import { type Files, FolderModel, type Submitted } from './folder-model.ts'
 import type { TestMesh } from './mesh.ts'
 
 const SCRIPT = `at="$0/$POPULI_TASK_ID"; rm -f "$at.end"; mkfifo "$at.end"; echo "$1" > "started-$POPULI_TASK_ID"
-grep -r '' . --exclude="started-$POPULI_TASK_ID" > "$at.new"; mv "$at.new" "$at.saw"
-read rest < "$at.end"; rm "started-$POPULI_TASK_ID"; eval "$rest"`
+grep -ar '' . --exclude="started-$POPULI_TASK_ID" > "$at.new"; mv "$at.new" "$at.saw"
+while :; do read -r rest < "$at.end"; eval "$rest"; done`
+const DATABASE = 'SQLite format 3\0'
 /** Many histories share the 64 tasks that a worker takes. */
 const UNFINISHED_MAX = 3
 
@@ -22,9 +23,29 @@ interface Task {
   readonly after: readonly Task[]
   readonly worker: string
   readonly atOnce: number
+  readonly isShared: boolean
   /** The ids of the commands that have yet to start. */
   waiting: string[]
   running: Map<string, Files>
+  isHeld?: boolean
+}
+
+/** A shell command, and the file that it leaves. */
+type Effect = readonly [command: string, path: string, text: string]
+
+const write = (path: string, line: string): Effect => [
+  `mkdir -p ${dirname(path)}; echo ${line} > ${path}`,
+  path,
+  `${line}\n`,
+]
+const filesOf = (effects: readonly Effect[]): Files => Object.fromEntries(effects.map(([, ...file]) => file))
+const commandOf = (effects: readonly Effect[]): string =>
+  [...effects.map(([command]) => command), ':'].join('; ')
+
+/** The new row comes first, so that no version is the beginning of another. */
+function addToDatabase(id: string, saw: Files): Effect {
+  const rows = ` ${id}${saw['db']?.slice(DATABASE.length, -1) ?? ''}`
+  return [`printf 'SQLite format 3\\000${rows}\\n' > db`, 'db', `${DATABASE}${rows}\n`]
 }
 
 const isOver = ({ waiting, running }: Task) => waiting.length + running.size === 0
@@ -51,9 +72,10 @@ export class FolderHistory {
     this.workers = seed % 4 < 2 ? ['desk', 'nas'] : [this.pick(['desk', 'nas'])]
     for (const folder of [this.folder, this.outside]) mkdirSync(folder)
     this.shell(`git init -qb idea; git config user.name test; git config user.email test@example.org
-      printf 'runs/\\n' > .gitignore; echo idea | tee code > extra; git add .; git commit -qm idea
+      printf 'runs/\\n*.pt\\n' > .gitignore; echo idea | tee code > extra; git add .; git commit -qm idea
       git checkout -qb main; echo main > code; rm extra; git commit -qam main; echo header > rows`)
-    Object.assign(this.model.home, { '.gitignore': 'runs/\n', code: 'main\n', rows: 'header\n' })
+    Object.assign(this.model.home, { '.gitignore': 'runs/\n*.pt\n', code: 'main\n', rows: 'header\n' })
+    if (this.random.float() < 0.5) this.writeAtHome('db', `${DATABASE}\n`)
   }
 
   async work(steps: number): Promise<void> {
@@ -78,7 +100,7 @@ export class FolderHistory {
   async fail(): Promise<void> {
     const [task, id] = this.pickRunning()
     if (task === undefined) return
-    await this.release(id, 'echo failed | tee model >> rows; exit 1')
+    await this.release(id, 'echo failed | tee model >> rows', 1)
     task.running.delete(id)
     task.waiting.unshift(id)
     this.edit()
@@ -118,10 +140,169 @@ export class FolderHistory {
       await this.settle()
     }
     const found = Object.entries(this.read())
-    expect(Object.fromEntries(found.filter(([path]) => !path.includes('.from-')))).toEqual(this.model.home)
+    expect(Object.fromEntries(found.filter(([path]) => !path.includes('.from-')))).toEqual({
+      ...this.model.home,
+      ...this.model.leftOut,
+    })
     expect(new Set(found.flatMap(([path, text]) => (path.includes('.from-') ? text : [])))).toEqual(
       this.model.beside,
     )
+  }
+
+  /** One of the habits that take several steps. The other tasks of the folder run and wait meanwhile. */
+  async episode(index: number): Promise<void> {
+    const episodes = [
+      'takeTurns',
+      'shareCopy',
+      'fetchEarly',
+      'saveCheckpoint',
+      'serve',
+      'overwriteTrial',
+      'conflictMuch',
+    ] as const
+    const name = episodes[index % episodes.length] ?? 'serve'
+    this.steps.push(name)
+    await this[name]()
+    await this.settle()
+  }
+
+  private async takeTurns(): Promise<void> {
+    const hold = async (task: Task, isHeld: boolean): Promise<void> => {
+      await this.laptop.cli(['queue', task.id, isHeld ? '--hold' : '--release'])
+      task.isHeld = isHeld
+      await this.settle()
+    }
+    let last = ''
+    const add = async (task: Task): Promise<void> => {
+      const [id = '', saw = {}] = [...task.running][0] ?? []
+      expect(saw['db'] ?? '').toContain(last)
+      last = id
+      await this.complete(task, id, [addToDatabase(id, saw)])
+      await this.settle()
+    }
+    const arrays: Task[] = []
+    while (arrays.length < 2) {
+      const [task] = await this.start([], 2)
+      await hold(task, true)
+      await add(task)
+      arrays.push(task)
+    }
+    for (const task of arrays) {
+      await hold(task, false)
+      await add(task)
+    }
+    expect(this.read()['db']).toContain(last)
+  }
+
+  /** The last member to leave has the results of both. */
+  private async shareCopy(): Promise<void> {
+    const [task, , saw] = await this.start(['--shared-folder'], 2, 2)
+    const made: Files = {}
+    for (const id of task.running.keys()) {
+      const effects = this.drawEffects(id, { ...saw, ...made })
+      await this.tell(id, commandOf(effects))
+      Object.assign(made, filesOf(effects))
+    }
+    for (const id of task.running.keys()) await this.release(id, ':')
+    task.running.clear()
+    this.model.end(task.submitted, saw, made)
+    this.undownloaded.push(task.id)
+  }
+
+  private async fetchEarly(): Promise<void> {
+    const [task, id, saw] = await this.start([])
+    const early = [write(`loss-${id}`, 'early'), write(`step-${id}/1`, 'old')]
+    await this.tell(id, commandOf(early))
+    await this.laptop.cli(['files', id, '--get'])
+    this.model.fetch({ ...filesOf(early), [`started-${id}`]: 'begun\n' })
+    await this.submit()
+    await this.settle()
+    await this.tell(id, `rm -r step-${id}/1`)
+    this.model.fetch({ [`loss-${id}`]: undefined, [`step-${id}/1`]: undefined, [`started-${id}`]: undefined })
+    await this.complete(task, id, [
+      write(`loss-${id}`, 'final'),
+      write(`step-${id}/2`, 'new'),
+      ...this.drawEffects(id, saw),
+    ])
+  }
+
+  private async saveCheckpoint(): Promise<void> {
+    const folder = `saved-${this.steps.length}`
+    const [task, id, saw] = await this.start(['--checkpoint', folder])
+    const saved = [write(`${folder}/last`, id)]
+    const others = this.drawEffects(id, saw)
+    await this.tell(id, `${commandOf([...saved, ...others])}; touch -d -1hour ${folder}/last`)
+    await this.cancel(task)
+    await vi.waitFor(() => expect(this.read()).toMatchObject(filesOf(saved)), PATIENT)
+    await this.laptop.cli(['files', id, '--get'])
+    this.model.end(task.submitted, saw, { ...filesOf([...saved, ...others]), [`started-${id}`]: 'begun\n' })
+  }
+
+  /** A cancel downloads the data of a server. */
+  private async serve(): Promise<void> {
+    const [task, id, saw] = await this.start(['--restart', 'always'])
+    const effects = this.drawEffects(id, saw)
+    await this.tell(id, commandOf(effects))
+    this.edit()
+    await this.cancel(task)
+    await vi.waitFor(() => expect(this.read()).toHaveProperty(`started-${id}`), PATIENT)
+    await this.laptop.cli(['files', id, '--get'])
+    this.model.end(task.submitted, saw, { ...filesOf(effects), [`started-${id}`]: 'begun\n' })
+  }
+
+  /** An ignored output exists at home. It gives way, unless the user writes it again after the submission. */
+  private async overwriteTrial(): Promise<void> {
+    const { leftOut, beside } = this.model
+    const path = `trial-${this.steps.length}.pt`
+    this.writeAtHome(path, `first ${path}\n`, leftOut)
+    const [task, id] = await this.start([])
+    if (this.random.float() < 0.3) this.writeAtHome(path, `second ${path}\n`, leftOut)
+    else {
+      beside.add(`${leftOut[path]}`)
+      delete leftOut[path]
+    }
+    await this.complete(task, id, [write(path, `trained ${id}`)])
+  }
+
+  private async conflictMuch(): Promise<void> {
+    const [task, id] = await this.start([])
+    const paths = Array.from({ length: 120 }, (_, at) => `many-${id}/${at}`)
+    mkdirSync(join(this.folder, `many-${id}`))
+    for (const path of paths) this.writeAtHome(path, 'mine\n')
+    await this.release(id, `mkdir many-${id}; for n in $(seq 0 119); do echo ${id} > many-${id}/$n; done`)
+    task.running.clear()
+    this.model.end(task.submitted, {}, Object.fromEntries(paths.map((path) => [path, `${id}\n`])))
+    this.undownloaded.push(id)
+    await this.settle()
+    const { beside } = JSON.parse(await this.laptop.cli(['files', id, '--json'])).folder.home
+    const found = this.read()
+    expect(
+      Object.fromEntries(beside.map((one: { path: string; as: string }) => [one.path, found[one.as]])),
+    ).toEqual(Object.fromEntries(paths.map((path) => [path, `${id}\n`])))
+  }
+
+  private async start(
+    options: readonly string[],
+    size = 0,
+    atOnce = 1,
+  ): Promise<readonly [Task, string, Files]> {
+    const task = await this.submitWith(options, [], size, atOnce)
+    await this.settle()
+    const [id = '', saw = {}] = [...task.running][0] ?? []
+    return [task, id, saw]
+  }
+
+  private async cancel(task: Task): Promise<void> {
+    this.steps.push(`cancel ${task.id}`)
+    await this.laptop.cli(['cancel', task.id])
+    task.waiting = []
+    task.running = new Map()
+  }
+
+  private writeAtHome(path: string, text: string, files = this.model.home): void {
+    if (!path.startsWith('many-')) this.steps.push(`write ${path}`)
+    files[path] = text
+    writeFileSync(join(this.folder, path), text)
   }
 
   private edit(): void {
@@ -131,9 +312,7 @@ export class FolderHistory {
       this.pick(['config', 'model', 'rows']),
     ]
     if (what === 'write') {
-      home[path] = `edit ${100 + this.steps.length}\n`
-      this.steps.push(`write ${path}`)
-      writeFileSync(join(this.folder, path), home[path])
+      this.writeAtHome(path, `edit ${100 + this.steps.length}\n`)
     } else if (what === 'delete') {
       const gone = path === 'config' ? 'runs' : path
       this.shell(`rm -rf ${gone}`)
@@ -156,9 +335,18 @@ export class FolderHistory {
       [3, 1],
       [3, 2],
     ] as const)
+    await this.submitWith(['--retries', '1'], after, size, atOnce)
+  }
+
+  private async submitWith(
+    more: readonly string[],
+    after: readonly Task[],
+    size: number,
+    atOnce: number,
+  ): Promise<Task> {
     const worker = this.pick(this.workers)
     const options = [
-      ...['--files', '--on', worker, '--retries', '1', '--keeper', this.keeper?.name ?? 'here'],
+      ...['--files', '--on', worker, '--keeper', this.keeper?.name ?? 'here', ...more],
       ...(size === 0 ? [] : ['--array', `1-${size}%${atOnce}`]),
       ...after.flatMap(({ id }) => ['--after', `${id}:any`]),
     ]
@@ -170,20 +358,35 @@ export class FolderHistory {
     await vi.waitUntil(isHandedOver, PATIENT)
     const waiting = size === 0 ? [id] : Array.from({ length: size }, (_, at) => `${Number(id) + 1 + at}`)
     const submitted = this.model.submit(after.map((one) => one.submitted))
-    this.tasks.push({ id, submitted, after, worker, atOnce, waiting, running: new Map() })
+    const task = {
+      id,
+      submitted,
+      after,
+      worker,
+      atOnce,
+      waiting,
+      running: new Map(),
+      isShared: more.includes('--shared-folder'),
+    }
+    this.tasks.push(task)
+    return task
   }
 
   private async finish(): Promise<void> {
     const [task, id] = this.pickRunning()
     if (task === undefined) return
-    const saw = task.running.get(id) ?? {}
-    const effects = [
-      [`echo model ${id} > model`, 'model', `model ${id}\n`],
-      [`echo row ${id} >> rows`, 'rows', `${saw['rows'] ?? ''}row ${id}\n`],
-      [`mkdir -p runs/${id}; echo ${id} > runs/${id}/loss`, `runs/${id}/loss`, `${id}\n`],
-    ].filter(() => this.random.float() < 0.7)
-    await this.release(id, effects.map(([command]) => command).join('; '))
-    this.model.end(task.submitted, saw, Object.fromEntries(effects.map(([, ...file]) => file)))
+    await this.complete(task, id, this.drawEffects(id, task.running.get(id) ?? {}))
+  }
+
+  private drawEffects(id: string, saw: Files): Effect[] {
+    const row: Effect = [`echo row ${id} >> rows`, 'rows', `${saw['rows'] ?? ''}row ${id}\n`]
+    const effects = [write('model', `model ${id}`), row, write(`runs/${id}/loss`, id), addToDatabase(id, saw)]
+    return effects.filter(() => this.random.float() < 0.7)
+  }
+
+  private async complete(task: Task, id: string, effects: readonly Effect[]): Promise<void> {
+    await this.release(id, commandOf(effects))
+    this.model.end(task.submitted, task.running.get(id) ?? {}, filesOf(effects))
     task.running.delete(id)
     this.undownloaded.push(id)
   }
@@ -192,17 +395,14 @@ export class FolderHistory {
   private async finishOrCancel(): Promise<void> {
     const [task] = this.pickRunning()
     if (task === undefined || this.tasks.some(({ after }) => after.includes(task))) return this.finish()
-    this.steps.push(`cancel ${task.id}`)
-    await this.laptop.cli(['cancel', task.id])
+    const { running } = task
+    await this.cancel(task)
     await this.laptop.cli(['files', task.id, '--get'])
-    for (const [id, saw] of task.running)
-      this.model.end(task.submitted, saw, { [`started-${id}`]: 'begun\n' })
-    task.waiting = []
-    task.running.clear()
+    for (const [id, saw] of running) this.model.end(task.submitted, saw, { [`started-${id}`]: 'begun\n' })
   }
 
   private async checkStarts(): Promise<void> {
-    for (const task of this.tasks.filter(({ after }) => after.every(isOver)))
+    for (const task of this.tasks.filter(({ after, isHeld }) => !isHeld && after.every(isOver)))
       for (const id of task.waiting.splice(0, task.atOnce - task.running.size)) {
         const report = join(this.outside, `${id}.saw`)
         const text = await vi.waitFor(() => readFileSync(report, 'utf8'), PATIENT)
@@ -210,15 +410,27 @@ export class FolderHistory {
         const saw: Files = {}
         for (const [, path = '', line] of text.matchAll(/^\.\/([^:]+):(.*)$/gm))
           saw[path] = `${saw[path] ?? ''}${line}\n`
+        if (task.isShared) for (const member of [1, 2]) delete saw[`started-${Number(task.id) + member}`]
         this.steps.push(`${id} starts`)
         expect(saw).toEqual(this.model.start(task.submitted))
         task.running.set(id, saw)
       }
   }
 
-  private release(id: string, rest: string): Promise<void> {
-    this.steps.push(`${id} ends: ${rest}`)
-    return writeFile(join(this.outside, `${id}.end`), `${rest}\n`, { flag: 'a' })
+  private release(id: string, command: string, exitCode = 0): Promise<void> {
+    return this.send(id, `rm started-${id}; ${command}; exit ${exitCode}`)
+  }
+
+  /** Lets a command do something and go on. */
+  private async tell(id: string, command: string): Promise<void> {
+    const done = join(this.outside, `${id}.done`)
+    await this.send(id, `${command}; touch ${done}`)
+    await vi.waitFor(() => rmSync(done), PATIENT)
+  }
+
+  private send(id: string, command: string): Promise<void> {
+    this.steps.push(`${id}: ${command}`)
+    return writeFile(join(this.outside, `${id}.end`), `${command}\n`, { flag: 'a' })
   }
 
   private pickRunning(): readonly [Task, string] | readonly [undefined, undefined] {

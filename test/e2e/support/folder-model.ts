@@ -34,6 +34,8 @@ export class FolderModel {
   readonly home: Files = {}
   /** Results that could not have their names. */
   readonly beside = new Set<string>()
+  /** Files of the user that git ignores. */
+  readonly leftOut: Files = {}
   /** In the order of their ends. */
   private readonly results: Result[] = []
   private readonly edited: Record<string, number> = {}
@@ -67,12 +69,26 @@ export class FolderModel {
         const isContained = isAppended(result, path) && hasLines(task.snapshot[path], named[path])
         files[path] = isContained ? String(task.snapshot[path]) : named[path]
       }
-    for (const result of this.results.slice(task.placed).filter(({ of }) => of.order <= task.order))
+    const holders = new Map<string, 'after' | 'own' | 'other'>(
+      Object.keys(named).map((path) => [path, 'after']),
+    )
+    for (const result of this.results.slice(task.placed))
       for (const [path, text] of Object.entries(result.made)) {
-        const both = merged(files[path], result, path)
-        if (result.of === task || task.after.includes(result.of)) files[path] = named[path] = both ?? text
-        else if ((task.edited[path] ?? 0) <= result.of.order)
-          files[path] = both ?? (path in named ? String(files[path]) : text)
+        const [current, holder] = [files[path], holders.get(path)]
+        const both = merged(current, result, path)
+        if (result.of === task || task.after.includes(result.of)) {
+          files[path] = both ?? text
+          holders.set(path, result.of === task ? 'own' : 'after')
+          continue
+        }
+        const isEdited = (task.edited[path] ?? 0) > result.of.order
+        const mayGiveWay =
+          current === undefined ? !isEdited : holder === 'own' || holder === 'other' || path === 'db'
+        const continues = current === result.saw[path] && mayGiveWay
+        const overrides = result.of.order < task.order && holder !== 'after' && holder !== 'own'
+        if (!continues && (isEdited || (both === undefined && !overrides))) continue
+        files[path] = both ?? text
+        holders.set(path, holder ?? 'other')
       }
     return files
   }
@@ -81,11 +97,19 @@ export class FolderModel {
     this.results.push({ of, saw, made })
   }
 
+  /** Files come from a command that still runs, or go again with `undefined`. No waiting task gets that. */
+  fetch(files: Record<string, string | undefined>): void {
+    for (const [path, text] of Object.entries(files))
+      for (const folder of [this.home, this.untouched])
+        if (text === undefined) delete folder[path]
+        else folder[path] = text
+  }
+
   /** The user's machine is on, and gets the results that it lacks. */
   download(): void {
     for (const result of this.results.slice(this.placed))
       for (const [path, text] of Object.entries(result.made)) {
-        const here = this.home[path]
+        const here = this.home[path] ?? this.leftOut[path]
         const next = here === undefined || here === result.saw[path] ? text : merged(here, result, path)
         if (next === undefined) this.beside.add(text)
         else this.home[path] = this.untouched[path] = next

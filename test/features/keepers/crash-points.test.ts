@@ -136,15 +136,3 @@ describe.each(STORIES)('a task that is $name', (story) => {
         }
   })
 })
-
-test('a task that is withdrawn before its keeper has it has no late results', async () => {
-  const scene = await HandOverScene.start()
-  const laptop = scene.at('notebook')
-  void scene.add().then(async () => {
-    await laptop.withdraw(TASK)
-    await laptop.handOvers.change(TASK, (entry) => ({ ...entry, folder: { path: '/work', isLate: true } }))
-    scene.sync()
-  })
-  await scene.mesh.time.until('it is cancelled', () => scene.entry?.state === 'over')
-  expect(scene.entry?.folder).toEqual({ path: '/work' })
-})

@@ -349,6 +349,7 @@ export class FakeControl implements NodeControl {
   snapshot: NodeControl['snapshot'] = () => notKnown('snapshot')
   taskPath: NodeControl['taskPath'] = () => notKnown('path')
   copyResults: NodeControl['copyResults'] = () => notKnown('results')
+  receipt: NodeControl['receipt'] = () => notKnown('receipt')
 
   run: Run = (request, report, signal) => {
     this.runs.push(request)

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, type TaskId } from '../../../base/index.ts'
+import { CodedError, isAbridged, type TaskId } from '../../../base/index.ts'
 import {
   addCommand,
   type Cli,
@@ -162,7 +162,7 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
     earlier === undefined || asked.folder === undefined
       ? asked
       : { ...asked, node: earlier.node, folder: { ...asked.folder, home: earlier.home } }
-  await sayResults(cli, task, options)
+  await sayResults(cli, get || deletes || earlier ? task : await withWholeReceipt(cli, task), options)
   const { state, files = 0, atUnixMs = begunMs } = task.folder?.home ?? {}
   if (
     get &&
@@ -175,6 +175,18 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
     await cli.say(
       `populi: that was before this command; ${task.node ?? 'a worker'} keeps results only until they are downloaded, but \`populi files ${id} --to FOLDER\` copies them from this machine's store\n`,
     )
+}
+
+async function withWholeReceipt(cli: Cli, task: TaskView): Promise<TaskView> {
+  const { taskId, folder } = task
+  if (folder?.home?.state !== 'home' || !isAbridged(folder.home)) return task
+  // A node of version 0.4 has only the abridged one.
+  const whole = await cli
+    .clientOf(FILES_CALLS)
+    .receipt({ task: taskId })
+    .catch(() => undefined)
+  const { files, bytes, moreBeside: _, ...home } = folder.home
+  return whole ? { ...task, folder: { ...folder, home: { ...home, ...whole, files, bytes } } } : task
 }
 
 async function sayResults(
@@ -190,7 +202,10 @@ async function sayResults(
   if (cli.json) return cli.answer(task, () => '')
   const remarks = [
     formatPathsKeptOnWorker(task, true) ?? [],
-    formatDownloadRemarks({ ...task, folder: { ...folder, unfetched: task.array && folder.unfetched } }),
+    formatDownloadRemarks(
+      { ...task, folder: { ...folder, unfetched: task.array && folder.unfetched } },
+      !get,
+    ),
   ].flat()
   for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
   const home = formatDownloadSummary(task, cli.io.now())

@@ -2,6 +2,8 @@
  * The pure core of the files feature. It decides which files are uploaded with a command and where each result goes. It
  * works on lists of entries; `../process` scans folders and moves the bytes.
  */
+
+export { mergeAppended } from './appended-lines.ts'
 export { classifyCheckpointFiles } from './checkpoint-files.ts'
 export {
   ALL_ATTEMPTS_LABEL,
@@ -45,17 +47,15 @@ export {
   stampsToNumbers,
 } from './entry.ts'
 export {
-  type ContentRelation,
-  decideHowToSaveResult,
   findDatabaseOfJournal,
   isConfigOrGitFileName,
   isHarmlessConfigResult,
   isJournalOfResult,
-  mergeAppended,
+  SQLITE_HEADER,
   WAL_SUFFIX,
 } from './file-types.ts'
 export { buildUnignoreLine, IgnoreFile } from './ignore-file.ts'
-export { isInIdRanges, LayeredFolder } from './layers.ts'
+export { LayeredFolder } from './layers.ts'
 export {
   CACHE_TAG,
   isDisposableCacheName,
@@ -94,6 +94,16 @@ export {
   renameCollidingEntries,
   toPortableFileName,
 } from './names.ts'
+export { nextOrder, retryOrder, submittedAtMs } from './order.ts'
+export {
+  type ContentRelation,
+  type Decision,
+  type HomePolicy,
+  type Notice,
+  reconcile,
+  type Versions,
+  type Writer,
+} from './reconcile.ts'
 export {
   FolderUploadRules,
   type IgnoreFiles,

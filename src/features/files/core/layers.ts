@@ -1,4 +1,6 @@
 /** A task's working folder: its snapshot, overlaid with the results of other commands (promise P12). Earlier revisions stay readable. */
+import { includesTask, type TaskRanges } from '../../../base/index.ts'
+import { isSameEntry } from './comparison.ts'
 import {
   ancestorFoldersOf,
   type Entry,
@@ -8,18 +10,22 @@ import {
   isFile,
   parentOf,
 } from './entry.ts'
+import { findDatabaseOfJournal, isCode, WAL_SUFFIX } from './file-types.ts'
 import { withKeptMode } from './modes.ts'
+import { type InputPolicy, reconcile } from './reconcile.ts'
 
 /** How a task relates to the other tasks submitted from the same folder: its sequence number, dependencies and the user's edits. */
 interface Submitted {
   readonly task: string
   readonly order: number
-  /** Inclusive id ranges `[first, last]` of the tasks that this task depends on through `--after`, directly or indirectly. */
-  readonly after: readonly (readonly number[])[]
+  /** The tasks that this task depends on through `--after`, directly or indirectly. */
+  readonly after: TaskRanges
   /** The paths that the user edited. Each has the `order` of the first submission after its last edit, and after its last non-append edit. */
   readonly edited: readonly (readonly [path: string, edited: number, rewritten: number])[]
   /** The snapshot paths that already contain results of the `--after` tasks. */
   readonly pinned: readonly string[]
+  /** Absent for a task of version 0.4, which gets no results of later submissions. */
+  readonly buildsOnOthers?: boolean | undefined
 }
 
 interface Layer {
@@ -31,18 +37,16 @@ interface Layer {
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
   /** The paths that the command deleted, and that stay because it had no `--delete`. */
-  readonly spared?: readonly string[]
+  readonly spared: readonly string[]
   /** Merges two versions of a file if both only had lines appended. Otherwise returns `undefined`. */
   merge(current: FileEntry, result: FileEntry): FileEntry | undefined
-  hasSeen(current: Entry): boolean
+  haveSameContent(current: FileEntry, result: FileEntry): boolean
+  isDatabase(result: FileEntry): boolean
   /** The versions that the command started with. */
-  readonly seen?: ReadonlyMap<string, Entry>
-  /** Whether the folder at `path` replaces the `current` one, or its absence. By default it only replaces its absence. */
-  changesFolder?(path: string, current: Entry | undefined): boolean
+  readonly seen: ReadonlyMap<string, Entry>
+  /** Whether the folder at `path` replaces the `current` one, or its absence. */
+  changesFolder(path: string, current: Entry | undefined): boolean
 }
-
-export const isInIdRanges = (task: string | number, ranges: Submitted['after']): boolean =>
-  ranges.some(([first = 0, last = 0]) => first <= Number(task) && Number(task) <= last)
 
 export class LayeredFolder {
   /** Paths where one command's result overwrote another's, without the later command having seen the earlier result. */
@@ -57,7 +61,8 @@ export class LayeredFolder {
   private readonly submitted: Submitted
   private readonly edited: ReadonlyMap<string, number>
   private readonly rewritten: ReadonlyMap<string, number>
-  private readonly pinned: Set<string>
+  /** The paths that a task in `--after` or a member of this array has written last. */
+  private readonly pinned: Map<string, 'after' | 'own'>
   private readonly changes: { revision: number; path: string; entry: Entry | undefined }[] = []
   private readonly versions = new Map<string, LayeredFolder['changes']>()
   private base: ReadonlyMap<string, Entry> | undefined
@@ -67,7 +72,7 @@ export class LayeredFolder {
     this.submitted = submitted
     this.edited = new Map(submitted.edited.map(([path, at]) => [path, at]))
     this.rewritten = new Map(submitted.edited.map(([path, , at]) => [path, at]))
-    this.pinned = new Set(submitted.pinned)
+    this.pinned = new Map(submitted.pinned.map((path) => [path, 'after']))
   }
 
   /** The revision of the newest layer that changed anything, or 0. */
@@ -75,41 +80,98 @@ export class LayeredFolder {
     return this.changes.at(-1)?.revision ?? 0
   }
 
+  /** How a result relates to this task. `undefined` if the task does not get it. */
+  sourceOf({
+    task,
+    submission,
+    order,
+  }: Pick<Layer, 'task' | 'submission' | 'order'>): InputPolicy['source'] | undefined {
+    const { submitted } = this
+    if (includesTask(submitted.after, task)) return 'after'
+    if (submission === submitted.task) return 'own'
+    if (order < submitted.order) return 'earlier'
+    return order > submitted.order && submitted.buildsOnOthers ? 'later' : undefined
+  }
+
   /** Layers must be added in the order in which their commands ended. */
   add(layer: Layer): void {
-    const { revision, task, submission, order, entries, deleted, spared = [], merge, hasSeen } = layer
-    const isAfter = isInIdRanges(task, this.submitted.after)
-    const isNamed = isAfter || submission === this.submitted.task
-    if (!isNamed && order >= this.submitted.order) return
+    const { revision, order, entries, deleted, spared } = layer
+    const source = this.sourceOf(layer)
+    if (source === undefined) return
+    const files = new Set(entries.filter(isFile).map(({ path }) => path))
+    const taken = new Set<string>()
     const put = (path: string, entry: Entry | undefined): void => {
-      const current = this.at(path)
-      if (entry?.kind === 'folder' && (current === undefined || current.kind === 'folder')) {
-        if (!(layer.changesFolder?.(path, current) ?? current === undefined)) return
-        if (current !== undefined) return this.set(revision, path, entry)
-      }
-      const isEdited = (this.edited.get(path) ?? 0) > order
-      const mayMerge = isNamed || (this.rewritten.get(path) ?? 0) <= order
-      const merged = mayMerge && isFile(current) && isFile(entry) ? merge(current, entry) : undefined
-      // The user's later edit wins over this result. A deleted folder is still recreated, because the deletion did not cover later results.
-      if (!isNamed && isEdited && !merged && (entry?.kind !== 'folder' || current !== undefined)) return
-      if (!isNamed && this.pinned.has(path) && merged === undefined) return
-      const hidesResult = current && !merged && (isAfter ? this.pinned : this.versions).has(path)
-      if (hidesResult && !hasSeen(current)) this.collisions.add(path)
-      if (isEdited && (current || isFile(entry)) && !merged) this.hiddenEdits.add(path)
-      if (isNamed && entry?.kind !== 'folder') this.pinned.add(path)
-      this.set(revision, path, entry && withKeptMode(merged ?? entry, current, layer.seen?.get(path)))
+      const of = findDatabaseOfJournal(path) ?? ''
+      const database = taken.has(of) ? 'replaced' : files.has(of) ? 'kept' : undefined
+      if (this.put(layer, source, path, entry, database) && isFile(entry)) taken.add(path)
     }
-    const folders = new Set(deleted.filter((path) => this.at(path)?.kind === 'folder'))
-    for (const path of deleted) if (!folders.has(path)) put(path, undefined)
-    if (folders.size > 0) this.removeEmpty(revision, folders)
+    const {
+      folders = [],
+      journals = [],
+      others = [],
+    } = Object.groupBy(deleted, (path) => {
+      if (this.at(path)?.kind === 'folder') return 'folders'
+      return files.has(findDatabaseOfJournal(path) ?? '') ? 'journals' : 'others'
+    })
+    for (const path of others) put(path, undefined)
+    if (folders.length > 0 && source !== 'later') this.removeEmpty(revision, new Set(folders))
     for (const entry of entries) put(entry.path, entry)
-    if (isAfter) for (const path of spared) this.spared.add(path)
+    for (const path of journals) put(path, undefined)
+    if (source === 'after') for (const path of spared) this.spared.add(path)
     if (this.spared.size > 0) for (const { path } of entries) this.spared.delete(path)
     const mtimeMs = entries
       .filter(isFile)
       .reduce((ms, one) => Math.max(ms, one.mtimeMs), this.earlier.get(order)?.mtimeMs ?? 0)
     if (order < this.submitted.order && revision === this.revision)
       this.earlier.set(order, { revision, mtimeMs })
+  }
+
+  /** @returns whether the result was taken. */
+  private put(
+    layer: Layer,
+    source: InputPolicy['source'],
+    path: string,
+    entry: Entry | undefined,
+    database: 'replaced' | 'kept' | undefined,
+  ): boolean {
+    const [current, seen] = [this.at(path), layer.seen.get(path)]
+    const isSince = (edits: ReadonlyMap<string, number>): boolean => (edits.get(path) ?? 0) > layer.order
+    let merged: FileEntry | undefined
+    const { action, notices } = reconcile(
+      {
+        base: seen?.kind,
+        local: current?.kind,
+        result: entry?.kind,
+        database,
+        isLocalAsBase: () => isSameEntry(current, seen),
+        relation: () =>
+          isFile(current) && isFile(entry) && layer.haveSameContent(current, entry) ? 'same' : 'other',
+        merge: () => {
+          merged = isFile(current) && isFile(entry) ? layer.merge(current, entry) : undefined
+          return merged && { addsLines: merged !== entry, dropsLines: false }
+        },
+        isDatabase: () => isFile(entry) && layer.isDatabase(entry),
+        hasUnseenJournal: () => {
+          const journal = this.at(path + WAL_SUFFIX)
+          return isFile(journal) && journal.size > 0 && !isSameEntry(journal, layer.seen.get(journal.path))
+        },
+      },
+      {
+        target: 'input',
+        source,
+        holder: this.pinned.get(path) ?? (this.versions.has(path) ? 'other' : 'submission'),
+        edit: isSince(this.rewritten) ? 'rewritten' : isSince(this.edited) ? 'appended' : undefined,
+        isSubmittedCode: source === 'later' && isCode(this.at(path, 0)),
+        buildsOnOthers: this.submitted.buildsOnOthers === true,
+        changesFolder: () => layer.changesFolder(path, current),
+      },
+    )
+    if (action === 'skip') return false
+    if (notices.includes('collision')) this.collisions.add(path)
+    if (notices.includes('hiddenEdit')) this.hiddenEdits.add(path)
+    if ((source === 'after' || source === 'own') && entry?.kind !== 'folder') this.pinned.set(path, source)
+    this.set(layer.revision, path, entry && withKeptMode(merged ?? entry, current, seen))
+    return true
   }
 
   /**

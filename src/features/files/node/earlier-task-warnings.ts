@@ -7,8 +7,7 @@ import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 export interface OpenTask {
   readonly taskId: TaskId
   readonly path: string
-  /** Absent if the task does not count in the order of the folder's tasks. Ids are random, and give no order. */
-  readonly createdUnixMs?: number
+  readonly createdUnixMs: number
   readonly isServer?: boolean
   /** Its keeper was lost before its files had arrived. */
   readonly orphaned?: { readonly worker: string | undefined } | undefined
@@ -18,10 +17,6 @@ export interface OpenTask {
   readonly running?: 'shell' | 'server' | undefined
   readonly isUnfinishedArray?: boolean
   readonly checkpoint?: string | undefined
-  /** Its keeper or worker has not reported lately, so it may have ended long ago. */
-  readonly isOutOfReach?: boolean
-  /** It ended while this machine was away, and its results are on their way or were downloaded unnoticed. */
-  readonly arrivesLate?: boolean
   /** It was cancelled, so its worker may keep more files than the checkpoints that came home. */
   readonly cancelled?:
     | {
@@ -49,7 +44,7 @@ function hasLeftFiles({ cancelled }: OpenTask): boolean {
  * @param resumes whether the new task finds checkpoints.
  */
 export function warnAboutOpenTasks(
-  { array, demand, folder, folderSeen }: RunRequest,
+  { array, demand, folder, retryOf }: RunRequest,
   open: readonly OpenTask[],
   resumes: boolean,
 ): string[] {
@@ -58,18 +53,14 @@ export function warnAboutOpenTasks(
   const isSingle = array === undefined && snapshot === undefined
   const sweep = open.findLast((one) => isSingle && one.isUnfinishedArray)?.taskId
   const sharing = open.findLast((one) => checkpoint !== undefined && one.checkpoint === checkpoint)?.taskId
-  const away = open.findLast((one) => sharing === undefined && one.isOutOfReach)?.taskId
-  // The results of a server are the data that its retry is meant to get.
-  const isServerRetry = restartsAlways(demand?.resources) && folderSeen?.retried !== undefined
-  const arrived = open.findLast((one) => !isServerRetry && one.arrivesLate)?.taskId
-  const inOrder = open.toSorted((one, other) => (one.createdUnixMs ?? 0) - (other.createdUnixMs ?? 0))
+  const inOrder = open.toSorted((one, other) => one.createdUnixMs - other.createdUnixMs)
   const newest = inOrder.at(-1)
   const lastServer = inOrder.findLast((one) => one.isServer && restartsAlways(demand?.resources))
-  const retried = open.find(({ taskId }) => taskId === folderSeen?.retried)
+  const retried = open.find(({ taskId }) => taskId === retryOf)
   const orphan = [retried, lastServer, newest].find((one) => one?.orphaned)
   // `populi retry` has a warning of its own for the task that it repeats.
   const resumed = open
-    .filter(({ taskId }) => taskId !== folderSeen?.retried)
+    .filter(({ taskId }) => taskId !== retryOf)
     .findLast(
       (one) =>
         hasLeftFiles(one) &&
@@ -86,14 +77,10 @@ export function warnAboutOpenTasks(
       `the keeper of task ${orphan.taskId} was lost, so this task gets only those of its files that you have fetched or copied here; if its worker still exists and you need the rest, cancel this one, copy them as \`populi files ${orphan.taskId} --on ${orphan.orphaned?.worker ?? 'WORKER'}\` says, and start it again`,
     resumed &&
       `the task starts without the files that task ${resumed} has left on its worker${resumes ? ', except the checkpoints in this folder, which may be older' : ''}; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`populi files ${resumed} --delete\` discards them`,
-    arrived &&
-      `the results of task ${arrived} arrive late, so this task gets them and can overwrite them, even if you have cleaned the folder or moved files aside before they came; only if you did, cancel this task and tidy up after \`populi wait ${arrived}\`; \`populi files ${arrived} --to FOLDER\` restores them later too`,
     sweep &&
       `the array ${sweep} from this folder has not ended, so this task may see only a part of its results; \`populi submit --after ${sweep}\` waits for all`,
     sharing &&
       `task ${sharing} also saves into ${checkpoint}, so this task may resume from its checkpoints, even if you have cancelled it and deleted ${checkpoint} here; to start from the beginning, use another folder for the checkpoints`,
-    away &&
-      `task ${away} from this folder is out of reach; if it has ended, this task can get and overwrite its results, even if you have cancelled it, cleaned the folder or moved files aside since; only if you did, cancel this task and tidy up after \`populi wait ${away}\``,
   ].flatMap((warning) => warning ?? [])
 }
 
@@ -105,8 +92,9 @@ function warnAboutRunning(open: readonly OpenTask[], reader: string): string | u
   )
 }
 
-export function warnAboutMissingResults(open: readonly OpenTask[]): string[] {
-  const late = open.findLast(({ isArriving, isOutOfReach }) => isArriving || isOutOfReach)?.taskId
+/** @param unasked the tasks whose keeper could not be reached. */
+export function warnAboutMissingResults(open: readonly OpenTask[], unasked: readonly string[]): string[] {
+  const late = open.findLast(({ isArriving }) => isArriving)?.taskId ?? unasked.at(-1)
   return [
     late &&
       `the copy may lack results of task ${late}, which had not arrived when it began; copy again after \`populi wait ${late}\``,

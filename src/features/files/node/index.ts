@@ -39,7 +39,7 @@ import { KeeperFiles } from './keeper-files.ts'
 import { KeptFilesManager } from './kept-files-manager.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
 import { FILES_STREAM } from './messages.ts'
-import { OwnTasks } from './own-tasks.ts'
+import { listOwnServers, listOwnTasks } from './own-tasks.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
@@ -98,22 +98,20 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     ask: async (name) => (await kept.ask({ on: name, deletes: false })).roomBytes,
   }
   const checkpoints = new CheckpointFetcher({ ...parts, unfinished: () => submitter.unfinished() })
-  const keeperFiles = new KeeperFiles(parts)
+  const keeperFiles: KeeperFiles = new KeeperFiles({
+    ...parts,
+    listCheckpoints: (...asked) => home.listCheckpoints(...asked),
+  })
   const openTasks = (): TaskId[] => [...tasksWithFiles(submitter.records()), ...keeperFiles.handed()]
-  const own = new OwnTasks(host, parts.transport)
-  const listOpenTasks = async (path: string): Promise<readonly OpenTask[]> => [
-    ...own.listOpen(path),
-    ...(await keeperFiles.handedFrom(path)),
+  const listOpenTasks = (path: string): OpenTask[] => [
+    ...listOwnTasks(submitter.all(), path),
+    ...keeperFiles.handedFrom(path),
   ]
-  const home = new SubmitterFiles({
+  const home: SubmitterFiles = new SubmitterFiles({
     ...parts,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
     listOpenTasks,
-    listServers: () => [...own.listServers(), ...keeperFiles.handedServers()],
-    onSubmitted: (path) => {
-      for (const one of submitter.all()) if (one.task.record.folder?.path === path) one.markResultsSeen()
-      return keeperFiles.onSubmitted(path)
-    },
+    listServers: () => [...listOwnServers(submitter.records()), ...keeperFiles.handedServers()],
     taskIds: unpredictableTaskIds,
     freeSpaces,
     catchUp: checkpoints.catchUp,
@@ -155,11 +153,9 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     return { ...endpoint, onCopiedHere: (to) => recordIfCopiedToOwnPath(client, task, path, to) }
   }
   const awaitResults = async (path: string): Promise<readonly string[]> => {
-    const open = await listOpenTasks(path)
-    const arriving = open.filter(({ isArriving }) => isArriving)
-    if (arriving.length === 0) return warnAboutMissingResults(open)
-    await Promise.all(Array.from(new Set(arriving.map((one) => one.path)), (one) => keeperFiles.catchUp(one)))
-    return warnAboutMissingResults(await listOpenTasks(path))
+    const folders = new Set(keeperFiles.handedFrom(path).map((one) => one.path))
+    const unasked = await Promise.all(Array.from(folders, (one) => keeperFiles.catchUp(one)))
+    return warnAboutMissingResults(listOpenTasks(path), unasked.flat())
   }
   const copies = new CopyCoordinator({ ...parts, paths, inTask, awaitResults })
   serveTaskFiles(
@@ -174,6 +170,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
       taskPath: (id, asked) => pathIn(id, asked.path, asked.use).then(({ node, path }) => ({ node, path })),
       kept: (request) => kept.ask(request),
       snapshot: (request) => handleSnapshotRequest(home, client, request),
+      receipt: async ({ task }) => home.readReceipt(await host.control.as('node', CORE_CALLS).task(task)),
       copyResults: async ({ task, to }) =>
         home.copyResults(await host.control.as('node', CORE_CALLS).task(task), to),
       results: (id, request) => results(submitter.find(taskId(id)), submitter.membersOf(taskId(id)), request),
@@ -274,7 +271,7 @@ async function results(
     (record.folder?.home?.state ?? (record.state === 'running' && does === 'get' ? 'kept' : 'home')) !==
       'home' || findInterruptedFiles(record) !== undefined
   const homes: DownloadState[] = []
-  for (const { resultDownload } of isArray ? members.filter(hasFiles) : [whole]) {
+  for (const { resultDownload } of isArray ? withOneOfEachCopy(members.filter(hasFiles)) : [whole]) {
     const state = await (does === 'get' ? resultDownload.get(attempt) : resultDownload.drop(attempt))
     homes.push(...[state ?? []].flat())
   }
@@ -283,6 +280,13 @@ async function results(
   const home = homes.length === 0 ? undefined : homes.reduce(mergeDownloadStates)
   const view = buildTaskView(task.record)
   return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
+}
+
+/** The running members in a shared copy have the same files. */
+function withOneOfEachCopy(members: readonly Submission[]): Submission[] {
+  const copyOf = ({ taskId, state, work, attempt }: TaskRecord): string | undefined =>
+    state === 'running' && uploadedFolderOf(work)?.shared !== undefined ? attempt?.peer : taskId
+  return [...new Map(members.map((one) => [copyOf(one.task.record), one])).values()]
 }
 
 function mayDeliverResults({ folder, state, work, earlier = [] }: TaskRecord): boolean {

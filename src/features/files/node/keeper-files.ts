@@ -2,19 +2,22 @@
 
 import {
   CodedError,
+  type Conflict,
+  combineReceipts,
   LIMITS,
   type NodeId,
   type PeerId,
+  type Receipt,
+  rangesOfTask,
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import { workspaceIdOf } from '../../../node/index.ts'
-import { type DownloadState, mergeDownloadStates } from '../../../task/index.ts'
 import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
-import type { FilesClient } from '../process/index.ts'
+import type { FilesClient, FilesOpRequest, FilesOpResult } from '../process/index.ts'
 import type { OpenTask } from './earlier-task-warnings.ts'
-import type { EarlierServer } from './server-data.ts'
+import type { ServerTask } from './server-data.ts'
 import {
   type FileTransferNetwork,
   type ReportProgress,
@@ -38,23 +41,26 @@ interface Upload {
   readonly isSnapshot: boolean
 }
 
+interface KeeperFilesInit extends FileTransferNetwork {
+  readonly client: FilesClient
+  readonly listCheckpoints: (folder: string, taskId: string) => Promise<readonly string[]>
+}
+
 export class KeeperFiles {
-  private readonly init: FileTransferNetwork & { readonly client: FilesClient }
+  private readonly init: KeeperFilesInit
   /** The tasks being handed to a keeper, each mapped to the keeper that may fetch its snapshot from this node. */
   offered: () => ReadonlyMap<TaskId, PeerId> = () => new Map()
   /** The tasks whose results may still come from a keeper. */
   handed: () => readonly TaskId[] = () => []
   /** The open tasks that were handed to keepers, from a folder and from those above or below it. */
-  handedFrom: (folder: string) => Promise<readonly OpenTask[]> = async () => []
-  handedServers: () => readonly EarlierServer[] = () => []
-  /** Called when a new task from the folder has got its warnings. */
-  onSubmitted: (folder: string) => Promise<void> = async () => undefined
+  handedFrom: (folder: string) => readonly OpenTask[] = () => []
+  handedServers: () => readonly ServerTask[] = () => []
   /** Downloads the folder's results from keepers. @returns the tasks whose keeper is unreachable. */
   catchUp: (folder: string) => Promise<readonly string[]> = async () => []
   /** The ids of the folder copies that are receiving an upload. */
   readonly updating = new Set<string>()
 
-  constructor(init: FileTransferNetwork & { readonly client: FilesClient }) {
+  constructor(init: KeeperFilesInit) {
     this.init = init
   }
 
@@ -84,7 +90,7 @@ export class KeeperFiles {
   /**
    * Downloads the results that a keeper holds for `folder`.
    * @param task the task to which they are attributed.
-   * @returns in `makers`, the tasks and arrays that have made them, if the keeper stores snapshots.
+   * @returns the tasks that have made them. A keeper of version 0.3 does not say that, and its results get one receipt together.
    * @throws CodedError
    */
   async download(
@@ -95,11 +101,11 @@ export class KeeperFiles {
       isSnapshot,
     }: { readonly task: TaskId; readonly folder: string; readonly isSnapshot: boolean },
     report: ReportProgress,
-  ): Promise<{ home: DownloadState; makers: ReadonlySet<string> }> {
+  ): Promise<{ makers: ReadonlySet<string>; gathered: Receipt }> {
     const { client } = this.init
     const workspace = workspaceIdOf(folder)
     const request = { task, folder, node: keeper.name, label: KEEPER_CONFLICT_LABEL }
-    let all: DownloadState = { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] }
+    const gathered: Receipt[] = []
     const roundsMax = isSnapshot ? LIMITS.loggedResultsMax : ROUNDS_MAX
     const makers = new Set<string>()
     let after: string | undefined
@@ -117,18 +123,25 @@ export class KeeperFiles {
       })
       if (came === null || ('isEmpty' in came && came.isEmpty)) break
       after = 'id' in came ? came.id : undefined
-      if ('submission' in came) makers.add(came.submission)
-      all = mergeDownloadStates(all, { ...came.home, state: 'home' })
+      if ('task' in came) makers.add(came.task)
+      else gathered.push(came.home)
     }
-    return { home: all, makers }
+    return { makers, gathered: combineReceipts(gathered) }
   }
 
+  readReceipt(request: FilesOpRequest<'readReceipt'>): Promise<FilesOpResult<'readReceipt'>> {
+    return this.init.client.call('readReceipt', request)
+  }
+
+  readonly listCheckpoints: KeeperFilesInit['listCheckpoints'] = (...asked) =>
+    this.init.listCheckpoints(...asked)
+
   /** The files that a keeper has reported for a task, and that are not in the result log here. Before version 0.5, a power cut could do that. */
-  async listLost(folder: string, task: TaskView): Promise<DownloadState['beside']> {
+  async listLost(folder: string, task: TaskView): Promise<Conflict[]> {
     const { state, names = [] } = task.folder?.home ?? {}
     if (task.state !== 'completed' || task.array || task.members || state !== 'home' || names.length === 0)
       return []
-    if (await this.init.client.call('hasResult', { folder, task: Number(task.taskId) })) return []
+    if (await this.readReceipt({ folder, tasks: rangesOfTask(task) })) return []
     return names.map((path) => ({ path, as: path, because: 'damaged', task: task.taskId }))
   }
 

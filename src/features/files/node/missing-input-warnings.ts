@@ -1,4 +1,4 @@
-/** Finds what a command, its scripts or their settings seem to use at home, and what is not uploaded: paths above the folder, the git repository, and some properties of files. */
+/** Finds what a command, its scripts or their settings seem to use at home, and what is not uploaded: paths above the folder, and the git repository. */
 
 import { readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -10,23 +10,6 @@ const PATH_ABOVE = /(?<![\w./])\.\.\/[\w*.-][\w*./-]{0,200}/g
 const ONE_UP =
   /__file__.{0,30}?(?:parents\[1\]|\.parent\.parent)|dirname\((?:os\.path\.)?dirname\([\w.(]{0,40}__file__|\bcwd\(\)\.parent\b|["']\.\.["'](?<=join\(.{0,80})|\bcd \.\.(?![\w./])/g
 const GIT_CALL = /\bgit["', ]+(?:rev-parse|describe|diff|log|status)\b/g
-/** Uses of owners, access lists, extended attributes, inode numbers, and other times than that of the last modification. */
-const PROPERTY_USE = new RegExp(
-  [
-    /\b(?:chown|chgrp|[gs]etfacl|[gs]etfattr|[gs]etxattr|listxattr|get[ac]time|st_(?:[ac]time|birthtime|ino|[ug]id))\b/,
-    /\bfind [^\n|;]{0,200}?(?:-(?:[acB](?:time|min|newer)|newer(?:[acB]\w|m[acB])|used|inum|user|group|[ug]id)\b|%[ABCacugUGi])/,
-    /\bls(?: -[\w=-]{1,30}){0,4} (?:-[a-zA-Z1]{0,9}[uc]|--time=[abcsu])/,
-    /\btar [^\n|;]{0,200}?(?<!\S)(?:-[gN]\b|--(?:listed-incremental|newer(?!-)|after-date|xattrs|acls))/,
-    /\bstat [^\n|;]{0,40}?%[wWxXzZuUgGi]/,
-  ]
-    .map(({ source }) => source)
-    .join('|'),
-  'g',
-)
-/** Questions about processes and mounts, as in a guard with a pid file. */
-const MACHINE_STATE =
-  /\b(?:kill -(?:s )?0|pgrep|pkill|pidof|ps -p|pid_exists|pid_?file|mountpoint|findmnt|ismount|is_mount|st_dev|fuser|lsof)\b|\bkill\([^\n]{1,80}?, ?0\)|\b(?:cp|du|rsync)(?: -[\w-]{1,30}){0,4} -[a-zA-Z]{0,9}x|\bcat [\w./-]{0,200}?pid\b|(?<!\S)(?:-xdev|-mount|--one-file-system)\b/g
-const LOCK = /\b(?:flock|lockf|FileLock)\b/g
 /** The lookbehind and the bounds keep these searches linear in a long word. */
 const SCRIPT = /(?<![\w./-])[\w./-]{1,1000}\.(?:py|sh|R|jl|m?js|ya?ml|toml|json|ini|cfg)\b/g
 const PYTHON_IMPORT = /(?:\b(?:from|import)|(?<!\S)-m) \.?(\w[\w.]{0,200})/g
@@ -87,17 +70,7 @@ export function warnAboutMissingInputs(
     return [...(text.match(PATH_ABOVE) ?? []).filter(leaves), ...((leaves('..') && text.match(ONE_UP)) || [])]
   })
   const calls = lacksRepository ? sources.flatMap(({ text }) => text.match(GIT_CALL) ?? []) : []
-  const uses = sources.flatMap(({ text }) => text.match(PROPERTY_USE) ?? [])
-  const locks = sources.flatMap(({ text }) => text.match(LOCK) ?? [])
-  const questions = sources.flatMap(({ text }) => text.match(MACHINE_STATE) ?? [])
   return formatPathsByCause({
-    'the command seems to look at processes or mounts, and sees those of its worker, where the copy has no mounts':
-      [...new Set(questions)],
-    'the command seems to lock a file, but a lock in its copy is not seen here or in other copies': [
-      ...new Set(locks),
-    ],
-    'the command seems to use owners, inode numbers, or times of access or change, which are others in the copy and do not come home; a named path (`--path`) lets it work on the files themselves':
-      [...new Set(uses)],
     'the command seems to use paths above this folder, which are not uploaded; an empty populi.project.toml in the outer folder makes that the uploaded one':
       [...new Set(above)],
     'the command seems to ask git, but the repository is uploaded only with `--with .git`': [

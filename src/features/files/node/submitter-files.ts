@@ -1,19 +1,24 @@
 /** The submitter's side: scans the folders of this node's tasks, and downloads their results. */
 
-import { type Stats, statSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { isAbsolute, join, relative } from 'node:path'
 import {
   CodedError,
+  EMPTY_RECEIPT,
   formatSize,
+  includesTask,
   LIMITS,
   type Logger,
+  listTasksOfRanges,
   type PeerId,
   present,
   quoteForShell,
+  type Receipt,
+  rangesOfDependencies,
+  rangesOfTask,
   restartsAlways,
   type TaskId,
   toCodedError,
-  tryOrUndefined,
 } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 import type { ResultDownloadService, Scheduler, TaskIdGenerator } from '../../../node/index.ts'
@@ -27,7 +32,7 @@ import {
   type TaskRecord,
   uploadedFolderOf,
 } from '../../../task/index.ts'
-import { areNested, isAtOrBelow, isInIdRanges } from '../core/index.ts'
+import { areNested, isAtOrBelow } from '../core/index.ts'
 import type {
   FilesClient,
   FilesOpResult,
@@ -40,7 +45,12 @@ import type {
 import { type OpenTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-task-warnings.ts'
 import { warnAboutMissingInputs } from './missing-input-warnings.ts'
 import { resultsIdOf } from './results-id.ts'
-import { checkServerData, type EarlierServer, listServerData, warnAboutRunningServer } from './server-data.ts'
+import {
+  checkServerData,
+  type EarlierServer,
+  type ServerTask,
+  warnAboutRunningServer,
+} from './server-data.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,
@@ -55,7 +65,7 @@ const RELEASE_TRIES_MAX = 60
 const DOWNLOAD_RETRY_MS = 30_000
 const RELEASE_AGAIN_MS = 10_000
 
-interface HomeFilesInit extends FileTransferNetwork {
+interface SubmitterFilesInit extends FileTransferNetwork {
   readonly client: FilesClient
   readonly logger: Logger
   readonly taskIds: TaskIdGenerator
@@ -66,9 +76,8 @@ interface HomeFilesInit extends FileTransferNetwork {
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
   readonly listAwaited: () => ScanRequest['awaited']
-  readonly listOpenTasks: (folder: string) => Promise<readonly OpenTask[]>
-  readonly listServers: () => readonly EarlierServer[]
-  readonly onSubmitted?: (folder: string) => Promise<void>
+  readonly listOpenTasks: (folder: string) => readonly OpenTask[]
+  readonly listServers: () => readonly ServerTask[]
   /** Fetches the complete checkpoints of the last ended attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
@@ -82,9 +91,9 @@ export interface NodeFreeSpaceLookup {
 }
 
 export class SubmitterFiles implements ResultDownloadService {
-  private readonly init: HomeFilesInit
+  private readonly init: SubmitterFilesInit
 
-  constructor(init: HomeFilesInit) {
+  constructor(init: SubmitterFilesInit) {
     this.init = init
   }
 
@@ -104,17 +113,17 @@ export class SubmitterFiles implements ResultDownloadService {
     const { names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() } } = request
     const { path, also, keep, checkpoint } = folder
     const isServer = restartsAlways(request.demand?.resources)
-    const known = request.typedOn === undefined ? this.init.listServers() : []
-    const servers = isServer ? known : []
+    const known =
+      request.typedOn === undefined ? this.init.listServers().filter((one) => one.folder?.path === path) : []
+    const servers = isServer ? await this.readServers(known) : []
     const aboutServers = isServer
-      ? checkServerData({ ...request, path }, servers, statAt)
-      : warnAboutRunningServer(known, path)
-    const alsoIfThere = [...new Set([...(folder.alsoIfThere ?? []), ...listServerData(servers, path)])]
+      ? checkServerData(request, servers, (name) => existsSync(join(path, name)))
+      : warnAboutRunningServer(known)
     const before =
       request.tasksBefore ??
       request.after?.map(({ taskId }) => buildTaskView(this.init.findTask(taskId).task.record)) ??
       []
-    const after = request.folderSeen?.after ?? rangesOf(before)
+    const after = rangesOfDependencies(before, request.folderSeen?.after)
     const delivered = before.filter(
       (one) =>
         !one.members &&
@@ -122,8 +131,8 @@ export class SubmitterFiles implements ResultDownloadService {
         one.folder.home?.state === 'home' &&
         one.folder.home.files > 0,
     )
-    const nested = after
-      .map(([first]) => this.init.recordOf(`${first}` as TaskId))
+    const nested = listTasksOfRanges(after)
+      .map((id) => this.init.recordOf(id))
       .find((one) => one && writesInto(one, path))
     const followsEdits = nested !== undefined || folder.followsEdits
     // A `--with` path need not exist yet, because an earlier task may create it.
@@ -135,6 +144,7 @@ export class SubmitterFiles implements ResultDownloadService {
       folder: path,
       also: isLater ? [] : also,
       keep,
+      serverData: servers.flatMap(({ downloaded }) => downloaded),
       after,
       start,
       checkpoint,
@@ -147,7 +157,7 @@ export class SubmitterFiles implements ResultDownloadService {
       // Unlike `submit`, `run` acknowledges nothing before its end.
       syncsLater: request.attached !== false,
       alsoIfThere: [
-        ...alsoIfThere,
+        ...(folder.alsoIfThere ?? []),
         ...(isLater ? also : []),
         ...(checkpoint === undefined ? [] : [checkpoint]),
       ],
@@ -157,12 +167,9 @@ export class SubmitterFiles implements ResultDownloadService {
       const folderBytes = await this.sizeFor(on, seen.bytes)
       // Do not report an excluded path that was created only on the target machine: that machine already has it.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
-      // The user expects the results of `--after`, but may believe that a cleanup has removed some.
-      const open = (await this.init.listOpenTasks(path)).map((one) => {
-        const { taskId, isOutOfReach = false, arrivesLate = false } = one
-        const isOnlyUnseen = one.path !== path || isInIdRanges(taskId, after)
-        return isOnlyUnseen ? { taskId, path: one.path, isOutOfReach, arrivesLate } : one
-      })
+      const open = this.init
+        .listOpenTasks(path)
+        .filter((one) => one.path === path && !includesTask(after, one.taskId))
       const lacksRepository = seen.git !== undefined && !also.some((one) => /(^|\/)\.git\/?$/.test(one))
       const warnings = [
         ...warnAboutLeftFiles(before, path),
@@ -172,14 +179,12 @@ export class SubmitterFiles implements ResultDownloadService {
         ...(seen.warnings ?? []),
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
       ]
-      // A quick check with `run` must not use up the warning that is meant for the next submission.
-      if (!isDryRun && request.attached === false) await this.init.onSubmitted?.(path)
       const { files, bytes, unsaved } = seen
       const folderSeen = { git: seen.git, after: seen.after }
       return {
         request: {
           ...request,
-          folder: { ...folder, followsEdits, ...(servers.length > 0 && { alsoIfThere }) },
+          folder: { ...folder, followsEdits },
           names,
           folderBytes,
           folderSeen,
@@ -196,6 +201,25 @@ export class SubmitterFiles implements ResultDownloadService {
       await client.forget({ task: names.taskId })
       throw thrown
     }
+  }
+
+  private async readServers(tasks: readonly ServerTask[]): Promise<EarlierServer[]> {
+    const servers: EarlierServer[] = []
+    for (const task of tasks) {
+      const { path: folder = '', home } = task.folder ?? {}
+      const logged = await this.init.client.call('readReceipt', {
+        folder,
+        tasks: rangesOfTask(task),
+        withPaths: true,
+      })
+      // Versions before 0.4 had no result log.
+      servers.push({
+        task,
+        downloaded: logged?.paths ?? [],
+        conflicts: (logged?.receipt ?? home)?.beside ?? [],
+      })
+    }
+    return servers
   }
 
   /** Like `scan`, for a dry run: nothing is stored. @throws as `scan`. */
@@ -239,20 +263,32 @@ export class SubmitterFiles implements ResultDownloadService {
   }
 
   async bringHome(record: TaskRecord, report: ReportProgress, of?: EarlierAttempt): Promise<DownloadState> {
+    // An earlier attempt in a shared copy has the results of other members.
+    const isWhole = of === undefined || uploadedFolderOf(record.work)?.shared !== undefined
+    const deletes = isWhole && record.folder?.deletes === true
+    const how = { kind: isWhole ? 'final' : 'partial', deletes, earlierAttempt: of?.number } as const
+    return { ...(await this.bringHeld(record, report, how, of)), state: 'home' }
+  }
+
+  bringSmall(record: TaskRecord, report: ReportProgress): Promise<Receipt> {
+    return this.bringHeld(record, report, { deletes: false, bytesMax: LIMITS.interruptedResultsBytesMax })
+  }
+
+  private async bringHeld(
+    record: TaskRecord,
+    report: ReportProgress,
+    how: Pick<ResultDownloadRequest, 'kind' | 'deletes' | 'earlierAttempt' | 'bytesMax'>,
+    of?: EarlierAttempt,
+  ): Promise<Receipt> {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
     const from = await requestFileTree(this.init, attempt.peer, { kind: 'held', execution })
-    const isLayer = of === undefined || uploadedFolderOf(record.work)?.shared !== undefined
-    const deletes = record.folder?.deletes === true && isLayer
-    const request = {
-      ...originOf(record, attempt),
-      execution,
-      from,
-      deletes,
-      isLayer,
-      earlierAttempt: of?.number,
-    }
-    return { ...(await this.init.client.bringHome(request, report)), state: 'home' }
+    return this.init.client.bringHome({ ...originOf(record, attempt), ...how, execution, from }, report)
+  }
+
+  readonly listCheckpoints = async (folder: string, taskId: string): Promise<readonly string[]> => {
+    const request = { folder, tasks: rangesOfTask({ taskId }), only: 'checkpoints', withPaths: true } as const
+    return (await this.init.client.call('readReceipt', request))?.paths ?? []
   }
 
   async bringSoFar(record: TaskRecord, report: ReportProgress): Promise<DownloadState | undefined> {
@@ -268,9 +304,9 @@ export class SubmitterFiles implements ResultDownloadService {
     const from = (await ask('made')) ?? (await ask('held'))
     if (from === undefined) return undefined
     // A pool fetches files after each call has ended, so they are final results rather than interim ones.
-    const isInterim = record.folder?.snapshot === undefined
-    const deletes = !isInterim && record.folder?.deletes === true
-    const request = { ...originOf(record, attempt), execution, from, deletes, isInterim }
+    const kind = record.folder?.snapshot === undefined ? 'interim' : 'final'
+    const deletes = kind === 'final' && record.folder?.deletes === true
+    const request = { ...originOf(record, attempt), execution, from, deletes, kind, isRunning: true } as const
     try {
       return { ...(await this.init.client.bringHome(request, report)), state: 'home' }
     } finally {
@@ -293,18 +329,29 @@ export class SubmitterFiles implements ResultDownloadService {
 
   /** @throws CodedError `task.files_absent`, `files.not_downloaded`, `files.forgotten` */
   async copyResults(task: TaskView, to: string): Promise<FilesOpResult<'copyResults'>> {
-    const { taskId, folder, array, members = [], endedUnixMs } = task
+    const { taskId, folder, endedUnixMs } = task
     if (folder === undefined) throw new CodedError('task.files_absent', { taskId })
     const isComplete = endedUnixMs !== undefined && folder.unfetched === undefined
     if (!isComplete || folder.isCopy || (folder.home?.state ?? 'home') !== 'home')
       throw new CodedError('files.not_downloaded', { taskId })
-    const tasks = [
-      [Number(taskId), Number(taskId) + (array?.size ?? 0)],
-      ...members.map((one) => [Number(one.taskId), Number(one.taskId)]),
-    ]
-    const copied = await this.init.client.call('copyResults', { folder: folder.path, tasks, to })
+    const copied = await this.init.client.call('copyResults', {
+      folder: folder.path,
+      tasks: rangesOfTask(task),
+      to,
+    })
     if (copied.files + copied.missing.length === 0) throw new CodedError('files.forgotten', { id: taskId })
     return copied
+  }
+
+  /** The whole receipt of a task. For results that this machine has not logged, it is the abridged one of the task's record. */
+  async readReceipt(task: TaskView): Promise<Receipt> {
+    const { taskId, folder } = task
+    if (folder === undefined) throw new CodedError('task.files_absent', { taskId })
+    const logged = await this.init.client.call('readReceipt', {
+      folder: folder.path,
+      tasks: rangesOfTask(task),
+    })
+    return logged?.receipt ?? folder.home ?? EMPTY_RECEIPT
   }
 
   async drop(record: TaskRecord, of?: EarlierAttempt): Promise<void> {
@@ -344,8 +391,6 @@ export class SubmitterFiles implements ResultDownloadService {
   }
 }
 
-const statAt = (path: string): Stats | undefined => tryOrUndefined(() => statSync(path))
-
 /** The first attempt whose files `attempt` has. On one machine, servers and tasks with checkpoints keep their files. */
 function findFirstContinued(record: TaskRecord, attempt: Pick<EarlierAttempt, 'number' | 'peer'>): number {
   const checkpoint = uploadedFolderOf(record.work)?.checkpoint
@@ -374,22 +419,6 @@ function originOf(
     node,
     label: `${node}-${attemptLabel(attempt)}`,
   }
-}
-
-/** Each round of a group gives its ranks the next ids, and it is not known beforehand which round will deliver the results. */
-const GROUP_IDS_MAX = (LIMITS.groupRoundsMax + LIMITS.taskAttemptsMax) * LIMITS.groupMachinesMax
-
-/** Returns inclusive id ranges that cover the tasks, their array members or group ranks, and their `--after` dependencies. */
-function rangesOf(tasks: readonly TaskView[]): readonly (readonly [number, number])[] {
-  const ranges = tasks.flatMap(({ taskId, folder, array, members, endedUnixMs }) => {
-    const isOpenGroup = members !== undefined && endedUnixMs === undefined
-    return [
-      ...(folder?.after ?? []),
-      [Number(taskId), Number(taskId) + (isOpenGroup ? GROUP_IDS_MAX : (array?.size ?? 0))] as const,
-      ...(members ?? []).map((one) => [Number(one.taskId), Number(one.taskId)] as const),
-    ]
-  })
-  return [...new Map(ranges)].slice(-LIMITS.resultsNeededTasksMax)
 }
 
 /** Whether a task may still download results to a parent or subfolder of `path`. Those are not layered onto the snapshot, so a rescan is needed. */

@@ -1,6 +1,6 @@
 /** Serves a task's input folder to its worker, after waiting for the results of earlier tasks that belong in it (promise P12). */
 
-import { type Clock, LIMITS, type PeerId, type TaskId } from '../../../base/index.ts'
+import { type Clock, LIMITS, listTasksOfRanges, type PeerId, type TaskId } from '../../../base/index.ts'
 import {
   buildTaskView,
   type Scheduler,
@@ -45,8 +45,8 @@ export class TaskInputs {
     const { partOf, work, folder, attempt, earlier, starts } = record
     await Promise.all(ended.map((execution) => this.untilReported(execution)))
     const lacking = [...(await this.awaitResults(record)), ...(await catchUpKept(folder?.path ?? ''))]
-    const before = (folder?.after ?? [])
-      .flatMap(([id]) => submitter.get(`${id}` as TaskId)?.task.record ?? [])
+    const before = listTasksOfRanges(folder?.after)
+      .flatMap((id) => submitter.get(id)?.task.record ?? [])
       .map((one) => buildTaskView(one))
     await this.init.requireKeptResults(folder?.path ?? '', before)
     const round = readGroupRankInfo(work)?.members[0]?.taskId
@@ -100,7 +100,7 @@ export class TaskInputs {
       await Promise.race([other.nextChange(), sleep(scheduler, POLL_MS)])
   }
 
-  /** Waits for the results of earlier tasks, except from disconnected machines. @returns the tasks whose results are still missing. */
+  /** Waits for the results of the tasks that have ended, except from disconnected machines. @returns the earlier submissions whose results are still missing. */
   private async awaitResults(record: TaskRecord): Promise<readonly string[]> {
     const { submitter, transport, scheduler, clock } = this.init
     const submitted = (one: TaskRecord): number =>
@@ -110,15 +110,14 @@ export class TaskInputs {
       one.folder?.path === record.folder?.path &&
       (resultDownload.isExpected ||
         resultDownload.sharedAttempts.length > 0 ||
-        (one.state === 'completed' && one.folder?.home?.state === 'kept')) &&
-      submitted(one) <= submitted(record)
+        (one.state === 'completed' && one.folder?.home?.state === 'kept'))
+    const isEarlier = ({ task }: Submission): boolean => submitted(task.record) <= submitted(record)
     const missing = submitter.all().filter(isMissing)
     const askedMs = clock.wall()
     for (const other of missing) {
       const { partOf, outcome, attempt, endedUnixMs = askedMs } = other.task.record
       const isOptional =
-        partOf !== undefined &&
-        partOf === record.partOf &&
+        (!isEarlier(other) || (partOf !== undefined && partOf === record.partOf)) &&
         (outcome?.files?.bytes ?? 0) > LIMITS.resultsUploadedBytesMax
       const untilMs = isOptional
         ? endedUnixMs + LIMITS.memberResultsAwaitedMsMax
@@ -130,6 +129,6 @@ export class TaskInputs {
       while (isThere() && clock.wall() < untilMs)
         if (await Promise.race([arrived, sleep(scheduler, POLL_MS)])) break
     }
-    return missing.filter(isMissing).map(({ task }) => task.taskId)
+    return missing.filter((one) => isMissing(one) && isEarlier(one)).map(({ task }) => task.taskId)
   }
 }

@@ -112,14 +112,14 @@ export function createTaskPathResolver({
 /** If a running task's file was copied to its own path in the local folder, records that, so that later results may replace it. */
 export async function recordIfCopiedToOwnPath(
   client: TaskPathsInit['client'],
-  { taskId: task, state, folder, node, attempts: attempt }: TaskDetailView,
+  { taskId: task, state, folder, node, attempts: attempt, partOf: array }: TaskDetailView,
   typed: string,
   to: string,
 ): Promise<void> {
   const path = posix.join(folder?.inside ?? '', typed)
   if (state !== 'running' || folder === undefined || isOutsideCopy(typed) || path.startsWith('../')) return
   if (to === posix.resolve(folder.path, path))
-    await client.call('recordCopied', { task, node: node ?? '', attempt, folder: folder.path, to })
+    await client.call('recordCopied', { task, node: node ?? '', attempt, array, folder: folder.path, to })
 }
 
 const isOutsideCopy = (typed: string): boolean => /^(\/|~$|~\/)/.test(typed)

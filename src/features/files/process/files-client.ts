@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { CodedError, LIMITS, type Logger, validateDecoded } from '../../../base/index.ts'
+import { CodedError, LIMITS, type Logger, type Receipt, validateDecoded } from '../../../base/index.ts'
 import { NODE_FLAGS } from '../../../os/index.ts'
 import { freeBytesForTaskFiles } from '../core/index.ts'
 import { readDiskSpace } from './disk.ts'
@@ -18,7 +18,6 @@ import {
   type CollectedResults,
   type CopyRequest,
   type CopySummary,
-  type DownloadSummary,
   FILES_PROCESS_OPERATIONS,
   type FilesIpcRequest,
   type FilesIpcResponse,
@@ -127,7 +126,7 @@ export class FilesClient {
   }
 
   /** Downloads an execution's results into the user's folder. */
-  bringHome(request: ResultDownloadRequest, report: Report, signal?: AbortSignal): Promise<DownloadSummary> {
+  bringHome(request: ResultDownloadRequest, report: Report, signal?: AbortSignal): Promise<Receipt> {
     return this.call('bringHome', request, { report, signal })
   }
 
@@ -249,6 +248,7 @@ export class FilesClient {
   }
 
   private take(answer: FilesIpcResponse): void {
+    if (answer.kind === 'busy') return this.rest()
     const call = this.calls.get(answer.call)
     if (answer.kind === 'progress') call?.report(answer.progress)
     else if (answer.kind === 'result') call?.resolve(answer.result)

@@ -37,6 +37,16 @@ async function execute({ call, operation, request }: FilesIpcRequest & { kind: '
   }
 }
 
+/** A user closes a viewer and starts it again to see the new rows, so the pause must be shorter than that start. */
+const DEFERRED_POLL_MS = 1000
+
+async function placeDeferredResults(): Promise<void> {
+  // The next download or scan of that folder reports an error.
+  if (await work.placeDeferredResults().catch(() => false)) answer({ kind: 'busy' })
+  setTimeout(placeDeferredResults, DEFERRED_POLL_MS).unref()
+}
+setTimeout(placeDeferredResults, DEFERRED_POLL_MS).unref()
+
 // Node.js writes no compile cache on SIGKILL, which is how this process is stopped, so write it here for the next run.
 flushCompileCache()
 // Leave the inherited working directory: it may be deleted, or be on a disk that needs to be unmounted.

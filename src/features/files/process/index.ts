@@ -10,7 +10,6 @@ export {
   type CollectedResults,
   type CopyRequest,
   type CopySummary,
-  type DownloadSummary,
   type FilesOpRequest,
   type FilesOpResult,
   type FileTreeDescriptor,

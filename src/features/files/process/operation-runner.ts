@@ -26,6 +26,7 @@ import { Downloads } from './placing/downloads.ts'
 import { copyStoredResults } from './placing/stored-results.ts'
 import { Checkpoints, listSettledCheckpoints } from './store/checkpoints.ts'
 import { nextPendingResultTree, receiveSnapshot } from './store/keeper-store.ts'
+import { readReceipt } from './store/receipts.ts'
 import { Snapshots } from './store/snapshots.ts'
 import { FolderSnapshotStore } from './store/store.ts'
 import { NOT_IN_SNAPSHOT_WARNING, TaskFolders } from './store/task-folder.ts'
@@ -70,7 +71,7 @@ export class FilesOperationRunner {
     join: (request) => this.copies.join(request),
     receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),
     bringPending: (request, running) => this.downloads.bringPending(request, running),
-    hasResult: ({ folder, task }) => this.store.log.ofTasks(folder, [[task, task]]).length > 0,
+    readReceipt: (request) => readReceipt(this.store.log, request),
     serve: (tree) => this.offer(tree),
     stopServing: ({ id }) => this.stopServing(id),
     fill: (request, running) => this.copies.fill(request, running),
@@ -136,8 +137,18 @@ export class FilesOperationRunner {
     }
   }
 
+  /** @returns whether any results were deferred. */
+  async placeDeferredResults(): Promise<boolean> {
+    const folders = this.store.deferred.listFolders()
+    for (const folder of folders) await this.downloads.placeDeferred(folder)
+    return folders.length > 0
+  }
+
   private async scan(request: ScanRequest): Promise<ScanSummary> {
-    if (!request.isDryRun) await this.downloads.finishInterrupted(request.folder)
+    if (!request.isDryRun) {
+      await this.downloads.finishInterrupted(request.folder)
+      await this.downloads.placeDeferred(request.folder)
+    }
     const summary = await new Snapshots(this.store).scan(request, this.keeperCopies.gitOf(request.folder))
     this.folders.forget(request.task)
     // The sync always begins now: without its snapshot, a result would replace no file of the user.

@@ -3,7 +3,7 @@
  * process boundary and parts of them come from other machines.
  */
 import { z } from 'zod'
-import { clockSpanSchema, isErrorCode } from '../../../base/index.ts'
+import { clockSpanSchema, isErrorCode, receiptSchema } from '../../../base/index.ts'
 import { gitStateSchema } from './transfer/wire.ts'
 
 /** What ages are measured by. Without it, nothing is old. */
@@ -101,42 +101,6 @@ export const pathLeftOnWorkerSchema = z.strictObject({
 })
 export type PathLeftOnWorker = z.infer<typeof pathLeftOnWorkerSchema>
 
-export const downloadSummarySchema = z.strictObject({
-  files: count,
-  bytes: count,
-  /** The 20 largest files, largest first. */
-  names: paths,
-  /** Conflicts: the result for `path` was saved under the name `as`. Without `because`, the cause is a local edit of that file. */
-  beside: z.array(
-    z.strictObject({
-      path: z.string(),
-      as: z.string(),
-      because: z.enum(['unseen', 'kind', 'steers', 'name', 'protected', 'open', 'damaged']).optional(),
-      isCollision: z.boolean().optional(),
-      /** The task or array that made the file, in a download from a keeper, which covers several. */
-      task: z.string().optional(),
-    }),
-  ),
-  /** The number of further conflicts that did not fit into `beside`. */
-  moreBeside: count.optional(),
-  /** Text files in which the lines appended by several writers were merged. */
-  merged: paths.optional(),
-  /** Text files in which equal lines from the command and from a local writer were kept only once. */
-  deduplicated: paths.optional(),
-  recreated: paths.optional(),
-  setAside: paths.optional(),
-  /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */
-  stale: paths.optional(),
-  /** Files that `--delete` has deleted, unless they are also in `stayed`. */
-  removed: paths.optional(),
-  /** The folder was made after the submission, so it is not the one that the command saw. */
-  isFolderReplaced: z.boolean().optional(),
-  /** Files that the command deleted on the worker, but that were not deleted locally. */
-  stayed: paths,
-  /** Results that were not written because their destination is forbidden, such as `.git`. */
-  refused: paths.optional(),
-})
-
 const homeRequest = {
   /** The array whose members share the copy. */
   sharedBy: z.string().optional(),
@@ -188,7 +152,9 @@ export const FILES_PROCESS_OPERATIONS = {
       also: paths,
       alsoIfThere: paths.optional(),
       keep: paths.optional(),
-      /** Inclusive id ranges of the `--after` tasks, whose results are uploaded regardless of size. */
+      /** The files of earlier servers from this folder. */
+      serverData: paths.optional(),
+      /** The `--after` tasks, whose results are uploaded regardless of size. */
       after: idRanges.optional(),
       /** The command's program or working folder. `hasStart` in the result says whether this path is uploaded. */
       start: z.string().optional(),
@@ -272,12 +238,22 @@ export const FILES_PROCESS_OPERATIONS = {
   },
   bringPending: {
     request: z.strictObject({ ...homeRequest, from: sourceSchema }),
-    result: z
-      .strictObject({ home: downloadSummarySchema, id: z.string(), submission: z.string() })
-      .nullable(),
+    result: z.strictObject({ id: z.string(), task: z.string() }).nullable(),
   },
-  /** Whether any result of the task has been downloaded into the folder. */
-  hasResult: { request: z.strictObject({ folder: z.string(), task: count }), result: z.boolean() },
+  /** Combines the whole receipts of the tasks' current results. `null` if none was downloaded into the folder. */
+  readReceipt: {
+    request: z.strictObject({
+      folder: z.string(),
+      tasks: idRanges,
+      /** Only the results that came after this revision. */
+      since: count.optional(),
+      /** Instead of the current results: the checkpoints, or the files of this earlier attempt. */
+      only: z.union([z.literal('checkpoints'), count]).optional(),
+      /** Fills `paths` with the files that have got their own names. */
+      withPaths: z.boolean().optional(),
+    }),
+    result: z.strictObject({ receipt: receiptSchema, revision: count, paths }).nullable(),
+  },
   /** Brings a keeper's copy up to date with a snapshot. Results that were not downloaded stay. */
   updateKeeperCopy: {
     request: z.strictObject({
@@ -294,7 +270,7 @@ export const FILES_PROCESS_OPERATIONS = {
   /** Downloads the results that a keeper has collected in its folder copy (tree kind `gathered`). */
   bringGathered: {
     request: z.strictObject({ ...homeRequest, from: sourceSchema }),
-    result: z.strictObject({ home: downloadSummarySchema, hash: z.string(), isEmpty: z.boolean() }),
+    result: z.strictObject({ home: receiptSchema, hash: z.string(), isEmpty: z.boolean() }),
   },
   /** Records that the owner has downloaded the tree with this hash. */
   recordDownloaded: { request: z.strictObject({ copy: z.string(), hash: z.string() }), result: z.null() },
@@ -344,24 +320,26 @@ export const FILES_PROCESS_OPERATIONS = {
       ...homeRequest,
       execution: z.string(),
       from: sourceSchema,
-      /** Set if the files come from this earlier attempt instead of the task's final result. */
+      /** Defaults to `final`. */
+      kind: z.enum(['final', 'interim', 'partial']).optional(),
+      /** Set if the files come from this earlier attempt. */
       earlierAttempt: z.number().optional(),
-      /** `true`: the command is still running, and its later results may replace these files. `false`: final results of a pool call. */
-      isInterim: z.boolean().optional(),
-      /** Whether these files are added to the input folders of later tasks. By default, only a task's final results are. */
-      isLayer: z.boolean().optional(),
+      /** The files come from the copy of a command that still runs. */
+      isRunning: z.boolean().optional(),
+      /** Downloads only the smallest files, up to this size in all. */
+      bytesMax: count.optional(),
       deletes: z.boolean(),
     }),
-    result: downloadSummarySchema,
+    result: receiptSchema,
   },
   /** Copies a task's stored checkpoints into the subfolder `below` of the user's folder. */
   placeCheckpoints: {
     request: z.strictObject({ ...homeRequest, below: z.string() }),
-    result: downloadSummarySchema,
+    result: receiptSchema,
   },
-  /** Copies the stored results of the tasks in the inclusive id ranges into `to`. `missing` names files that the store no longer has. */
+  /** Copies the stored results of the tasks into `to`. `missing` names files that the store no longer has. */
   copyResults: {
-    request: z.strictObject({ folder: z.string(), tasks: z.array(z.array(count)), to: z.string() }),
+    request: z.strictObject({ folder: z.string(), tasks: idRanges, to: z.string() }),
     result: z.strictObject({ files: count, bytes: count, beside: paths, missing: paths }),
   },
   /** Marks the files that `copy` wrote to `to` as interim results of a running task, so that its later results may overwrite them. */
@@ -370,6 +348,7 @@ export const FILES_PROCESS_OPERATIONS = {
       task: z.string(),
       node: z.string(),
       attempt: count,
+      array: z.string().optional(),
       folder: z.string(),
       to: z.string(),
     }),
@@ -470,7 +449,6 @@ export type WorkspaceSyncRequest = FilesOpRequest<'fill'>
 export type SyncedWorkspace = FilesOpResult<'fill'>
 export type CollectedResults = FilesOpResult<'collect'>
 export type ResultDownloadRequest = FilesOpRequest<'bringHome'>
-export type DownloadSummary = FilesOpResult<'bringHome'>
 export type CopyRequest = FilesOpRequest<'copy'>
 export type CopySummary = FilesOpResult<'copy'>
 export type StoredFilesListing = FilesOpResult<'kept'>
@@ -495,6 +473,8 @@ export type FilesIpcRequest = z.infer<typeof filesIpcRequestSchema>
 
 /** A message from the files process to the node. */
 export const filesIpcResponseSchema = z.discriminatedUnion('kind', [
+  /** Results are deferred, so the process must not be stopped for being idle. */
+  z.strictObject({ kind: z.literal('busy') }),
   z.strictObject({ kind: z.literal('progress'), call, progress: progressSchema }),
   z.strictObject({ kind: z.literal('result'), call, result: z.unknown() }),
   z.strictObject({

@@ -21,6 +21,8 @@ const noticesSchema = z.object({
       live: z.array(z.string()),
       /** The tasks submitted from this folder that may still deliver results, as `[task id, order]`. */
       open: z.array(z.tuple([z.string(), z.number()])),
+      /** Absent up to version 0.4. See `InputPolicy`. */
+      buildsOnOthers: z.boolean().optional(),
     })
     .optional(),
   /** Written up to version 0.3: the SHA-256 of each file that was modified just before its upload. */

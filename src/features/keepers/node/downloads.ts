@@ -3,10 +3,22 @@
  * a folder between taking a snapshot and receiving the keeper's answer.
  */
 
-import { type Clock, LIMITS, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
+import {
+  abridgeReceipt,
+  type Clock,
+  combineReceipts,
+  EMPTY_RECEIPT,
+  includesTask,
+  LIMITS,
+  type PeerId,
+  type Receipt,
+  rangesOfTask,
+  type TaskId,
+  toCodedError,
+} from '../../../base/index.ts'
+import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import type { Scheduler } from '../../../node/index.ts'
 import { sleep } from '../../../node/index.ts'
-import { LATE_RESULTS_MS } from '../../../task/index.ts'
 import type { KeeperFiles } from '../../files/index.ts'
 import { KeyedSerialQueue } from '../../files/process/index.ts'
 import {
@@ -14,14 +26,15 @@ import {
   hasNewResults,
   isAwaitingKeeperReply,
   resultsFingerprint,
-  withLateResults,
+  toLocalTaskView,
+  withReceipt,
 } from './hand-over-record.ts'
 import type { KeeperHandOverSender } from './hand-over-sender.ts'
 
 const RETRY_MS = 30_000
 
 interface DownloadsInit {
-  readonly files: Pick<KeeperFiles, 'download' | 'listLost'>
+  readonly files: Pick<KeeperFiles, 'download' | 'listLost' | 'readReceipt'>
   readonly handOvers: KeeperHandOverSender
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -35,31 +48,6 @@ export class KeeperResultDownloader {
 
   constructor(init: DownloadsInit) {
     this.init = init
-  }
-
-  /** Whether late results of the task are on their way, or were downloaded in the background. */
-  arrivesLate(entry: HandOverRecord): boolean {
-    const { folder, endedUnixMs } = entry.task
-    if (entry.folder?.isLate === true) return true
-    const hasFiles = Boolean(folder?.home?.files || folder?.checkpoint?.home?.files)
-    // An array has results before its end.
-    const madeUnixMs = endedUnixMs ?? folder?.home?.atUnixMs
-    if (!hasFiles || !hasNewResults(entry) || madeUnixMs === undefined) return false
-    return this.init.clock.wall() - madeUnixMs > LATE_RESULTS_MS
-  }
-
-  /** Call this when a command has told the user about the results in the folder. If the disk is full, the warning is repeated. @returns the tasks that were late. */
-  async markSeen(path: string | undefined, only?: TaskId): Promise<readonly TaskId[]> {
-    const { handOvers } = this.init
-    const late = handOvers
-      .all()
-      .filter(
-        ({ taskId, folder }) =>
-          folder?.isLate === true && folder.path === path && taskId === (only ?? taskId),
-      )
-    for (const { taskId } of late)
-      await handOvers.change(taskId, (entry) => withLateResults(entry, undefined)).catch(() => undefined)
-    return late.map(({ taskId }) => taskId)
   }
 
   /** Queues `work` to run after all earlier work on the same folder. */
@@ -101,77 +89,93 @@ export class KeeperResultDownloader {
   /** Downloads the results, and stores any failure in the hand-over record. @returns false if an unanswered hand-over blocks downloads into the folder. */
   now({ folder, keeper, taskId }: HandOverRecord): Promise<boolean> {
     if (folder === undefined) return Promise.resolve(true)
-    const { files, handOvers, clock, scheduler } = this.init
+    const { files, handOvers, scheduler } = this.init
     const { path, isSnapshot = false } = folder
     return this.inTurn(path, async () => {
       const entries = handOvers
         .all()
         .filter((entry) => entry.folder?.path === path && entry.keeper.peer === keeper.peer)
       if (entries.some(isAwaitingKeeperReply)) return false
-      const change = (id: TaskId, fields: Partial<HandOverRecord['folder']>): Promise<unknown> =>
-        handOvers.change(id, (entry) => ({ ...entry, folder: { ...entry.folder, ...fields, path } }))
       try {
-        const { home, makers } = await files.download(
+        const { makers, gathered } = await files.download(
           keeper,
           { task: taskId, folder: path, isSnapshot },
           (moved) => handOvers.moved.set(taskId, { way: 'home', ...moved }),
         )
         this.failedAt.delete(path)
-        // Results can arrive before the keeper has reported them, so conflicts are recorded on every task that may have made them.
-        const mayBeMaker = ({ task, request }: HandOverRecord): boolean =>
-          !isSnapshot || task.state !== 'queued' || request?.machines !== undefined || makers.has(task.taskId)
-        const isAffected = (one: HandOverRecord): boolean =>
-          one.taskId === taskId ||
-          hasNewResults(one) ||
-          (one.state === 'kept' &&
-            mayBeMaker(one) &&
-            (home.beside.length + home.stayed.length > 0 ||
-              (home.merged ?? home.deduplicated ?? home.recreated ?? home.stale ?? home.setAside) !==
-                undefined))
-        for (const entry of entries) {
-          if ((entry.folder?.isSnapshot ?? false) !== isSnapshot || !isAffected(entry)) continue
-          const earlier = entry.folder?.home
-          // The user is told to restore a server's files from this list, so it must not name a version that a later download has superseded.
-          const current = earlier?.beside.filter(
-            (old) =>
-              !entry.task.restartsAlways ||
-              !home.beside.some((one) => one.path === old.path && one.task === old.task),
-          )
-          const lost = isSnapshot && hasNewResults(entry) ? await files.listLost(path, entry.task) : []
-          const beside = [...lost, ...(current ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
-          const join = (
-            list: 'names' | 'merged' | 'deduplicated' | 'recreated' | 'stale' | 'stayed' | 'setAside',
-          ): string[] =>
-            [...new Set([...(earlier?.[list] ?? []), ...(home[list] ?? [])])].slice(0, LIMITS.placedNamesMax)
-          await change(entry.taskId, {
-            downloaded: resultsFingerprint(entry.task),
-            ...(entry.folder?.isLate !== true && this.arrivesLate(entry) && { isLate: true }),
-            home: {
-              ...home,
-              beside,
-              names: join('names'),
-              merged: join('merged'),
-              deduplicated: join('deduplicated'),
-              recreated: join('recreated'),
-              setAside: join('setAside'),
-              stale: join('stale'),
-              stayed: join('stayed'),
-              isFolderReplaced: earlier?.isFolderReplaced ?? home.isFolderReplaced,
-              atUnixMs: hasNewResults(entry) || home.files > 0 ? clock.wall() : earlier?.atUnixMs,
-            },
-          })
+        // A result can arrive before the keeper has reported it. The report then leads here again, and finds it in the log.
+        for (const entry of entries.filter((one) => (one.folder?.isSnapshot ?? false) === isSnapshot)) {
+          const tasks = rangesOfTask(entry.task)
+          const isMaker = isSnapshot
+            ? [...makers].some((id) => includesTask(tasks, id))
+            : entry.state === 'kept' && gathered.files > 0
+          if (isMaker || entry.taskId === taskId || hasNewResults(entry))
+            await this.record(entry, gathered, isMaker)
         }
       } catch (thrown) {
         this.failedAt.set(path, scheduler.now())
         const { code, message, hint } = toCodedError(thrown).toShape()
-        const empty = { files: 0, bytes: 0, names: [], beside: [], stayed: [] }
-        await change(taskId, {
-          home: { ...empty, ...folder.home, state: 'waiting', error: { code, message, hint } },
-        }).catch(() => undefined)
+        const failure = { state: 'waiting', error: { code, message, hint } } as const
+        await handOvers
+          .change(taskId, (now) => ({
+            ...now,
+            folder: { ...now.folder, path, home: { ...EMPTY_RECEIPT, ...now.folder?.home, ...failure } },
+          }))
+          .catch(() => undefined)
       } finally {
         handOvers.moved.delete(taskId)
       }
       return true
     })
+  }
+
+  /** Brings a record up to date with the result log. An array's receipt is only extended, so that its members do not cost more and more. */
+  private async record(entry: HandOverRecord, gathered: Receipt, isMaker: boolean): Promise<void> {
+    const { files, handOvers, clock } = this.init
+    const { taskId, task, folder } = entry
+    if (folder === undefined) return
+    const { path, isSnapshot, home = EMPTY_RECEIPT } = folder
+    const since = task.array ? folder.revision : undefined
+    const logged = isSnapshot
+      ? await files.readReceipt({ folder: path, tasks: rangesOfTask(task), since })
+      : null
+    const lost = isSnapshot && logged === null && hasNewResults(entry) ? await files.listLost(path, task) : []
+    const came = logged
+      ? { ...logged.receipt, beside: logged.receipt.beside.map((one) => ({ ...one, task: taskId })) }
+      : { ...gathered, beside: [...lost, ...gathered.beside] }
+    const receipt = abridgeReceipt(logged && since === undefined ? came : combineReceipts([home, came]))
+    const atUnixMs = isMaker || hasNewResults(entry) ? clock.wall() : folder.home?.atUnixMs
+    await handOvers.change(taskId, (now) => ({
+      ...now,
+      folder: {
+        ...folder,
+        downloaded: resultsFingerprint(task),
+        revision: logged?.revision ?? folder.revision,
+        home: { ...receipt, state: 'home', atUnixMs },
+      },
+    }))
+  }
+
+  /** Like `toLocalTaskView`, with the receipts of a single member and of earlier attempts, which only the log has. */
+  async toLocalView(
+    entry: HandOverRecord,
+    view: TaskView & Pick<TaskDetailView, 'earlierAttempts'>,
+  ): Promise<TaskView> {
+    const { path: folder, isSnapshot } = entry.folder ?? {}
+    if (folder === undefined || !isSnapshot) return toLocalTaskView(entry, view)
+    const read = async (only?: number): Promise<Receipt | undefined> =>
+      (await this.init.files.readReceipt({ folder, tasks: rangesOfTask(view), only }))?.receipt
+    const ofMember = async (there = view.folder?.home): Promise<Receipt | undefined> =>
+      there && ((await read()) ?? { ...EMPTY_RECEIPT, stayed: there.stayed })
+    const earlierAttempts =
+      view.earlierAttempts &&
+      (await Promise.all(
+        view.earlierAttempts.map(async (one) => ({
+          ...one,
+          home: one.home && withReceipt(one.home, await read(one.attempt)),
+        })),
+      ))
+    const receipt = view.taskId === entry.taskId ? undefined : await ofMember()
+    return toLocalTaskView(entry, { ...view, ...(earlierAttempts && { earlierAttempts }) }, receipt)
   }
 }

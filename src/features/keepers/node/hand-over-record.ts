@@ -1,23 +1,27 @@
 /** The record that a machine stores for a task that it has handed over. */
 
 import { z } from 'zod'
-import type { UnixMs } from '../../../base/index.ts'
 import {
-  type DownloadStateView,
+  abridgeReceipt,
+  combineReceipts,
+  type DownloadState,
+  downloadStateSchema,
+  type Receipt,
+  type UnixMs,
+} from '../../../base/index.ts'
+import {
+  list,
   nodeIdField,
   number,
   optional,
   peerIdField,
   runRequestSchema,
-  type TaskDetailView,
   type TaskView,
   taskIdField,
   taskSchema,
   text,
 } from '../../../node/control/index.ts'
 import { handOverOfferSchema } from './messages.ts'
-
-const homeSchema = taskSchema.shape.folder.unwrap().in.unwrap().shape.home
 
 export const handOverSchema = z.object({
   taskId: taskIdField,
@@ -42,6 +46,9 @@ export const handOverSchema = z.object({
   offer: optional(handOverOfferSchema),
   /** The user's original request. Absent for a task that a retry at the keeper created. */
   request: optional(runRequestSchema),
+  retryOf: optional(taskIdField),
+  /** The tasks that `--after` has named, for this task or the one that it repeats. */
+  submittedAfter: optional(list(z.object({ taskId: taskIdField, anyEnd: z.boolean() }))),
   /** `copied`: this machine has the task's whole output. `gone`: the keeper had already discarded it. */
   output: optional(z.enum(['copied', 'gone'])),
   /** The task as the keeper last reported it. */
@@ -53,9 +60,9 @@ export const handOverSchema = z.object({
       isSnapshot: optional(z.boolean()),
       /** The `resultsFingerprint` of the task when the last download began. `home` has the outcome of the downloads. */
       downloaded: optional(text),
-      /** Results have come late, or will, and no command has told the user since. */
-      isLate: optional(z.boolean()),
-      home: homeSchema,
+      /** The newest result of the log that `home` covers. Without it, `home` may also cover other tasks, as up to version 0.4. */
+      revision: optional(number),
+      home: optional(downloadStateSchema),
     }),
   ),
 })
@@ -70,7 +77,7 @@ export const isHandOverAbandoned = (entry: HandOverRecord): boolean => entry.isG
 export const resultsFingerprint = ({ folder }: TaskView): string =>
   JSON.stringify(
     [folder?.home, folder?.checkpoint?.home].map((home) =>
-      home?.state === 'home' ? [home.atUnixMs, home.files, home.bytes] : 0,
+      home?.state === 'home' ? [home.atUnixMs, home.files, home.bytes] : (home?.small?.files ?? 0),
     ),
   )
 
@@ -79,84 +86,69 @@ const NO_RESULTS = resultsFingerprint({} as TaskView)
 export const hasNewResults = ({ folder, task }: HandOverRecord): boolean =>
   folder !== undefined && resultsFingerprint(task) !== (folder.downloaded ?? NO_RESULTS)
 
-export const withLateResults = (entry: HandOverRecord, isLate: true | undefined): HandOverRecord => ({
-  ...entry,
-  folder: entry.folder && { ...entry.folder, isLate },
-})
-
-/** Adapts the keeper's view of a task for this machine: the folder is the local one, and results count only once downloaded. */
-export function toLocalTaskView<View extends TaskView & Pick<TaskDetailView, 'earlierAttempts'>>(
+/**
+ * Adapts the keeper's view of a task for this machine: the folder is the local one, and results count only once downloaded.
+ * @param receipt what has happened to the task's results here. Defaults to that of the whole hand-over.
+ */
+export function toLocalTaskView<View extends TaskView>(
   entry: HandOverRecord,
   reported: View,
+  receipt = receiptOf(entry, reported),
 ): View {
-  const { folder, keeper, request } = entry
-  // Use the locally stored secret sources, not the keeper's: a retry reads them on this machine, so the keeper must not control them.
-  const view = request?.secrets || reported.secrets ? { ...reported, secrets: request?.secrets } : reported
-  const submitter = view.submitter ?? keeper.name
-  if (view.folder === undefined) return { ...view, submitter }
+  const { folder, keeper, request, retryOf } = entry
+  const isWhole = reported.taskId === entry.taskId
+  const view = {
+    ...reported,
+    submitter: reported.submitter ?? keeper.name,
+    // Use the locally stored secret sources, not the keeper's: a retry reads them on this machine, so the keeper must not control them.
+    ...((request?.secrets || reported.secrets) && { secrets: request?.secrets }),
+    ...(isWhole && retryOf && { retryOf }),
+  }
+  if (view.folder === undefined) return view
   // A path that only the keeper names must never count as a folder of this machine.
-  if (folder === undefined) return { ...view, submitter, folder: { ...view.folder, isCopy: true } }
+  if (folder === undefined) return { ...view, folder: { ...view.folder, isCopy: true } }
   const there = view.folder.home
-  const isHere =
-    view.taskId === entry.taskId ? resultsFingerprint(view) === folder.downloaded : !hasNewResults(entry)
-  const { refused, error } = folder.home ?? {}
-  // Whether a path is this task's result, since one download covers several tasks. If `names` was truncated, assume that it is.
-  const isOwn = ({ path }: { path: string }): boolean =>
-    there !== undefined &&
-    (there.files > there.names.length || there.names.some((name) => `${name}/`.startsWith(`${path}/`)))
-  const ids: string[] = [entry, view, ...(view.members ?? [])].map(({ taskId }) => taskId)
-  const conflicts = folder.home?.beside.filter((one) => ids.includes(one.task ?? entry.taskId)) ?? []
-  const beside = conflicts.filter(isOwn)
-  const merged = folder.home?.merged?.filter((path) => isOwn({ path }))
-  const deduplicated = folder.home?.deduplicated?.filter((path) => isOwn({ path }))
-  const stale = folder.home?.stale?.filter((path) => isOwn({ path }))
-  const recreated = folder.home?.recreated?.filter((path) => isOwn({ path }))
-  const setAside = folder.home?.setAside?.filter((path) => view.array || ids.some((id) => path.includes(id)))
-  const home: DownloadStateView | undefined =
-    there?.state !== 'home'
-      ? there
-      : isHere || there.files === 0
-        ? {
-            ...there,
-            atUnixMs: folder.home?.atUnixMs ?? there.atUnixMs,
-            beside: [...there.beside, ...beside],
-            names: there.names.map((name) => {
-              const moved = beside.findLast(
-                ({ path }) => name.startsWith(`${path}/`) || (path === name && !view.array),
-              )
-              return moved ? moved.as + name.slice(moved.path.length) : name
-            }),
-            stayed: request?.folder?.deletes ? (folder.home?.stayed ?? []) : there.stayed,
-            refused: refused ?? there.refused,
-            ...(merged?.length && { merged }),
-            ...(deduplicated?.length && { deduplicated }),
-            ...(stale?.length && { stale }),
-            ...(setAside?.length && { setAside }),
-            ...(recreated?.length && { recreated }),
-            ...(folder.home?.isFolderReplaced && { isFolderReplaced: true }),
-          }
-        : { ...there, state: 'waiting', error }
+  const isHere = isWhole ? resultsFingerprint(view) === folder.downloaded : !hasNewResults(entry)
+  const localize = (): DownloadState | undefined => {
+    if (there?.state !== 'home')
+      return there?.small
+        ? { ...there, small: isHere ? withReceipt(there.small, receipt) : undefined }
+        : there
+    if (!isHere && there.files > 0) return { ...there, state: 'waiting', error: folder.home?.error }
+    return { ...withReceipt(there, receipt), atUnixMs: folder.home?.atUnixMs ?? there.atUnixMs }
+  }
+  const home = localize()
+  return { ...view, folder: { ...view.folder, path: folder.path, home, isCopy: home?.state === 'waiting' } }
+}
+
+/** The keeper has counted the files. Which names they have got is known only here. */
+export function withReceipt<There extends Receipt>(there: There, here: Receipt | undefined): There {
+  if (here === undefined) return there
+  const { files, bytes } = there
+  const both = combineReceipts([here, { ...there, stayed: [] }])
   return {
-    ...view,
-    submitter,
-    ...(view.earlierAttempts && {
-      earlierAttempts: view.earlierAttempts.map((one) => ({
-        ...one,
-        home: one.home && withLocalConflicts(one.home, conflicts),
-      })),
-    }),
-    folder: { ...view.folder, path: folder.path, home, isCopy: home?.state === 'waiting' },
+    ...there,
+    ...abridgeReceipt(both),
+    files,
+    bytes,
+    names: here.names.length > 0 ? here.names : there.names,
   }
 }
 
-/** The keeper does not know which files of an earlier attempt have got other names here. */
-function withLocalConflicts(
-  home: DownloadStateView,
-  conflicts: DownloadStateView['beside'],
-): DownloadStateView {
-  const beside = conflicts.filter(({ path }) => home.names.includes(path))
-  const names = home.names.map((name) => beside.findLast(({ path }) => path === name)?.as ?? name)
-  return { ...home, names, beside: [...home.beside, ...beside] }
+/** The receipt in a record. Up to version 0.4 it was that of all tasks in a download, so their conflicts are told apart by name. */
+function receiptOf({ taskId, folder }: HandOverRecord, view: TaskView): Receipt | undefined {
+  const home = folder?.home
+  if (home === undefined || folder?.revision !== undefined) return home
+  const { names = [], files = 0, stayed = [] } = view.folder?.home ?? {}
+  const isOwn = (path: string): boolean =>
+    files > names.length || names.some((name) => `${name}/`.startsWith(`${path}/`))
+  const beside = home.beside.filter(({ path, task = taskId }) => task === taskId && isOwn(path))
+  return {
+    ...home,
+    ...(!view.folder?.deletes && { stayed }),
+    beside,
+    names: names.map((name) => beside.findLast(({ path }) => path === name)?.as ?? name),
+  }
 }
 
 /** Marks a task as ended locally, without a report from its keeper. */

@@ -26,7 +26,7 @@ import {
   workspaceIdOf,
 } from '../../../node/index.ts'
 import type { ListableMetaStore } from '../../../store/index.ts'
-import { LATE_RESULTS_MS, redactSecretSources } from '../../../task/index.ts'
+import { redactSecretSources } from '../../../task/index.ts'
 import {
   type HandOverRecord,
   handOverSchema,
@@ -35,7 +35,6 @@ import {
   isHandOverAbandoned,
   markEndedLocally,
   toLocalTaskView,
-  withLateResults,
 } from './hand-over-record.ts'
 import {
   GET_KEEPER_TASK_STATES,
@@ -53,8 +52,6 @@ const POLL_MS = 2000
 const IDLE_POLL_MS = 10_000
 const ANSWER_POLL_MS = 100
 const TIMEOUT_MS = 10_000
-/** How long a new task waits for a fresh report of the earlier tasks from its folder. */
-const RENEWAL_MS = 5000
 /** How long `populi secret` waits for keepers. After that, the update continues in the background. */
 const SECRET_UPDATE_MS = 3000
 /** Unsent tasks for which one round looks for another machine. Each costs a placement, and thousands may wait. */
@@ -107,8 +104,6 @@ export class KeeperHandOverSender {
   /** For each keeper, the tasks whose last report is still true, as of its answer with `cursor`. */
   private readonly watches = new Map<PeerId, { cursor: string; readonly unchanged: Set<TaskId> }>()
   private probes = 0
-  /** When this machine asked for each keeper's last report. */
-  private readonly reportedAt = new Map<PeerId, number>()
   /** The progress of each task's upload or download. */
   readonly moved = new Map<TaskId, FileTransferProgress>()
   private stopPoll: StopTimer | undefined
@@ -204,22 +199,6 @@ export class KeeperHandOverSender {
       )
     })
     return round.last
-  }
-
-  /**
-   * Asks the keepers whose last report is old, as just after a sleep: they look reachable before they have reported again.
-   * @returns those that have not answered.
-   */
-  async renewReports(keepers: readonly PeerId[]): Promise<readonly PeerId[]> {
-    const { clock, scheduler, isThere } = this.init
-    const [oldestMs, untilMs] = [clock.wall() - LATE_RESULTS_MS, scheduler.now() + RENEWAL_MS]
-    const stale = (): PeerId[] =>
-      [...new Set(keepers)].filter((peer) => (this.reportedAt.get(peer) ?? 0) < oldestMs)
-    while (this.isRunning && scheduler.now() < untilMs && stale().some(isThere)) {
-      for (const peer of stale()) void this.sync(peer)
-      await sleep(scheduler, ANSWER_POLL_MS)
-    }
-    return stale()
   }
 
   /** Records on disk which tasks have an outdated copy of a stored secret, and updates the keepers that are reachable. */
@@ -416,9 +395,7 @@ export class KeeperHandOverSender {
       ({ taskId, anyEnd }) => !anyEnd && this.entries.get(taskId)?.task.state === 'cancelled',
     )
     if (entry.state === 'withdrawn')
-      await this.change(taskId, (now) =>
-        withLateResults(markEndedLocally(now, 'cancelled', 'cancelled', clock.wall()), undefined),
-      )
+      await this.change(taskId, (now) => markEndedLocally(now, 'cancelled', 'cancelled', clock.wall()))
     else if (cancelled !== undefined)
       await this.change(taskId, (now) => {
         const why = `task ${cancelled.taskId} in --after was cancelled`
@@ -462,7 +439,6 @@ export class KeeperHandOverSender {
       known.length === 0
         ? undefined
         : (this.listedUntil.get(keeper) ?? Math.min(...known.map(({ task }) => task.createdUnixMs)))
-    const askedAt = this.init.clock.wall()
     const watch = this.watches.get(keeper) ?? { cursor: '', unchanged: new Set<TaskId>() }
     this.watches.set(keeper, watch)
     const { unchanged } = watch
@@ -494,7 +470,6 @@ export class KeeperHandOverSender {
           await this.fail(entry, `its keeper ${entry.keeper.name} does not know it any more`)
     }
     for (const { taskId } of unasked) this.downloadIfDue(this.entries.get(taskId))
-    this.reportedAt.set(keeper, askedAt)
   }
 
   private async take(

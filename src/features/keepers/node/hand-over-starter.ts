@@ -438,6 +438,8 @@ export class HandOverStarter {
       names,
       tasksBefore,
       folderSeen,
+      retryOf,
+      submittedAfter,
       ...request
     }: RunRequest & { readonly names: NonNullable<RunRequest['names']> },
     keeper: KeeperCandidate,
@@ -447,7 +449,7 @@ export class HandOverStarter {
     const { folder, on } = request
     const { peer, name } = keeper
     const { taskId } = names
-    const scan = { ...request, names, tasksBefore, folderSeen, on: undefined, attached: false }
+    const scan = { ...request, names, tasksBefore, folderSeen, retryOf, on: undefined, attached: false }
     const { sent, request: scanned } = (await host.hooks.one('folders')?.scan(scan)) ?? {}
     const { after } = scanned?.folderSeen ?? {}
     const { isSnapshot, warnings } = this.planFolder(keeper, request)
@@ -501,6 +503,8 @@ export class HandOverStarter {
     await handOvers.add({
       ...entry,
       ...(isUnsent && { isUnsent }),
+      retryOf,
+      submittedAfter: submittedAfter ?? request.after,
       folder: folder && { path: folder.path, isSnapshot },
     })
     return (

@@ -153,7 +153,7 @@ function connect(host: Host) {
   host.registry.onGone(() => host.scheduler.after(0, endExpelled))
   endExpelled()
   informFiles(host, files, handOvers, downloads)
-  const handedTasks = new KeeperTaskCallProxy({ host, anywhere, handOvers, downloads, outputs })
+  const handedTasks = new KeeperTaskCallProxy({ host, anywhere, handOvers, downloads, outputs, files })
   return { keeper, handOvers, newTasks, handedTasks }
 }
 
@@ -173,44 +173,32 @@ function informFiles(
 
   files.handed = () => handOvers.all().flatMap(({ taskId, state }) => (state === 'over' ? [] : taskId))
   const isThere = (peer: PeerId): boolean => describeKeeperCandidate(host, peer).isThere
-  files.handedFrom = async (place) => {
-    const listRelated = (): readonly HandOverRecord[] =>
-      handOvers.all().filter(({ folder }) => folder !== undefined && areOverlapping(folder.path, place))
-    const kept = listRelated().filter(({ state }) => state === 'kept')
-    const stale = await handOvers.renewReports(kept.map(({ keeper }) => keeper.peer))
-    return listRelated().map((entry) => {
-      const { taskId, keeper, request, task, folder, state, isUnsent } = entry
-      const path = folder?.path ?? place
-      const arrivesLate = downloads.arrivesLate(entry)
-      if (isHandOverAbandoned(entry)) return { taskId, path, isOutOfReach: true }
+  files.handedFrom = (place) =>
+    handOvers.all().flatMap((entry) => {
+      const { taskId, request, task, folder, state } = entry
+      if (folder === undefined || !areOverlapping(folder.path, place) || isHandOverAbandoned(entry)) return []
       const checkpoint = request?.folder?.checkpoint
-      const cancelled = task.state === 'cancelled' ? { checkpoint, folder: task.folder } : undefined
-      const createdUnixMs = entry.atUnixMs
-      const orphaned = entry.isOrphaned ? { worker: task.node ?? request?.on } : undefined
       const isServer = restartsAlways(request?.demand?.resources)
-      if (state === 'over') return { taskId, path, createdUnixMs, isServer, arrivesLate, cancelled, orphaned }
+      const known = { taskId, path: folder.path, createdUnixMs: entry.atUnixMs, isServer }
+      if (state === 'over')
+        return {
+          ...known,
+          cancelled: task.state === 'cancelled' ? { checkpoint, folder: task.folder } : undefined,
+          orphaned: entry.isOrphaned ? { worker: task.node ?? request?.on } : undefined,
+        }
       return {
-        taskId,
-        path,
-        createdUnixMs,
-        isServer,
-        arrivesLate,
+        ...known,
         isArriving: hasNewResults(entry) || (task.state === 'completed' && task.folder?.home === undefined),
         running: isServer && task.endedUnixMs === undefined ? 'server' : undefined,
         isUnfinishedArray: (task.array ?? request?.array) !== undefined && task.endedUnixMs === undefined,
         checkpoint,
-        isOutOfReach: !isUnsent && (stale.includes(keeper.peer) || !isThere(keeper.peer)),
       }
     })
-  }
-  // Only names that this machine has recorded count, or a keeper could ask for any ignored file.
   files.handedServers = () =>
     handOvers.all().flatMap((entry) => {
       const { task, folder, request } = entry
       if (!task.restartsAlways || task.node === undefined || folder === undefined) return []
-      const view = { ...toLocalTaskView(entry, task), argv: request?.argv ?? task.argv }
-      return { task: view, downloaded: folder.home?.names ?? [] }
+      return { ...toLocalTaskView(entry, task), argv: request?.argv ?? task.argv }
     })
-  files.onSubmitted = async (path) => void (await downloads.markSeen(path))
   files.catchUp = (folder) => downloads.catchUp(folder, isThere)
 }

@@ -1,7 +1,15 @@
 /** Answers calls about tasks that this machine has handed over. Most are forwarded to the keeper, and this machine adds the state of its local folder. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { CodedError, LIMITS, restartsAlways, type TaskId, toCodedError } from '../../../base/index.ts'
+import {
+  CodedError,
+  includesTask,
+  LIMITS,
+  rangesOfTask,
+  restartsAlways,
+  type TaskId,
+  toCodedError,
+} from '../../../base/index.ts'
 import type { RetryRequest } from '../../../node/control/index.ts'
 import {
   type Call,
@@ -11,8 +19,8 @@ import {
   type TaskView,
 } from '../../../node/control/index.ts'
 import { type Host, resumesWithLeftFiles, sleep, withArrayLine } from '../../../node/index.ts'
-import { withLateResultsWarning } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
+import type { KeeperFiles } from '../../files/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import type { KeeperResultDownloader } from './downloads.ts'
 import {
@@ -22,7 +30,6 @@ import {
   markEndedLocally,
   resultsFingerprint,
   toLocalTaskView,
-  withLateResults,
 } from './hand-over-record.ts'
 import type { KeeperHandOverSender } from './hand-over-sender.ts'
 import { describeKeeperCandidate } from './hand-over-starter.ts'
@@ -43,18 +50,19 @@ const INDEX = 'POPULI_ARRAY_INDEX'
 const POLL_MS = 250
 const TIMEOUT_MS = 10_000
 
-interface HandedTasksInit {
+interface KeeperTaskCallProxyInit {
   readonly host: Host
   readonly anywhere: Pick<TaskLookupService, 'forwarding' | 'mesh'>
   readonly handOvers: KeeperHandOverSender
-  readonly downloads: Pick<KeeperResultDownloader, 'now' | 'markSeen'>
+  readonly downloads: Pick<KeeperResultDownloader, 'now' | 'toLocalView'>
+  readonly files: Pick<KeeperFiles, 'listCheckpoints'>
   readonly outputs: Pick<KeeperOutputCache, 'read'>
 }
 
 export class KeeperTaskCallProxy {
-  private readonly init: HandedTasksInit
+  private readonly init: KeeperTaskCallProxyInit
 
-  constructor(init: HandedTasksInit) {
+  constructor(init: KeeperTaskCallProxyInit) {
     this.init = init
   }
 
@@ -112,14 +120,7 @@ export class KeeperTaskCallProxy {
   /** The record of the task, or of its array or group. */
   private findHandOver(id: TaskId): HandOverRecord | undefined {
     const { handOvers } = this.init
-    const hasMember = ({ task }: HandOverRecord): boolean => {
-      const position = Number(id) - Number(task.taskId)
-      return (
-        (position > 0 && position <= (task.array?.size ?? 0)) ||
-        task.members?.some((one) => one.taskId === id) === true
-      )
-    }
-    return handOvers.get(id) ?? handOvers.all().find(hasMember)
+    return handOvers.get(id) ?? handOvers.all().find(({ task }) => includesTask(rangesOfTask(task), id))
   }
 
   /** Forwards a call to the node that has the task: the keeper, or this node if the keeper refused it. */
@@ -127,9 +128,9 @@ export class KeeperTaskCallProxy {
     return this.init.anywhere.forwarding.forward(call, args) as Promise<TaskView>
   }
 
-  private toLocalView(id: TaskId, view: TaskView): TaskView {
+  private async toLocalView(id: TaskId, view: TaskView): Promise<TaskView> {
     const entry = this.findHandOver(id)
-    return entry === undefined || view.source === 'note' ? view : toLocalTaskView(entry, view)
+    return entry === undefined || view.source === 'note' ? view : this.init.downloads.toLocalView(entry, view)
   }
 
   private async withResults(id: TaskId, view: TaskView, signal?: AbortSignal): Promise<TaskView> {
@@ -146,12 +147,10 @@ export class KeeperTaskCallProxy {
     await handOvers.sync(keeper)
     const entry = this.findHandOver(id)
     if (entry === undefined) return view
-    const late = await downloads.markSeen(entry.folder?.path)
     const hasFailed = entry.folder?.home?.state === 'waiting'
     // The record does not show downloads from a task that still runs, so the fingerprint is taken from the keeper's answer.
     const downloaded = hasFailed ? undefined : resultsFingerprint(id === entry.taskId ? view : entry.task)
-    const local = toLocalTaskView({ ...entry, folder: entry.folder && { ...entry.folder, downloaded } }, view)
-    return withLateResultsWarning(local, late)
+    return downloads.toLocalView({ ...entry, folder: entry.folder && { ...entry.folder, downloaded } }, view)
   }
 
   /** Waits for the task, no matter how long its keeper is unreachable. */
@@ -159,10 +158,7 @@ export class KeeperTaskCallProxy {
     const { handOvers } = this.init
     for (; ; await this.pause(signal)) {
       const entry = handOvers.get(id)
-      if (entry?.state === 'over') {
-        const late = await this.init.downloads.markSeen(entry.folder?.path)
-        return withLateResultsWarning(handOvers.viewOf(entry), late)
-      }
+      if (entry?.state === 'over') return handOvers.viewOf(entry)
       if (entry !== undefined && isAwaitingKeeperReply(entry)) continue
       try {
         return await this.withResults(id, await this.forward(CORE_CALLS.wait, [id, signal]), signal)
@@ -199,14 +195,12 @@ export class KeeperTaskCallProxy {
           task: { ...now.task, state, endedUnixMs, error, node },
         }))
       }
-      return this.toLocalView(id, view)
+      return await this.toLocalView(id, view)
     } catch (thrown) {
       const isAway = /^(net\.|task\.(submitter_away|cancel_pending))/.test(toCodedError(thrown).code)
       const isPendingAtKeeper = !wasUnanswered && toCodedError(thrown).code === 'task.cancel_pending'
       if (!isAway || isPendingAtKeeper || handOvers.get(id) === undefined) throw thrown
       if (!force) {
-        // The results that the task has made so far will still be downloaded.
-        await handOvers.change(id, (now) => withLateResults(now, true))
         if (!wasUnanswered) await handOvers.change(id, (now) => ({ ...now, isCancelPending: true }))
         throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
       }
@@ -232,7 +226,6 @@ export class KeeperTaskCallProxy {
       downloads.now(entry).then(() => handOvers.sync(entry.keeper.peer)),
       sleep(host.scheduler, LIMITS.cancelledCheckpointsMsMax),
     ])
-    await downloads.markSeen(entry.folder?.path, entry.taskId)
   }
 
   /** A retry uploads the folder's current contents, so the new task is submitted from this machine. */
@@ -246,7 +239,8 @@ export class KeeperTaskCallProxy {
     const isThere = describeKeeperCandidate(host, keeper.peer).isThere
     const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
     const continues =
-      restartsAlways(repeated.demand?.resources) || resumesWithLeftFiles(toLocalTaskView(entry, entry.task))
+      restartsAlways(repeated.demand?.resources) ||
+      (await resumesWithLeftFiles(toLocalTaskView(entry, entry.task), this.init.files.listCheckpoints))
     if (isThere && folder !== undefined && continues) await this.downloadLeftFiles(id, entry)
     // Download the old task's results and checkpoints first, so that the retry starts with them.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)
@@ -256,7 +250,9 @@ export class KeeperTaskCallProxy {
       deadlineUnixMs: undefined,
       awaitsStart: false,
       ...(secretValues && { secretValues }),
-      folderSeen: { after: entry.task.folder?.after, retried: id },
+      folderSeen: { after: entry.task.folder?.after },
+      retryOf: id,
+      submittedAfter: id === entry.taskId ? (entry.submittedAfter ?? entry.request?.after) : undefined,
       keeper: isThere ? entry.request?.keeper : undefined,
     }
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView

@@ -3,6 +3,8 @@
 import { z } from 'zod'
 import {
   CLUSTER_LAUNCHER_FIELDS,
+  type DownloadState,
+  downloadStateSchema,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -32,55 +34,7 @@ const fallback = z.enum(['local', 'none', 'wait'])
 
 const filesCount = { files: count, bytes: count }
 
-/** The download state of the files that the command created or changed in the uploaded folder. */
-const downloadStateSchema = z.object({
-  /** `home`: already downloaded. `kept`: left on the worker until `populi files ID --get`. `waiting`: will be downloaded as soon as possible. */
-  state: z.enum(['home', 'kept', 'waiting']),
-  ...filesCount,
-  /** The names of the 20 largest files. */
-  names: list(text),
-  /**
-   * Conflicting results, saved under another name next to the user's file. `because` is `unseen` if the command never saw that file,
-   * `kind` if it replaced a file with a folder or vice versa, `steers` if populi or git reads the file, `name` if the file system cannot
-   * distinguish the name from another result's, and absent if the file also changed locally. `isCollision`: the existing file is another
-   * command's result.
-   */
-  beside: list(
-    z.object({
-      path: text,
-      as: text,
-      because: optional(text),
-      isCollision: optional(z.boolean()),
-      /** The task or array that made the file, in a download from a keeper, which covers several. */
-      task: optional(text),
-    }),
-  ),
-  /** Text files to which both this command and another writer appended lines. They were merged to keep all the lines. */
-  merged: optional(list(text)),
-  /** Text files in which equal lines from the command and from a local writer were kept only once. */
-  deduplicated: optional(list(text)),
-  /** Files that were deleted or moved here after the submission, and that the results have brought back. */
-  recreated: optional(list(text)),
-  /** Where files fetched from another attempt were saved before these results replaced them. */
-  setAside: optional(list(text)),
-  /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */
-  stale: optional(list(text)),
-  /** Files that `--delete` has deleted, unless they are also in `stayed`. */
-  removed: optional(list(text)),
-  /** The folder was made after the submission, so it is not the one that the command saw. */
-  isFolderReplaced: optional(z.boolean()),
-  /** How many further conflicting files did not fit into the `beside` list. */
-  moreBeside: optional(count),
-  /** Result files that were not written, because their paths are inside a repository or a data directory. */
-  refused: optional(list(text)),
-  /** Files that the command deleted but that still exist locally. */
-  stayed: list(text),
-  /** When this state was reached. */
-  atUnixMs: optional(unixMsField),
-  /** Why the files have not been downloaded yet. */
-  error: optional(z.object({ code: text, message: text, hint: text })),
-})
-export type DownloadStateView = z.infer<typeof downloadStateSchema>
+export type DownloadStateView = DownloadState
 
 /** A file or subfolder that is excluded from the upload. */
 const leftOutSchema = z.object({
@@ -157,6 +111,10 @@ export const taskSchema = z.object({
   queuedFor: optional(text),
   /** Whether `populi queue --hold` keeps the task, or further members of the array, from starting. */
   isHeld: optional(z.boolean()),
+  /** The task that `populi retry` has repeated with this one. */
+  retryOf: optional(taskIdField),
+  /** In the reply to `retry`: the tasks that the new one comes after, which repeat those in the old one's `--after`. */
+  afterRetries: optional(list(taskIdField)),
   /** Whether the task was submitted with `--restart always`. */
   restartsAlways: optional(z.boolean()),
   pull: optional(pullSchema),
@@ -488,10 +446,11 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
     | {
         readonly git?: { commit: string; isDirty: boolean } | undefined
         readonly after?: readonly (readonly [number, number])[] | undefined
-        /** The task that this one repeats. Only the scan reads it. */
-        readonly retried?: TaskId | undefined
       }
     | undefined
+  /** The task that this one repeats, and the tasks that `--after` has named for that one. */
+  readonly retryOf?: TaskId | undefined
+  readonly submittedAfter?: RunRequest['after']
 }
 
 export const retryRequestSchema = z.object({ onlyFailed: z.boolean(), secretValues })

@@ -29,7 +29,7 @@ it('lists what a machine keeps', async () => {
 
 it('says how the files of a cancelled task come home', async () => {
   const control = new FakeControl()
-  control.detail = { ...DETAIL, ...withHome(KEPT) }
+  control.detail = { ...DETAIL, ...withHome(KEPT), state: 'cancelled' }
   const { code, err } = await cli(['files', '81'], { control })
   expect([code, err]).toEqual([
     0,

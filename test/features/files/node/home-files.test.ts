@@ -54,7 +54,7 @@ beforeEach(() => {
     taskIds: unpredictableTaskIds,
     recordOf: () => undefined,
     listAwaited: () => undefined,
-    listOpenTasks: async () => [],
+    listOpenTasks: () => [],
     lacksLiveResults: () => false,
     findTask: () => expect.unreachable(),
     catchUp: async () => undefined,

@@ -2,12 +2,11 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { silentLogger } from '../../../../src/base/index.ts'
+import { type Receipt, silentLogger } from '../../../../src/base/index.ts'
 import {
   type CollectedResults,
   type CopyRequest,
   type CopySummary,
-  type DownloadSummary,
   FilesClient,
   type FileTreeDescriptor,
   type Progress,
@@ -36,7 +35,7 @@ type Expected = {
     request: ResultDownloadRequest,
     report: (progress: Progress) => void,
     signal?: AbortSignal,
-  ): Promise<DownloadSummary>
+  ): Promise<Receipt>
   copy(request: CopyRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<CopySummary>
   forget(what: { task: string } | { execution: string }): Promise<void>
   stop(): void

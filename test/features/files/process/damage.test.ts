@@ -2,7 +2,7 @@
 import { globSync, lstatSync, readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { LIMITS } from '../../../../src/base/index.ts'
+import { LIMITS, rangesOfTask } from '../../../../src/base/index.ts'
 import { exitCodeOfTask } from '../../../../src/cli/exit-code.ts'
 import { formatDownloadSummary } from '../../../../src/cli/render/files.ts'
 import { KeeperFiles } from '../../../../src/features/files/node/keeper-files.ts'
@@ -174,11 +174,19 @@ test.each([
   await expect(mesh.submit({ after: [[1, 1]] })).rejects.toMatchObject({ code: 'files.damaged' })
 })
 
+const receiptOf = async (came: { task: string } | null) =>
+  (
+    await mesh.call('desk', 'readReceipt', {
+      folder: mesh.folder,
+      tasks: rangesOfTask({ taskId: `${came?.task}` }),
+    })
+  )?.receipt
+
 test('a result that is damaged at its keeper replaces nothing', async () => {
   const task = await runBehindKeeper(train)
   zero(`nas/content/*/*_${ROWS.length + 6}_*`)
   mesh.restart('nas')
-  expect((await fetchFromKeeper(task))?.home.beside).toMatchObject(DAMAGED_ROWS)
+  expect((await receiptOf(await fetchFromKeeper(task)))?.beside).toMatchObject(DAMAGED_ROWS)
   expect([read('results.csv'), read('model.pt')]).toEqual([ROWS, MODEL])
 })
 
@@ -245,7 +253,7 @@ test('inputs and results that really hold only NULs are not taken for damage', a
     truncateSync(join(copy, 'model.pt'), 1_000_000)
   })
   mesh.restart('nas')
-  expect((await fetchFromKeeper(task))?.home).toMatchObject({ names: ['model.pt'], beside: [] })
+  expect(await receiptOf(await fetchFromKeeper(task))).toMatchObject({ names: ['model.pt'], beside: [] })
   mesh.restart('desk')
   expect((await mesh.submit()).warnings).toBeUndefined()
 })

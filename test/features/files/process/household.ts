@@ -1,10 +1,9 @@
 /** The files processes of a submitter and two workers, in this process, with the calls that their nodes make for a task. */
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { LIMITS } from '../../../../src/base/index.ts'
+import { LIMITS, type Receipt } from '../../../../src/base/index.ts'
 import { FilesOperationRunner } from '../../../../src/features/files/process/operation-runner.ts'
 import type {
-  DownloadSummary,
   FilesOpRequest,
   FilesOpResult,
   FileTreeDescriptor,
@@ -92,8 +91,12 @@ export class Household {
   /** @param isReleased whether the worker hears that its results are home. */
   async fetch(
     { worker, task, partOf }: Begun,
-    { deletes = false, isReleased = true } = {},
-  ): Promise<DownloadSummary> {
+    {
+      deletes = false,
+      isReleased = true,
+      ...more
+    }: { isReleased?: boolean } & Partial<FilesOpRequest<'bringHome'>> = {},
+  ): Promise<Receipt> {
     const request = {
       task,
       partOf,
@@ -103,13 +106,29 @@ export class Household {
       label: `${worker}-${task}`,
       node: worker,
       deletes,
+      ...more,
     }
     const home = await this.served(worker, { kind: 'held', execution: task }, (from) =>
       this.call('desk', 'bringHome', { ...request, from }),
     )
     if (isReleased) await this.call(worker, 'forget', { execution: task, isHome: true })
-    await this.call('desk', 'forget', { task })
+    if (more.bytesMax === undefined) await this.call('desk', 'forget', { task })
     return home
+  }
+
+  /** As `populi files --get` while the command runs. */
+  peek({ worker, task }: Begun, more: Partial<FilesOpRequest<'bringHome'>> = {}): Promise<Receipt> {
+    const request = {
+      task,
+      execution: task,
+      folder: this.folder,
+      label: `${worker}-${task}`,
+      node: worker,
+      deletes: false,
+    }
+    return this.served(worker, { kind: 'made', execution: task }, (from) =>
+      this.call('desk', 'bringHome', { ...request, kind: 'interim', isRunning: true, from, ...more }),
+    )
   }
 
   /** As `populi run --files`. */

@@ -79,8 +79,7 @@ test.runIf(process.getuid?.() === 0)(
   async () => {
     const mesh = new Household()
     sh(mesh.folder, 'mkdir -m 2775 shared; echo a >a; chown 1234:2345 a; chgrp 3456 shared')
-    const { sent } = await mesh.run('attic', (copy) => sh(copy, 'echo b >>a; echo c >shared/c'))
-    expect(sent.warnings).toEqual([expect.stringMatching(/another owner or group.*: a$/)])
+    await mesh.run('attic', (copy) => sh(copy, 'echo b >>a; echo c >shared/c'))
     expect(sh(mesh.folder, 'stat -c %u:%g a shared/c')).toBe('1234:2345\n0:3456\n')
   },
 )

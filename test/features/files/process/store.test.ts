@@ -570,7 +570,10 @@ test.runIf(process.platform === 'linux')(
     }
 
     expect([read(mesh.folder, 'log'), read(mesh.folder, 'other')]).toEqual(['1\n2\n', '1\n2\n'])
-    expect([beside, stayed]).toEqual([[{ path: 'log', as: 'log.from-attic-1', because: 'open' }], ['other']])
+    expect([beside, stayed]).toEqual([
+      [{ path: 'log', as: 'log.from-attic-1', because: 'open', isDeferred: true }],
+      ['other'],
+    ])
   },
 )
 

@@ -12,11 +12,10 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, onTestFinished } from 'vitest'
-import { silentLogger } from '../../../../src/base/index.ts'
+import { type Receipt, silentLogger } from '../../../../src/base/index.ts'
 import {
   type CollectedResults,
   type CopySummary,
-  type DownloadSummary,
   FilesClient,
   type FileTreeDescriptor,
   type Progress,
@@ -104,7 +103,7 @@ export class Pair {
     return this.target.collect(this.execution(execution))
   }
 
-  async bringHome(name = 'first'): Promise<DownloadSummary> {
+  async bringHome(name = 'first'): Promise<Receipt> {
     const execution = this.execution(name)
     const served = await this.target.serve({ kind: 'held', execution })
     const from = { ...served, hosts: ['127.0.0.1'] }

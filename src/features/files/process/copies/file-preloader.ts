@@ -7,7 +7,6 @@ import {
   chmodSync,
   closeSync,
   constants,
-  copyFileSync,
   existsSync,
   fstatSync,
   lstatSync,
@@ -17,11 +16,11 @@ import {
   rmSync,
   type Stats,
 } from 'node:fs'
-import { copyFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { MiB, tryOrUndefined } from '../../../../base/index.ts'
 import { isOpenFileInFolder, pathOfOpenFile } from '../../../../os/index.ts'
 import { type FileEntry, isSameVersion, type WantedFile } from '../../core/index.ts'
+import { copyWithHoles } from '../copy-with-holes.ts'
 import { statIfExists } from '../disk.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
@@ -125,8 +124,7 @@ async function copyOut(
   try {
     if (!isOpenFileInFolder(file, folder) || !fstatSync(file).isFile()) return false
     const from = pathOfOpenFile(file) ?? `${folder}/${path}`
-    if (size < MiB) copyFileSync(from, part, constants.COPYFILE_FICLONE)
-    else await copyFile(from, part, constants.COPYFILE_FICLONE)
+    await copyWithHoles(from, part, size)
     renameSync(part, to)
     return true
   } catch {

@@ -1,6 +1,7 @@
 /** Downloads the results collected in a keeper's copy (`keeper-copies.ts`). They replace only versions that the keeper has seen. */
 
 import { join } from 'node:path'
+import { abridgeReceipt } from '../../../../base/index.ts'
 import { isSameVersion } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
@@ -33,12 +34,15 @@ export async function downloadGatheredResults(
     seen.set(path, { ...fileEntry(now, path, 0), ...version, isFresh: false })
   }
 
-  const home = downloads.place(
-    { ...request, node, deletes: true, isInterim: false, mayOverlap: false },
-    staging,
-    came,
-    seen,
-  )
+  const result = {
+    kind: 'final',
+    task: request.task,
+    node,
+    order: 0,
+    deletes: true,
+    mayOverlap: false,
+  } as const
+  const home = abridgeReceipt(downloads.place(request, result, staging, came, seen))
   await downloads.store.barrier.sync()
   staging.remove()
   return {

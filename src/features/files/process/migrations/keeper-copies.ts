@@ -26,7 +26,6 @@ import {
   isOptional,
   isSameVersion,
   KEEPER_CONFLICT_LABEL,
-  NO_STAMPS,
   nameOf,
   parentOf,
   STATE_FOLDER_NAME,
@@ -109,8 +108,8 @@ export class KeeperCopies {
     const { entries } = told.placed
     const placed = upload.end(entries)
     // As on the user's machine, large results are sent only to workers that already have a version of them.
-    const large = new Map(placed.filter(isOptional).map(({ path }) => [path, NO_STAMPS]))
-    this.results.track(folder, large, { task: 0, node: '' })
+    const large = new Map(placed.filter(isOptional).map(({ path }) => [path, undefined]))
+    this.results.track(folder, large, { task: '0', node: '' })
     const uploaded = entries.filter((entry) => !isOptional(entry)).map(({ path }) => path)
     this.served.delete(copy)
     this.write(copy, { name, agreed, uploaded, git: told.about?.git })

@@ -17,25 +17,26 @@ import {
 import { statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents, type SentEntry } from './versions.ts'
 
-interface LandingInit {
+interface Init {
   readonly folder: string
   readonly sent: ReadonlyMap<string, SentEntry>
   readonly isResult?: (path: string) => boolean
 }
 
 export class DestinationGuard {
-  private readonly request: LandingInit
+  private readonly request: Init
   private readonly root: string
   /** The user's symbolic links through which results are written. */
   private readonly followed: string[] = []
 
-  constructor(request: LandingInit) {
+  constructor(request: Init) {
     this.request = request
     this.root = realpathSync(request.folder)
   }
 
-  /** Whether a result may be written to `path`. @param path the destination, relative to the user's folder. */
-  accepts(entry: Entry, path: string): boolean {
+  /** Whether a result may be written to `path`, or that be deleted. @param path the destination, relative to the user's folder. */
+  accepts(entry: Entry | undefined, path: string): boolean {
+    if (entry === undefined) return !path.split('/').some(isRepositoryName)
     const name = nameOf(path)
     if (isRepositoryName(name) || name.toLowerCase() === STATE_FOLDER_NAME) return false
     if (entry.kind === 'folder')
@@ -47,6 +48,10 @@ export class DestinationGuard {
       link === undefined ||
       linkStaysInside(path.slice(link.length + 1), entry.target)
     )
+  }
+
+  isBehindLink(path: string): boolean {
+    return this.followed.some((one) => isAtOrBelow(path, one))
   }
 
   /** Whether results may be written inside `path`. It must be a folder, or a symlink that the user made to one (say, on another disk). */

@@ -26,9 +26,9 @@ export class PoolDownloadTracker {
     cached.delete(copy)
     cached.set(copy, known)
     if (cached.size > LIMITS.workspaceCopiesMax) cached.delete(cached.keys().next().value ?? copy)
-    for (const { revision, poolCopy, manifest, deleted } of this.log.since(folder, known.read)) {
+    for (const { revision, copy: from, manifest, deleted } of this.log.since(folder, known.read)) {
       known.read = revision
-      if (poolCopy !== copy) continue
+      if (from?.of !== 'pool' || from.id !== copy) continue
       for (const path of deleted) known.delivered.set(path, undefined)
       for (const entry of decodeManifest(manifest)) known.delivered.set(entry.path, entry)
     }

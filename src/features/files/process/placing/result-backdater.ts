@@ -5,7 +5,7 @@
 
 import { utimesSync } from 'node:fs'
 import { tryOrUndefined } from '../../../../base/index.ts'
-import { type Entry, isFile, isSameVersion } from '../../core/index.ts'
+import { type Entry, isFile, isSameVersion, submittedAtMs } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import { isUneditedResult } from '../store/placed-results.ts'
 import type { FolderSnapshotStore, Snapshot } from '../store/store.ts'
@@ -29,7 +29,7 @@ export class ResultBackdater {
     const editMs = this.firstEdit(tree)
     const files = entries.filter(isFile)
     if (files.every(({ mtimeMs }) => mtimeMs < editMs)) return
-    const spanMs = Math.max(2, Math.min(SQUEEZED_MS, editMs - tree.snapshot.order))
+    const spanMs = Math.max(2, Math.min(SQUEEZED_MS, editMs - submittedAtMs(tree.snapshot.order)))
     for (const { path, mtimeMs } of files.filter((one) => one.mtimeMs > editMs - spanMs)) {
       // Compresses all later modification times into the span before the edit, preserving their order.
       const seconds = (editMs - spanMs / (1 + Math.log(2 + (mtimeMs - editMs) / spanMs))) / 1000
@@ -44,7 +44,8 @@ export class ResultBackdater {
     let editMs = last?.editMs ?? Number.POSITIVE_INFINITY
     for (const entry of entries.filter(isFile)) {
       const now = tryOrUndefined(() => statIfExists(`${folder}/${entry.path}`))
-      if (!now || isSameVersion(now, entry) || now.mtimeMs < snapshot.order - SQUEEZED_MS) continue
+      if (!now || isSameVersion(now, entry) || now.mtimeMs < submittedAtMs(snapshot.order) - SQUEEZED_MS)
+        continue
       const result = this.store.placed.of(folder, [entry.path]).get(entry.path)
       if (result === undefined || !isUneditedResult(result, now)) editMs = Math.min(editMs, now.mtimeMs)
     }

@@ -4,203 +4,170 @@ import {
   copyFileSync,
   existsSync,
   lstatSync,
+  mkdtempSync,
   readdirSync,
   readlinkSync,
-  realpathSync,
   renameSync,
   rmdirSync,
   rmSync,
   type Stats,
   statSync,
   utimesSync,
+  writeFileSync,
 } from 'node:fs'
-import { posix } from 'node:path'
+import { basename, posix } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { syncPathSync } from '../../../../os/index.ts'
-import {
-  conflictName,
-  decideHowToSaveResult,
-  type Entry,
-  isReadOnly,
-  modeOf,
-  WAL_SUFFIX,
-} from '../../core/index.ts'
+import { makeFolderSync, syncPathSync } from '../../../../os/index.ts'
+import { conflictName, type Decision, isFile, modeOf, type Notice, WAL_SUFFIX } from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
-import { OpenFiles } from '../open-files.ts'
 import { chooseFileMode } from '../transfer/file-writer.ts'
 import { isPrivate } from '../walk.ts'
 import type { AtomicFileMover } from './file-mover.ts'
+import type { Change, HomeFacts, Judgement } from './home-facts.ts'
 import { inheritProperties, setOwner } from './inheritance.ts'
-import { compareFileContents, isUnchangedSinceUpload, isUntouched, type SentEntry } from './versions.ts'
+import { compareFileContents, isUntouched } from './versions.ts'
 
 interface Init {
-  readonly folder: string
   readonly staging: string
-  readonly sent: ReadonlyMap<string, SentEntry>
   readonly label: string
-  /** Whether a result must be saved under a conflict name, unless the local file is identical. */
-  readonly isHeldBack: (result: string, path: string) => boolean
-  /** Whether the command saw the modes in `sent`. */
-  readonly hasModes: boolean
+  readonly task: string
   /** The results that have already inherited from the file that they were renamed from. */
   readonly renamed: ReadonlyMap<string, string>
   /** May move a deleted file elsewhere. */
   readonly onDeleted?: ((location: string, path: string) => void) | undefined
-  readonly isByRoot?: boolean | undefined
-  /** Whether the command has changed the mode of a file. Otherwise a result gets the mode of the file that it replaces. */
-  readonly hasChangedMode: (path: string) => boolean
+}
+
+/** What was done at a path. `as` is where the result lies, and `saved` where the local version does if it was displaced. */
+export interface Applied extends Decision {
+  readonly as: string
+  readonly saved?: string
 }
 
 /** The name suffix of an incomplete copy. */
 const PART = 'part'
 
 /**
- * Places single files. A file that replaces another one first moves to a *shelf*, a folder on the same disk, and is
- * then atomically exchanged with it. A name on the shelf consists of the hash of the path and the inode of the result,
- * which allows recovery after an interruption.
+ * Applies the decisions about single files and links. A file that replaces another one first moves to a *shelf*, a folder on the same disk,
+ * and is then atomically exchanged with it. The decision is then checked against the file that has really left. A name on the shelf
+ * consists of the hash of the path and the inode of the result, which allows recovery after an interruption.
  */
-export class ResultPlacer {
-  /** The replaced files that a local program has open for reading. */
-  readonly stale: string[] = []
-  /** The local files that stand in for an equal result. Their writer may not have synced them. */
-  readonly equal: string[] = []
+export class ResultMover {
   private readonly init: Init
+  private readonly facts: HomeFacts
   private readonly moves: AtomicFileMover
-  private readonly roots: readonly string[]
   private readonly device: number
-  /** Files that an interrupted run left in the swap folders (shelves): shelf → path hash → inode of the result. */
+  /** Files that an interrupted run left on the shelves: shelf → path hash → inode of the result. */
   private readonly shelves = new Map<string, Map<string, string>>()
-  readonly open: OpenFiles
   /** Caches the last result of `shelfOf`. */
   private newest: { readonly folder: string; readonly shelf: string } | undefined
+  private fetchedFolder: string | undefined
 
-  constructor(init: Init, moves: AtomicFileMover) {
+  constructor(init: Init, facts: HomeFacts, moves: AtomicFileMover) {
     this.init = init
+    this.facts = facts
     this.moves = moves
-    this.open = new OpenFiles(init.folder)
-    this.roots = [init.folder, realpathSync(init.folder)]
     this.device = statSync(init.staging).dev
   }
 
-  /** Moves the staged file `result` to `path`, or to a conflict name next to it. Returns the path that was used. */
-  place(result: string, path: string): string {
-    const as = this.finishInterrupted(path)
-    if (statIfExists(result) !== undefined) return this.settle(this.bringNear(result, path), path)
-    // The staged file is gone, so an earlier, interrupted run has already moved it into place.
+  place(change: Change, staged: string): Applied {
+    const { path } = change
+    const finished = this.finishInterrupted(change, staged)
+    if (statIfExists(staged) !== undefined) return this.settle(change, staged)
+    if (finished !== undefined) return finished
+    // An earlier, interrupted run has already moved the file.
     const beside = this.besideName(path, 1)
-    return as ?? (this.stat(beside) === undefined ? path : beside)
+    if (this.facts.stat(beside) === undefined) return { action: 'take', notices: [], as: path }
+    return { ...this.facts.judge(change, this.facts.at(beside)), action: 'beside', as: beside }
   }
 
-  /** Deletes a file if it is unchanged since the upload. Returns false if the file is kept. */
-  delete(path: string): boolean {
-    this.finishInterrupted(path)
-    const here = this.stat(path)
-    if (here === undefined || here.isDirectory()) return true
-    if (this.isProtected(path, here) || !this.isAsSent(path) || this.isOpen(path)) return false
-    const moved = this.archivePathFor(path, 0)
+  /** A deleted folder is left to the caller. */
+  delete(change: Change): Applied {
+    const { path } = change
+    const finished = this.finishInterrupted(change)
+    const judged = this.facts.judge(change, '')
+    if (judged.action === 'skip' || !judged.here || judged.here.isDirectory())
+      return finished ?? { ...judged, as: path }
+    const moved = this.shelfPathFor(path, 0)
     this.moves.makeFolder(posix.dirname(moved))
-    this.moves.move(this.at(path), moved)
-    const isUseless = this.mayGo(moved, path)
-    if (isUseless) this.init.onDeleted?.(moved, path)
-    if (!isUseless) this.settle(moved, path)
-    else if (statIfExists(moved) !== undefined) this.moves.remove(moved)
-    return isUseless
+    this.moves.move(this.facts.at(path), moved)
+    return this.dispose(change, moved, this.facts.judge(change, '', { moved })) ?? this.putBack(change, moved)
   }
 
-  /** Removes the empty swap folders (shelves) that were created in the user's folder. */
+  /** Removes the empty shelves that were created in the user's folder. */
   end(): void {
     for (const shelf of this.shelves.keys())
       if (!shelf.startsWith(this.init.staging) && namesIn(shelf)?.length === 0) rmdirSync(shelf)
   }
 
-  readonly at = (path: string): string => `${this.init.folder}/${path}`
-  readonly stat = (path: string): Stats | undefined => statIfExists(this.at(path))
-
-  /** Whether a file is read-only here, but was writable for the command. */
-  isProtected(path: string, here = this.stat(path)): boolean {
-    const { hasModes, isByRoot, sent } = this.init
-    const hadSameRights = hasModes && (!isByRoot || process.getuid?.() === 0)
-    const seen = hadSameRights ? sent.get(path) : undefined
-    if (seen?.kind === 'file' && isReadOnly(modeOf(seen))) return false
-    return here?.isFile() === true && isReadOnly(here.mode)
-  }
-
-  /** Whether the file is open for writing or bind-mounted. Replacing it would send later writes to an unlinked inode. */
-  isOpen(path: string): boolean {
-    return this.stat(path)?.isFile() === true && this.open.useOf(this.at(path)) === 'writes'
-  }
-
-  besideName(path: string, count: number): string {
+  besideName(path: string, count: number, label = this.init.label): string {
     const { dir, base } = posix.parse(path)
-    return posix.join(dir, conflictName(base, this.init.label, count))
+    return posix.join(dir, conflictName(base, label, count))
   }
 
-  /** Finishes an interrupted replacement or deletion of `path`. If a result was left in the swap folder, returns where it was saved. */
-  private finishInterrupted(path: string): string | undefined {
+  private finishInterrupted(change: Change, staged?: string): Applied | undefined {
+    const { path } = change
     const shelf = this.shelfOf(posix.dirname(path))
     const left = this.shelves.get(shelf)
-    if (left === undefined || left.size === 0) return undefined
-    const key = keyOf(path)
-    const inode = left.get(key)
-    if (inode === undefined) return undefined
-    left.delete(key)
-    const moved = `${shelf}/${key}-${inode}`
-    if (lstatSync(moved).ino === Number(inode)) return this.settle(moved, path)
-    if (this.mayGo(moved, path)) this.moves.remove(moved)
-    else {
-      // The shelved file is the user's edited version, so swap it back.
-      if (this.stat(path) !== undefined) this.moves.exchange(moved, this.at(path))
-      return this.settle(moved, path)
+    const inode = left?.size ? left.get(keyOf(path)) : undefined
+    // A deletion has no result, and so the inode 0.
+    if (inode === undefined || (inode === '0') !== (staged === undefined)) return undefined
+    left?.delete(keyOf(path))
+    const moved = this.shelfPathFor(path, inode)
+    if (lstatSync(moved).ino !== Number(inode)) {
+      if (change.entry && this.facts.stat(path) === undefined) return void this.putBack(change, moved)
+      const done = this.dispose(change, moved, this.facts.judge(change, this.facts.at(path), { moved }))
+      if (done !== undefined || staged === undefined) return done ?? this.putBack(change, moved)
+      // The shelved file is the user's edited version.
+      this.moves.exchange(moved, this.facts.at(path))
     }
+    if (staged === undefined || !shelf.startsWith(this.init.staging)) return this.settle(change, moved)
+    this.moves.move(moved, staged)
     return undefined
   }
 
-  private settle(result: string, path: string): string {
+  private settle(change: Change, from: string): Applied {
+    const { path } = change
+    const merges: Notice[] = []
+    let result = from
     for (let attempts = 0; attempts < LIMITS.placeAttemptsMax; attempts++) {
       const statAtMs = Date.now()
-      const here = this.stat(path)
-      if (here && this.hasUnseenJournal(path)) break
-      const placing = decideHowToSaveResult(
-        here && {
-          isAsSent: () => this.isAsSent(path) && !this.isOpen(path),
-          relation: () => compareFileContents(this.at(path), result),
-          mayHaveGrown: this.mayHaveGrown(path, here) && !this.isOpen(path),
-        },
-      )
-      if (placing === 'beside') break
-      if (placing !== 'drop' && (this.isProtected(path, here) || this.init.isHeldBack(result, path))) break
-      if (placing === 'drop') {
-        this.equal.push(path)
-        this.moves.remove(result)
-        return path
+      // A name on a shelf has the inode of its result, which a merge would change.
+      const judged = this.facts.judge(change, result, {
+        mayMerge: !result.startsWith(`${this.shelfOf(posix.dirname(path))}/`),
+      })
+      const { action, here } = judged
+      if (action === 'merge') {
+        this.rewrite(result, judged.merged ?? Buffer.alloc(0))
+        merges.push(...judged.notices)
+        continue
       }
-      const isRead = here?.isFile() === true && this.open.useOf(this.at(path)) === 'reads'
-      if (!(here ? this.replace(result, path, here, statAtMs) : this.name(result, path))) continue
-      if (isRead) this.stale.push(path)
-      return path
+      const notices = [...merges, ...judged.notices]
+      if (action === 'equal') this.moves.remove(result)
+      if (action === 'equal' || action === 'skip') return { ...judged, notices, as: path }
+      result = this.bringNear(result, path)
+      if (action === 'beside' || action === 'defer') return { ...judged, as: this.placeBeside(result, path) }
+      const done = here
+        ? this.replace(change, result, { ...judged, here }, statAtMs)
+        : this.name(result, path) && {}
+      if (done) return { ...judged, as: path, ...done, notices }
     }
-    return this.placeBeside(result, path)
+    return { action: 'beside', notices: [], as: this.placeBeside(this.bringNear(result, path), path) }
   }
 
-  /** Rows in the write-ahead log are changes of an SQLite database, although its own file is unchanged. */
-  private hasUnseenJournal(path: string): boolean {
-    const journal = path + WAL_SUFFIX
-    const stats = existsSync(this.at(journal)) ? this.stat(journal) : undefined
-    return stats?.isFile() === true && stats.size > 0 && !this.isAsSent(journal)
+  private rewrite(result: string, content: Buffer): void {
+    const draft = `${this.init.staging}.merged`
+    writeFileSync(draft, content, { mode: lstatSync(result).mode })
+    syncPathSync(draft)
+    renameSync(draft, result)
   }
 
-  private mayHaveGrown(path: string, { size }: Stats): boolean {
-    const sent = this.init.sent.get(path)
-    return sent?.kind === 'file' && size >= sent.size
-  }
-
-  private placeBeside(result: string, path: string): string {
+  private placeBeside(result: string, path: string, label?: string): string {
     for (let count = 1; ; count++) {
-      const as = this.besideName(path, count)
+      const as = this.besideName(path, count, label)
       // An equal database with a journal is another version.
-      if (existsSync(this.at(as + WAL_SUFFIX))) continue
+      if (existsSync(this.facts.at(as + WAL_SUFFIX))) continue
       if (this.name(result, as)) return as
-      if (compareFileContents(this.at(as), result) !== 'same') continue
+      if (compareFileContents(this.facts.at(as), result) !== 'same') continue
       this.moves.remove(result)
       return as
     }
@@ -208,63 +175,93 @@ export class ResultPlacer {
 
   private name(from: string, path: string): boolean {
     // A new file gets the group of a folder with setgid.
-    const parent = statIfExists(this.at(posix.dirname(path)), statSync)
+    const parent = statIfExists(this.facts.at(posix.dirname(path)), statSync)
     if (parent !== undefined && (parent.mode & 0o2000) !== 0) setOwner(from, { uid: -1, gid: parent.gid })
-    const done = this.moves.name(from, this.at(path))
+    const done = this.moves.name(from, this.facts.at(path))
     if (done === 'linked') this.moves.remove(from)
     return done !== 'taken'
   }
 
-  /** Replaces the local file with the result. Rolls back and returns false if the local file changed concurrently. */
-  private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
-    const own = lstatSync(result)
-    if (here.isFile() && own.isFile()) {
-      if (!this.init.renamed.has(path)) tryOrUndefined(() => inheritProperties(this.at(path), result))
-      setFileMode(
-        result,
-        this.init.hasChangedMode(path)
-          ? own.mode
-          : chooseKeptMode(own.mode, here.mode, this.init.hasModes && this.init.sent.has(path)),
-      )
-    }
-    const moved = this.archivePathFor(path, own.ino)
+  /** Replaces the local file with the result. Rolls back and returns `undefined` if the local file has changed meanwhile. */
+  private replace(
+    change: Change,
+    result: string,
+    judged: Judgement & { readonly here: Stats },
+    statAtMs: number,
+  ): Partial<Applied> | undefined {
+    const { path } = change
+    const [{ here, action }, location, own] = [judged, this.facts.at(path), lstatSync(result)]
+    if (here.isFile() && own.isFile()) this.inherit(change, result, own, here)
+    const moved = this.shelfPathFor(path, own.ino)
     this.moves.makeFolder(posix.dirname(moved))
     this.moves.move(result, moved)
-    if (!this.moves.exchange(moved, this.at(path))) {
-      const now = this.stat(path)
-      const isSame =
-        now !== undefined && now.ctimeMs === here.ctimeMs && now.ino === here.ino && now.size === here.size
-      this.moves.move(moved, isSame ? this.at(path) : result)
-      return isSame
+    if (!this.moves.exchange(moved, location)) {
+      const now = this.facts.stat(path)
+      const isSame = now?.ctimeMs === here.ctimeMs && now.ino === here.ino && now.size === here.size
+      const saved = isSame && action === 'displace' && this.save(location, path, judged)
+      this.moves.move(moved, isSame ? location : result)
+      return isSame ? { ...(saved && { saved }) } : undefined
     }
-    const isUseless = isUntouched(here, statAtMs, lstatSync(moved)) || this.mayGo(moved, path)
-    if (isUseless) this.moves.remove(moved)
-    else {
-      this.moves.exchange(moved, this.at(path))
-      this.moves.move(moved, result)
-    }
-    return isUseless
+    const checked = isUntouched(here, statAtMs, lstatSync(moved))
+      ? judged
+      : this.facts.judge(change, location, { moved })
+    const done =
+      checked.action === 'displace' && action !== 'displace'
+        ? undefined
+        : this.dispose(change, moved, checked)
+    if (done !== undefined) return { ...(done.saved && { saved: done.saved }) }
+    this.moves.exchange(moved, location)
+    this.moves.move(moved, result)
+    return undefined
   }
 
-  /** Whether a swapped-out local file is safe to delete: it is unchanged since the upload, or a prefix of its replacement. */
-  private mayGo(moved: string, path: string): boolean {
-    if (this.isAsSent(path, moved)) return true
-    const relation = this.stat(path) && compareFileContents(moved, this.at(path))
-    return (
-      relation === 'same' || (relation === 'beginning_of_result' && this.mayHaveGrown(path, lstatSync(moved)))
-    )
+  /** A result gets the mode of the file that it replaces, unless the command has changed it. */
+  private inherit({ path, entry }: Change, result: string, own: Stats, here: Stats): void {
+    const seen = this.facts.seenModeOf(path, here)
+    if (!this.init.renamed.has(path)) tryOrUndefined(() => inheritProperties(this.facts.at(path), result))
+    const flags = {
+      isExecutable: (own.mode & 0o100) !== 0,
+      ...(isPrivate(own.mode) && { isPrivate: true as const }),
+    }
+    const isChanged = isFile(entry) && modeOf(entry) !== seen
+    // Without a known mode, the result can only tell whether it is executable and private.
+    const mode = seen === undefined ? chooseFileMode(flags, here.mode) : isChanged ? own.mode : here.mode
+    if (((lstatSync(result).mode ^ mode) & 0o777) !== 0) chmodSync(result, mode & 0o777)
   }
 
-  private isAsSent(path: string, moved?: string): boolean {
-    const options = { roots: this.roots, isMoved: moved !== undefined }
-    return isUnchangedSinceUpload(moved ?? this.at(path), path, this.init.sent.get(path), options)
+  /** Deletes or saves a local file that has left its name. @returns `undefined` if the decision is that it has to go back. */
+  private dispose({ path, entry }: Change, moved: string, decision: Decision): Applied | undefined {
+    if (decision.action === 'displace')
+      return { ...decision, as: path, saved: this.save(moved, path, decision) }
+    if (decision.action !== 'take' && decision.action !== 'equal') return undefined
+    if (entry === undefined) this.init.onDeleted?.(moved, path)
+    if (statIfExists(moved) !== undefined) this.moves.remove(moved)
+    return { action: 'take', notices: [], as: path }
+  }
+
+  private putBack({ path }: Change, moved: string): Applied {
+    if (!this.name(moved, path)) this.placeBeside(moved, path)
+    return { action: 'skip', notices: ['stayed'], as: path }
+  }
+
+  /** The files of another attempt go into a new folder, because a pattern such as `runs/*.json` would also match them next to the results. */
+  private save(local: string, path: string, { notices }: Decision): string {
+    const { at } = this.facts
+    const isNear = lstatSync(local).dev === this.device
+    if (!notices.includes('setAside') || !isNear)
+      return this.placeBeside(local, path, `before-${this.init.task}`)
+    this.fetchedFolder ??= basename(mkdtempSync(at(`fetched-${this.init.task}-`)))
+    const saved = `${this.fetchedFolder}/${path}`
+    makeFolderSync(at(posix.dirname(saved)))
+    this.moves.move(local, at(saved))
+    return saved
   }
 
   /** Copies a result to the destination's disk if that differs from the staging disk, as it can behind a symbolic link. */
   private bringNear(result: string, path: string): string {
     const shelf = this.shelfOf(posix.dirname(path))
     if (shelf.startsWith(this.init.staging) || result.startsWith(`${shelf}/`)) return result
-    const copy = `${shelf}/${keyOf(path)}-${PART}`
+    const copy = this.shelfPathFor(path, PART)
     this.moves.makeFolder(shelf)
     rmSync(copy, { force: true })
     const { mtime } = lstatSync(result)
@@ -274,21 +271,21 @@ export class ResultPlacer {
       utimesSync(copy, mtime, mtime)
       syncPathSync(copy)
     }
-    const near = this.archivePathFor(path, lstatSync(copy).ino)
+    const near = this.shelfPathFor(path, lstatSync(copy).ino)
     this.moves.move(copy, near)
     syncPathSync(shelf)
     this.moves.remove(result)
     return near
   }
 
-  private archivePathFor(path: string, inode: number): string {
+  private shelfPathFor(path: string, inode: number | string): string {
     return `${this.shelfOf(posix.dirname(path))}/${keyOf(path)}-${inode}`
   }
 
   private shelfOf(folder: string): string {
     if (this.newest?.folder === folder) return this.newest.shelf
-    const isHere = statIfExists(this.at(folder), statSync)?.dev === this.device
-    const shelf = `${isHere ? this.init.staging : this.at(folder)}/.populi`
+    const isHere = statIfExists(this.facts.at(folder), statSync)?.dev === this.device
+    const shelf = `${isHere ? this.init.staging : this.facts.at(folder)}/.populi`
     this.newest = { folder, shelf }
     if (!this.shelves.has(shelf)) {
       const names = (namesIn(shelf) ?? []).map((name) => name.split('-'))
@@ -297,28 +294,6 @@ export class ResultPlacer {
     }
     return shelf
   }
-}
-
-/** Moves the results back into `staging` that an interrupted run has shelved there and not yet exchanged. */
-export function unshelveResults(staging: string, entries: readonly Entry[]): void {
-  const shelf = `${staging}/.populi`
-  const shelved = (namesIn(shelf) ?? []).filter((name) =>
-    name.endsWith(`-${lstatSync(`${shelf}/${name}`).ino}`),
-  )
-  for (const name of shelved) {
-    const entry = entries.find(({ path }) => name.startsWith(`${keyOf(path)}-`))
-    if (entry !== undefined) renameSync(`${shelf}/${name}`, `${staging}/${entry.path}`)
-  }
-}
-
-/** @param hasModes otherwise the result can only tell whether it is executable and private. */
-function chooseKeptMode(own: number, here: number, hasModes: boolean): number {
-  const flags = { isExecutable: (own & 0o100) !== 0, ...(isPrivate(own) && { isPrivate: true as const }) }
-  return hasModes ? here : chooseFileMode(flags, here)
-}
-
-function setFileMode(path: string, mode: number): void {
-  if (((lstatSync(path).mode ^ mode) & 0o777) !== 0) chmodSync(path, mode & 0o777)
 }
 
 const namesIn = (folder: string): string[] | undefined => statIfExists(folder) && readdirSync(folder)

@@ -1,14 +1,15 @@
 /** Copies downloaded results out of the content store, where they outlast later changes of the user's folder. */
 
 import { randomUUID } from 'node:crypto'
-import { chmodSync, constants, mkdirSync, statSync, utimesSync } from 'node:fs'
-import { copyFile } from 'node:fs/promises'
+import { chmodSync, mkdirSync, statSync, utimesSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
 import { makeFolderSync } from '../../../../os/index.ts'
 import { decodeManifest, type Entry, filterEntries } from '../../core/index.ts'
+import { copyWithHoles } from '../copy-with-holes.ts'
 import { makeLink, wrapWriteErrors } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
+import { selectCurrentResults } from '../store/receipts.ts'
 import type { LoggedResult } from '../store/result-log.ts'
 import type { FolderSnapshotStore } from '../store/store.ts'
 import { chooseFileMode } from '../transfer/file-writer.ts'
@@ -22,7 +23,7 @@ export async function copyStoredResults(
   { folder, tasks, to: top }: FilesOpRequest<'copyResults'>,
 ): Promise<FilesOpResult<'copyResults'>> {
   const summary = { files: 0, bytes: 0, beside: [] as string[], missing: [] as string[] }
-  const trees = withoutReplaced(store.log.ofTasks(folder, tasks)).flatMap((result) => [
+  const trees = selectCurrentResults(store.log.ofTasks(folder, tasks)).flatMap((result) => [
     { to: top, task: result.task, entries: decodeManifest(result.manifest) },
     { to: `${top}/deleted-by-${result.task}`, task: result.task, entries: listDeleted(result) },
   ])
@@ -66,16 +67,6 @@ function listDeleted({ deletes, deleted, seen }: LoggedResult): Entry[] {
   return filterEntries(decodeManifest(seen), ({ path }) => paths.has(path))
 }
 
-/** The final result of a task replaces those that were fetched while it ran, or from an earlier attempt. */
-function withoutReplaced(results: readonly LoggedResult[]): LoggedResult[] {
-  return [...Map.groupBy(results, ({ task }) => task).values()].flatMap((all) => {
-    const final = all.filter(({ isLayer, isInterim }) => isLayer && !isInterim)
-    return final.length > 0
-      ? final
-      : all.filter(({ task, sharedCopy }) => task !== sharedCopy?.array).slice(-1)
-  })
-}
-
 /** @returns whether the content is still stored. */
 async function stage(store: FolderSnapshotStore, folder: string, entry: Entry, at: string): Promise<boolean> {
   if (entry.kind === 'folder') mkdirSync(at, { recursive: true })
@@ -83,11 +74,7 @@ async function stage(store: FolderSnapshotStore, folder: string, entry: Entry, a
   else {
     const found = store.locate(folder, entry)
     if (found === undefined) return false
-    await copyFile(
-      typeof found === 'string' ? found : `${folder}/${found.path}`,
-      at,
-      constants.COPYFILE_FICLONE,
-    )
+    await copyWithHoles(typeof found === 'string' ? found : `${folder}/${found.path}`, at, entry.size)
     chmodSync(at, chooseFileMode(entry, statSync(dirname(at)).mode))
     utimesSync(at, new Date(), new Date(entry.mtimeMs))
   }

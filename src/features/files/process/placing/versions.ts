@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { closeSync, lstatSync, openSync, readFileSync, readlinkSync, readSync, type Stats } from 'node:fs'
 import { LIMITS, MiB } from '../../../../base/index.ts'
 import type { ContentRelation, Entry } from '../../core/index.ts'
-import { mergeAppended } from '../../core/index.ts'
+import { mergeAppended, SQLITE_HEADER } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import { toPortableLinkTarget } from '../walk.ts'
@@ -62,6 +62,12 @@ function relate(here: string, result: string): ContentRelation {
   }
 }
 
+export function isDatabase(path: string): boolean {
+  if (statIfExists(path)?.isFile() !== true) return false
+  const [first] = piecesOf(path, SQLITE_HEADER.length)
+  return first?.toString('latin1') === SQLITE_HEADER
+}
+
 export function sha256Of(path: string): string {
   const hash = createHash('sha256')
   for (const piece of piecesOf(path)) hash.update(piece)
@@ -69,10 +75,10 @@ export function sha256Of(path: string): string {
 }
 
 /** Reads a file in chunks, all full except the last. The buffer is reused, so a chunk is valid only until the next one. */
-function* piecesOf(path: string): Generator<Buffer, undefined> {
+function* piecesOf(path: string, pieceBytes = PIECE_BYTES): Generator<Buffer, undefined> {
   const descriptor = openSync(path, 'r')
   try {
-    const buffer = Buffer.allocUnsafe(PIECE_BYTES)
+    const buffer = Buffer.allocUnsafe(pieceBytes)
     for (;;) {
       let filled = 0
       for (let read = -1; read !== 0 && filled < buffer.length; filled += read)

@@ -1,20 +1,16 @@
 /** Recognises the results of earlier commands during a folder scan. They are uploaded despite ignore rules, as a local command would see them. */
 import type { Stats } from 'node:fs'
-import { LIMITS } from '../../../../base/index.ts'
+import { includesTask, LIMITS, type TaskRanges } from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
   type Entry,
   type FileEntry,
-  isInIdRanges,
   parentOf,
   pickSmallestWithinBudget,
   type UploadExclusionReason,
 } from '../../core/index.ts'
 import { isUneditedResult, type PlacedResultsByPath, withWorkerFileStamps } from '../store/placed-results.ts'
 import type { LeftOutPath } from './left-out.ts'
-
-/** An inclusive range of task ids: first and last. */
-type TaskRange = readonly number[]
 
 interface Candidate {
   readonly size: number
@@ -29,31 +25,37 @@ export class EarlierResults {
   /** Files that are left out because git ignores them, and that are changed results or lie in one folder with results. */
   readonly leftOut: string[] = []
   private readonly results: PlacedResultsByPath
-  private readonly needed: readonly TaskRange[]
+  private readonly needed: TaskRanges
+  private readonly data: ReadonlySet<string>
   private readonly candidates: Candidate[] = []
   private above: ReadonlySet<string> | undefined
 
-  /** @param needed the tasks whose results are uploaded whatever their size. */
-  constructor(results: PlacedResultsByPath, needed: readonly TaskRange[]) {
+  /**
+   * @param needed the tasks whose results are uploaded whatever their size.
+   * @param data the files of earlier servers, which are also uploaded after an edit: opening a database is one.
+   */
+  constructor(results: PlacedResultsByPath, needed: TaskRanges, data: readonly string[] = []) {
+    this.data = new Set(data)
     this.results = results
     this.needed = needed
   }
 
   /** Whether an earlier result was written at or inside `path`. */
   mayHave(path: string): boolean {
-    this.above ??= ancestorFoldersOf(this.results.keys())
-    return this.results.has(path) || this.above.has(path)
+    this.above ??= ancestorFoldersOf([...this.results.keys(), ...this.data])
+    return this.results.has(path) || this.data.has(path) || this.above.has(path)
   }
 
   isFolder(path: string): boolean {
-    return this.results.get(path)?.local.ino === 0
+    return this.results.get(path)?.local === 'folder'
   }
 
   /** Registers an ignored file for upload if it is an unmodified earlier result. @returns whether it is one. */
   take(path: string, root: string, { by }: UploadExclusionReason, stats: Stats): boolean {
+    if (this.data.has(path)) return true
     const result = this.results.get(path)
     if (result === undefined || !isUneditedResult(result, stats)) return false
-    if (stats.isFile() && !isInIdRanges(result.task, this.needed))
+    if (stats.isFile() && (result.early || !includesTask(this.needed, result.task)))
       this.candidates.push({ size: stats.size, path, root, by, node: result.node })
     return true
   }

@@ -3,7 +3,7 @@
 import { lstatSync, readdirSync } from 'node:fs'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, isMachineSpecificName } from '../../core/index.ts'
-import { isUneditedResult, type PlacedResultsByPath } from '../store/placed-results.ts'
+import { isUneditedResult, localStampsOf, type PlacedResultsByPath } from '../store/placed-results.ts'
 
 /** Searches breadth first, up to a limit. @returns the old and new path of each one that is not among the `uploaded`. */
 export function findLeftOutRenames(
@@ -17,8 +17,8 @@ export function findLeftOutRenames(
   const known = new Map(uploaded.map(({ path, kind }) => [path, kind]))
   const vanished = new Map(
     [...placed]
-      .filter(([path, { local }]) => local.ino > 0 && !known.has(path) && stat(path) === undefined)
-      .map((result) => [result[1].local.ino, result]),
+      .filter(([path, result]) => localStampsOf(result) && !known.has(path) && stat(path) === undefined)
+      .map((result) => [localStampsOf(result[1])?.ino, result]),
   )
   const paths = vanished.size === 0 ? [] : ['']
   for (const path of paths) {

@@ -1,12 +1,4 @@
-import {
-  type Dirent,
-  lstatSync,
-  readdirSync,
-  readlinkSync,
-  realpathSync,
-  type Stats,
-  statSync,
-} from 'node:fs'
+import { type Dirent, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
@@ -61,7 +53,6 @@ export function scanFolder(
   entries: Entry[]
   leftOut: LeftOutPath[]
   lostModes: string[]
-  ofOthers: string[]
   newlyIgnored: string[]
 } {
   const { alsoIfThere = [], git, results = new EarlierResults(new Map(), []) } = options
@@ -84,7 +75,6 @@ export function scanFolder(
     entries,
     leftOut: [...above, ...optional, ...walk.leftOut.list(folder)],
     lostModes: walk.lostModes,
-    ofOthers: walk.ofOthers,
     newlyIgnored: walk.newlyIgnored,
   }
 }
@@ -110,8 +100,6 @@ class FolderScan {
   readonly entries: Entry[] = []
   /** The read-only folders, and the files with setuid or setgid. */
   readonly lostModes: string[] = []
-  /** The files whose owner or group is neither the user's nor that of the folder. */
-  readonly ofOthers: string[] = []
   readonly newlyIgnored: string[] = []
   private readonly sinceUnixMs: number | undefined
   readonly leftOut = new ExcludedPathCollector()
@@ -122,7 +110,6 @@ class FolderScan {
   private readonly git: GitView | undefined
   /** The tracked files and the folders above them. */
   private tracked: ReadonlySet<string> | undefined
-  private readonly top: Stats
   private readonly beganMs = Date.now()
 
   constructor(
@@ -136,7 +123,6 @@ class FolderScan {
     this.results = results
     try {
       this.roots = [folder, realpathSync(folder)]
-      this.top = statSync(folder)
       readdirSync(folder)
     } catch (cause) {
       throw new CodedError('files.no_folder', { path: folder, reason: describeFileError(cause) }, { cause })
@@ -269,12 +255,6 @@ class FolderScan {
     const stats = lstatSync(path, { throwIfNoEntry: false })
     // A file without stats was deleted during the scan.
     if (stats === undefined) return
-    const { uid, gid } = stats
-    if (
-      (uid !== this.top.uid && uid !== process.getuid?.()) ||
-      (gid !== this.top.gid && gid !== process.getgid?.())
-    )
-      this.ofOthers.push(path)
     if (hasSpecialBits(stats.mode)) this.lostModes.push(path)
     this.add(this.results.settled(fileEntry(stats, path, this.beganMs)))
   }

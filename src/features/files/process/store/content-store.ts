@@ -20,6 +20,7 @@ import { basename, dirname } from 'node:path'
 import { MiB } from '../../../../base/index.ts'
 import { type FileEntry, type FileStamps, stampsFromNumbers } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
+import { copyWithHoles } from '../copy-with-holes.ts'
 import { endsInZeros } from '../damage.ts'
 import { listFolderIfExists, statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents } from '../placing/versions.ts'
@@ -115,13 +116,12 @@ export class ContentStore {
   ): Promise<FileEntry | undefined> {
     const ino = SYNTHETIC_INODE_BASE + randomInt(2 ** 47)
     const part = `${this.root}/part-${ino}`
-    const mode = onlyClones ? constants.COPYFILE_FICLONE_FORCE : constants.COPYFILE_FICLONE
     try {
       const like = this.findSimilar(entry)
       const mayBeEqual = like !== undefined && !onlyClones && statIfExists(like)?.size === entry.size
       if (mayBeEqual && compareFileContents(like, from) === 'same') linkOrCopy(like, part)
-      else if (entry.size < MiB) copyFileSync(from, part, mode)
-      else await copyFile(from, part, mode)
+      else if (onlyClones) await copyFile(from, part, constants.COPYFILE_FICLONE_FORCE)
+      else await copyWithHoles(from, part, entry.size)
       const stored =
         !entry.isFresh && isUnchanged()
           ? entry
@@ -146,8 +146,14 @@ export class ContentStore {
     )
     const files = places.map((path) => {
       const { size = 0, blocks = 0, nlink = 1, ctimeMs = 0 } = statIfExists(`${this.root}/${path}`) ?? {}
-      const diskBytes = Math.max(size, blocks * BLOCK_BYTES) / nlink
-      return { place: `${this.root}/${path}`, bytes: size / nlink, diskBytes, ageMs: Date.now() - ctimeMs }
+      // Some file systems count the blocks of a small file late, or never.
+      const diskBytes = Math.max(Math.min(size, MiB), blocks * BLOCK_BYTES) / nlink
+      return {
+        place: `${this.root}/${path}`,
+        bytes: Math.min(size / nlink, diskBytes),
+        diskBytes,
+        ageMs: Date.now() - ctimeMs,
+      }
     })
     return files.sort((one, other) => other.ageMs - one.ageMs)
   }

@@ -1,6 +1,6 @@
 /** The SQLite database of the result log and of the results written to users' folders. A pure worker never creates it. */
 
-import { mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import { CodedError, MiB, tryOrUndefined } from '../../../../base/index.ts'
@@ -12,7 +12,8 @@ CREATE TABLE IF NOT EXISTS results (revision INTEGER PRIMARY KEY AUTOINCREMENT, 
 CREATE INDEX IF NOT EXISTS of_folder ON results (folder);
 CREATE INDEX IF NOT EXISTS of_task ON results (task);
 CREATE INDEX IF NOT EXISTS of_state ON results (state, folder);
-CREATE TABLE IF NOT EXISTS placed (folder, path, result, isNew, UNIQUE (folder, path))`
+CREATE TABLE IF NOT EXISTS placed (folder, path, result, isNew, UNIQUE (folder, path));
+CREATE TABLE IF NOT EXISTS deferred (folder, path, result, UNIQUE (folder, path))`
 
 /** SQLITE_CORRUPT and SQLITE_NOTADB. */
 const DAMAGE_CODES = [11, 26]
@@ -28,6 +29,10 @@ export class Database {
   constructor(file: string, barrier: WriteBarrier) {
     this.file = file
     this.barrier = barrier
+  }
+
+  get exists(): boolean {
+    return existsSync(this.file)
   }
 
   /** @throws CodedError `files.disk_full`, `files.unwritable`, `files.log_damaged` */

@@ -14,6 +14,7 @@ import {
 import { renameDamaged } from '../damage.ts'
 import { listFolderIfExists, requireFolderName, statIfExists } from '../disk.ts'
 import type { FilesOpRequest } from '../operations.ts'
+import { encodeResult } from '../result.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import { DownloadStagingArea } from '../transfer/staging.ts'
@@ -67,7 +68,8 @@ export async function receiveSnapshot(
     )
   staging.remove()
   log.acknowledge(folder, submitted.downloaded)
-  const snapshot = { ...submitted, since: log.newest(folder, 'relayed')?.revision ?? 0, live: [], open: [] }
+  const since = log.newest(folder, 'relayed')?.revision ?? 0
+  const snapshot = { ...submitted, since, live: [], open: [], buildsOnOthers: true }
   const entries = placed.entries.filter((entry) => !lacking.has(entry))
   const tree = store.keepSnapshot(task, {
     folder,
@@ -94,7 +96,7 @@ export function nextPendingResultTree(
   const next = store.log.nextPending(folder)
   if (next === undefined) return new ServedTree({ folder: '', entries: [] })
   const locate = (entry: FileEntry): string => store.content.placeOf(entry)
-  const about = { result: resultSchema.parse(next) }
+  const about = { result: resultSchema.parse(encodeResult(next)) }
   const entries = decodeManifest(next.manifest)
   const damaged = entries.filter(isFile).filter((entry) => store.content.find(entry) === undefined)
   const remains = new Map(damaged.map((entry) => [entry.path, locate(entry)]))

@@ -1,29 +1,65 @@
 import { existsSync, rmSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
-import type { FileStamps } from '../../core/index.ts'
-import { type FileEntry, haveSameStamps, NO_STAMPS } from '../../core/index.ts'
+import { type FileEntry, type FileStamps, haveSameStamps, NO_STAMPS } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import { readLegacyResultIndex } from '../migrations/placed-record.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { Database } from './database.ts'
 
-/** A file, link or folder that was downloaded into the user's folder as a command's result. */
-export interface PlacedResult {
-  /** The file's `stat` values right after it was written locally. All zero for a folder. */
-  readonly local: FileStamps
-  /** The `stat` values that the file had on the worker. All zero if unknown. */
-  readonly origin: FileStamps
-  /** The id of the task, negated for a file that was fetched before the task had succeeded. */
-  readonly task: number
+interface ResultMaker {
+  readonly task: string
   readonly node: string
   readonly attempt?: number | undefined
+  /** The array of the task, if that may share its copy. */
+  readonly array?: string | undefined
+  /**
+   * Set if the task's later results replace the file. `mirrored`: it came with `populi files --get`, and also follows a deletion.
+   * `copied`: it came in another way, such as `populi cp`.
+   */
+  readonly early?: 'mirrored' | 'copied' | undefined
+}
+
+/** A path of the user's folder that a download has written or deleted. */
+export interface PlacedResult extends ResultMaker {
+  /** For a file or link, its `stat` values right after it was written here. */
+  readonly local: FileStamps | 'folder' | 'deleted'
+  /** The `stat` values that the file had on the worker, if it is that version. */
+  readonly origin: FileStamps | undefined
   /** The result arrived after the latest snapshot of its folder was taken. */
   readonly isNew?: boolean
 }
 export type PlacedResultsByPath = ReadonlyMap<string, PlacedResult>
 
-/** Sentinel `stat` values for a file that a command deleted. */
-const DELETED: FileStamps = { ...NO_STAMPS, ino: -1 }
+/** The released format. An early file has a negative `task`. Inode 0 stands for a folder or an unknown origin, and -1 for a deletion. */
+interface Row extends Pick<ResultMaker, 'node' | 'attempt' | 'array'> {
+  readonly local: FileStamps
+  readonly origin: FileStamps
+  readonly task: number
+  readonly isMirrored?: boolean
+}
+
+function decodeRow({ local, origin, task, isMirrored, ...rest }: Row): PlacedResult {
+  return {
+    ...rest,
+    task: String(Math.abs(task)),
+    early: task < 0 ? (isMirrored ? 'mirrored' : 'copied') : undefined,
+    local: local.ino === 0 ? 'folder' : local.ino === -1 ? 'deleted' : local,
+    origin: origin.ino === 0 ? undefined : origin,
+  }
+}
+
+function encodeRow({ local, origin = NO_STAMPS, task, early, node, attempt, array }: PlacedResult): Row {
+  const stamps = typeof local === 'object' ? local : { ...NO_STAMPS, ino: local === 'folder' ? 0 : -1 }
+  return {
+    task: (early ? -Number(task) : Number(task)) || 0,
+    node,
+    attempt,
+    array,
+    ...(early === 'mirrored' && { isMirrored: true }),
+    local: stampsOf(stamps),
+    origin: stampsOf(origin),
+  }
+}
 
 /**
  * Tracks which files in the user's folders are downloaded results. The next command must get them even if `.gitignore` lists the output
@@ -51,22 +87,17 @@ export class DownloadedResultIndex {
       ...(paths ? [folder, JSON.stringify(paths)] : [folder]),
     )
     return new Map(
-      rows.map(({ path, result, isNew }) => [path, { ...JSON.parse(result), isNew: isNew === 1 }]),
+      rows.map(({ path, result, isNew }) => [path, { ...decodeRow(JSON.parse(result)), isNew: isNew === 1 }]),
     )
   }
 
-  /** Records results. Call it right after writing or deleting them. @param placed maps each path to its `stat` values on the worker. */
-  track(
-    folder: string,
-    placed: ReadonlyMap<string, FileStamps>,
-    by: Pick<PlacedResult, 'task' | 'node' | 'attempt'>,
-  ): void {
-    const results = Array.from(placed, ([path, origin]): [string, PlacedResult] => {
+  /** Records results. Call it right after writing or deleting them. @param placed maps each path to its `origin`. */
+  track(folder: string, placed: ReadonlyMap<string, FileStamps | undefined>, by: ResultMaker): void {
+    const rows = Array.from(placed, ([path, origin]): [string, Row] => {
       const now = statIfExists(join(folder, path))
-      const local = stampsOf(now?.isDirectory() ? NO_STAMPS : (now ?? DELETED))
-      return [path, { ...by, local, origin: stampsOf(origin) }]
+      return [path, encodeRow({ ...by, local: now?.isDirectory() ? 'folder' : (now ?? 'deleted'), origin })]
     })
-    this.write(folder, results, 'REPLACE')
+    if (rows.length > 0) this.write(folder, rows, 'REPLACE')
   }
 
   /** Clears `isNew` on a folder's results after a snapshot. @param gone paths to forget, because they were changed or deleted. */
@@ -80,23 +111,23 @@ export class DownloadedResultIndex {
     database.query('UPDATE placed SET isNew = 0 WHERE folder = ? AND isNew', folder)
   }
 
-  private write(folder: string, results: readonly [string, PlacedResult][], how: 'IGNORE' | 'REPLACE'): void {
+  private write(folder: string, rows: readonly [string, Row][], how: 'IGNORE' | 'REPLACE'): void {
     const sql = `INSERT OR ${how} INTO placed SELECT ?, value ->> 0, value -> 1, 1 FROM json_each(?)`
-    this.database.query(sql, folder, JSON.stringify(results))
+    this.database.query(sql, folder, JSON.stringify(rows))
   }
 }
+
+export const localStampsOf = (result: PlacedResult | undefined): FileStamps | undefined =>
+  typeof result?.local === 'object' ? result.local : undefined
 
 /** Gives an unmodified result its `stat` values from the worker, which identify it there and in the store. Clears `isFresh`, as any edit would show. */
 export function withWorkerFileStamps(entry: FileEntry, result: PlacedResult | undefined): FileEntry {
-  if (result === undefined || !haveSameStamps(result.local, entry)) return entry
-  return {
-    ...entry,
-    ...(result.origin.ino !== 0 && result.origin.size === entry.size && result.origin),
-    isFresh: false,
-  }
+  const local = localStampsOf(result)
+  if (local === undefined || !haveSameStamps(local, entry)) return entry
+  return { ...entry, ...(result?.origin?.size === entry.size && result.origin), isFresh: false }
 }
 
-const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: FileStamps): FileStamps => ({
+export const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: FileStamps): FileStamps => ({
   size,
   mtimeMs,
   ctimeMs,
@@ -104,7 +135,12 @@ const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: FileStamps): FileStamps => ({
 })
 
 /** Whether a downloaded result is unedited. Compares mtime but not ctime, so a `chmod` or a new hard link is not an edit. */
-export function isUneditedResult({ local }: PlacedResult, now: Stats | undefined): boolean {
-  if (now === undefined || now.isDirectory()) return local.ino === (now ? NO_STAMPS : DELETED).ino
-  return now.ino === local.ino && now.size === local.size && now.mtimeMs === local.mtimeMs
+export function isUneditedResult({ local }: Pick<PlacedResult, 'local'>, now: Stats | undefined): boolean {
+  if (now === undefined || now.isDirectory()) return local === (now ? 'folder' : 'deleted')
+  return (
+    typeof local === 'object' &&
+    now.ino === local.ino &&
+    now.size === local.size &&
+    now.mtimeMs === local.mtimeMs
+  )
 }

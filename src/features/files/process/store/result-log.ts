@@ -1,20 +1,34 @@
 /** A log of the command results for each folder, in order of arrival. The file contents are in the content store. */
 import type { SQLInputValue } from 'node:sqlite'
 import { z } from 'zod'
-import { bytesSchema, type ClockSpan, decode, encode, LIMITS, measureAge } from '../../../../base/index.ts'
-import { decodeManifest, indexByPath } from '../../core/index.ts'
-import { downloadSummarySchema } from '../operations.ts'
-import type { SentEntry } from '../placing/versions.ts'
+import {
+  bytesSchema,
+  type ClockSpan,
+  decode,
+  encode,
+  LIMITS,
+  measureAge,
+  type Receipt,
+  receiptSchema,
+  type TaskRanges,
+} from '../../../../base/index.ts'
+import { decodeResult, encodeResult, type Result } from '../result.ts'
 import { resultSchema } from '../transfer/wire.ts'
 import type { Database } from './database.ts'
 
 const bodySchema = resultSchema.extend({
   manifest: bytesSchema,
   deleted: z.array(z.string()),
-  home: downloadSummarySchema,
+  home: receiptSchema,
 })
-export type TaskResultMetadata = z.infer<typeof resultSchema>
-export type LoggedResult = z.infer<typeof bodySchema> & { readonly revision: number }
+
+interface Changes {
+  readonly manifest: Uint8Array
+  readonly deleted: readonly string[]
+  /** Version 0.4 has stored it abridged. */
+  readonly receipt: Receipt
+}
+export type LoggedResult = Result & Changes & { readonly revision: number }
 
 /** `pending`: a keeper holds the result for the folder's owner. `relayed`: the owner has received it from a keeper. */
 type State = 'placed' | 'pending' | 'relayed'
@@ -26,8 +40,9 @@ export class ResultLog {
     this.database = database
   }
 
-  add(folder: string, result: z.infer<typeof bodySchema>, state: State): void {
-    const values = [folder, result.id, result.task, state, Date.now(), encode(result)]
+  add(folder: string, result: Result, { receipt: home, ...changes }: Changes, state: State): void {
+    const body = encode({ ...encodeResult(result), ...changes, home })
+    const values = [folder, result.id, result.task, state, Date.now(), body]
     this.database.query('INSERT INTO results VALUES (NULL, ?, ?, ?, ?, ?, ?)', ...values)
   }
 
@@ -35,11 +50,11 @@ export class ResultLog {
     return this.select('folder = ? AND revision > ? ORDER BY revision', folder, revision)
   }
 
-  /** Returns the logged results of the given tasks, oldest first. @param ranges inclusive task id ranges, as `[first, last]`. */
-  ofTasks(folder: string, ranges: readonly (readonly number[])[]): LoggedResult[] {
-    // The unary plus stops SQLite from using the index on `folder`.
+  /** Returns the logged results of the given tasks, oldest first. */
+  ofTasks(folder: string, ranges: TaskRanges, since = 0): LoggedResult[] {
+    // The unary plus stops SQLite from using another index than that on `task`.
     const all = ranges.flatMap((range) =>
-      this.select('+folder = ? AND task BETWEEN ? AND ?', folder, ...range),
+      this.select('+folder = ? AND task BETWEEN ? AND ? AND +revision > ?', folder, ...range, since),
     )
     return [...new Map(all.map((one) => [one.revision, one])).values()].sort(
       (a, b) => a.revision - b.revision,
@@ -94,12 +109,9 @@ export class ResultLog {
         `SELECT revision, body FROM results WHERE ${condition}`,
         ...values,
       )
-      .map(({ revision, body }) => ({ ...decode(bodySchema, body, 'logged result'), revision }))
+      .map(({ revision, body }) => {
+        const { home: receipt, manifest, deleted, ...result } = decode(bodySchema, body, 'logged result')
+        return { ...decodeResult(result), manifest, deleted, receipt, revision }
+      })
   }
-}
-
-/** Decodes the file versions that a result's command started with, keyed by path. */
-export function decodeSeenVersions({ seen, hashes }: TaskResultMetadata): Map<string, SentEntry> {
-  const known = new Map(hashes)
-  return indexByPath(decodeManifest(seen).map((entry) => ({ ...entry, sha256: known.get(entry.path) })))
 }

@@ -15,24 +15,26 @@ import {
   isSameEntry,
   LayeredFolder,
   listHardLinks,
+  nextOrder,
   pickSmallestWithinBudget,
+  retryOrder,
+  submittedAtMs,
 } from '../../core/index.ts'
 import { readTopMode, statIfExists } from '../disk.ts'
 import { readFolderTimes } from '../folder-times.ts'
 import { repairUnsyncedResults } from '../migrations/unsynced-results.ts'
 import type { FilesOpRequest, ScanRequest, ScanSummary } from '../operations.ts'
 import { compareFileContents, mergeFiles, type SentEntry } from '../placing/versions.ts'
+import { isInputOfLaterTasks } from '../result.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
 import { readGitView } from '../scan/git-view.ts'
-import { findMachineState } from '../scan/machine-state.ts'
 import { usesMtimeBasedBuilds } from '../scan/mtime-builds.ts'
 import { findLeftOutRenames } from '../scan/renamed-results.ts'
-import { findReplacedFolders } from '../scan/replaced-folders.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { StoredFileTree } from '../tree-manifests.ts'
 import { sizeOf } from '../walk.ts'
-import { isUneditedResult, type PlacedResultsByPath } from './placed-results.ts'
+import { isUneditedResult, localStampsOf, type PlacedResultsByPath } from './placed-results.ts'
 import type { FolderSnapshotStore, Snapshot } from './store.ts'
 import {
   buildResultLayer,
@@ -48,8 +50,6 @@ const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 /** Files whose changes are not reported as edits, because notebooks, editors and loggers write them constantly. */
 const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
 const EDITS_NAMED_MAX = 3
-/** A double that holds a time in milliseconds can still represent this fraction. */
-const RETRY_STEP = 2 ** -11
 
 type OpenTasks = Snapshot['snapshot']['open']
 type GitAnswer = Awaited<ReturnType<typeof readGitView>>
@@ -82,34 +82,37 @@ export class Snapshots {
         }).entries
       const restored = request.isDryRun ? [] : repairUnsyncedResults(store, folder, list)
       const placed = store.placed.of(folder)
-      const results = new EarlierResults(placed, after)
+      const results = new EarlierResults(placed, after, request.serverData)
       // Between tasks, a new ignored file is often made from a result and meant for the next one, as by `cp last.pt best.pt`.
-      const sinceUnixMs = placed.size === 0 ? undefined : store.log.newest(folder)?.order
-      const { entries, leftOut, lostModes, ofOthers, newlyIgnored } = scanFolder(folder, also, {
+      const newest = placed.size === 0 ? undefined : store.log.newest(folder)
+      const sinceUnixMs = newest && submittedAtMs(newest.order)
+      const {
+        entries: found,
+        leftOut,
+        lostModes,
+        newlyIgnored,
+      } = scanFolder(folder, also, {
         sinceUnixMs,
         alsoIfThere,
         keep,
         results,
         git: view,
       })
+      const entries = this.withDeferredResults(folder, found)
       using _held = store.hold(entries)
       const renames = findLeftOutRenames(folder, placed, entries)
       const named = ancestorFoldersOf([...renames.values()].map((path) => `${path}/`))
       for (const path of results.leftOut) named.add(path)
       const previous = store.newest.find(hashedName(folder)) as Snapshot | undefined
       const causes = {
-        ...this.warnAboutReplacedFolders(request, previous),
         'a power cut had damaged these results of earlier tasks, and they were restored from the store':
           restored,
-        ...findMachineState(folder, entries, placed),
         'git ignores these paths, which were made or changed here since the last task, so they are uploaded only with `--with PATH`':
           newlyIgnored.filter((path) => !named.has(path) && !placed.has(path)),
         'these results were renamed, and are now uploaded only with `--with PATH`': [...renames.values()],
         'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
           results.leftOut,
         'for the command, read-only folders are writable, and files have no setuid or setgid': lostModes,
-        'these files have another owner or group here, which the command does not see and which a rename loses':
-          ofOthers,
         'these files are hard links here, and separate files for the command':
           // A result has the `stat` values that it had on its worker.
           listHardLinks(entries).filter((path) => (statIfExists(`${folder}/${path}`)?.nlink ?? 0) > 1),
@@ -124,24 +127,18 @@ export class Snapshots {
     })
   }
 
-  /** At home, the earlier task may have ended before the user tidied up, as he cannot see while he is offline. */
-  private warnAboutReplacedFolders(
-    request: ScanRequest,
-    last: Snapshot | undefined,
-  ): Record<string, string[]> {
-    const [task] = this.filterOpenTasks(last?.snapshot.open ?? [], request).at(-1) ?? []
-    if (last === undefined || task === undefined) return {}
-    return {
-      [`task ${task} has not delivered its results yet, and this task can overwrite them (\`populi files ${task} --to FOLDER\` restores them), although you have moved or deleted these folders`]:
-        findReplacedFolders(request.folder, last.entries, last.snapshot.order),
-    }
+  /** A command goes on from the newest version of a file, also if that could not have its name yet. */
+  private withDeferredResults(folder: string, entries: Entry[]): Entry[] {
+    const deferred = this.store.deferred.of(folder)
+    return deferred.size === 0 ? entries : entries.map((entry) => deferred.get(entry.path)?.entry ?? entry)
   }
 
-  /** The order of a retry at a keeper, which must see the results of earlier retries. The owner's orders are whole numbers, so 1,024 fit in. */
   private orderAfter({ folder, snapshot: { order, since } }: Snapshot): number {
-    const retried = this.store.log.since(folder, since).filter((one) => one.order < order + 1)
-    const next = retried.reduce((most, one) => Math.max(most, one.order + RETRY_STEP), order + 0.5)
-    if (next >= order + 1) throw new CodedError('files.too_many_retries', {})
+    const next = retryOrder(
+      order,
+      this.store.log.since(folder, since).map((one) => one.order),
+    )
+    if (next === undefined) throw new CodedError('files.too_many_retries', {})
     return next
   }
 
@@ -158,10 +155,11 @@ export class Snapshots {
         git: view,
       }
       const before = indexByPath(entries)
+      const deferred = store.deferred.of(folder)
       const edits = differences(folder, before, scanFolder(folder, [], options).entries)
         .flatMap((path) => {
           const [result, now] = [placed.get(path), statIfExists(`${folder}/${path}`)]
-          return NO_INPUT.test(path) || (result && isUneditedResult(result, now))
+          return NO_INPUT.test(path) || deferred.has(path) || (result && isUneditedResult(result, now))
             ? []
             : { path, atMs: now?.ctimeMs ?? 0 }
         })
@@ -188,7 +186,7 @@ export class Snapshots {
     const marker = join(store.newest.folderOf(hashedName(folder)), 'stored')
     const scanned = encodeManifest(entries)
     const isSame = last !== undefined && Buffer.compare(last.manifest, scanned) === 0
-    const order = Math.max(Date.now(), (last?.snapshot.order ?? 0) + 1)
+    const order = nextOrder(Date.now(), last?.snapshot.order)
     const open = this.filterOpenTasks(last?.snapshot.open ?? [], request)
     const isResult = (path: string, result = placed.get(path)): boolean =>
       result !== undefined &&
@@ -201,10 +199,11 @@ export class Snapshots {
     const edits = last?.snapshot.edited.filter(([, at]) => at > (open[0]?.[1] ?? order)) ?? []
     const edited = new Map(edits.map((edit) => [edit[0], edit]))
     const before = open.length === 0 || isSame ? undefined : indexByPath(last?.entries ?? [])
+    const deferred = store.deferred.of(folder)
     const differing = before === undefined ? [] : differences(folder, before, entries)
     for (const path of new Set([...differing, ...gone.filter((one) => placed.get(one)?.isNew)])) {
-      if (isResult(path)) continue
-      const isAppended = this.hasGrown(folder, before?.get(path), placed.get(path)?.local.size)
+      if (isResult(path) || deferred.has(path)) continue
+      const isAppended = this.hasGrown(folder, before?.get(path), localStampsOf(placed.get(path))?.size)
       edited.set(path, [path, order, isAppended ? (edited.get(path)?.[2] ?? 0) : order])
     }
     const stored = existsSync(marker) && store.isNewestTrusted(folder) ? last : undefined
@@ -218,10 +217,14 @@ export class Snapshots {
       pinned: [],
       also: [...also, ...alsoIfThere],
       open: [...open, [task, order]],
-      ...((last?.snapshot.backdated || usesMtimeBasedBuilds(folder, entries, last?.snapshot.order)) && {
-        backdated: [...placed].flatMap(([path, { local, origin }]): [string, number][] =>
-          local.mtimeMs < origin.mtimeMs - 1 && isResult(path) ? [[path, local.mtimeMs]] : [],
-        ),
+      ...((last?.snapshot.backdated ||
+        usesMtimeBasedBuilds(folder, entries, submittedAtMs(last?.snapshot.order ?? 0))) && {
+        backdated: [...placed].flatMap(([path, result]): [string, number][] => {
+          const ms = localStampsOf(result)?.mtimeMs ?? Number.POSITIVE_INFINITY
+          return ms < (result.origin?.mtimeMs ?? 0) - 1 && isResult(path) && !deferred.has(path)
+            ? [[path, ms]]
+            : []
+        }),
       }),
       since: store.log.newest(folder)?.revision ?? 0,
       downloaded: store.log.newest(folder, 'relayed')?.id,
@@ -321,12 +324,15 @@ export class Snapshots {
       after: (request.after ?? []).map((range) => [...range]),
       pinned: [],
       open: [],
+      buildsOnOthers: true,
     }
     const results = followsEdits ? [] : store.log.ofTasks(folder, snapshot.after)
     const named = new LayeredFolder([], { ...snapshot, task })
     const whole = new LayeredFolder(tree.entries, { ...snapshot, task })
     const seen = new Map<string, SentEntry | undefined>()
-    for (const result of results.filter((one) => one.isLayer && one.revision <= snapshot.since)) {
+    for (const result of results.filter(
+      (one) => isInputOfLaterTasks(one) && one.revision <= snapshot.since,
+    )) {
       requireUndamaged(result)
       const layer = buildResultLayer(store, result, tree)
       named.add(layer)

@@ -4,13 +4,13 @@
  *   sent/<task>/manifest     a snapshot; `ended` beside it says that no attempt needs its content any more
  *   newest/<hash>/manifest   the last scan of a folder; `stored` beside it says that none of its content was deleted since
  *   content/                 see `ContentStore`
- *   results.db               see `ResultLog` and `DownloadedResultIndex`
+ *   results.db               see `ResultLog`, `DownloadedResultIndex` and `DeferredResults`
  *   kept-for/<id>/<name>     at a keeper, an empty folder that stands for one of another machine
  */
 
 import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
-import { type ClockSpan, LIMITS } from '../../../../base/index.ts'
+import { type ClockSpan, includesTask, LIMITS } from '../../../../base/index.ts'
 import { syncPathSync } from '../../../../os/index.ts'
 import {
   decodeManifest,
@@ -20,7 +20,6 @@ import {
   haveSameStamps,
   isAtOrBelow,
   isFile,
-  isInIdRanges,
 } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
 import { endsInZeros } from '../damage.ts'
@@ -32,6 +31,7 @@ import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import { fileEntry, sizeOf } from '../walk.ts'
 import { ContentStore } from './content-store.ts'
 import { Database } from './database.ts'
+import { DeferredResults } from './deferred-results.ts'
 import { DownloadedResultIndex, withWorkerFileStamps } from './placed-results.ts'
 import { type LoggedResult, ResultLog } from './result-log.ts'
 
@@ -46,6 +46,7 @@ export class FolderSnapshotStore {
   readonly content: ContentStore
   readonly log: ResultLog
   readonly placed: DownloadedResultIndex
+  readonly deferred: DeferredResults
   readonly sent: TreeManifestStore
   readonly newest: TreeManifestStore
   /** A per-folder queue, so that results are never written to a folder while its snapshot is being taken. */
@@ -63,6 +64,7 @@ export class FolderSnapshotStore {
     this.content = new ContentStore(join(root, 'content'), this.barrier)
     this.log = new ResultLog(database)
     this.placed = new DownloadedResultIndex(database, join(root, 'results'))
+    this.deferred = new DeferredResults(database, this.content)
     this.sent = new TreeManifestStore(join(root, 'sent'))
     this.newest = new TreeManifestStore(join(root, 'newest'))
   }
@@ -212,7 +214,7 @@ export class FolderSnapshotStore {
       add(hasEnded ? tree.entries.filter(isSmall) : tree.entries)
       for (const { manifest, revision, task: maker } of resultsSince(tree.folder, tree.snapshot.since)) {
         // Protect large results only on a keeper or for `--after`. Otherwise they can be read from the user's folder, so a sweep is not stored twice.
-        const needsAll = !hasEnded && (this.isKept(tree.folder) || isInIdRanges(maker, tree.snapshot.after))
+        const needsAll = !hasEnded && (this.isKept(tree.folder) || includesTask(tree.snapshot.after, maker))
         const done = needsAll ? added.whole : added.small
         if (done.has(revision)) continue
         done.add(revision)

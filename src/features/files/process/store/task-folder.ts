@@ -18,26 +18,26 @@ import {
   inWalkOrder,
   isAtOrBelow,
   isFile,
-  isInIdRanges,
   isJournalOfResult,
   isOptional,
   isRepositoryName,
-  isSameEntry,
   LayeredFolder,
   listOnlyTouchedFolders,
   nameOf,
   parentOf,
   STATE_FOLDER_NAME,
+  submittedAtMs,
 } from '../../core/index.ts'
 import { readNonEmptyText, toDamageError } from '../disk.ts'
 import { chooseFolderTime, type FolderTimes, limitFolderTimes } from '../folder-times.ts'
-import { compareFileContents, mergeFiles, type SentEntry, sha256Of } from '../placing/versions.ts'
+import { compareFileContents, isDatabase, mergeFiles, type SentEntry, sha256Of } from '../placing/versions.ts'
+import { decodeBase, isInputOfLaterTasks, type Result } from '../result.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import { type Hello, hasModes, type TreeMetadata } from '../transfer/wire.ts'
 import { sizeOf } from '../walk.ts'
 import { SYNTHETIC_INODE_BASE } from './content-store.ts'
-import { decodeSeenVersions, type LoggedResult, type TaskResultMetadata } from './result-log.ts'
+import type { LoggedResult } from './result-log.ts'
 import type { FolderSnapshotStore, Snapshot } from './store.ts'
 
 export const RESULT_COLLISION_WARNING =
@@ -85,16 +85,20 @@ class TaskFolder {
     const results = round !== undefined && round === this.round ? [] : store.log.since(tree.folder, this.read)
     this.round = round ?? this.round
     for (const result of results) {
-      const isNeeded = isInIdRanges(result.task, tree.snapshot.after)
+      const source = layers.sourceOf(result)
+      const isNeeded = source === 'after'
       if (isNeeded) requireUndamaged(result)
       this.read = result.revision
-      if (!result.isLayer || (!isNeeded && result.order > tree.snapshot.order)) continue
+      if (source === undefined || !isInputOfLaterTasks(result)) continue
       const layer = buildResultLayer(store, result, tree)
       const before = layers.revision
       for (const [path, ms] of result.folderTimes ?? [])
-        this.folderTimes.set(path, chooseFolderTime(ms, this.folderTimes.get(path) ?? 0, result.order))
+        this.folderTimes.set(
+          path,
+          chooseFolderTime(ms, this.folderTimes.get(path) ?? 0, submittedAtMs(result.order)),
+        )
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
-      if (isNeeded || result.order === tree.snapshot.order || this.unasked !== undefined) continue
+      if (source !== 'earlier' || this.unasked !== undefined) continue
       const path = layers.changedSince(before).find((one) => isFile(layers.at(one)))
       if (path !== undefined) this.unasked = { task: result.submission, path }
     }
@@ -163,7 +167,7 @@ class TaskFolder {
     paths: readonly string[],
     about: TreeMetadata | undefined,
     own?: ReadonlyMap<string, Entry | undefined>,
-  ): Pick<TaskResultMetadata, 'seen' | 'hashes'> {
+  ): Pick<Result, 'seen' | 'hashes'> {
     const revision = about?.basis === undefined ? 0 : this.revisionOf(about.basis)
     const [unseen, known] = [new Set(about?.unseen), new Map(this.tree.hashes)]
     const first = (revision === undefined ? [] : this.layers.entries(revision, paths)).filter(
@@ -250,29 +254,32 @@ class TaskFolder {
 }
 
 /** A task must not take an older file for a result of its `--after`. @throws CodedError `files.damaged` */
-export function requireUndamaged({ home, node, task, isLayer }: LoggedResult): void {
-  const { path } = home.beside.find(({ because }) => because === 'damaged') ?? {}
-  if (isLayer && path !== undefined)
+export function requireUndamaged(result: LoggedResult): void {
+  const { receipt, node, task } = result
+  const { path } = receipt.beside.find(({ because }) => because === 'damaged') ?? {}
+  if (isInputOfLaterTasks(result) && path !== undefined)
     throw new CodedError('files.damaged', { what: `${path} of task ${task}`, node })
 }
 
 /** Converts a logged result into a layer for `LayeredFolder`. Merged files get `stat` values derived from their content, to be reproducible. */
 export function buildResultLayer(
-  { content }: FolderSnapshotStore,
+  store: FolderSnapshotStore,
   result: LoggedResult,
-  { about }: Snapshot,
+  { about, folder }: Snapshot,
 ): Parameters<LayeredFolder['add']>[0] & { seen: Map<string, SentEntry> } {
-  const seen = decodeSeenVersions(result)
+  const { content } = store
+  const seen = decodeBase(result)
   const isTaken = (path: string): boolean =>
     !path.split('/').some((name) => isRepositoryName(name) || name === STATE_FOLDER_NAME) &&
     !about?.keep?.some((root) => isAtOrBelow(path, root))
   const entries = indexByPath(decodeManifest(result.manifest).filter(({ path }) => isTaken(path)))
-  const hasSeen = (current: Entry): boolean => {
-    const [own, other] = [current, entries.get(current.path)].map((one) => isFile(one) && content.find(one))
-    return (
-      isSameEntry(current, seen.get(current.path)) ||
-      (!!own && !!other && compareFileContents(own, other) === 'same')
-    )
+  const haveSameContent = (current: FileEntry, entry: FileEntry): boolean => {
+    const [own, other] = [content.find(current), content.find(entry)]
+    return own !== undefined && other !== undefined && compareFileContents(own, other) === 'same'
+  }
+  const isStoredDatabase = (entry: FileEntry): boolean => {
+    const found = store.locate(folder, entry)
+    return found !== undefined && isDatabase(typeof found === 'string' ? found : `${folder}/${found.path}`)
   }
   const merge = (current: FileEntry, entry: FileEntry): FileEntry | undefined => {
     const [own, other] = [content.placeOf(current), content.placeOf(entry)]
@@ -297,7 +304,17 @@ export function buildResultLayer(
     current === undefined
       ? !touched.has(path)
       : hasModes(result) && own !== undefined && hasChangedMode(own, seen.get(path))
-  return { ...result, entries: [...entries.values()], deleted, spared, seen, merge, hasSeen, changesFolder }
+  return {
+    ...result,
+    entries: [...entries.values()],
+    deleted,
+    spared,
+    seen,
+    merge,
+    haveSameContent,
+    isDatabase: isStoredDatabase,
+    changesFolder,
+  }
 }
 
 /** Caches recently used task folders, so that only the changes are processed for the next array member. */

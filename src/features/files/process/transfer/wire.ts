@@ -98,7 +98,7 @@ export const submissionOrderSchema = z.object({
   downloaded: id.optional(),
 })
 
-/** The metadata of a set of results: the task that produced it, and the file versions that the command started with. */
+/** The released format of a `Result`: the task that produced it, and the file versions that the command started with. */
 export const resultSchema = z.object({
   id,
   task: id,
@@ -106,15 +106,13 @@ export const resultSchema = z.object({
   order: number,
   node: id,
   deletes: z.boolean(),
-  /** `isLayer`: later tasks see this result. `isInterim`: the task's later results replace it. `mayOverlap`: the task delivered files before. */
   isLayer: z.boolean(),
   isInterim: z.boolean(),
+  /** The task has delivered files before. */
   mayOverlap: z.boolean(),
-  /** For results from the copy that the members of an array share: the array, and the tree hash that the copy was filled with. */
   sharedCopy: z.object({ array: id, basis: z.string().optional() }).optional(),
   /** Attempt `last` made the result, and had the files of the attempts since `first`. */
   attempts: z.object({ first: number, last: number }).optional(),
-  /** For a pool's results: the folder copy that they came from (see `../placing/pool-downloads.ts`). */
   poolCopy: z.string().optional(),
   /** `seen` is a manifest of the file versions that the command started with. `hashes` adds SHA-256 where `stat` values are not enough. */
   seen: bytesSchema,

@@ -1,0 +1,33 @@
+import { constants, copyFileSync, statSync } from 'node:fs'
+import { copyFile, open } from 'node:fs/promises'
+import { KiB, MiB } from '../../../base/index.ts'
+
+const BLOCK_BYTES = 512
+const ZEROS = Buffer.alloc(64 * KiB)
+
+/** Clones or copies a file. `copyFile` alone would fill the holes of a sparse one, such as a database or a disk image. */
+export async function copyWithHoles(from: string, to: string, bytes: number): Promise<void> {
+  if (bytes < MiB) return copyFileSync(from, to, constants.COPYFILE_FICLONE)
+  const { size, blocks, mode } = statSync(from)
+  if (size - blocks * BLOCK_BYTES < MiB) return copyFile(from, to, constants.COPYFILE_FICLONE)
+  try {
+    await copyFile(from, to, constants.COPYFILE_FICLONE_FORCE)
+  } catch {
+    await using source = await open(from)
+    await using target = await open(to, 'w', mode)
+    let position = 0
+    const buffer = Buffer.allocUnsafe(MiB)
+    const read = async (): Promise<Buffer> => buffer.subarray(0, (await source.read(buffer)).bytesRead)
+    for (let piece = await read(); piece.length > 0; piece = await read())
+      for (let at = 0; at < piece.length; at += ZEROS.length) {
+        const part = piece.subarray(at, at + ZEROS.length)
+        if (
+          !part.equals(ZEROS) &&
+          (await target.write(part, 0, part.length, position)).bytesWritten < part.length
+        )
+          throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })
+        position += part.length
+      }
+    await target.truncate(position)
+  }
+}
