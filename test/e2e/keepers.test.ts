@@ -606,17 +606,6 @@ it.each(['was given up', 'is in --after'])(
   },
 )
 
-it('3 real nodes: a task names the results that it got although they came after its submission', async () => {
-  const first = await submit(['--files'], `${until('go')}; touch out`)
-  const gate = await submit([], until('open'))
-  const second = await submit(['--files', '--after', gate], 'cat out')
-  await writeFile(join(outside, 'go'), '')
-  await typed(laptop, 'wait', first)
-  await writeFile(join(outside, 'open'), '')
-
-  expect((await typed(laptop, 'wait', second)).err).toContain(`such as out of task ${first}`)
-})
-
 it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: a task that resumes names the files that a cancelled one has left',
   async (keeper) => {

@@ -179,13 +179,7 @@ export class FilesOperationRunner {
           this.checkpoints.setDamagedAside(tree.task),
       }),
     ]
-    const { unasked } = folder
     const newer = formatPathsByCause({ [NOT_IN_SNAPSHOT_WARNING]: folder.tree.about?.newer ?? [] })
-    // The user may have cleaned the folder for this task, which cannot remove what had not arrived.
-    if (unasked !== undefined)
-      newer.push(
-        `the task began with results of earlier tasks that came after its submission, such as ${unasked.path} of task ${unasked.task}`,
-      )
     return { warnings, newer }
   }
 

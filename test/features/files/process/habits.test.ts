@@ -217,16 +217,19 @@ test('rotated checkpoints do not pile up, but an edited one and a copied one sta
   expect(readdirSync(mesh.folder)).toEqual(['ck-2', 'ck-3', 'ck-5'])
 })
 
-test('a restart does not delete what was fetched from the attempt before', async () => {
-  const mesh = new Household()
-  const begun = await mesh.begin('attic', await mesh.submit())
-  write(begun.folder, { model: 'only copy' })
-  await mesh.peek(begun, { attempts: { first: 1, last: 1 } })
-  rmSync(join(begun.folder, 'model'))
-  write(begun.folder, { log: '' })
-  await mesh.end(begun)
-  expect((await mesh.fetch(begun, { attempts: { first: 2, last: 2 } })).stayed).toEqual(['model'])
-})
+test.each([1, 2])(
+  'a restart with the files since attempt %i does not delete what was fetched before it',
+  async (first) => {
+    const mesh = new Household()
+    const begun = await mesh.begin('attic', await mesh.submit())
+    write(begun.folder, { model: 'only copy' })
+    await mesh.peek(begun, { attempts: { first: 1, last: 1 } })
+    rmSync(join(begun.folder, 'model'))
+    write(begun.folder, { log: '' })
+    await mesh.end(begun)
+    expect((await mesh.fetch(begun, { attempts: { first, last: 2 } })).stayed).toEqual(['model'])
+  },
+)
 
 test('the small files of a large result come first, and a database only with its journal', async () => {
   const mesh = new Household()

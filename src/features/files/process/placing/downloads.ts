@@ -35,6 +35,7 @@ import type { FilesOpRequest, FilesOpResult, ResultDownloadRequest } from '../op
 import { decodeBase, decodeResult, encodeResult, isInputOfLaterTasks, type Result } from '../result.ts'
 import type { Checkpoints } from '../store/checkpoints.ts'
 import { linkOrCopy } from '../store/content-store.ts'
+import type { DeferredResult } from '../store/deferred-results.ts'
 import type { LoggedResult } from '../store/result-log.ts'
 import type { FolderSnapshotStore } from '../store/store.ts'
 import type { TaskFolders } from '../store/task-folder.ts'
@@ -106,37 +107,39 @@ export class Downloads {
     }
   }
 
-  /** Gives deferred results their names, if the files that have them were closed. */
+  /** Gives deferred results their names, if the files that have them were closed. One that cannot have it stays an ordinary conflict. */
   placeDeferred(folder: string): Promise<void> {
-    const { store } = this
-    return store.turns.run(folder, async () => {
+    const { deferred, turns } = this.store
+    return turns.run(folder, async () => {
       const open = new OpenFiles(folder)
-      for (const [path, { entry, as, task, node }] of store.deferred.of(folder)) {
-        if ([path, as].some((one) => open.useOf(`${folder}/${one}`) === 'writes')) continue
-        new DownloadStagingArea(folder, 'deferred').remove()
-        const staging = openStagingFolder(folder, 'deferred')
-        mkdirSync(dirname(`${staging.folder}/${path}`), { recursive: true })
-        linkOrCopy(`${folder}/${as}`, `${staging.folder}/${path}`)
-        await staging.sync([entry])
-        const folders = Array.from(
-          ancestorFoldersOf([path]),
-          (one) => ({ kind: 'folder', path: one }) as const,
-        )
-        const entries = inWalkOrder([...folders, entry])
-        const source = { kind: 'final', task, node, order: 0, mayOverlap: true, deletes: false } as const
-        // The result is its own base, so it replaces only the file that it was deferred for.
-        const { beside } = this.place(
-          { folder, label: `${node}-${task}` },
-          source,
-          staging,
-          { entries, deleted: [] },
-          indexByPath(entries),
-        )
-        if (beside.length > 0) store.deferred.forget(folder, path)
-        await store.barrier.sync()
-        staging.remove()
+      for (const [path, result] of deferred.of(folder)) {
+        if ([path, result.as].some((one) => open.useOf(`${folder}/${one}`) === 'writes')) continue
+        const receipt = await this.placeAgain(folder, result).catch(() => undefined)
+        if (receipt?.beside.length !== 0) deferred.forget(folder, path)
       }
     })
+  }
+
+  private async placeAgain(folder: string, { entry, as, task, node }: DeferredResult): Promise<Receipt> {
+    new DownloadStagingArea(folder, 'deferred').remove()
+    const staging = openStagingFolder(folder, 'deferred')
+    mkdirSync(dirname(`${staging.folder}/${entry.path}`), { recursive: true })
+    linkOrCopy(`${folder}/${as}`, `${staging.folder}/${entry.path}`)
+    await staging.sync([entry])
+    const folders = Array.from(ancestorFoldersOf([entry.path]), (path) => ({ kind: 'folder', path }) as const)
+    const came = { entries: inWalkOrder([...folders, entry]), deleted: [] }
+    const source = { kind: 'final', task, node, order: 0, mayOverlap: true, deletes: false } as const
+    // The result is its own base, so it replaces only the file that it was deferred for.
+    const receipt = this.place(
+      { folder, label: `${node}-${task}` },
+      source,
+      staging,
+      came,
+      indexByPath(came.entries),
+    )
+    await this.store.barrier.sync()
+    staging.remove()
+    return receipt
   }
 
   /** Downloads the smallest files of a result. A database comes only with its journals. */

@@ -139,7 +139,8 @@ export class HomeFacts {
         isForbidden: !this.guard.accepts(entry, path),
         isConfig: isConfigOrGitFileName(nameOf(path)),
         deletes,
-        isMirrored: placed?.early === 'mirrored',
+        // After a restart, the worker may have lost the file.
+        isMirrored: placed?.early === 'mirrored' && placed.attempt === history?.source.attempts?.last,
         mayHaveGrown: isFile(base) && here !== undefined && here.size >= base.size,
         isProtected: isInPlace && this.isProtected(path, here),
         isOnlyTouched: this.onlyTouched.has(entry?.path ?? path),

@@ -54,8 +54,6 @@ class TaskFolder {
   readonly tree: Snapshot
   /** Set when a transfer could not find a file's snapshot version. The snapshot is then refreshed before its next use. */
   isDoubted = false
-  /** The first result that the task gets from an earlier one although it is neither in the snapshot nor asked for with `--after`. */
-  unasked: { readonly task: string; readonly path: string } | undefined
   private readonly store: FolderSnapshotStore
   private readonly task: string
   private readonly layers: LayeredFolder
@@ -91,16 +89,12 @@ class TaskFolder {
       this.read = result.revision
       if (source === undefined || !isInputOfLaterTasks(result)) continue
       const layer = buildResultLayer(store, result, tree)
-      const before = layers.revision
       for (const [path, ms] of result.folderTimes ?? [])
         this.folderTimes.set(
           path,
           chooseFolderTime(ms, this.folderTimes.get(path) ?? 0, submittedAtMs(result.order)),
         )
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
-      if (source !== 'earlier' || this.unasked !== undefined) continue
-      const path = layers.changedSince(before).find((one) => isFile(layers.at(one)))
-      if (path !== undefined) this.unasked = { task: result.submission, path }
     }
     return formatPathsByCause({
       [RESULT_COLLISION_WARNING]: [...layers.collisions],
