@@ -16,7 +16,7 @@ const hook = (
 })
 
 /** A file that arrives, in a copy of the folder at the worker, or at home. */
-const arriving = hook('transfer/file-placer.ts', { class: 'ReceivedFileWriter', method: 'place' })
+const arriving = hook('transfer/file-writer.ts', { class: 'ReceivedFileWriter', method: 'place' })
 
 export const FILES_HOOKS = {
   // Everything was scanned, and nothing is recorded.
@@ -24,18 +24,18 @@ export const FILES_HOOKS = {
   'file arriving at the worker': arriving,
   // All results have left the copy, and no list of them is there.
   'results moved, not noted': hook(
-    'kept-trees.ts',
+    'tree-manifests.ts',
     { class: 'TreeManifestStore', method: 'keep' },
     { isBlocking: true },
   ),
   'file arriving at home': arriving,
   'result taking its place': hook(
-    'placing/result-placer.ts',
-    { class: 'ResultPlacer', method: 'place' },
+    'placing/result-mover.ts',
+    { class: 'ResultMover', method: 'place' },
     { isBlocking: true },
   ),
   'results home, not deleted': hook(
-    'files-work.ts',
+    'operation-runner.ts',
     { class: 'FilesOperationRunner', method: 'forget' },
     { isBlocking: true, matches: ([what]) => 'execution' in (what as object) },
   ),

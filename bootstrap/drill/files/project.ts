@@ -62,6 +62,7 @@ printf '%s\\n' "$me" > ${OWN}
       ...this.before,
       [LOG, `first\n${signed}`],
       [REWRITTEN, signed],
+      [OWN, signed],
       ...Array.from({ length: RESULTS }, (_, index): [string, string] => [
         `runs/7/${index}`,
         `${signed}${'0'.repeat(this.resultBytes)}\n`,
@@ -72,8 +73,10 @@ printf '%s\\n' "$me" > ${OWN}
     const found = [...new Set([...expected.keys(), ...now.keys()])].flatMap((path) =>
       differenceOf(path, expected.get(path), now.get(path)),
     )
-    if (beside.length !== 1 || beside[0]?.[1] !== signed)
-      found.push(`${OWN}: ${beside.length} results lie beside it: ${beside.map(([path]) => path).join(' ')}`)
+    if (beside.length !== 1 || beside[0]?.[1] !== this.before.get(OWN))
+      found.push(
+        `${OWN}: the user's version is not the one file beside it: ${beside.map(([path]) => path).join(' ')}`,
+      )
     return found
   }
 

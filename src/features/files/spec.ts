@@ -166,7 +166,7 @@ export const FILES_CALLS = {
     isSlow: true,
     audit: ({ task, to }) => ({ action: 'files.copy', subject: `results of ${task} to ${to}` }),
   }),
-  /** What has happened to each result of a task that this machine has downloaded. The lists of a task's view are cut. */
+  /** The full receipt of the downloaded results of a task. The lists of a task's view are cut. */
   receipt: defineCall({
     route: 'POST /v1/results/receipt',
     roles: ADMIN,

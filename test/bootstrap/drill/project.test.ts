@@ -16,9 +16,8 @@ beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'populi-test-'))
   project = new Project(join(root, 'thesis'), 7)
   author = run()
-  // As the results are downloaded: beside a file of the user that was not uploaded.
-  writeFileSync(join(project.folder, 'runs/own'), 'mine\n')
-  writeFileSync(join(project.folder, 'runs/own.from-attic-98'), `${author}\n`)
+  // As the results are downloaded: a file of the user that was not uploaded gets another name.
+  writeFileSync(join(project.folder, 'runs/own.from-before-4711'), 'mine\n')
 })
 
 afterEach(() => rmSync(root, { recursive: true }))

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { expect, vi } from 'vitest'
 import type { DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 import { Random } from '../../../src/base/index.ts'
-import { PATIENT } from './conditions.ts'
+import { PATIENT, untilTask } from './conditions.ts'
 import { type Files, FolderModel, type Submitted } from './folder-model.ts'
 import type { TestMesh } from './mesh.ts'
 
@@ -129,7 +129,11 @@ export class FolderHistory {
   }
 
   async settle(): Promise<void> {
-    for (const id of this.undownloaded.splice(0)) await this.laptop.cli(['wait', id])
+    for (const id of this.undownloaded.splice(0))
+      await this.laptop.cli(['wait', id]).catch(async (error: Error) => {
+        this.steps.push(await this.laptop.cli(['logs', id]))
+        throw error
+      })
     this.model.download()
     await this.checkStarts()
   }
@@ -289,6 +293,8 @@ export class FolderHistory {
     const task = await this.submitWith(options, [], size, atOnce)
     await this.settle()
     const [id = '', saw = {}] = [...task.running][0] ?? []
+    // The command can be ahead of the report of its start.
+    await untilTask(this.keeper ?? this.laptop, id, { state: 'running' })
     return [task, id, saw]
   }
 

@@ -28,7 +28,7 @@ export interface Versions {
 }
 
 /**
- * Who wrote the local version.
+ * The writer of the local version.
  * - `user`: it is no unedited result.
  * - `own`: it was fetched early from this command. `lost_attempt`: the same, from an attempt whose files the command never had.
  * - `seen`: another command, and this one started with it. `unseen`: another command, whose version has a deferred successor.
@@ -73,7 +73,7 @@ export interface InputPolicy {
   readonly source: 'after' | 'own' | 'earlier' | 'later'
   /** Where the local version comes from, or its absence. */
   readonly holder: 'submission' | 'after' | 'own' | 'other'
-  /** What the user did to the path between the two submissions. */
+  /** The user's edit of the path between the two submissions. */
   readonly edit: 'appended' | 'rewritten' | undefined
   readonly isSubmittedCode: boolean
   /** `false` for a task of version 0.4, whose running attempts must keep the inputs that they were given. */
@@ -219,8 +219,8 @@ function reconcileInput(versions: Versions, input: InputPolicy): Decision {
 }
 
 /**
- * Whether a command has gone on from the local version, as the next one at home would. What was submitted and the results of `--after`
- * give way only if they are a database, which is never the same twice.
+ * Returns whether the result is based on the local version, as that of the next command at home would be. Submitted files and the results of `--after`
+ * give way only if they are a database, because a second line of versions would split its rows.
  */
 function continuesInput(versions: Versions, { holder, edit }: InputPolicy): boolean {
   const { local } = versions

@@ -1,4 +1,4 @@
-/** What is known about one download of a command's files, and its released format in the result log and on the wire. */
+/** The metadata of one download of a command's files, and its released format in the result log and on the wire. */
 import type { z } from 'zod'
 import { decodeManifest, indexByPath } from '../core/index.ts'
 import type { SentEntry } from './placing/versions.ts'

@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { FileStamps } from '../../../../src/features/files/core/index.ts'
-import { collectResults } from '../../../../src/features/files/process/copies/changes.ts'
+import { collectResults, findCopyChanges } from '../../../../src/features/files/process/copies/changes.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
 let space: string
@@ -71,4 +71,10 @@ test('results that a command has locked, or named in another encoding, are colle
   const { entries } = collectResults(folder, new Map(), into)
   expect(paths(entries)).toEqual(['caf%E9', 'closed', 'closed/model.pt'])
   expect(lstatSync(join(into, 'closed/model.pt')).mode & 0o777).toBe(0o400)
+})
+
+test('a file that another member deletes during the scan of a shared copy is no error', () => {
+  writeFileSync(join(folder, 'made'), '')
+  const focus = { paths: ['gone', 'made'], namesIn: () => ['gone', 'made'] }
+  expect(findCopyChanges(folder, { placed: new Map(), focus }, {}).entries).toMatchObject([{ path: 'made' }])
 })

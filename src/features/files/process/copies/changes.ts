@@ -196,8 +196,9 @@ class Scan {
     if (now.isFile() && this.hasEnded && (now.mode & 0o400) === 0) this.stays.push({ path, because: 'mode' })
     if (now.isFile())
       return void this.entries.push(privateIfClosedToOthers(fileEntry(now, path, Date.now()), now))
-    if (!now.isSymbolicLink()) return
-    const target = toPortableLinkTarget(path, readlinkSync(location), this.roots)
+    const text = now.isSymbolicLink() ? tryOrUndefined(() => readlinkSync(location)) : undefined
+    if (text === undefined) return
+    const target = toPortableLinkTarget(path, text, this.roots)
     if (target === undefined) this.stays.push({ path, because: 'leads_out' })
     else this.entries.push(linkEntry(now, path, target))
   }
@@ -241,8 +242,12 @@ class Scan {
     // A command may leave read-only folders, out of which no file could be moved.
     if (this.hasEnded) makeWritable(location)
     const names = this.before.focus?.namesIn(path)
+    // Another member of a shared copy may delete a file at any moment.
     if (names)
-      return names.map((name) => ({ name, isDirectory: () => lstatSync(location + name).isDirectory() }))
+      return names.map((name) => ({
+        name,
+        isDirectory: () => statIfExists(location + name)?.isDirectory() === true,
+      }))
     const read = (): Dirent[] =>
       this.hasEnded ? readdirSync(location, { withFileTypes: true }) : this.read(path)
     let found = read()

@@ -1,4 +1,4 @@
-/** What earlier downloads have left at the paths of one result, and the record of what this one leaves. */
+/** Reads the records of earlier downloads for the paths of one result, and records this download. */
 
 import { lstatSync, rmSync, type Stats } from 'node:fs'
 import { rangesOfTask } from '../../../../base/index.ts'

@@ -37,7 +37,7 @@ interface Init {
   readonly onDeleted?: ((location: string, path: string) => void) | undefined
 }
 
-/** What was done at a path. `as` is where the result lies, and `saved` where the local version does if it was displaced. */
+/** The applied decision for a path. `as` is where the result lies, and `saved` where the local version does if it was displaced. */
 export interface Applied extends Decision {
   readonly as: string
   readonly saved?: string

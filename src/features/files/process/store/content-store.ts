@@ -24,10 +24,14 @@ import { copyWithHoles } from '../copy-with-holes.ts'
 import { endsInZeros } from '../damage.ts'
 import { listFolderIfExists, statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents } from '../placing/versions.ts'
-import { hashedName } from '../transfer/blocks.ts'
+import { hashedName, sha256 } from '../transfer/blocks.ts'
 
 /** Made-up inode numbers start here, above all real ones. They identify stored content that its real `stat` values cannot, such as merged files. */
-export const SYNTHETIC_INODE_BASE = 2 ** 52
+const SYNTHETIC_INODE_BASE = 2 ** 52
+export const hasSyntheticStamps = ({ ino }: FileStamps): boolean => ino >= SYNTHETIC_INODE_BASE
+/** The same merge gives the same inode, so a task's folder can be computed again. */
+export const inodeOfMerged = (content: Buffer): number =>
+  SYNTHETIC_INODE_BASE + sha256(content).readUIntLE(0, 6)
 const PATH_CHARS = 16
 const BLOCK_BYTES = 512
 

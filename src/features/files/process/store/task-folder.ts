@@ -36,7 +36,7 @@ import { sha256 } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import { type Hello, hasModes, type TreeMetadata } from '../transfer/wire.ts'
 import { sizeOf } from '../walk.ts'
-import { SYNTHETIC_INODE_BASE } from './content-store.ts'
+import { hasSyntheticStamps, inodeOfMerged } from './content-store.ts'
 import type { LoggedResult } from './result-log.ts'
 import type { FolderSnapshotStore, Snapshot } from './store.ts'
 
@@ -173,7 +173,7 @@ class TaskFolder {
       [...ancestorFoldersOf([path])].every((one) => all.get(one)?.kind === 'folder')
     const entries = later ? inWalkOrder([...all.values()].filter(isInFolders)) : first
     const hashes = entries.filter(isFile).flatMap((entry): [string, string][] => {
-      const isWorthIt = entry.size <= LIMITS.mergedTextBytesMax || entry.ino >= SYNTHETIC_INODE_BASE
+      const isWorthIt = entry.size <= LIMITS.mergedTextBytesMax || hasSyntheticStamps(entry)
       const place = isWorthIt ? this.store.content.find(entry) : undefined
       const hash = place === undefined ? known.get(entry.path) : sha256Of(place)
       return hash === undefined ? [] : [[entry.path, hash]]
@@ -281,11 +281,7 @@ export function buildResultLayer(
     if (bytes === undefined) return undefined
     if (bytes.length === entry.size && current.size === sizeOf([seen.get(entry.path) ?? entry]).bytes)
       return entry
-    const merged = {
-      ...entry,
-      size: bytes.length,
-      ino: SYNTHETIC_INODE_BASE + sha256(bytes).readUIntLE(0, 6),
-    }
+    const merged = { ...entry, size: bytes.length, ino: inodeOfMerged(bytes) }
     content.add(merged, (place) => writeFileSync(place, bytes))
     return merged
   }

@@ -26,7 +26,7 @@ const ZEROS = Buffer.alloc(64 * KiB)
 /** Chooses the modification time of a received file. @param hasChanged whether its content differs from the existing local file. */
 export type MtimeChooser = (file: WantedFile, hasChanged: boolean) => number
 
-interface FilePlacerInit {
+interface ReceivedFileWriterInit {
   readonly folder: string
   readonly content: IncomingContent
   readonly mtimeOf: MtimeChooser | undefined
@@ -39,11 +39,11 @@ interface FilePlacerInit {
 export class ReceivedFileWriter {
   /** The number of bytes that were reused from existing local files (`WantedFile.basis`) instead of being transferred. */
   basisBytes = 0
-  private readonly init: FilePlacerInit
+  private readonly init: ReceivedFileWriterInit
   private file: number | undefined
   private hasChanged = false
 
-  constructor(init: FilePlacerInit) {
+  constructor(init: ReceivedFileWriterInit) {
     this.init = init
   }
 
