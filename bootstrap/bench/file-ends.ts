@@ -32,11 +32,11 @@ export class PopuliEnds implements FileEnds {
   }
 
   async transfer(folder: string, place: string): Promise<void> {
-    await this.source.scan({ task: place, folder, also: [], startsAtOnce: true })
+    await this.source.call('scan', { task: place, folder, also: [], startsAtOnce: true })
     const served = await this.source.serve({ kind: 'sent', task: place })
     const from = { ...served, hosts: ['127.0.0.1'] }
     const request = { workspace: place, name: 'folder', execution: place, from }
-    const filled = await this.target.fill(request, () => undefined)
+    const filled = await this.target.call('fill', request)
     this.places.set(place, filled.folder)
     await this.source.stopServing(served.id)
   }
@@ -45,13 +45,13 @@ export class PopuliEnds implements FileEnds {
     const to = join(this.folder, place, 'folder')
     await mkdir(dirname(to), { recursive: true })
     const served = await this.source.serve({ kind: 'path', path: folder })
-    await this.target.copy({ from: { ...served, hosts: ['127.0.0.1'] }, to }, () => undefined)
+    await this.target.call('copy', { from: { ...served, hosts: ['127.0.0.1'] }, to })
     this.places.set(place, to)
     await this.source.stopServing(served.id)
   }
 
   async remove(place: string): Promise<void> {
-    await this.target.forget({ execution: place })
+    await this.target.call('forget', { execution: place })
     await rm(dirname(this.places.get(place) ?? ''), { recursive: true })
   }
 

@@ -94,3 +94,8 @@ export function toCodedError(thrown: unknown): CodedError {
 function fill(template: string, details: ErrorDetails): string {
   return template.replace(/\{(\w+)\}/g, (_, key: string) => String(details[key] ?? `(${key}?)`))
 }
+
+/** @throws CodedError `limit.exceeded` */
+export function checkLimit(what: string, got: number, max: number): void {
+  if (got > max) throw new CodedError('limit.exceeded', { what, got, max })
+}

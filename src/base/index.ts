@@ -28,6 +28,7 @@ export { findLimitBlockers, hasResourceLimits, isLimitBlocker, type LimitBlocker
 export { quoteForShell } from './command-line.ts'
 export {
   CodedError,
+  checkLimit,
   type ErrorCode,
   type ErrorDetails,
   isErrorCode,

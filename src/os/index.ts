@@ -31,7 +31,6 @@ export { findNvidiaDeviceNodes } from './linux/nvidia-nodes.ts'
 export {
   filesOpenForWriting,
   isOpenFileInFolder,
-  listWorkingFolders,
   pathOfOpenFile,
   type WriteModeByPath,
 } from './linux/open-files.ts'

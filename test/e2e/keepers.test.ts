@@ -425,25 +425,6 @@ it.each(['nas', 'here'])(
   },
 )
 
-it('3 real nodes: a task that is submitted offline is warned of the files that have not arrived', async () => {
-  await writeFile(join(project, 'cfg'), 'a')
-  const old = await submit(['--checkpoint', 'ck'], RESUMING)
-  await untilStarts(1)
-  const wakers = [sleeps(nas), sleeps(desk)]
-  await untilLaptopIsAlone()
-  const offline = (...options: string[]) => typed(laptop, 'submit', ...options, '--', 'true')
-
-  const [resuming, other] = [await offline('--checkpoint', 'ck'), await offline('--files')]
-
-  expect(resuming.err).toContain(
-    `task ${old} also saves into ck, so this task may resume from its checkpoints`,
-  )
-  expect(other.err).not.toContain('warning')
-  await writeFile(join(outside, 'go'), '')
-  for (const wake of wakers) wake()
-  expect((await typed(laptop, 'wait', old, resuming.out.trim(), other.out.trim())).code).toBe(0)
-})
-
 it.each(['SIGTERM', 'SIGKILL'] as const)(
   '3 real nodes: the files of an array can be fetched after %s of its worker',
   async (signal) => {

@@ -110,15 +110,6 @@ describe('2 nodes: nothing is lost', () => {
     expect(await user.out('R ln -s pkg/README only; readlink only')).toBe('pkg/README')
   })
 
-  it('cp into a task with --delete warns of a source that stays in the folder', async () => {
-    const id = await running('--files --delete', 'true')
-    expect((await user.does(`touch job; populi cp job ${id}:`)).err).toMatch(
-      /spares \S+job, and the next task/,
-    )
-    expect((await user.does(`touch ../other; populi cp ../other ${id}:`)).err).not.toContain('spares')
-    await user.does(`populi cancel ${id}; populi files ${id} --delete`)
-  })
-
   it('the files of a running task can be read, written and fetched', async () => {
     const id = await running('--files', 'mkdir runs; echo 0.5 >runs/loss.csv')
     await user.does(`populi cp ${id}:runs/loss.csv ../; echo stop >../order; populi cp ../order ${id}:`)

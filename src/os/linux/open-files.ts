@@ -1,7 +1,6 @@
 /** The files that processes have open. */
 
 import { constants, readFileSync, readlinkSync, realpathSync } from 'node:fs'
-import { tryOrUndefined } from '../../base/index.ts'
 import { listKernelFolder } from './kernel-files.ts'
 
 /** The mask for the access mode in `open` flags. A mode of 0 means read-only. */
@@ -28,17 +27,6 @@ export function filesOpenForWriting(folder: string): WriteModeByPath {
         // The file was closed during the scan.
       }
   return open
-}
-
-/** The folders below `folder` in which this account's processes work, relative to it, also deleted ones. Only on Linux. */
-export function listWorkingFolders(folder: string): string[] {
-  const prefix = `${realpathSync(folder)}/`
-  return listKernelFolder('/proc')
-    .filter((name) => /^\d+$/.test(name))
-    .flatMap((pid) => tryOrUndefined(() => readlinkSync(`/proc/${pid}/cwd`)) ?? [])
-    .flatMap((path) =>
-      path.startsWith(prefix) ? path.slice(prefix.length).replace(/ \(deleted\)$/, '') : [],
-    )
 }
 
 /** Whether an open file is inside the folder. Checking its path instead would race with a program that swaps a folder for a symlink. */

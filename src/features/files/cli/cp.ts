@@ -54,7 +54,7 @@ export function addCp(cli: Cli, program: Command): void {
     .option('-r, --recursive', 'accepted like that of `cp`: folders are always copied with what is in them')
 }
 
-const refused = (field: string, got: string, accepts: string): CodedError =>
+export const refused = (field: string, got: string, accepts: string): CodedError =>
   new CodedError('input.invalid', { field, got, accepts })
 
 /** `isDot`: typed as `.` or `..`, which mean the folder itself, although `cp -r` copies what is in it. */
@@ -108,16 +108,6 @@ function isNested({ path, isDot }: Source, to: End, place: string): boolean {
   )
 }
 
-/** `--delete` knows only the files of the upload, so a server that consumes a file which was copied in gets it again at its next start. */
-async function escapesDeletion(cli: Cli, from: Source, to: End, worker: string): Promise<boolean> {
-  if (from.node !== undefined || to.node === undefined || to.node === worker) return false
-  const task = await cli
-    .task(to.node)
-    .then((id) => cli.client.task(id))
-    .catch(() => undefined)
-  return task?.folder?.deletes === true && from.path.startsWith(`${task.folder.path}/`)
-}
-
 async function copy(cli: Cli, from: Source, to: End): Promise<void> {
   const line = new TransferProgressLine(cli.io)
   const begunMs = cli.io.now()
@@ -142,11 +132,6 @@ async function copy(cli: Cli, from: Source, to: End): Promise<void> {
             'yellow',
           )
         for (const warning of notice.warnings ?? []) await say(`warning: ${printable(warning)}`, 'yellow')
-        if (await escapesDeletion(cli, from, to, notice.to))
-          await say(
-            `warning: if the task deletes or moves this copy, \`--delete\` spares ${printable(from.path)}, and the next task gets it again; to avoid that, move it out of the folder`,
-            'yellow',
-          )
         if (isNested(from, to, notice.path))
           await say(
             `warning: the folder itself was copied, to ${printable(notice.path)}; ${from.isDot ? 'end the source with `/.`' : `update ${notice.to}`} to copy only what is in it`,

@@ -23,6 +23,7 @@ import {
 } from '../../../cli/render/index.ts'
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../spec.ts'
+import { refused } from './cp.ts'
 import { formatKeptFiles, formatKeptResults } from './render-kept-files.ts'
 
 const POLL_EVERY_MS = 250
@@ -251,6 +252,3 @@ async function resultsOf(cli: Cli, id: TaskId, options: FilesOptions): Promise<T
   await line.clear()
   return getting
 }
-
-const refused = (field: string, got: string, accepts: string): CodedError =>
-  new CodedError('input.invalid', { field, got, accepts })

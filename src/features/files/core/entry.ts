@@ -146,3 +146,5 @@ export function listHardLinks(entries: readonly Entry[]): string[] {
   )
   return [...byInode.values()].flatMap((same) => (same.length > 1 ? same.map(({ path }) => path) : []))
 }
+
+export const pathsOf = (entries: readonly Entry[]): string[] => entries.map(({ path }) => path)

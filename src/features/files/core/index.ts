@@ -42,6 +42,7 @@ export {
   NO_STAMPS,
   nameOf,
   parentOf,
+  pathsOf,
   pickSmallestWithinBudget,
   stampsFromNumbers,
   stampsToNumbers,

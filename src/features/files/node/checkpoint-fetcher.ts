@@ -107,7 +107,7 @@ export class CheckpointFetcher {
   }
 
   private async sync(task: string, peer: PeerId, tree: TreeRequest): Promise<string | null> {
-    const from = await requestFileTree(this.init, peer, tree)
+    const { from } = await requestFileTree(this.init, peer, tree)
     return await this.init.client
       .call('syncCheckpoints', { task, from })
       .finally(() => releaseFiles(this.init, peer, tree))
@@ -123,7 +123,7 @@ export class CheckpointFetcher {
       const known = `${execution} ${stamp}`
       if (kept.get(name) === known) continue
       const tree = { kind: 'checkpoint', execution, name } as const
-      const from = await requestFileTree(this.init, peer, tree)
+      const { from } = await requestFileTree(this.init, peer, tree)
       await client
         .call('keepCheckpoint', { task, name, from })
         .finally(() => releaseFiles(this.init, peer, tree))
@@ -132,15 +132,4 @@ export class CheckpointFetcher {
     }
     return newest
   }
-}
-
-/** Serves the list of complete checkpoints to version 0.2 submitters. @param folderOf returns an execution's checkpoint folder. */
-export function serveCheckpoints(
-  { rpc, client }: Pick<CheckpointFetcherInit, 'rpc' | 'client'>,
-  folderOf: (execution: string) => string | undefined,
-): void {
-  rpc.handle(LIST_CHECKPOINTS, async ({ execution }) => {
-    const folder = folderOf(execution)
-    return { settled: folder === undefined ? [] : await client.call('settled', { folder }) }
-  })
 }

@@ -96,11 +96,7 @@ export class CopyCoordinator {
       if (answer?.copied !== undefined) {
         const [from, to] = [this.nodes.nameOf(source), this.nodes.nameOf(target)]
         const { unchanged, skipped, warnings } = answer
-        const rest = {
-          ...(unchanged && { unchanged }),
-          ...(skipped && { skipped }),
-          ...(warnings && { warnings }),
-        }
+        const rest = { unchanged, skipped, warnings }
         return report({ type: 'copied', ...answer.copied, ...rest, from, to, path: place ?? '' })
       }
       const missing = answer === undefined ? target : answer.isWaiting ? source : undefined

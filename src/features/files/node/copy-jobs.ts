@@ -5,6 +5,7 @@
 
 import {
   CodedError,
+  checkLimit,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -29,7 +30,7 @@ import {
   type FileTransferNetwork,
   isTransientTransferError,
   releaseFiles,
-  requestTreeWithMetadata,
+  requestFileTree,
 } from './tree-requests.ts'
 
 /** How long a poll waits for the copy to finish before replying, so that a small copy takes only one request. */
@@ -70,12 +71,7 @@ export class CopyJobs {
     const { scheduler } = this.init
     const refusal = this.refusal(from, false)
     if (refusal !== undefined) throw refusal
-    if (this.jobs.size >= LIMITS.copiesMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of simultaneous copies to one machine',
-        got: this.jobs.size + 1,
-        max: LIMITS.copiesMax,
-      })
+    checkLimit('the number of simultaneous copies to one machine', this.jobs.size + 1, LIMITS.copiesMax)
     const key = keyOf(from, request.id)
     const stopChecks = scheduler.every(ACCESS_CHECK_MS, () => this.check(key, from))
     const job = { copy: new IncomingCopy(this.init, request), stopChecks, askedAt: scheduler.now() }
@@ -124,7 +120,7 @@ const keyOf = (peer: PeerId, id: string): string => `${peer} ${id}`
 const RETRY_MS = 1000
 
 interface IncomingCopyInit extends FileTransferNetwork {
-  readonly client: Pick<FilesClient, 'copy'>
+  readonly client: Pick<FilesClient, 'call'>
   readonly scheduler: Scheduler
   readonly nameOf: (peer: PeerId) => string
   readonly disk: Pick<CopyPathResolver, 'placeOfCopy'>
@@ -186,11 +182,7 @@ class IncomingCopy {
     try {
       if (this.source !== transport.self && !transport.canReach(this.source))
         throw new CodedError('net.peer_unreachable', { peer: nameOf(this.source) })
-      const {
-        from,
-        name = '',
-        isFolder = false,
-      } = await requestTreeWithMetadata(this.init, this.source, this.tree)
+      const { from, name = '', isFolder = false } = await requestFileTree(this.init, this.source, this.tree)
       const { path, to } = this.job
       requireMatchingSourceName(path, name)
       const isContents = isFolder && namesFolderContents(path)
@@ -201,7 +193,7 @@ class IncomingCopy {
       const source = `${this.source} ${path.replace(/^~\/|(\/\.?)+$/g, '')}`
       const mustRenew = isFolder && !isContents && updatesTargetInPlace(to, place, name)
       const request = { from, to: place, source, mustRenew }
-      return await client.copy(request, (progress) => this.hear(progress), signal)
+      return await client.call('copy', request, { report: (progress) => this.hear(progress), signal })
     } catch (thrown) {
       const error = toCodedError(thrown)
       const isOver = scheduler.now() - this.heardAt > LIMITS.copySilenceMsMax

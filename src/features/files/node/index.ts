@@ -11,7 +11,6 @@ import {
   createNoSuchNodeError,
   type FeatureParts,
   type Host,
-  type Scheduler,
   type Submission,
   unpredictableTaskIds,
 } from '../../../node/index.ts'
@@ -25,21 +24,20 @@ import {
   uploadedFolderOf,
 } from '../../../task/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
-import { formatPathsByCause } from '../core/index.ts'
+import { areOverlapping, formatPathsByCause } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
 import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
-import { CheckpointFetcher, serveCheckpoints } from './checkpoint-fetcher.ts'
+import { CheckpointFetcher } from './checkpoint-fetcher.ts'
 import { CopyCoordinator } from './copy-coordinator.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATH_RESOLVER } from './copy-paths.ts'
-import { type OpenTask, warnAboutMissingResults } from './earlier-task-warnings.ts'
+import { type FolderTask, warnAboutMissingResults } from './earlier-task-warnings.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { KeeperFiles } from './keeper-files.ts'
 import { KeptFilesManager } from './kept-files-manager.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
 import { FILES_STREAM } from './messages.ts'
-import { listOwnServers, listOwnTasks } from './own-tasks.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
@@ -51,7 +49,7 @@ import {
   type TaskFilesLocation,
   type TaskPathResolver,
 } from './task-paths.ts'
-import { type FileTransferNetwork, isTransientTransferError, resolveTransferSource } from './tree-requests.ts'
+import { isTransientTransferError, resolveTransferSource } from './tree-requests.ts'
 import { WorkerFiles } from './worker-files.ts'
 
 /** Lets other features transfer single files. The calling feature is responsible for access control. */
@@ -98,20 +96,19 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     ask: async (name) => (await kept.ask({ on: name, deletes: false })).roomBytes,
   }
   const checkpoints = new CheckpointFetcher({ ...parts, unfinished: () => submitter.unfinished() })
-  const keeperFiles: KeeperFiles = new KeeperFiles({
-    ...parts,
-    listCheckpoints: (...asked) => home.listCheckpoints(...asked),
-  })
+  const keeperFiles = new KeeperFiles(parts)
   const openTasks = (): TaskId[] => [...tasksWithFiles(submitter.records()), ...keeperFiles.handed()]
-  const listOpenTasks = (path: string): OpenTask[] => [
-    ...listOwnTasks(submitter.all(), path),
+  const listTasks = (path: string): FolderTask[] => [
+    ...submitter
+      .records()
+      .filter(({ folder, partOf }) => folder && !partOf && areOverlapping(folder.path, path))
+      .map((one) => ({ ...buildTaskView(one), checkpoint: uploadedFolderOf(one.work)?.checkpoint })),
     ...keeperFiles.handedFrom(path),
   ]
-  const home: SubmitterFiles = new SubmitterFiles({
+  const home = new SubmitterFiles({
     ...parts,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
-    listOpenTasks,
-    listServers: () => [...listOwnServers(submitter.records()), ...keeperFiles.handedServers()],
+    listTasks,
     taskIds: unpredictableTaskIds,
     freeSpaces,
     catchUp: checkpoints.catchUp,
@@ -153,17 +150,26 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     return { ...endpoint, onCopiedHere: (to) => recordIfCopiedToOwnPath(client, task, path, to) }
   }
   const awaitResults = async (path: string): Promise<readonly string[]> => {
-    const folders = new Set(keeperFiles.handedFrom(path).map((one) => one.path))
+    const folders = new Set(keeperFiles.handedFrom(path).flatMap((one) => one.folder?.path ?? []))
     const unasked = await Promise.all(Array.from(folders, (one) => keeperFiles.catchUp(one)))
-    return warnAboutMissingResults(listOpenTasks(path), unasked.flat())
+    return warnAboutMissingResults(listTasks(path), unasked.flat())
   }
   const copies = new CopyCoordinator({ ...parts, paths, inTask, awaitResults })
-  serveTaskFiles(
-    host,
-    { ...parts, paths, lastCheckpoints, catchUp: checkpoints.catchUp },
-    taskFiles,
+  const inputs = new TaskInputs({
+    ...parts,
+    submitter,
     keeperFiles,
-  )
+    lacksSharing: (peer) => features.lacks(peer, 'shared_folders'),
+  })
+  serveFiles({
+    ...parts,
+    paths,
+    lastCheckpoints,
+    inputs,
+    keeperFiles,
+    taskFiles,
+    catchUp: checkpoints.catchUp,
+  })
   return {
     handlers: {
       copy: (...asked) => copies.run(...asked),
@@ -198,39 +204,6 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
       scheduler.end()
     },
   }
-}
-
-function serveTaskFiles(
-  { node: { submitter, features }, clock }: Host,
-  parts: FileTransferNetwork &
-    Pick<
-      Parameters<typeof serveFiles>[0],
-      'client' | 'rights' | 'paths' | 'lastCheckpoints' | 'catchUp' | 'findTask'
-    > & {
-      scheduler: Scheduler
-    },
-  taskFiles: WorkerFiles,
-  keeperFiles: KeeperFiles,
-): void {
-  const { checkpointsOf, guestCopyOf } = taskFiles
-  const lacksSharing = (peer: PeerId): boolean => features.lacks(peer, 'shared_folders')
-  serveFiles({
-    ...parts,
-    checkpointsOf,
-    guestCopyOf,
-    inputs: new TaskInputs({
-      ...parts,
-      submitter,
-      clock,
-      lacksSharing,
-      requireKeptResults: (...asked) => keeperFiles.requireResults(...asked),
-      catchUpKept: (folder) => keeperFiles.catchUp(folder),
-    }),
-    keeperOf: (task) => keeperFiles.offered().get(task as TaskId),
-    isAtWork: (execution) => taskFiles.needs().executions.includes(execution),
-    onReleased: (execution) => taskFiles.unreleased.delete(execution),
-  })
-  serveCheckpoints(parts, checkpointsOf)
 }
 
 /** Keeps the files process in step with the network: passes on the node's listen addresses, and flags a peer's old address when it changes. */

@@ -16,8 +16,7 @@ import type { TaskView } from '../../../node/control/index.ts'
 import { workspaceIdOf } from '../../../node/index.ts'
 import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
 import type { FilesClient, FilesOpRequest, FilesOpResult } from '../process/index.ts'
-import type { OpenTask } from './earlier-task-warnings.ts'
-import type { ServerTask } from './server-data.ts'
+import type { FolderTask } from './earlier-task-warnings.ts'
 import {
   type FileTransferNetwork,
   type ReportProgress,
@@ -43,7 +42,6 @@ interface Upload {
 
 interface KeeperFilesInit extends FileTransferNetwork {
   readonly client: FilesClient
-  readonly listCheckpoints: (folder: string, taskId: string) => Promise<readonly string[]>
 }
 
 export class KeeperFiles {
@@ -52,9 +50,8 @@ export class KeeperFiles {
   offered: () => ReadonlyMap<TaskId, PeerId> = () => new Map()
   /** The tasks whose results may still come from a keeper. */
   handed: () => readonly TaskId[] = () => []
-  /** The open tasks that were handed to keepers, from a folder and from those above or below it. */
-  handedFrom: (folder: string) => readonly OpenTask[] = () => []
-  handedServers: () => readonly ServerTask[] = () => []
+  /** The tasks that were handed to keepers, from a folder and from those above or below it. */
+  handedFrom: (folder: string) => readonly FolderTask[] = () => []
   /** Downloads the folder's results from keepers. @returns the tasks whose keeper is unreachable. */
   catchUp: (folder: string) => Promise<readonly string[]> = async () => []
   /** The ids of the folder copies that are receiving an upload. */
@@ -76,7 +73,7 @@ export class KeeperFiles {
     const tree = { kind: 'sent', task: taskId } as const
     this.updating.add(copy)
     try {
-      const from = await requestFileTree(this.init, owner, tree)
+      const { from } = await requestFileTree(this.init, owner, tree)
       const { folder } = await (isSnapshot
         ? client.call('receiveSnapshot', { task: taskId, copy, name, from, wanted }, { report, signal })
         : client.call('updateKeeperCopy', { copy, name, from, spared, wanted }, { report, signal }))
@@ -111,7 +108,7 @@ export class KeeperFiles {
     let after: string | undefined
     for (let round = 0; round < roundsMax; round++) {
       const tree = { kind: isSnapshot ? 'pending' : 'gathered', workspace, after } as const
-      const from = await requestFileTree(this.init, keeper.peer, tree).catch((thrown: unknown) => {
+      const { from } = await requestFileTree(this.init, keeper.peer, tree).catch((thrown: unknown) => {
         const isGone = toCodedError(thrown).code === 'files.forgotten'
         throw isGone ? new CodedError('files.copy_gone', { node: keeper.name, taskId: task }) : thrown
       })
@@ -132,9 +129,6 @@ export class KeeperFiles {
   readReceipt(request: FilesOpRequest<'readReceipt'>): Promise<FilesOpResult<'readReceipt'>> {
     return this.init.client.call('readReceipt', request)
   }
-
-  readonly listCheckpoints: KeeperFilesInit['listCheckpoints'] = (...asked) =>
-    this.init.listCheckpoints(...asked)
 
   /** The files that a keeper has reported for a task, and that are not in the result log here. Before version 0.5, a power cut could do that. */
   async listLost(folder: string, task: TaskView): Promise<Conflict[]> {
@@ -162,7 +156,7 @@ export class KeeperFiles {
     return folder.split('/').at(-3) === 'kept-for'
   }
 
-  forgetSnapshot(task: TaskId): Promise<void> {
-    return this.init.client.forget({ task, only: 'snapshot' })
+  forgetSnapshot(task: TaskId): Promise<null> {
+    return this.init.client.call('forget', { task, only: 'snapshot' })
   }
 }

@@ -20,7 +20,7 @@ const ALL_COPIES = Number.MAX_SAFE_INTEGER
 const MEASURE_AGAIN_MS = 30_000
 
 interface KeptByNodesInit extends FilePeersInit {
-  readonly client: Pick<FilesClient, 'kept' | 'cleanUp' | 'spaceWhenEmpty'>
+  readonly client: Pick<FilesClient, 'call' | 'cleanUp' | 'spaceWhenEmpty'>
   readonly rpc: Rpc
   readonly clockSpans: () => ClockSpan[]
   readonly scheduler: Scheduler
@@ -101,7 +101,7 @@ export class KeptFilesManager {
   }
 
   private async measure(): Promise<StoredFilesListing> {
-    const kept = await this.init.client.kept({ clockSpans: this.init.clockSpans() })
+    const kept = await this.init.client.call('kept', { clockSpans: this.init.clockSpans() })
     this.mayGrow = kept.results.length > 0 || kept.copies.some(({ isTaken }) => isTaken)
     this.advertise(kept.roomBytes)
     return kept

@@ -34,7 +34,7 @@ export async function handleSnapshotRequest(
       got: '',
       accepts: 'a folder, with `snapshot` unless one is taken',
     })
-  if (does === 'release') await client.forget({ task: id, only: 'snapshot' })
+  if (does === 'release') await client.call('forget', { task: id, only: 'snapshot' })
   const edits = does === 'compare' ? await client.call('edits', { task: id, untilUnixMs }) : []
   return { id, warnings: edits.map((path) => `${CHANGED}: ${path}`) }
 }

@@ -7,8 +7,10 @@ import type { Rpc } from '../../../node/peers/index.ts'
 import type { RoleGuard } from '../../../node/roles/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
 import type { FilesClient, FileTreeDescriptor, ServedTreeAccess } from '../process/index.ts'
+import type { KeeperFiles } from './keeper-files.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
 import {
+  LIST_CHECKPOINTS,
   type PathRequest,
   RELEASE_FILE_TREE,
   ROLES_BY_TREE_KIND,
@@ -17,7 +19,7 @@ import {
 } from './messages.ts'
 import type { ServedPaths } from './served-paths.ts'
 import type { TaskInputs } from './task-inputs.ts'
-
+import type { WorkerFiles } from './worker-files.ts'
 import { qualifyWorkspaceId } from './worker-files.ts'
 
 interface ServedFilesInit {
@@ -28,16 +30,8 @@ interface ServedFilesInit {
   readonly paths: ServedPaths
   readonly lastCheckpoints?: LastCheckpoints
   readonly inputs: Pick<TaskInputs, 'serve'>
-  /** Called when the submitter has received the results of an execution. */
-  readonly onReleased: (execution: string) => void
-  /** The keeper to which this node is handing the task. */
-  readonly keeperOf?: (task: string) => PeerId | undefined
-  /** Returns the checkpoint folder of a running execution. */
-  readonly checkpointsOf: (execution: string) => string | undefined
-  /** Returns a running execution's folder copy if its submitter is not an admin. Such a submitter may read only inside that folder. */
-  readonly guestCopyOf?: (execution: string) => string | undefined
-  /** Whether the execution is using or receiving a folder copy, as tracked since this node last started. */
-  readonly isAtWork: (execution: string) => boolean
+  readonly keeperFiles: Pick<KeeperFiles, 'offered'>
+  readonly taskFiles: Pick<WorkerFiles, 'checkpointsOf' | 'guestCopyOf' | 'needs' | 'unreleased'>
   /** Fetches the latest checkpoints of the previous attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
   /** @throws CodedError `task.unknown` */
@@ -45,7 +39,8 @@ interface ServedFilesInit {
 }
 
 export function serveFiles(init: ServedFilesInit): void {
-  const { rpc, transport, rights, client, paths, checkpointsOf, isAtWork, catchUp, findTask } = init
+  const { rpc, transport, rights, client, paths, taskFiles, catchUp, findTask } = init
+  const keeperOf = (task: string): PeerId | undefined => init.keeperFiles.offered().get(task as TaskId)
   /** The id of each tree being served, keyed by requester and request. */
   const served = new Map<string, string>()
   const refuseRole = (from: PeerId, what: keyof typeof ROLES_BY_TREE_KIND): void => {
@@ -55,7 +50,7 @@ export function serveFiles(init: ServedFilesInit): void {
   const refuse = (from: PeerId, tree: TaskTree): void => {
     // No check is needed: only the submitter knows the id of an execution's results.
     if ('execution' in tree || 'workspace' in tree) return
-    if (tree.kind === 'sent' && init.keeperOf?.(tree.task) === from) return
+    if (tree.kind === 'sent' && keeperOf(tree.task) === from) return
     const { state, attempt, folder } = findTask(taskId(tree.task)).task.record
     const isWorker = !isFinal(state) && attempt?.peer === from && folder !== undefined
     if (!isWorker) throw new CodedError('task.ended', { taskId: tree.task })
@@ -64,17 +59,18 @@ export function serveFiles(init: ServedFilesInit): void {
     execution,
     name,
   }: Extract<TaskTree, { kind: 'checkpoint' }>): FileTreeDescriptor => {
-    const folder = checkpointsOf(execution)
+    const folder = taskFiles.checkpointsOf(execution)
     if (folder === undefined) throw new CodedError('files.forgotten', { id: execution })
-    const within = init.guestCopyOf?.(execution)
+    const within = taskFiles.guestCopyOf(execution)
     return { kind: 'path', path: join(folder, name), ...(within !== undefined && { within }) }
   }
   /** Serves a tree. Missing results are collected first: a crash can leave them in the folder copy before the execution is journaled. */
   const serve = (tree: FileTreeDescriptor): Promise<ServedTreeAccess> =>
     client.serve(tree).catch(async (thrown: unknown) => {
       const isUnlisted = ['files.forgotten', 'files.damaged'].includes(toCodedError(thrown).code)
-      if (tree.kind !== 'held' || !isUnlisted || isAtWork(tree.execution)) throw thrown
-      await client.collect(tree.execution, undefined, { isInterrupted: true })
+      if (tree.kind !== 'held' || !isUnlisted || taskFiles.needs().executions.includes(tree.execution))
+        throw thrown
+      await client.call('collect', { execution: tree.execution, isInterrupted: true })
       return client.serve(tree)
     })
   rpc.handle(SERVE_FILE_TREE, async (tree, from) => {
@@ -83,12 +79,17 @@ export function serveFiles(init: ServedFilesInit): void {
     refuse(from, tree)
     if (tree.kind === 'complete') init.lastCheckpoints?.onAsked(tree.execution)
     if (tree.kind === 'checkpoints') await catchUp(findTask(taskId(tree.task)).task.record)
-    const isForAttempt = tree.kind === 'sent' && init.keeperOf?.(tree.task) !== from
+    const isForAttempt = tree.kind === 'sent' && keeperOf(tree.task) !== from
     const answer = isForAttempt
       ? await init.inputs.serve(taskId(tree.task), from, tree.ended)
       : await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree, from))
     served.set(keyOf(tree, from), answer.id)
     return answer
+  })
+
+  rpc.handle(LIST_CHECKPOINTS, async ({ execution }) => {
+    const folder = taskFiles.checkpointsOf(execution)
+    return { settled: folder === undefined ? [] : await client.call('settled', { folder }) }
   })
 
   rpc.handle(RELEASE_FILE_TREE, async (tree, from) => {
@@ -106,9 +107,9 @@ export function serveFiles(init: ServedFilesInit): void {
       })
     if (id !== undefined) await client.stopServing(id)
     if (tree.kind === 'complete') init.lastCheckpoints?.onReleased(tree.execution)
-    if (tree.kind === 'held') init.onReleased(tree.execution)
+    if (tree.kind === 'held') taskFiles.unreleased.delete(tree.execution)
     // Only results are deleted on release. The record of an uploaded folder is still needed to download the task's results.
-    if (tree.kind === 'held') await client.forget({ execution: tree.execution, isHome: tree.isHome })
+    if (tree.kind === 'held') await client.call('forget', { execution: tree.execution, isHome: tree.isHome })
     return {}
   })
 }

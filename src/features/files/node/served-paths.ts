@@ -1,6 +1,6 @@
 /** Serves this machine's files as the source of `populi cp`, whether another node pulls them or the local user pushes them. */
 
-import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
+import { CodedError, checkLimit, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
   type AccessRuleContext,
@@ -68,12 +68,7 @@ export class ServedPaths {
     const key = keyOf(from, request.copy)
     const isNew = !this.offers.has(key)
     this.withdraw(key)
-    if (this.offers.size >= LIMITS.copiesMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of simultaneous copies from one machine',
-        got: this.offers.size + 1,
-        max: LIMITS.copiesMax,
-      })
+    checkLimit('the number of simultaneous copies from one machine', this.offers.size + 1, LIMITS.copiesMax)
     const stopChecks = this.init.scheduler.every(ACCESS_CHECK_MS, () => this.check(key, from, request))
     const offer: Offer = { peer: from, stopChecks, id: undefined }
     this.offers.set(key, offer)

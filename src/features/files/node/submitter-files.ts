@@ -40,17 +40,11 @@ import type {
   ResultDownloadRequest,
   ScanRequest,
   ScanSummary,
-  TransferSource,
 } from '../process/index.ts'
-import { type OpenTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-task-warnings.ts'
+import { type FolderTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-task-warnings.ts'
 import { warnAboutMissingInputs } from './missing-input-warnings.ts'
 import { resultsIdOf } from './results-id.ts'
-import {
-  checkServerData,
-  type EarlierServer,
-  type ServerTask,
-  warnAboutRunningServer,
-} from './server-data.ts'
+import { checkServerData, type EarlierServer } from './server-data.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,
@@ -58,6 +52,7 @@ import {
   releaseFiles,
   releaseFilesAndWait,
   requestFileTree,
+  unlessForgotten,
 } from './tree-requests.ts'
 
 /** How often to try asking a worker to release downloaded results. This adds up to ten minutes. */
@@ -76,8 +71,7 @@ interface SubmitterFilesInit extends FileTransferNetwork {
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
   readonly listAwaited: () => ScanRequest['awaited']
-  readonly listOpenTasks: (folder: string) => readonly OpenTask[]
-  readonly listServers: () => readonly ServerTask[]
+  readonly listTasks: (folder: string) => readonly FolderTask[]
   /** Fetches the complete checkpoints of the last ended attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
@@ -112,13 +106,10 @@ export class SubmitterFiles implements ResultDownloadService {
     const { client, taskIds } = this.init
     const { names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() } } = request
     const { path, also, keep, checkpoint } = folder
-    const isServer = restartsAlways(request.demand?.resources)
-    const known =
-      request.typedOn === undefined ? this.init.listServers().filter((one) => one.folder?.path === path) : []
-    const servers = isServer ? await this.readServers(known) : []
-    const aboutServers = isServer
-      ? checkServerData(request, servers, (name) => existsSync(join(path, name)))
-      : warnAboutRunningServer(known)
+    const earlier = this.init.listTasks(path).filter((one) => one.folder?.path === path)
+    const isNewServer = restartsAlways(request.demand?.resources) && request.typedOn === undefined
+    const servers = isNewServer ? await this.readServers(path, earlier) : []
+    const aboutServers = checkServerData(request.name, servers, (name) => existsSync(join(path, name)))
     const before =
       request.tasksBefore ??
       request.after?.map(({ taskId }) => buildTaskView(this.init.findTask(taskId).task.record)) ??
@@ -138,7 +129,7 @@ export class SubmitterFiles implements ResultDownloadService {
     // A `--with` path need not exist yet, because an earlier task may create it.
     const isLater = request.after !== undefined
     const start = startOf(argv, folder)
-    const seen = await client.scan({
+    const seen = await client.call('scan', {
       ...(folder.snapshot && !followsEdits && { snapshot: folder.snapshot }),
       task: names.taskId,
       folder: path,
@@ -167,9 +158,7 @@ export class SubmitterFiles implements ResultDownloadService {
       const folderBytes = await this.sizeFor(on, seen.bytes)
       // Do not report an excluded path that was created only on the target machine: that machine already has it.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
-      const open = this.init
-        .listOpenTasks(path)
-        .filter((one) => one.path === path && !includesTask(after, one.taskId))
+      const open = earlier.filter(({ taskId }) => !includesTask(after, taskId))
       const lacksRepository = seen.git !== undefined && !also.some((one) => /(^|\/)\.git\/?$/.test(one))
       const warnings = [
         ...warnAboutLeftFiles(before, path),
@@ -198,26 +187,22 @@ export class SubmitterFiles implements ResultDownloadService {
         },
       }
     } catch (thrown) {
-      await client.forget({ task: names.taskId })
+      await client.call('forget', { task: names.taskId })
       throw thrown
     }
   }
 
-  private async readServers(tasks: readonly ServerTask[]): Promise<EarlierServer[]> {
+  private async readServers(folder: string, tasks: readonly TaskView[]): Promise<EarlierServer[]> {
     const servers: EarlierServer[] = []
-    for (const task of tasks) {
-      const { path: folder = '', home } = task.folder ?? {}
+    for (const task of tasks.filter((one) => one.restartsAlways)) {
       const logged = await this.init.client.call('readReceipt', {
         folder,
         tasks: rangesOfTask(task),
         withPaths: true,
       })
       // Versions before 0.4 had no result log.
-      servers.push({
-        task,
-        downloaded: logged?.paths ?? [],
-        conflicts: (logged?.receipt ?? home)?.beside ?? [],
-      })
+      const conflicts = (logged?.receipt ?? task.folder?.home)?.beside ?? []
+      servers.push({ task, downloaded: logged?.paths ?? [], conflicts })
     }
     return servers
   }
@@ -225,7 +210,7 @@ export class SubmitterFiles implements ResultDownloadService {
   /** Like `scan`, for a dry run: nothing is stored. @throws as `scan`. */
   async measure(asked: RunRequest): Promise<RunRequest> {
     const { request } = await this.scan(asked, true)
-    if (request.names !== undefined) await this.init.client.forget({ task: request.names.taskId })
+    if (request.names !== undefined) await this.init.client.call('forget', { task: request.names.taskId })
     return request
   }
 
@@ -249,13 +234,17 @@ export class SubmitterFiles implements ResultDownloadService {
     const checkpoint = uploadedFolderOf(work)?.checkpoint
     const alsoIfThere = checkpoint === undefined ? also : [...also, checkpoint]
     const request = { task, folder: path, also: [], alsoIfThere, keep, after }
-    const { git } = await this.init.client.scan({ ...request, followsEdits: true, startsAtOnce: true })
+    const { git } = await this.init.client.call('scan', {
+      ...request,
+      followsEdits: true,
+      startsAtOnce: true,
+    })
     return git
   }
 
   ended({ taskId: task, partOf, folder }: TaskRecord): void {
     if (partOf === undefined || folder?.followsChanges === true)
-      this.init.client.forget({ task, only: 'snapshot' }).catch(this.notDeleted)
+      this.init.client.call('forget', { task, only: 'snapshot' }).catch(this.notDeleted)
   }
 
   later(callback: () => void): void {
@@ -282,8 +271,12 @@ export class SubmitterFiles implements ResultDownloadService {
   ): Promise<Receipt> {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
-    const from = await requestFileTree(this.init, attempt.peer, { kind: 'held', execution })
-    return this.init.client.bringHome({ ...originOf(record, attempt), ...how, execution, from }, report)
+    const { from } = await requestFileTree(this.init, attempt.peer, { kind: 'held', execution })
+    return this.init.client.call(
+      'bringHome',
+      { ...originOf(record, attempt), ...how, execution, from },
+      { report },
+    )
   }
 
   readonly listCheckpoints = async (folder: string, taskId: string): Promise<readonly string[]> => {
@@ -299,16 +292,16 @@ export class SubmitterFiles implements ResultDownloadService {
       return undefined
     }
     const execution = resultsIdOf(record, attempt)
-    const ask = (kind: 'made' | 'held'): Promise<TransferSource | undefined> =>
+    const ask = (kind: 'made' | 'held') =>
       requestFileTree(this.init, peer, { kind, execution }).catch(unlessForgotten)
-    const from = (await ask('made')) ?? (await ask('held'))
+    const { from } = (await ask('made')) ?? (await ask('held')) ?? {}
     if (from === undefined) return undefined
     // A pool fetches files after each call has ended, so they are final results rather than interim ones.
     const kind = record.folder?.snapshot === undefined ? 'interim' : 'final'
     const deletes = kind === 'final' && record.folder?.deletes === true
     const request = { ...originOf(record, attempt), execution, from, deletes, kind, isRunning: true } as const
     try {
-      return { ...(await this.init.client.bringHome(request, report)), state: 'home' }
+      return { ...(await this.init.client.call('bringHome', request, { report })), state: 'home' }
     } finally {
       releaseFiles(this.init, peer, { kind: 'made', execution })
     }
@@ -323,7 +316,8 @@ export class SubmitterFiles implements ResultDownloadService {
     const home = await client
       .call('placeCheckpoints', { ...originOf(record, attempt), below })
       .catch(unlessForgotten)
-    if (home !== undefined) client.forget({ task: record.taskId, only: 'checkpoints' }).catch(this.notDeleted)
+    if (home !== undefined)
+      client.call('forget', { task: record.taskId, only: 'checkpoints' }).catch(this.notDeleted)
     return home && { ...home, state: 'home' }
   }
 
@@ -371,7 +365,7 @@ export class SubmitterFiles implements ResultDownloadService {
     if (attempt !== undefined) this.releaseAt(attempt.peer, resultsIdOf(record, attempt))
     // An array member has no local files to delete: it only uses the snapshot of its array.
     if (record.partOf && !record.folder?.followsChanges && !uploadedFolderOf(record.work)?.checkpoint) return
-    this.init.client.forget({ task: taskId }).catch(this.notDeleted)
+    this.init.client.call('forget', { task: taskId }).catch(this.notDeleted)
   }
 
   private readonly notDeleted = (thrown: unknown): void =>
@@ -429,11 +423,6 @@ const writesInto = ({ folder, state, outcome }: TaskRecord, path: string): boole
 
 const nestedWarning = ({ taskId, folder }: TaskRecord): string =>
   `task ${taskId} in --after runs in ${folder?.path}, so this one takes its folder as it is when its turn comes, with your edits; a populi.project.toml in the outer folder gives both the same one`
-
-function unlessForgotten(thrown: unknown): undefined {
-  if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
-  return undefined
-}
 
 type Folder = NonNullable<RunRequest['folder']>
 

@@ -26,9 +26,7 @@ interface TaskInputsInit {
   readonly scheduler: Scheduler
   readonly clock: Clock
   readonly lacksSharing: (peer: PeerId) => boolean
-  readonly requireKeptResults: KeeperFiles['requireResults']
-  /** Downloads the folder's results from keepers. @returns the tasks whose keeper is out of reach. */
-  readonly catchUpKept: (folder: string) => Promise<readonly string[]>
+  readonly keeperFiles: Pick<KeeperFiles, 'requireResults' | 'catchUp'>
 }
 
 export class TaskInputs {
@@ -40,15 +38,15 @@ export class TaskInputs {
 
   /** @param ended executions that have finished on the worker. Their end reports are awaited first, so that their results are included. */
   async serve(task: TaskId, worker: PeerId, ended: readonly string[] = []): Promise<ServeAnswer> {
-    const { client, submitter, lacksSharing, catchUpKept } = this.init
+    const { client, submitter, lacksSharing, keeperFiles } = this.init
     const { record } = submitter.find(task).task
     const { partOf, work, folder, attempt, earlier, starts } = record
     await Promise.all(ended.map((execution) => this.untilReported(execution)))
-    const lacking = [...(await this.awaitResults(record)), ...(await catchUpKept(folder?.path ?? ''))]
+    const lacking = [...(await this.awaitResults(record)), ...(await keeperFiles.catchUp(folder?.path ?? ''))]
     const before = listTasksOfRanges(folder?.after)
       .flatMap((id) => submitter.get(id)?.task.record ?? [])
       .map((one) => buildTaskView(one))
-    await this.init.requireKeptResults(folder?.path ?? '', before)
+    await keeperFiles.requireResults(folder?.path ?? '', before)
     const round = readGroupRankInfo(work)?.members[0]?.taskId
     const {
       warnings = [],

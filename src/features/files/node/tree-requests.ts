@@ -1,6 +1,6 @@
 /** Asks other nodes to start or stop serving a file tree, and resolves the address from which to download it. */
 
-import { CodedError, type PeerId } from '../../../base/index.ts'
+import { CodedError, type PeerId, toCodedError } from '../../../base/index.ts'
 import type { Transport } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { FilesProgress } from '../../../task/index.ts'
@@ -21,17 +21,8 @@ export interface FileTransferNetwork {
   readonly tunnels?: Pick<FileTunnels, 'portTo'> | undefined
 }
 
-/** Asks a peer to serve a file tree, and returns where to download it. @throws CodedError from the peer, `net.peer_unreachable`, … */
+/** Asks a peer to serve a file tree. @returns where to download it, and what the peer says about it. @throws CodedError of the peer, `net.*` */
 export async function requestFileTree(
-  links: FileTransferNetwork,
-  peer: PeerId,
-  tree: TreeRequest,
-): Promise<TransferSource> {
-  return (await requestTreeWithMetadata(links, peer, tree)).from
-}
-
-/** Like `requestFileTree`, but also returns the node's metadata about the tree. */
-export async function requestTreeWithMetadata(
   links: FileTransferNetwork,
   peer: PeerId,
   tree: TreeRequest,
@@ -75,4 +66,9 @@ export function isTransientTransferError({ code }: CodedError): boolean {
     code === 'files.process_lost' ||
     code === 'node.stopping'
   )
+}
+
+export function unlessForgotten(thrown: unknown): undefined {
+  if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
+  return undefined
 }

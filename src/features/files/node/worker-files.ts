@@ -34,7 +34,7 @@ import {
   type ReportProgress,
   releaseFiles,
   requestFileTree,
-  requestTreeWithMetadata,
+  unlessForgotten,
 } from './tree-requests.ts'
 
 /** If an upload receives no data for this long, the lease is released. The received data is kept for the next attempt. */
@@ -160,16 +160,15 @@ export class WorkerFiles implements TaskFiles {
     const saving = below === undefined || termUnixMs === undefined ? undefined : { below, termUnixMs }
     // The node has lost sight of the command, as after a power cut.
     const isInterrupted = !this.folders.has(executionIdOf(record))
+    const request = { execution: results, keptMs, hasExited, saving, isInterrupted }
     this.endCheckpoints(results)
     const since = scheduler.now()
     try {
       for (;;) {
         try {
           const { deleted, ...held } = await this.shared.leave(record, async () => {
-            const collected = await client.collect(results, keptMs, {
-              hasExited,
-              saving,
-              isInterrupted,
+            const collected = await client.call('collect', {
+              ...request,
               hasCheckpoints: below !== undefined,
             })
             if (collected.files > 0) this.unreleased.set(results, originOf(record))
@@ -196,14 +195,13 @@ export class WorkerFiles implements TaskFiles {
 
   async leave(record: OfferRecord): Promise<void> {
     if (!restartsAlways(record.resources))
-      await this.init.client.forget({ execution: resultsIdOf(record, record) })
+      await this.init.client.call('forget', { execution: resultsIdOf(record, record) })
     this.forget(record)
   }
 
   async releaseCopy(task: Pick<OfferRecord, 'taskId' | 'idempotencyKey'>): Promise<void> {
-    await this.init.client.collect(buildResultsId(task, ALL_ATTEMPTS_LABEL)).catch((thrown: unknown) => {
-      if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
-    })
+    const execution = buildResultsId(task, ALL_ATTEMPTS_LABEL)
+    await this.init.client.call('collect', { execution }).catch(unlessForgotten)
     this.init.onEnded()
   }
 
@@ -223,6 +221,7 @@ export class WorkerFiles implements TaskFiles {
     return isOfGuest && !staysInsideFolder(copy, below) ? undefined : join(copy, below)
   }
 
+  /** The copy of a running execution whose submitter is no admin, and may read only inside it. */
   readonly guestCopyOf = (execution: string): string | undefined => {
     const watched = this.checkpoints.get(execution)
     return watched?.isOfGuest === true ? watched.copy : undefined
@@ -261,14 +260,10 @@ export class WorkerFiles implements TaskFiles {
     signal: AbortSignal,
   ): Promise<void> {
     const tree = { kind: 'checkpoints', task: String(record.taskId) } as const
-    try {
-      const from = await requestFileTree(this.init, record.submitter, tree)
-      const execution = resultsIdOf(record, record)
-      await this.init.client.call('restore', { execution, below, from }, { report, signal })
-      releaseFiles(this.init, record.submitter, tree)
-    } catch (thrown) {
-      if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
-    }
+    const { from } = await requestFileTree(this.init, record.submitter, tree)
+    const execution = resultsIdOf(record, record)
+    await this.init.client.call('restore', { execution, below, from }, { report, signal })
+    releaseFiles(this.init, record.submitter, tree)
   }
 
   private async fill(
@@ -287,16 +282,17 @@ export class WorkerFiles implements TaskFiles {
         origin === originOf(record) ? execution : [],
       )
       const tree = { kind: 'sent', task: String(record.taskId), ended } as const
-      const answer = await untilAborted(requestTreeWithMetadata(this.init, record.submitter, tree), signal)
+      const answer = await untilAborted(requestFileTree(this.init, record.submitter, tree), signal)
       const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
       const isMember = isArrayMember(record)
       // After a power cut, any other task begins again with a copy that is compared with its snapshot.
       const syncsLater = (checkpoint ?? shared) === undefined && !restartsAlways(record.resources)
       const request = { workspace: id, name, execution: results, from, isMember, resumes, syncsLater }
-      const copy = await client.fill(request, report, signal)
+      const copy = await client.call('fill', request, { report, signal })
       releaseFiles(this.init, record.submitter, tree)
-      if (checkpoint !== undefined) await this.restore(record, checkpoint, report, signal)
+      if (checkpoint !== undefined)
+        await this.restore(record, checkpoint, report, signal).catch(unlessForgotten)
       const recent = resumes
         ? await client.call('restoreRecent', {
             execution: results,

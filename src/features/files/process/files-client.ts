@@ -8,16 +8,13 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { CodedError, LIMITS, type Logger, type Receipt, validateDecoded } from '../../../base/index.ts'
+import { CodedError, checkLimit, LIMITS, type Logger, validateDecoded } from '../../../base/index.ts'
 import { NODE_FLAGS } from '../../../os/index.ts'
 import { freeBytesForTaskFiles } from '../core/index.ts'
 import { readDiskSpace } from './disk.ts'
 import {
   type CleanUpRequest,
   type CleanUpSummary,
-  type CollectedResults,
-  type CopyRequest,
-  type CopySummary,
   FILES_PROCESS_OPERATIONS,
   type FilesIpcRequest,
   type FilesIpcResponse,
@@ -27,13 +24,10 @@ import {
   filesIpcResponseSchema,
   type OperationName,
   type Progress,
-  type ResultDownloadRequest,
-  type ScanRequest,
-  type ScanSummary,
-  type StoredFilesListing,
-  type SyncedWorkspace,
-  type WorkspaceSyncRequest,
 } from './operations.ts'
+
+/** The entry script of the files process: a `.ts` file in the repository, a `.js` file in the published package. */
+const PROGRAM = fileURLToPath(new URL(`./files-main${import.meta.url.slice(-3)}`, import.meta.url))
 
 interface FilesClientInit {
   /** The `files` subfolder of the node's data directory. */
@@ -48,7 +42,7 @@ interface FilesClientInit {
 type Report = (progress: Progress) => void
 
 interface Call {
-  readonly process: FilesProcess
+  readonly process: ChildProcess
   readonly report: Report
   readonly resolve: (result: unknown) => void
   readonly reject: (error: CodedError) => void
@@ -64,7 +58,7 @@ export class FilesClient {
   private readonly calls = new Map<number, Call>()
   private readonly served = new Set<string>()
   private readonly relays = new Set<string>()
-  private process: FilesProcess | undefined
+  private process: ChildProcess | undefined
   private hosts: readonly string[] = []
   private servedPort: number | undefined
   private idle: NodeJS.Timeout | undefined
@@ -90,11 +84,6 @@ export class FilesClient {
     this.notify('doubtHost', { host })
   }
 
-  /** Scans the user's folder. The scan is stored until `forget` is called. */
-  scan(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary> {
-    return this.call('scan', request, { signal })
-  }
-
   /** Makes a file tree available for download. Idempotent while that tree is being served. */
   async serve(tree: FileTreeDescriptor): Promise<FilesOpResult<'serve'>> {
     const served = await this.call('serve', tree)
@@ -106,33 +95,6 @@ export class FilesClient {
   async stopServing(id: string): Promise<void> {
     if (!this.served.delete(id)) return
     await this.call('stopServing', { id })
-  }
-
-  /** Updates a workspace to match the tree that the submitter serves. Idempotent. */
-  fill(request: WorkspaceSyncRequest, report: Report, signal?: AbortSignal): Promise<SyncedWorkspace> {
-    return this.call('fill', request, { report, signal })
-  }
-
-  /**
-   * Moves what a command has made or changed out of its workspace. All processes of the command must have exited.
-   * @param keptMs how long the results are kept.
-   */
-  collect(
-    execution: string,
-    keptMs: number = LIMITS.resultsKeptMs,
-    end: Omit<FilesOpRequest<'collect'>, 'execution' | 'keptMs'> = {},
-  ): Promise<CollectedResults> {
-    return this.call('collect', { execution, keptMs, ...end })
-  }
-
-  /** Downloads an execution's results into the user's folder. */
-  bringHome(request: ResultDownloadRequest, report: Report, signal?: AbortSignal): Promise<Receipt> {
-    return this.call('bringHome', request, { report, signal })
-  }
-
-  /** Downloads a served file or folder to a local path that the user chose. */
-  copy(request: CopyRequest, report: Report, signal?: AbortSignal): Promise<CopySummary> {
-    return this.call('copy', request, { report, signal })
   }
 
   /** Streams a served file to a local server in a POST request. Calls with the same id must not overlap. Call `endRelay` afterwards. */
@@ -149,15 +111,6 @@ export class FilesClient {
     if (this.relays.delete(id)) await this.call('endRelay', { id })
   }
 
-  /** Deletes what `scan` or `collect` has stored. */
-  async forget(what: FilesOpRequest<'forget'>): Promise<void> {
-    await this.call('forget', what)
-  }
-
-  kept(request: FilesOpRequest<'kept'>): Promise<StoredFilesListing> {
-    return this.call('kept', request)
-  }
-
   /** The free bytes for task files, computed without starting the files process. `undefined` once the node has stored any files. */
   spaceWhenEmpty(): number | undefined {
     const { folder } = this.init
@@ -171,10 +124,10 @@ export class FilesClient {
     return existsSync(this.init.folder) ? this.call('cleanUp', request) : undefined
   }
 
-  /** Kills the files process. Calls in progress fail. */
+  /** Kills the files process. Calls in progress fail, and the next transfer resumes from the partial data. */
   stop(): void {
     clearTimeout(this.idle)
-    this.process?.kill()
+    this.process?.kill('SIGKILL')
     this.forgetProcess()
   }
 
@@ -187,21 +140,16 @@ export class FilesClient {
     const cancelled = (): CodedError =>
       new CodedError('operation.cancelled', { what: `${operation} of files` })
     if (signal?.aborted === true) throw cancelled()
-    if (this.calls.size >= LIMITS.filesCallsMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of running calls for files',
-        got: this.calls.size + 1,
-        max: LIMITS.filesCallsMax,
-      })
+    checkLimit('the number of running calls for files', this.calls.size + 1, LIMITS.filesCallsMax)
     clearTimeout(this.idle)
     this.process ??= this.start()
     const { process } = this
     const call = this.callsMade++
     const { promise, resolve, reject } = Promise.withResolvers<unknown>()
     this.calls.set(call, { process, report, resolve, reject })
-    const abort = (): void => process.send({ kind: 'abort', call })
+    const abort = (): void => send(process, { kind: 'abort', call })
     signal?.addEventListener('abort', abort, { once: true })
-    process.send({ kind: 'call', call, operation, request })
+    send(process, { kind: 'call', call, operation, request })
     try {
       const result = validateDecoded(
         FILES_PROCESS_OPERATIONS[operation].result,
@@ -216,20 +164,34 @@ export class FilesClient {
     }
   }
 
-  private start(): FilesProcess {
-    const process = new FilesProcess({
-      folder: this.init.folder,
-      node: this.init.node ?? 'this machine',
-      logger: this.init.logger,
-      onAnswer: (answer) => this.take(answer),
-      onEnd: () => {
-        if (this.process === process) this.forgetProcess()
-        for (const call of this.calls.values())
-          if (call.process === process) call.reject(new CodedError('files.process_lost'))
-      },
+  private start(): ChildProcess {
+    const { folder, node = 'this machine', logger } = this.init
+    const child = spawn(process.execPath, [...NODE_FLAGS, PROGRAM, folder, node], {
+      // Start a separate session, so that the child does not receive a Ctrl-C meant for the node.
+      detached: true,
+      env: { ...process.env, UV_THREADPOOL_SIZE: String(2 * LIMITS.concurrentSyncsMax) },
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+      serialization: 'json',
     })
-    this.notify('listenOn', { hosts: this.hosts }, process)
-    return process
+    let stderrTail = ''
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+      stderrTail = `${stderrTail}${text}`.slice(-LIMITS.filesLastWordsCharsMax)
+    })
+    child.on('message', (message) =>
+      this.take(validateDecoded(filesIpcResponseSchema, message, 'answer of the files process')),
+    )
+    const end = (how: string): void => {
+      if (this.process === child) {
+        logger.warn({ how, text: stderrTail }, 'the files process failed')
+        this.forgetProcess()
+      }
+      for (const call of this.calls.values())
+        if (call.process === child) call.reject(new CodedError('files.process_lost'))
+    }
+    child.on('error', (error) => end(`cannot be started: ${error.message.slice(0, 200)}`))
+    child.on('close', (code, signal) => end(`ended with ${signal ?? `code ${code}`}`))
+    this.notify('listenOn', { hosts: this.hosts }, child)
+    return child
   }
 
   /** Sends an operation to the files process without awaiting the result. Does nothing if the process is not running. */
@@ -238,7 +200,7 @@ export class FilesClient {
     request: FilesOpRequest<Name>,
     to = this.process,
   ): void {
-    to?.send({ kind: 'call', call: this.callsMade++, operation, request })
+    send(to, { kind: 'call', call: this.callsMade++, operation, request })
   }
 
   private forgetProcess(): void {
@@ -264,57 +226,6 @@ export class FilesClient {
   }
 }
 
-/** The entry script of the files process: a `.ts` file in the repository, a `.js` file in the published package. */
-const PROGRAM = fileURLToPath(new URL(`./files-main${import.meta.url.slice(-3)}`, import.meta.url))
-
-interface FilesProcessInit {
-  readonly folder: string
-  readonly node: string
-  readonly logger: Logger
-  readonly onAnswer: (answer: FilesIpcResponse) => void
-  /** Called once, when the process has ended or cannot be started. */
-  readonly onEnd: () => void
-}
-
-/** Wraps one spawned files process and its IPC channel. */
-class FilesProcess {
-  private readonly child: ChildProcess
-  private stderrTail = ''
-  private wasKilled = false
-
-  constructor({ folder, node, logger, onAnswer, onEnd }: FilesProcessInit) {
-    this.child = spawn(process.execPath, [...NODE_FLAGS, PROGRAM, folder, node], {
-      // Start a separate session, so that the child does not receive a Ctrl-C meant for the node.
-      detached: true,
-      env: { ...process.env, UV_THREADPOOL_SIZE: String(2 * LIMITS.concurrentSyncsMax) },
-      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-      serialization: 'json',
-    })
-    this.child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      this.stderrTail = `${this.stderrTail}${text}`.slice(-LIMITS.filesLastWordsCharsMax)
-    })
-    this.child.on('message', (message) =>
-      onAnswer(validateDecoded(filesIpcResponseSchema, message, 'answer of the files process')),
-    )
-    let hasEnded = false
-    const end = (how: string): void => {
-      if (hasEnded) return
-      hasEnded = true
-      if (!this.wasKilled) logger.warn({ how, text: this.stderrTail }, 'the files process failed')
-      onEnd()
-    }
-    this.child.on('error', (error) => end(`cannot be started: ${error.message.slice(0, 200)}`))
-    this.child.on('close', (code, signal) => end(`ended with ${signal ?? `code ${code}`}`))
-  }
-
-  send(question: FilesIpcRequest): void {
-    // Ignore send errors: they mean that the child has exited, which the `close` handler reports.
-    this.child.send(question, () => undefined)
-  }
-
-  /** Kills the process at once. This is safe, because the next transfer resumes from the partial data. */
-  kill(): void {
-    this.wasKilled = true
-    this.child.kill('SIGKILL')
-  }
-}
+/** A send error means that the child has exited, which its `close` event reports. */
+const send = (child: ChildProcess | undefined, request: FilesIpcRequest): void =>
+  void child?.send(request, () => undefined)

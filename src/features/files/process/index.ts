@@ -2,13 +2,11 @@
  * Scans folders and transfers trees of files between machines. A separate process does the work, so that a large folder
  * delays no heartbeat. Two such processes talk over TLS with a key that their nodes have exchanged.
  *
- *   FilesClient ── FilesProcess ══ IPC ══ files-main ── FilesOperationRunner ══ TLS ══ files-main of another machine
+ *   FilesClient ══ IPC ══ files-main ── FilesOperationRunner ══ TLS ══ files-main of another machine
  */
 export { staysInsideFolder } from './disk.ts'
 export { FilesClient } from './files-client.ts'
 export {
-  type CollectedResults,
-  type CopyRequest,
   type CopySummary,
   type FilesOpRequest,
   type FilesOpResult,
@@ -23,7 +21,6 @@ export {
   type SyncedWorkspace,
   servedTreeAccessSchema,
   type TransferSource,
-  type WorkspaceSyncRequest,
 } from './operations.ts'
 export { KeyedSerialQueue } from './serial-queue.ts'
 export type { GitState } from './transfer/wire.ts'

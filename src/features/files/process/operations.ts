@@ -144,6 +144,7 @@ const keptSchema = z.strictObject({
 })
 
 export const FILES_PROCESS_OPERATIONS = {
+  /** Scans the user's folder, and stores the snapshot until `forget`. */
   scan: {
     request: z.strictObject({
       task: z.string(),
@@ -198,6 +199,7 @@ export const FILES_PROCESS_OPERATIONS = {
     result: servedTreeAccessSchema.extend({ warnings: paths.optional(), newer: paths.optional() }),
   },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
+  /** Updates a workspace to match the tree that the submitter serves. Idempotent. */
   fill: {
     request: z.strictObject({
       workspace: z.string(),
@@ -289,11 +291,12 @@ export const FILES_PROCESS_OPERATIONS = {
     request: z.strictObject({ execution: z.string(), below: z.string() }),
     result: z.null(),
   },
+  /** Moves what a command has made or changed out of its workspace. All its processes must have exited. */
   collect: {
     /** `hasExited`: the command exited by itself instead of being killed, so its files are complete. */
     request: z.strictObject({
       execution: z.string(),
-      keptMs: count,
+      keptMs: count.optional(),
       hasExited: z.boolean().optional(),
       hasCheckpoints: z.boolean().optional(),
       /** The machine may have lost its power while the command ran. */

@@ -1,6 +1,6 @@
 import { constants, lstatSync, readdirSync, readlinkSync, type Stats, statSync } from 'node:fs'
 import { posix } from 'node:path'
-import { CodedError, LIMITS, tryOrUndefined } from '../../../base/index.ts'
+import { checkLimit, LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { type Entry, type FileEntry, linkStaysInside, toModeField } from '../core/index.ts'
 import { wrapReadErrors } from './disk.ts'
 
@@ -22,7 +22,7 @@ export function walk(
   only?: (folder: string) => string[] | undefined,
 ): Entry[] {
   const entries: Entry[] = []
-  const beganMs = Date.now()
+  const [beganMs, what] = [Date.now(), `the number of files in ${folder}`]
   const enter = (prefix: string): void => {
     const names = only?.(prefix.slice(0, -1)) ?? namesIn(`${folder}/${prefix}`)
     if (prefix !== '' && omits(prefix.slice(0, -1), names)) return void entries.pop()
@@ -34,13 +34,7 @@ export function walk(
         skip?.(path)
         continue
       }
-      entries.push(entry)
-      if (entries.length > LIMITS.folderEntriesMax)
-        throw new CodedError('limit.exceeded', {
-          what: `the number of files in ${folder}`,
-          got: entries.length,
-          max: LIMITS.folderEntriesMax,
-        })
+      checkLimit(what, entries.push(entry), LIMITS.folderEntriesMax)
       if (entry.kind === 'folder') enter(`${path}/`)
     }
   }

@@ -4,28 +4,10 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import {
-  type AgeMeter,
-  type Clock,
-  CodedError,
-  LIMITS,
-  type Logger,
-  type PeerId,
-  type TaskId,
-  toCodedError,
-} from '../../../base/index.ts'
+import { CodedError, LIMITS, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { FileTransferProgress, RunRequest, TaskView } from '../../../node/control/index.ts'
 import type { TaskSecretStore } from '../../../node/index.ts'
-import {
-  READ_CLOCK,
-  type Rpc,
-  type Scheduler,
-  type StopTimer,
-  type Submission,
-  sleep,
-  workspaceIdOf,
-} from '../../../node/index.ts'
-import type { ListableMetaStore } from '../../../store/index.ts'
+import { READ_CLOCK, type StopTimer, type Submission, sleep, workspaceIdOf } from '../../../node/index.ts'
 import { redactSecretSources } from '../../../task/index.ts'
 import {
   type HandOverRecord,
@@ -45,7 +27,7 @@ import {
   type TaskReport,
   UPDATE_KEEPER_SECRETS,
 } from './messages.ts'
-import { PerTaskStore } from './per-task-store.ts'
+import { type HandOverSideInit, PerTaskStore } from './per-task-store.ts'
 
 const POLL_MS = 2000
 /** The poll interval for a keeper without unfinished tasks. These polls only discover retries requested on other machines. */
@@ -57,13 +39,7 @@ const SECRET_UPDATE_MS = 3000
 /** Unsent tasks for which one round looks for another machine. Each costs a placement, and thousands may wait. */
 const PROBES_PER_ROUND = 4
 
-interface HandOversInit {
-  readonly rpc: Rpc
-  readonly meta: ListableMetaStore
-  readonly clock: Clock
-  readonly clockHistory: AgeMeter
-  readonly scheduler: Scheduler
-  readonly logger: Logger
+interface HandOversInit extends HandOverSideInit {
   readonly isThere: (peer: PeerId) => boolean
   /** Called repeatedly while the keeper of an unfinished task is unreachable. */
   readonly onMissed?: (keeper: PeerId) => void

@@ -1,4 +1,4 @@
-import { CodedError, type PeerId, present, restartsAlways } from '../../../base/index.ts'
+import { CodedError, type PeerId, present, type UnixMs } from '../../../base/index.ts'
 import { findNewWorkBlocker } from '../../../membership/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
@@ -6,13 +6,7 @@ import { anywhereFeature } from '../../anywhere/index.ts'
 import { areOverlapping, filesFeature, type KeeperFiles } from '../../files/index.ts'
 import { findKeeperBlocker } from './choice.ts'
 import { KeeperResultDownloader } from './downloads.ts'
-import {
-  type HandOverRecord,
-  hasNewResults,
-  isAwaitingKeeperReply,
-  isHandOverAbandoned,
-  toLocalTaskView,
-} from './hand-over-record.ts'
+import { type HandOverRecord, isAwaitingKeeperReply, isHandOverAbandoned } from './hand-over-record.ts'
 import { KeeperHandOverSender } from './hand-over-sender.ts'
 import { describeKeeperCandidate, HandOverStarter } from './hand-over-starter.ts'
 import { Keeper } from './keeper.ts'
@@ -153,7 +147,7 @@ function connect(host: Host) {
   host.registry.onGone(() => host.scheduler.after(0, endExpelled))
   endExpelled()
   informFiles(host, files, handOvers, downloads)
-  const handedTasks = new KeeperTaskCallProxy({ host, anywhere, handOvers, downloads, outputs, files })
+  const handedTasks = new KeeperTaskCallProxy({ host, anywhere, handOvers, downloads, outputs })
   return { keeper, handOvers, newTasks, handedTasks }
 }
 
@@ -175,30 +169,15 @@ function informFiles(
   const isThere = (peer: PeerId): boolean => describeKeeperCandidate(host, peer).isThere
   files.handedFrom = (place) =>
     handOvers.all().flatMap((entry) => {
-      const { taskId, request, task, folder, state } = entry
+      const { request, folder, isOrphaned } = entry
+      const createdUnixMs = entry.atUnixMs as UnixMs
       if (folder === undefined || !areOverlapping(folder.path, place) || isHandOverAbandoned(entry)) return []
-      const checkpoint = request?.folder?.checkpoint
-      const isServer = restartsAlways(request?.demand?.resources)
-      const known = { taskId, path: folder.path, createdUnixMs: entry.atUnixMs, isServer }
-      if (state === 'over')
-        return {
-          ...known,
-          cancelled: task.state === 'cancelled' ? { checkpoint, folder: task.folder } : undefined,
-          orphaned: entry.isOrphaned ? { worker: task.node ?? request?.on } : undefined,
-        }
       return {
-        ...known,
-        isArriving: hasNewResults(entry) || (task.state === 'completed' && task.folder?.home === undefined),
-        running: isServer && task.endedUnixMs === undefined ? 'server' : undefined,
-        isUnfinishedArray: (task.array ?? request?.array) !== undefined && task.endedUnixMs === undefined,
-        checkpoint,
+        ...handOvers.viewOf(entry),
+        createdUnixMs,
+        isOrphaned,
+        checkpoint: request?.folder?.checkpoint,
       }
-    })
-  files.handedServers = () =>
-    handOvers.all().flatMap((entry) => {
-      const { task, folder, request } = entry
-      if (!task.restartsAlways || task.node === undefined || folder === undefined) return []
-      return { ...toLocalTaskView(entry, task), argv: request?.argv ?? task.argv }
     })
   files.catchUp = (folder) => downloads.catchUp(folder, isThere)
 }

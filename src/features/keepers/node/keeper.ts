@@ -5,11 +5,8 @@
 
 import { z } from 'zod'
 import {
-  type AgeMeter,
-  type Clock,
   CodedError,
   LIMITS,
-  type Logger,
   type NodeId,
   type PeerId,
   type TaskId,
@@ -20,14 +17,11 @@ import {
   addRunningMembers,
   buildRetryRequest,
   buildTaskView,
-  type Rpc,
-  type Scheduler,
   type Submitter,
   sleep,
   type TaskSecretStore,
 } from '../../../node/index.ts'
 import { peerErrorSchema } from '../../../node/peers/index.ts'
-import type { ListableMetaStore } from '../../../store/index.ts'
 import {
   type FilesProgress,
   redactSecretSources,
@@ -46,7 +40,7 @@ import {
   type TaskReport,
   UPDATE_KEEPER_SECRETS,
 } from './messages.ts'
-import { PerTaskStore } from './per-task-store.ts'
+import { type HandOverSideInit, PerTaskStore } from './per-task-store.ts'
 import { ReportedTasks } from './reported-tasks.ts'
 
 /** How long the keeper waits for its own decision on an offer before it replies `pending`. */
@@ -55,15 +49,9 @@ const ANSWER_MS = 500
 const verdictSchema = z.object({ taskId: taskIdField, atUnixMs: number, refusal: optional(peerErrorSchema) })
 type Verdict = z.infer<typeof verdictSchema>
 
-interface KeeperInit {
+interface KeeperInit extends HandOverSideInit {
   readonly self: NodeId
-  readonly rpc: Rpc
-  readonly meta: ListableMetaStore
   readonly submitter: Pick<Submitter, 'get' | 'pools' | 'records' | 'unfinished'>
-  readonly clock: Clock
-  readonly clockHistory: AgeMeter
-  readonly scheduler: Scheduler
-  readonly logger: Logger
   /** Submits the task on this node. Resolves once the task is in the journal. */
   readonly submit: (request: RunRequest) => Promise<unknown>
   /** Why this machine currently accepts no tasks from the given peer. */

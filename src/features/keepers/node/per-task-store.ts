@@ -1,7 +1,14 @@
 import type { z } from 'zod'
-import { type Logger, toCodedError } from '../../../base/index.ts'
-import { fromJson, toJson } from '../../../node/index.ts'
+import { type AgeMeter, type Logger, toCodedError } from '../../../base/index.ts'
+import { fromJson, type Host, type Rpc, toJson } from '../../../node/index.ts'
 import type { ListableMetaStore } from '../../../store/index.ts'
+
+/** What the sender and the keeper of a hand-over both need. */
+export interface HandOverSideInit extends Pick<Host, 'clock' | 'scheduler' | 'logger'> {
+  readonly rpc: Rpc
+  readonly meta: ListableMetaStore
+  readonly clockHistory: AgeMeter
+}
 
 /** One record per task in the node's meta store. `get` and `all` return only what has been written to disk. */
 export class PerTaskStore<Item extends { readonly taskId: string; readonly atUnixMs: number }> {

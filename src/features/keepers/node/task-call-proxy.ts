@@ -5,6 +5,7 @@ import {
   CodedError,
   includesTask,
   LIMITS,
+  present,
   rangesOfTask,
   restartsAlways,
   type TaskId,
@@ -20,7 +21,6 @@ import {
 } from '../../../node/control/index.ts'
 import { type Host, resumesWithLeftFiles, sleep, withArrayLine } from '../../../node/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
-import type { KeeperFiles } from '../../files/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import type { KeeperResultDownloader } from './downloads.ts'
 import {
@@ -55,7 +55,6 @@ interface KeeperTaskCallProxyInit {
   readonly anywhere: Pick<TaskLookupService, 'forwarding' | 'mesh'>
   readonly handOvers: KeeperHandOverSender
   readonly downloads: Pick<KeeperResultDownloader, 'now' | 'toLocalView'>
-  readonly files: Pick<KeeperFiles, 'listCheckpoints'>
   readonly outputs: Pick<KeeperOutputCache, 'read'>
 }
 
@@ -240,7 +239,10 @@ export class KeeperTaskCallProxy {
     const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
     const continues =
       restartsAlways(repeated.demand?.resources) ||
-      (await resumesWithLeftFiles(toLocalTaskView(entry, entry.task), this.init.files.listCheckpoints))
+      (await resumesWithLeftFiles(
+        toLocalTaskView(entry, entry.task),
+        present(host.hooks.one('resultDownloads'), 'the feature files').listCheckpoints,
+      ))
     if (isThere && folder !== undefined && continues) await this.downloadLeftFiles(id, entry)
     // Download the old task's results and checkpoints first, so that the retry starts with them.
     if (isThere && entry.task.source !== 'note') await downloads.now(entry)

@@ -5,12 +5,7 @@ import { CopyCoordinator } from '../../../../src/features/files/node/copy-coordi
 import { CopyJobs } from '../../../../src/features/files/node/copy-jobs.ts'
 import { RELEASE_FILE_TREE, SERVE_FILE_TREE } from '../../../../src/features/files/node/messages.ts'
 import { ServedPaths } from '../../../../src/features/files/node/served-paths.ts'
-import type {
-  CopyRequest,
-  CopySummary,
-  Progress,
-  ServedTreeAccess,
-} from '../../../../src/features/files/process/index.ts'
+import type { CopySummary, Progress, ServedTreeAccess } from '../../../../src/features/files/process/index.ts'
 import type { CopyNotice, CopyRequestView } from '../../../../src/features/files/spec.ts'
 import type { AdminState } from '../../../../src/membership/index.ts'
 import type { NewEvent } from '../../../../src/node/events/node-events.ts'
@@ -127,7 +122,7 @@ export class CopyScene {
       nameOf,
       remote: present(this.remotes.get(name), name),
       adminState: (peer: PeerId) => this.adminStates.get(peer) ?? FREE,
-      client: this.client(name),
+      client: this.client(name) as never,
       events: { record: ({ type, node }: NewEvent) => this.events.push(`${name}: ${node} ${type}`) },
       disk: {
         findSource: async (path: string) => {
@@ -176,10 +171,10 @@ export class CopyScene {
       stopServing: async (id: string): Promise<void> => {
         this.served.delete(Buffer.from(id, 'base64url').toString())
       },
-      copy: (
-        { to }: CopyRequest,
-        report: (progress: Progress) => void,
-        signal?: AbortSignal,
+      call: (
+        _: 'copy',
+        { to }: { to: string },
+        { report, signal }: { report: (progress: Progress) => void; signal?: AbortSignal },
       ): Promise<CopySummary> => {
         const { promise, resolve, reject } = Promise.withResolvers<CopySummary>()
         signal?.addEventListener('abort', () =>

@@ -7,7 +7,7 @@ it.each([
 ])('a task that finds no checkpoints, after a cancelled one: %s', (_, checkpoint, warnings) => {
   const folder = { home: { state: 'kept', files: 2 }, checkpoint }
   const open = [
-    { taskId: '7', path: '/a', cancelled: { checkpoint: 'ckpt', folder } },
+    { taskId: '7', state: 'cancelled', checkpoint: 'ckpt', folder },
     { taskId: '8', path: '/a' },
   ]
   const request = { folder: { path: '/a', checkpoint: 'ckpt' } }
@@ -18,8 +18,8 @@ it('only the first task after a cancel is warned of the other files that it has 
   const cancelled = {
     taskId: '7',
     createdUnixMs: 2,
-    path: '/a',
-    cancelled: { folder: { home: { state: 'kept', files: 1 } } },
+    state: 'cancelled',
+    folder: { home: { state: 'kept', files: 1 } },
   }
   const warn = (...open: object[]) =>
     warnAboutOpenTasks({ folder: { path: '/a' } } as never, open as never, false)
@@ -34,7 +34,7 @@ it.each([
   [[], 0],
 ])('a task that resumes from the only file of a cancelled one, which has left %j', (stays, warnings) => {
   const folder = { home: { state: 'kept', files: 1 }, checkpoint: { home: { files: 1 } }, stays }
-  const open = [{ taskId: '7', path: '/a', cancelled: { checkpoint: 'ckpt', folder } }]
+  const open = [{ taskId: '7', state: 'cancelled', checkpoint: 'ckpt', folder }]
   const request = { folder: { path: '/a', checkpoint: 'ckpt' } }
   expect(warnAboutOpenTasks(request as never, open as never, true)).toHaveLength(warnings)
 })

@@ -68,12 +68,12 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptFilesManager {
         cleanUps.push(request)
         return { copies: 1, bytes: 10, results: ['8-2-secret'], repositories: [] }
       },
-      kept: async () => ({
+      call: (async () => ({
         copies: [{ id: `${DESK.slice(-12)}-1f`, name: 'thesis', ...size, usedUnixMs: at, isTaken: false }],
         results: [{ id: 'x', execution: '4711-3-secret', ...size, sinceUnixMs: at, leftMs: 55_000 }],
         disk: { totalBytes: 100, freeBytes: 50 },
         roomBytes: space,
-      }),
+      })) as never,
     },
   })
 }

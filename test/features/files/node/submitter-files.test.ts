@@ -32,10 +32,7 @@ let lost: number
 beforeEach(() => {
   time = new VirtualTime()
   const client = {
-    scan: async () => ({ ...SENT, leftOut }),
-    forget: async () => {
-      forgotten += 1
-    },
+    call: async (operation: string) => (operation === 'scan' ? { ...SENT, leftOut } : ++forgotten),
   }
   leftOut = []
   told = undefined
@@ -45,7 +42,6 @@ beforeEach(() => {
   released = []
   lost = 0
   home = new SubmitterFiles({
-    listServers: () => [],
     client: client as unknown as FilesClient,
     rpc: { request } as unknown as Rpc,
     scheduler: time,
@@ -54,7 +50,7 @@ beforeEach(() => {
     taskIds: unpredictableTaskIds,
     recordOf: () => undefined,
     listAwaited: () => undefined,
-    listOpenTasks: () => [],
+    listTasks: () => [],
     lacksLiveResults: () => false,
     findTask: () => expect.unreachable(),
     catchUp: async () => undefined,

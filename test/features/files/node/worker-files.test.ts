@@ -28,7 +28,7 @@ beforeEach(() => {
   time = new VirtualTime()
   const life = new Incarnation(time)
   const transport = new VirtualTransport(ATTIC, life, new VirtualNetwork(time))
-  const collect: FilesClient['collect'] = async () => {
+  const call = async () => {
     const code = errors.length > 1 ? errors.shift() : errors[0]
     if (code !== undefined) throw new CodedError(code, { path: 'x', reason: 'x' })
     return { files: 2, bytes: 10, deleted: ['old'] }
@@ -40,7 +40,7 @@ beforeEach(() => {
     makeSpace: async () => false,
     onEnded: () => undefined,
     rpc: new Rpc(transport, life, silentLogger),
-    client: { collect } as FilesClient,
+    client: { call } as unknown as FilesClient,
   })
   outcome = undefined
   unwanted = new AbortController()

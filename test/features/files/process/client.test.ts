@@ -2,46 +2,14 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { type Receipt, silentLogger } from '../../../../src/base/index.ts'
+import { silentLogger } from '../../../../src/base/index.ts'
 import {
-  type CollectedResults,
-  type CopyRequest,
-  type CopySummary,
   FilesClient,
-  type FileTreeDescriptor,
-  type Progress,
-  type ResultDownloadRequest,
-  type ScanRequest,
-  type ScanSummary,
-  type ServedTreeAccess,
-  type SyncedWorkspace,
   servedTreeAccessSchema,
   type TransferSource,
-  type WorkspaceSyncRequest,
 } from '../../../../src/features/files/process/index.ts'
 
-/** What a node relies on. The compiler checks it. */
-type Expected = {
-  scan(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary>
-  serve(tree: FileTreeDescriptor): Promise<ServedTreeAccess>
-  stopServing(id: string): Promise<void>
-  fill(
-    request: WorkspaceSyncRequest,
-    report: (progress: Progress) => void,
-    signal?: AbortSignal,
-  ): Promise<SyncedWorkspace>
-  collect(execution: string): Promise<CollectedResults>
-  bringHome(
-    request: ResultDownloadRequest,
-    report: (progress: Progress) => void,
-    signal?: AbortSignal,
-  ): Promise<Receipt>
-  copy(request: CopyRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<CopySummary>
-  forget(what: { task: string } | { execution: string }): Promise<void>
-  stop(): void
-}
-
-function client(): Expected {
+function client(): FilesClient {
   const folder = mkdtempSync(join(tmpdir(), 'populi-files-'))
   const made = new FilesClient({ folder, logger: silentLogger })
   onTestFinished(() => {
@@ -61,18 +29,20 @@ test('a full disk is named, wherever it is noticed', async () => {
     files.stop()
     rmSync(folder, { recursive: true, force: true })
   })
-  await expect(files.scan({ task: 't', folder, also: [] })).rejects.toMatchObject({ code: 'files.disk_full' })
+  await expect(files.call('scan', { task: 't', folder, also: [] })).rejects.toMatchObject({
+    code: 'files.disk_full',
+  })
 })
 
 test('a call that is running when the process is stopped fails with a code', async () => {
   const files = client()
-  const looking = files.scan({ task: 't', folder: '/', also: [] })
+  const looking = files.call('scan', { task: 't', folder: '/', also: [] })
   files.stop()
   await expect(looking).rejects.toMatchObject({ code: 'files.process_lost' })
 })
 
 test('a call that was cancelled before it began starts no process', async () => {
-  const looking = client().scan({ task: 't', folder: '/', also: [] }, AbortSignal.abort())
+  const looking = client().call('scan', { task: 't', folder: '/', also: [] }, { signal: AbortSignal.abort() })
   await expect(looking).rejects.toMatchObject({ code: 'operation.cancelled' })
 })
 

@@ -139,12 +139,6 @@ test('a cache that a command leaves in a folder is no result', async () => {
   expect(await mesh.end(begun)).toEqual({ files: 0, bytes: 0, deleted: [] })
 })
 
-test('the upload names what it cannot carry', async () => {
-  const mesh = new Household()
-  sh(mesh.folder, 'mkdir -m 555 archive; echo x >tool; chmod 4755 tool')
-  expect((await mesh.submit()).warnings).toEqual([expect.stringMatching(/setgid: archive, tool$/)])
-})
-
 test('another machine cannot set setuid, and released versions get a manifest without the new columns', () => {
   const file = {
     kind: 'file',

@@ -11,7 +11,7 @@ test('the copy of a task with --restart always outlasts a cleanup and an interru
   write(pair.folder, { sent: 'a' })
   expect(await target.call('reenter', { execution })).toBeNull()
   const request = { workspace: 'notes', name: 'notes', execution, from: await pair.offer() }
-  const { folder } = await target.fill(request, () => undefined)
+  const { folder } = await target.call('fill', request)
   write(folder, { notebook: 'b' })
   const beginSetup = () => {
     writeFileSync(setupFileOf(folder), SETUP_RUNNING_MARKER)
@@ -27,5 +27,5 @@ test('the copy of a task with --restart always outlasts a cleanup and an interru
     'notebook',
   ])
   beginSetup()
-  expect(await target.collect(execution)).toMatchObject({ files: 1 })
+  expect(await target.call('collect', { execution })).toMatchObject({ files: 1 })
 })

@@ -437,12 +437,11 @@ test('results are copied as they came, and those that the store has lost are nam
   expect(read(mesh.root, 'rest/notes')).toBe('mine')
 })
 
-test('every command is told of the ignored files among the results', async () => {
+test('the next command is told of the ignored files among the results', async () => {
   const mesh = new Household()
   write(mesh.folder, { '.gitignore': '*.csv', 'data/set.csv': 'mine' })
   await mesh.run('attic', (copy) => write(copy, { 'a.csv': 'old', 'out/b.csv': 'old' }))
   write(mesh.folder, { 'a.csv': 'fixed', 'out/best.csv': 'copied' })
-  await mesh.submit()
   expect((await mesh.submit()).warnings).toEqual([expect.stringMatching(/PATH`: a\.csv, out\/best\.csv$/)])
 })
 
@@ -515,7 +514,7 @@ test('a file that became read-only after the upload is not replaced, and hard li
   const { stays = [] } = await mesh.end(begun)
   const { beside } = await mesh.fetch(begun)
 
-  expect(submitted.warnings).toEqual([expect.stringMatching(/hard links here.*: a, b$/)])
+  expect(submitted.warnings).toBeUndefined()
   expect(stays.map(({ path, because }) => `${path} ${because}`)).toEqual([
     'locked mode',
     'c hard_link',
@@ -597,27 +596,20 @@ test('a deleted file that was too large for the snapshot can be restored', async
   expect(copied).toMatchObject({ files: 1, missing: [] })
 })
 
-test.runIf(process.platform === 'linux')(
-  'a reader of a replaced file is named, and so is a renamed folder in which a program works',
-  async () => {
-    const mesh = new Household()
-    write(mesh.folder, { log: '1\n', 'spool/a': 'waiting' })
-    const file = openSync(join(mesh.folder, 'log'), 'r')
-    const program = spawn('cat', { cwd: join(mesh.folder, 'spool') })
-    onTestFinished(() => void program.kill())
-    await once(program, 'spawn')
-    utimesSync(join(mesh.folder, 'spool/a'), 1000, 1000)
-    const begun = await mesh.begin('attic', await mesh.submit())
-    execFileSync('sh', ['-c', 'echo 2 >>log; mv spool spool.1; mkdir spool'], { cwd: begun.folder })
-    await mesh.end(begun)
+test.runIf(process.platform === 'linux')('a reader of a replaced file is named', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { log: '1\n' })
+  const file = openSync(join(mesh.folder, 'log'), 'r')
+  const begun = await mesh.begin('attic', await mesh.submit())
+  execFileSync('sh', ['-c', 'echo 2 >>log'], { cwd: begun.folder })
+  await mesh.end(begun)
 
-    const { stale } = await mesh.fetch(begun, { deletes: true }).finally(() => closeSync(file))
+  const { stale } = await mesh.fetch(begun).finally(() => closeSync(file))
 
-    expect([stale, read(mesh.folder, 'log')]).toEqual([['log', 'spool'], '1\n2\n'])
-  },
-)
+  expect([stale, read(mesh.folder, 'log')]).toEqual([['log'], '1\n2\n'])
+})
 
-test('a renamed result that git ignores is named at every upload, and a renamed folder when a result brings it back', async () => {
+test('a renamed result that git ignores is named once, and a renamed folder when a result brings it back', async () => {
   const mesh = new Household()
   write(mesh.folder, { '.gitignore': '*.pt\n', 'd/x': '1' })
   await mesh.run('attic', (copy) => write(copy, { 'last.pt': 'trained' }))
@@ -628,10 +620,9 @@ test('a renamed result that git ignores is named at every upload, and a renamed 
     renameSync(join(mesh.folder, 'd'), join(mesh.folder, 'e'))
   })
 
-  for (const { warnings } of [sent, await mesh.submit()])
-    expect(warnings).toEqual([expect.stringMatching(/were renamed.*: best.pt$/)])
+  expect(sent.warnings).toEqual([expect.stringMatching(/git ignores.*: best.pt$/)])
   expect(home.recreated).toEqual(['d'])
-  expect((await mesh.submit({ also: ['best.pt'] })).warnings).toBeUndefined()
+  expect((await mesh.submit()).warnings).toBeUndefined()
 })
 
 test('a file that is bind-mounted in another namespace is not replaced', async ({ skip }) => {

@@ -14,9 +14,9 @@ import { dirname, join } from 'node:path'
 import { afterAll, onTestFinished } from 'vitest'
 import { type Receipt, silentLogger } from '../../../../src/base/index.ts'
 import {
-  type CollectedResults,
   type CopySummary,
   FilesClient,
+  type FilesOpResult,
   type FileTreeDescriptor,
   type Progress,
   type SyncedWorkspace,
@@ -87,7 +87,8 @@ export class Pair {
   private readonly id = `test-${made++}`
 
   async offer(tree: FileTreeDescriptor = { kind: 'sent', task: this.id }): Promise<TransferSource> {
-    if (tree.kind === 'sent') await this.source.scan({ task: tree.task, folder: this.folder, also: [] })
+    if (tree.kind === 'sent')
+      await this.source.call('scan', { task: tree.task, folder: this.folder, also: [] })
     return { ...(await this.source.serve(tree)), hosts: ['127.0.0.1'] }
   }
 
@@ -96,11 +97,11 @@ export class Pair {
     { execution = 'first', report = () => undefined, signal }: Options = {},
   ): Promise<SyncedWorkspace> {
     const request = { workspace: this.id, name: 'project', execution: this.execution(execution), from }
-    return this.target.fill(request, report, signal)
+    return this.target.call('fill', request, { report, signal })
   }
 
-  collect(execution = 'first'): Promise<CollectedResults> {
-    return this.target.collect(this.execution(execution))
+  collect(execution = 'first'): Promise<FilesOpResult<'collect'>> {
+    return this.target.call('collect', { execution: this.execution(execution) })
   }
 
   async bringHome(name = 'first'): Promise<Receipt> {
@@ -108,11 +109,11 @@ export class Pair {
     const served = await this.target.serve({ kind: 'held', execution })
     const from = { ...served, hosts: ['127.0.0.1'] }
     const request = { task: this.id, execution, folder: this.folder, from, label: 'attic-98', deletes: false }
-    return this.source.bringHome(request, () => undefined)
+    return this.source.call('bringHome', request)
   }
 
   copy(from: TransferSource, to: string): Promise<CopySummary> {
-    return this.target.copy({ from, to }, () => undefined)
+    return this.target.call('copy', { from, to })
   }
 
   execution(name: string): string {

@@ -163,7 +163,7 @@ test('two commands in the same folder at a time get a workspace each, and the ne
   const second = await pair.fill(from, { execution: 'second' })
   expect(second.folder).not.toBe(first.folder)
   expect(await pair.fill(from, { execution: 'first' })).toMatchObject({ folder: first.folder })
-  await pair.target.forget({ execution: pair.execution('first') })
+  await pair.target.call('forget', { execution: pair.execution('first') })
   expect(await pair.fill(from, { execution: 'third' })).toMatchObject({ folder: first.folder })
 })
 
@@ -253,20 +253,6 @@ describe('a copy to a path of the user', () => {
     ])
   })
 
-  test('names the replaced files that had other hard links or were read-only', async () => {
-    const pair = new Pair()
-    const to = temporaryFolder()
-    write(pair.folder, { linked: 'new text', locked: 'new text', plain: 'new text' })
-    write(to, { linked: 'old', locked: 'old', plain: 'old' })
-    linkSync(join(to, 'linked'), join(to, 'other'))
-    chmodSync(join(to, 'locked'), 0o444)
-    const { warnings } = await pair.copy(await pair.offer({ kind: 'path', path: pair.folder }), to)
-    expect(warnings).toEqual([
-      `these files were replaced, and their other hard links keep the old content: ${to}/linked`,
-      `these files were replaced although they are read-only: ${to}/locked`,
-    ])
-  })
-
   test.runIf(process.platform === 'linux')('names a replaced file that a program has open', async () => {
     const pair = new Pair()
     const to = temporaryFolder()
@@ -277,29 +263,15 @@ describe('a copy to a path of the user', () => {
     expect(warnings).toEqual([expect.stringMatching(/has the old version.*log$/)])
   })
 
-  test('names the hard links of the source, which become separate files', async () => {
-    const pair = new Pair()
-    write(pair.folder, { first: 'text', plain: 'text' })
-    linkSync(join(pair.folder, 'first'), join(pair.folder, 'second'))
-    const { warnings } = await pair.copy(
-      await pair.offer({ kind: 'path', path: pair.folder }),
-      temporaryFolder(),
-    )
-    expect(warnings).toEqual([
-      'these files are hard links in the source, and separate files in the copy: first, second',
-    ])
-  })
-
   test('keeps a file read-only, and names one that its group can no longer read', async () => {
     const pair = new Pair()
     const to = temporaryFolder()
     write(pair.folder, { locked: 'a', shared: 'b' })
     chmodSync(join(pair.folder, 'locked'), 0o444)
     chmodSync(join(pair.folder, 'shared'), 0o640)
-    mkdirSync(join(pair.folder, 'empty'), 0o750)
     const { warnings } = await pair.copy(await pair.offer({ kind: 'path', path: pair.folder }), to)
     expect(['locked', 'shared'].map((name) => lstatSync(join(to, name)).mode & 0o777)).toEqual([0o444, 0o600])
-    expect(warnings).toEqual(['groups are not copied, so only the owner may use these paths: empty, shared'])
+    expect(warnings).toEqual(['groups are not copied, so only the owner may use these paths: shared'])
   })
 
   test('of a folder keeps the other files that are there', async () => {

@@ -108,7 +108,6 @@ class Scan {
   /** SQLite databases whose write-ahead log has changed. They count as results, because the log is useless without them. */
   private readonly changedDatabases = new Set<string>()
   private readonly folder: string
-  private readonly placed: CopyBaseline['placed']
   private readonly folders: ReadonlySet<string>
   private readonly keep: ReadonlySet<string>
   private readonly kept: ReadonlySet<string>
@@ -121,7 +120,6 @@ class Scan {
     const { placed, folders = [], keep, kept, beganMs = 0 } = before
     this.before = before
     this.folder = folder
-    this.placed = placed
     this.folders = new Set([...folders, ...ancestorFoldersOf(placed.keys())])
     this.keep = new Set(keep)
     this.kept = new Set(kept)
@@ -137,7 +135,7 @@ class Scan {
       if (name.endsWith(WAL_SUFFIX)) this.noteJournal(path === '' ? name : `${path}/${name}`)
     for (const one of found) {
       const inside = path === '' ? one.name : `${path}/${one.name}`
-      const isSent = this.placed.has(inside) || this.folders.has(inside)
+      const isSent = this.before.placed.has(inside) || this.folders.has(inside)
       const because = this.keep.has(inside) ? 'kept' : isMachineSpecificName(one.name) ? 'machine' : undefined
       if (isRepositoryName(one.name) && isSent) continue
       if (!isSent && takes === 'sent') continue
@@ -149,7 +147,7 @@ class Scan {
   }
 
   private noteJournal(path: string): void {
-    const [before, now] = [this.placed.get(path), statIfExists(`${this.folder}/${path}`)]
+    const [before, now] = [this.before.placed.get(path), statIfExists(`${this.folder}/${path}`)]
     if (now?.isFile() && now.size > 0 && !(before && haveSameStamps(before, now)))
       this.changedDatabases.add(path.slice(0, -WAL_SUFFIX.length))
   }
@@ -185,7 +183,7 @@ class Scan {
 
   private takeLeaf(path: string, takes: Takes): void {
     const location = `${this.folder}/${path}`
-    const [before, now] = [this.placed.get(path), statIfExists(location)]
+    const [before, now] = [this.before.placed.get(path), statIfExists(location)]
     if (now === undefined) return
     const isInput = this.before.isUnsynced
       ? this.isFromBeforeCommand(now, before)
@@ -206,7 +204,7 @@ class Scan {
   /** The last input and the command's first write can share a tick of the kernel's clock. A cut never makes a file longer. */
   private isFromBeforeCommand({ ctimeMs, size }: Stats, before: FileStamps | undefined): boolean {
     if (ctimeMs !== this.beganMs) return ctimeMs < this.beganMs
-    return before === undefined ? this.placed.size === 0 : size <= before.size
+    return before === undefined ? this.before.placed.size === 0 : size <= before.size
   }
 
   private recordIfWritten(path: string, because: PathLeftOnWorker['because']): void {
@@ -219,7 +217,7 @@ class Scan {
     const paths = [root]
     for (const path of paths) {
       const stats = tryOrUndefined(() => lstatSync(`${this.folder}/${path}`))
-      if (stats !== undefined && stats.ctimeMs >= this.beganMs && !this.placed.has(path)) return true
+      if (stats !== undefined && stats.ctimeMs >= this.beganMs && !this.before.placed.has(path)) return true
       const probesLeft = (this.before.probesMax ?? LIMITS.keptFolderProbesMax) - paths.length
       if (stats?.isDirectory() === true && probesLeft > 0 && !isDisposableCacheName(nameOf(path)))
         paths.push(

@@ -49,7 +49,7 @@ import type { TransferredTreeRecord } from '../transfer/tree-record.ts'
 import { fileEntry, type OmitPredicate, sizeOf, walk } from '../walk.ts'
 import type { FolderCopyIndex, PartialScanScope } from './copy-index.ts'
 import { hasReusableFile, saveFileForReuse } from './file-preloader.ts'
-import { RestoredResultsIndex } from './restored-results.ts'
+import { readRestoredResults } from './restored-results.ts'
 import type { Workspace } from './workspaces.ts'
 
 const NAMED_MAX = 3
@@ -187,14 +187,14 @@ class Copy {
   ): FolderChanges {
     const { workspace } = this
     const before = old.list(focus?.paths)
-    const returned = new RestoredResultsIndex(this.workspace)
+    const returned = readRestoredResults(workspace)
     const isTrusted = old.barrier.trusts(workspace.record) || !existsSync(workspace.record)
-    const known = (path: string) => (isTrusted ? returned.find(path) : undefined) ?? old.find(path)
+    const known = (path: string) => (isTrusted ? returned.get(path) : undefined) ?? old.find(path)
     const wanted = new Set(placed.entries.map(({ path }) => path))
     const isKept = (path: string): boolean =>
       path !== '' && (this.keep.includes(path) || isKept(parentOf(path)))
     // Paths that were uploaded before but not this time must be deleted, such as the `.git` of another commit.
-    const earlier = [...before.folders, ...before.placed.keys(), ...returned.paths()].filter(
+    const earlier = [...before.folders, ...before.placed.keys(), ...returned.keys()].filter(
       (path) => !isKept(path),
     )
     const sent = new Set([...wanted, ...earlier, ...ancestorFoldersOf(earlier)])
@@ -243,13 +243,13 @@ class Copy {
     found: readonly Entry[],
     wanted: ReadonlySet<string>,
     stamps: ReadonlyMap<string, FileStamps>,
-    returned: RestoredResultsIndex,
+    returned: ReturnType<typeof readRestoredResults>,
   ): Entry[] {
     const isBelowRoot = (path: string): boolean =>
       path !== '' && (this.roots.has(path) || isBelowRoot(parentOf(path)))
     return found.filter(({ kind, path }) => {
       if (kind === 'folder' || !isBelowRoot(path)) return true
-      const [before, now] = [returned.find(path)?.local ?? stamps.get(path), this.at(path)]
+      const [before, now] = [returned.get(path)?.local ?? stamps.get(path), this.at(path)]
       if (before !== undefined && now !== undefined && haveSameStamps(before, now)) return true
       if (wanted.has(path)) this.moveAway(path)
       return false

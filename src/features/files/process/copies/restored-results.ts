@@ -10,30 +10,16 @@ import type { Workspace } from './workspaces.ts'
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
 
 /** The record of results that were moved back into the folder copy after their download. The next upload skips them by their original `stat` values. */
-export class RestoredResultsIndex {
-  private readonly files = new Map<string, TransferredFileStamps>()
-
-  constructor({ stateFile }: Workspace) {
-    for (const line of readNonEmptyText(stateFile('returned'))?.split('\n') ?? []) {
-      // Skip a line that does not parse: a full disk may have truncated it.
-      const [path, numbers] = tryOrUndefined(() => lineSchema.parse(JSON.parse(line))) ?? []
-      if (path === undefined || numbers === undefined) continue
-      const all = Float64Array.from(numbers)
-      this.files.set(path, {
-        source: stampsFromNumbers(all, 0),
-        local: stampsFromNumbers(all, 4),
-        isSettled: true,
-      })
-    }
+export function readRestoredResults({ stateFile }: Workspace): Map<string, TransferredFileStamps> {
+  const files = new Map<string, TransferredFileStamps>()
+  for (const line of readNonEmptyText(stateFile('returned'))?.split('\n') ?? []) {
+    // Skip a line that does not parse: a full disk may have truncated it.
+    const [path, numbers] = tryOrUndefined(() => lineSchema.parse(JSON.parse(line))) ?? []
+    if (path === undefined || numbers === undefined) continue
+    const all = Float64Array.from(numbers)
+    files.set(path, { source: stampsFromNumbers(all, 0), local: stampsFromNumbers(all, 4), isSettled: true })
   }
-
-  find(path: string): TransferredFileStamps | undefined {
-    return this.files.get(path)
-  }
-
-  paths(): Iterable<string> {
-    return this.files.keys()
-  }
+  return files
 }
 
 /** Moves results from the `held` folder back into the folder copy, skipping paths that exist there. @returns the moved files. */

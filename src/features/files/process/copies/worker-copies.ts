@@ -196,7 +196,7 @@ export class WorkerCopies {
   }
 
   async collect(request: FilesOpRequest<'collect'>): Promise<CollectedResults> {
-    const { execution, keptMs, isInterrupted, hasCheckpoints } = request
+    const { execution, keptMs = LIMITS.resultsKeptMs, isInterrupted, hasCheckpoints } = request
     const workspace = this.workspaces.of(execution)
     // A member's results stay in a shared copy. And a manifest that calls checkpoints complete must not reach the disk before them.
     if (workspace && (hasCheckpoints || this.workspaces.holders(workspace.place).length > 1))
@@ -229,7 +229,7 @@ export class WorkerCopies {
       .holders()
       .filter((one) => !executions.includes(one) && !isOfAllAttempts(one))) {
       try {
-        const { files } = await this.collect({ execution, keptMs: LIMITS.resultsKeptMs, isInterrupted: true })
+        const { files } = await this.collect({ execution, isInterrupted: true })
         if (files === 0) this.held.forget(execution)
       } catch (thrown) {
         // Cleanup must continue on a full disk. The copy is left unchanged until the next cleanup.

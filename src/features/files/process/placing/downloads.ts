@@ -26,6 +26,7 @@ import {
   isMachineSpecificName,
   KEEPER_CONFLICT_LABEL,
   nameOf,
+  pathsOf,
   pickSmallestWithinBudget,
   submittedAtMs,
 } from '../../core/index.ts'
@@ -276,7 +277,7 @@ export class Downloads {
     const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
     // Version 0.2 wrongly reports everything in a folder like `.git` as deleted.
     const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineSpecificName))
-    const seen = folder?.seen([...entries.map(({ path }) => path), ...gone], about, delivered)
+    const seen = folder?.seen([...pathsOf(entries), ...gone], about, delivered)
     return {
       ...(seen ?? { seen: new Uint8Array(encodeManifest([])), hashes: [] }),
       id,
@@ -414,10 +415,7 @@ export class Downloads {
       sent,
       submittedMs,
       unseen: about?.unseen,
-      history: new FolderHistory(this.store, folder, result, [
-        ...entries.map(({ path }) => path),
-        ...deleted,
-      ]),
+      history: new FolderHistory(this.store, folder, result, [...pathsOf(entries), ...deleted]),
       barrier: this.store.barrier,
       onDeleted: (location, path) => this.storeDeleted(location, sent.get(path)),
     })

@@ -7,16 +7,8 @@ import { makeLink, statIfExists, systemErrorCode } from '../disk.ts'
 /** The error codes with which a file system says that it cannot hard-link a file. */
 const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
 
-export interface AtomicFileMover {
-  /** Hard-links `from` to `to` (`linked`), or renames it on a disk without hard links (`moved`). Does nothing if `to` exists (`taken`). */
-  name(from: string, to: string): 'taken' | 'linked' | 'moved'
-  /** Atomically swaps two paths. Returns false, changing nothing, if one is missing or the file system cannot swap. */
-  exchange(a: string, b: string): boolean
-  /** Renames, overwriting `to` if it exists. */
-  move(from: string, to: string): void
-  remove(path: string): void
-  makeFolder(path: string, mode?: number): void
-}
+/** Tests put faults between these operations. */
+export type AtomicFileMover = Pick<DiskFileMover, keyof DiskFileMover>
 
 export class DiskFileMover implements AtomicFileMover {
   private readonly renameWith: NativeRename
@@ -25,6 +17,7 @@ export class DiskFileMover implements AtomicFileMover {
     this.renameWith = renameWith
   }
 
+  /** Hard-links `from` to `to` (`linked`), or renames it on a disk without hard links (`moved`). Does nothing if `to` exists (`taken`). */
   name(from: string, to: string): 'taken' | 'linked' | 'moved' {
     try {
       // On macOS, hard-linking a symbolic link would link its target instead.
@@ -43,6 +36,7 @@ export class DiskFileMover implements AtomicFileMover {
     return 'moved'
   }
 
+  /** Atomically swaps two paths. Returns false, changing nothing, if one is missing or the file system cannot swap. */
   exchange(a: string, b: string): boolean {
     return this.renameWith(a, b, 'exchange') === undefined
   }

@@ -11,12 +11,10 @@ import {
   type Receipt,
   tryOrUndefined,
 } from '../../../../base/index.ts'
-import { listWorkingFolders } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
   type Entry,
   findDatabaseOfJournal,
-  isAtOrBelow,
   isFile,
   isJournalOfResult,
   type Notice,
@@ -139,7 +137,6 @@ class Placement {
   }
 
   private buildReceipt(): Receipt {
-    for (const path of this.listLeftWorkingFolders()) this.note('stale', path)
     // A folder that is back is named only if nothing else in it or around it is.
     const back = this.notices.get('recreated') ?? new Set<string>()
     const around = ancestorFoldersOf([...back].filter((path) => this.folderAt(path) === undefined))
@@ -167,21 +164,6 @@ class Placement {
   private folderAt(path: string): string | undefined {
     const placed = this.placed.get(path)
     return placed?.kind === 'folder' ? placed.path : undefined
-  }
-
-  /** The folders that the command seems to have renamed, and in which a local program works or which it has mounted. At home it would have moved along. */
-  private listLeftWorkingFolders(): string[] {
-    const gone = new Set(this.request.deletes ? this.request.deleted : [])
-    const left = [...this.renamed].flatMap(([to, from]) =>
-      gone.has(from) && parentOf(from) !== parentOf(to) ? parentOf(from) : [],
-    )
-    const emptied = [...new Set(left)].filter((path) => path !== '')
-    if (emptied.length === 0) return []
-    const [used, around] = [listWorkingFolders(this.request.folder), ancestorFoldersOf(left)]
-    return [
-      ...emptied.filter((path) => used.some((one) => isAtOrBelow(one, path))),
-      ...[...this.facts.open.bound].filter((path) => emptied.includes(path) || around.has(path)),
-    ]
   }
 
   /** Runs `work` and saves its file system error for later, so that one failure does not block the other files. */

@@ -5,7 +5,6 @@ import {
   ancestorFoldersOf,
   type Entry,
   type FileEntry,
-  parentOf,
   pickSmallestWithinBudget,
   type UploadExclusionReason,
 } from '../../core/index.ts'
@@ -22,8 +21,6 @@ interface Candidate {
 }
 
 export class EarlierResults {
-  /** Files that are left out because git ignores them, and that are changed results or lie in one folder with results. */
-  readonly leftOut: string[] = []
   private readonly results: PlacedResultsByPath
   private readonly needed: TaskRanges
   private readonly data: ReadonlySet<string>
@@ -58,13 +55,6 @@ export class EarlierResults {
     if (stats.isFile() && (result.early || !includesTask(this.needed, result.task)))
       this.candidates.push({ size: stats.size, path, root, by, node: result.node })
     return true
-  }
-
-  /** Notes an ignored file that is left out. At home, a command that reads the results would see it too. */
-  leave(path: string, { because, by }: UploadExclusionReason): void {
-    if (because !== 'ignored' || by?.endsWith('.populiignore') !== false) return
-    if (this.results.has(path) || (path.includes('/') && this.mayHave(parentOf(path))))
-      this.leftOut.push(path)
   }
 
   settled(entry: FileEntry): FileEntry {

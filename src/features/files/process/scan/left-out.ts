@@ -1,5 +1,5 @@
 import { lstatSync, readdirSync } from 'node:fs'
-import { LIMITS } from '../../../../base/index.ts'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import type { ScanSummary } from '../operations.ts'
 
 export type LeftOutPath = ScanSummary['leftOut'][number]
@@ -32,41 +32,27 @@ export class ExcludedPathCollector {
       const isTogether = count > LISTED_SINGLY_MAX
       const parts = isTogether ? [paths] : paths.map((path) => [path])
       return parts.map((part) => {
-        const size = new Size(Math.min(statsLeft, LIMITS.leftOutScansMax))
-        for (const path of part) size.add(`${folder}/${path}`)
-        statsLeft -= size.stats
-        const isKnown = !size.isCut && part.length === (isTogether ? count : 1)
-        return {
-          ...told,
-          path: isTogether ? told.path : part.join(),
-          ...(isKnown ? { bytes: size.bytes } : {}),
-        }
+        const [visited, statsMax] = [
+          part.map((path) => `${folder}/${path}`),
+          Math.min(statsLeft, LIMITS.leftOutScansMax),
+        ]
+        const bytes = tryOrUndefined(() => measure(visited, statsMax))
+        statsLeft -= Math.min(visited.length, statsMax)
+        const isKnown = bytes !== undefined && part.length === (isTogether ? count : 1)
+        return { ...told, path: isTogether ? told.path : part.join(), ...(isKnown && { bytes }) }
       })
     })
   }
 }
 
-class Size {
-  bytes = 0
-  stats = 0
-  isCut = false
-  private readonly statsMax: number
-
-  constructor(statsMax: number) {
-    this.statsMax = statsMax
+/** Adds up the sizes at and below `paths`, to which it appends what it visits. @returns nothing beyond `statsMax`. */
+function measure(paths: string[], statsMax: number): number | undefined {
+  let bytes = 0
+  for (const path of paths) {
+    if (paths.length > statsMax) return undefined
+    const found = lstatSync(path)
+    if (found.isDirectory()) for (const name of readdirSync(path)) paths.push(`${path}/${name}`)
+    else bytes += found.size
   }
-
-  add(path: string): void {
-    if (this.stats >= this.statsMax) this.isCut = true
-    if (this.isCut) return
-    this.stats++
-    try {
-      const found = lstatSync(path)
-      if (found.isDirectory()) for (const name of readdirSync(path)) this.add(`${path}/${name}`)
-      else this.bytes += found.size
-    } catch {
-      // Report the size as unknown. An unreadable path is no error here, because it is not uploaded.
-      this.isCut = true
-    }
-  }
+  return bytes
 }

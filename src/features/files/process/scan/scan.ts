@@ -7,10 +7,8 @@ import {
   CACHE_TAG,
   type Entry,
   FolderUploadRules,
-  hasSpecialBits,
   IgnoreFile,
   isPythonEnvironment,
-  isReadOnly,
   isRepositoryName,
   largestFolder,
   MACHINE_SPECIFIC_REASON,
@@ -49,14 +47,9 @@ export function scanFolder(
   folder: string,
   also: readonly string[],
   options: ScanOptions = {},
-): {
-  entries: Entry[]
-  leftOut: LeftOutPath[]
-  lostModes: string[]
-  newlyIgnored: string[]
-} {
-  const { alsoIfThere = [], git, results = new EarlierResults(new Map(), []) } = options
-  const walk = new FolderScan(folder, { ...options, results })
+): { entries: Entry[]; leftOut: LeftOutPath[]; newlyIgnored: string[] } {
+  const { alsoIfThere = [], git } = options
+  const walk = new FolderScan(folder, options)
   const lines = [
     ...also.map((named) => askedLine(folder, named, true)),
     ...alsoIfThere.map((named) => askedLine(folder, named, false)),
@@ -69,12 +62,11 @@ export function scanFolder(
     if (!(cause instanceof Error && 'path' in cause)) throw cause
     throw toReadError(cause, String(cause.path))
   }
-  const { entries, optional } = results.chooseOptional(walk.entries)
+  const { entries, optional } = walk.results.chooseOptional(walk.entries)
   const above = names.length === 0 ? [] : [{ path: '../'.repeat(names.length), because: 'machine' as const }]
   return {
     entries,
     leftOut: [...above, ...optional, ...walk.leftOut.list(folder)],
-    lostModes: walk.lostModes,
     newlyIgnored: walk.newlyIgnored,
   }
 }
@@ -98,29 +90,22 @@ interface Within {
 
 class FolderScan {
   readonly entries: Entry[] = []
-  /** The read-only folders, and the files with setuid or setgid. */
-  readonly lostModes: string[] = []
   readonly newlyIgnored: string[] = []
-  private readonly sinceUnixMs: number | undefined
   readonly leftOut = new ExcludedPathCollector()
   private readonly folder: string
   private readonly roots: readonly string[]
   private readonly keep: ReadonlySet<string>
-  private readonly results: EarlierResults
-  private readonly git: GitView | undefined
+  readonly results: EarlierResults
+  private readonly options: ScanOptions
   /** The tracked files and the folders above them. */
   private tracked: ReadonlySet<string> | undefined
   private readonly beganMs = Date.now()
 
-  constructor(
-    folder: string,
-    { keep, git, results, sinceUnixMs }: ScanOptions & { readonly results: EarlierResults },
-  ) {
+  constructor(folder: string, options: ScanOptions) {
     this.folder = folder
-    this.keep = new Set(keep)
-    this.git = git
-    this.sinceUnixMs = sinceUnixMs
-    this.results = results
+    this.options = options
+    this.keep = new Set(options.keep)
+    this.results = options.results ?? new EarlierResults(new Map(), [])
     try {
       this.roots = [folder, realpathSync(folder)]
       readdirSync(folder)
@@ -173,7 +158,6 @@ class FolderScan {
     )
       this.addLeaf(path, found)
     else {
-      if (!isFolder) this.results.leave(path, reason)
       if (this.isNewlyIgnored(path, reason)) this.newlyIgnored.push(path)
       this.leave(
         path,
@@ -185,13 +169,15 @@ class FolderScan {
   }
 
   private isNewlyIgnored(path: string, reason: UploadExclusionReason): boolean {
-    if (this.sinceUnixMs === undefined || !isIgnoredByGit(reason)) return false
-    return (statIfExists(path)?.ctimeMs ?? 0) > this.sinceUnixMs
+    const { sinceUnixMs } = this.options
+    return (
+      sinceUnixMs !== undefined && isIgnoredByGit(reason) && (statIfExists(path)?.ctimeMs ?? 0) > sinceUnixMs
+    )
   }
 
   /** Files that git tracks are uploaded, unless `.populiignore` or `--keep` excludes them. */
   private isTracked(path: string, reason: UploadExclusionReason): boolean {
-    const listed = this.git?.tracked
+    const listed = this.options.git?.tracked
     if (listed === undefined || reason === KEPT || reason.by?.endsWith('.populiignore')) return false
     if (this.tracked === undefined) {
       const files = listed()
@@ -223,9 +209,7 @@ class FolderScan {
       return this.leave(path, MACHINE_SPECIFIC_REASON)
     }
     if (inside.includes(CACHE_TAG) && !isAsked) return this.leave(path, CACHE)
-    const stats = statSync(path)
-    if (isReadOnly(stats.mode) && within === undefined) this.lostModes.push(path)
-    this.add(folderEntry(stats, path))
+    this.add(folderEntry(statSync(path), path))
     const count = this.entries.length
     const files = ignoreFilesIn(`${this.folder}/${path}`, `${path}/`, (wanted) =>
       names.find((one) => one.name === wanted),
@@ -255,7 +239,6 @@ class FolderScan {
     const stats = lstatSync(path, { throwIfNoEntry: false })
     // A file without stats was deleted during the scan.
     if (stats === undefined) return
-    if (hasSpecialBits(stats.mode)) this.lostModes.push(path)
     this.add(this.results.settled(fileEntry(stats, path, this.beganMs)))
   }
 

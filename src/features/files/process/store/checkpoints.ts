@@ -198,39 +198,19 @@ export function listSettledCheckpoints(folder: string, nowMs: number): FilesOpRe
   // The program may not have created the folder yet.
   const names = tryOrUndefined(() => readdirSync(folder)) ?? []
   const found = names.slice(0, LIMITS.checkpointsMax).flatMap((name) => {
-    const { count, bytes, newestMs } = sizeOf(join(folder, name))
-    const isSettled = nowMs - newestMs >= LIMITS.checkpointSettledMs
-    return isSettled ? [{ name, stamp: `${count} ${bytes} ${newestMs}` }] : []
+    const stamp = readSettledStamp(join(folder, name), nowMs)
+    return stamp === undefined ? [] : { name, stamp }
   })
   if (found.length === 0) return []
   const written = [...filesOpenForWriting(folder).keys()]
   return found.filter(({ name }) => !written.some((file) => isAtOrBelow(file, join(folder, name))))
 }
 
-interface Size {
-  readonly count: number
-  readonly bytes: number
-  readonly newestMs: number
+/** @returns nothing for a path that has changed just now, or was renamed or deleted during the scan. */
+function readSettledStamp(path: string, nowMs: number): string | undefined {
+  const inside = () => (lstatSync(path).isDirectory() ? walk(path).map((one) => join(path, one.path)) : [])
+  const all = tryOrUndefined(() => [path, ...inside()].map((one) => lstatSync(one)))
+  const newestMs = all?.reduce((ms, { mtimeMs, ctimeMs }) => Math.max(ms, mtimeMs, ctimeMs), 0) ?? nowMs
+  const bytes = all?.reduce((sum, stats) => sum + (stats.isFile() ? stats.size : 0), 0)
+  return nowMs - newestMs >= LIMITS.checkpointSettledMs ? `${all?.length} ${bytes} ${newestMs}` : undefined
 }
-
-function sizeOf(path: string): Size {
-  try {
-    const stats = lstatSync(path)
-    const own = {
-      count: 1,
-      bytes: stats.isFile() ? stats.size : 0,
-      newestMs: Math.max(stats.mtimeMs, stats.ctimeMs),
-    }
-    const names = stats.isDirectory() ? readdirSync(path) : []
-    return names.map((name) => sizeOf(join(path, name))).reduce(add, own)
-  } catch {
-    // The path was just renamed or deleted, so report it as still changing.
-    return { count: 0, bytes: 0, newestMs: Number.POSITIVE_INFINITY }
-  }
-}
-
-const add = (one: Size, other: Size): Size => ({
-  count: one.count + other.count,
-  bytes: one.bytes + other.bytes,
-  newestMs: Math.max(one.newestMs, other.newestMs),
-})

@@ -2,7 +2,6 @@ import { existsSync, lstatSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
-  ancestorFoldersOf,
   type Entry,
   encodeManifest,
   type FileEntry,
@@ -14,7 +13,6 @@ import {
   isOptional,
   isSameEntry,
   LayeredFolder,
-  listHardLinks,
   nextOrder,
   pickSmallestWithinBudget,
   retryOrder,
@@ -29,7 +27,6 @@ import { isInputOfLaterTasks } from '../result.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
 import { readGitView } from '../scan/git-view.ts'
 import { usesMtimeBasedBuilds } from '../scan/mtime-builds.ts'
-import { findLeftOutRenames } from '../scan/renamed-results.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { StoredFileTree } from '../tree-manifests.ts'
@@ -46,7 +43,6 @@ import {
 
 /** Characters that suggest a decomposed (NFD) name: combining marks, including Japanese ones, and Korean jamo. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
-
 /** Files whose changes are not reported as edits, because notebooks, editors and loggers write them constantly. */
 const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
 const EDITS_NAMED_MAX = 3
@@ -73,64 +69,30 @@ export class Snapshots {
       return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: this.orderAfter(last) } })
     const { view, state } = known ?? (await readGitView(folder))
     return await store.turns.run(folder, async () => {
-      const list = (): Entry[] =>
-        scanFolder(folder, also, {
-          alsoIfThere,
-          keep,
-          results: new EarlierResults(store.placed.of(folder), after),
-          git: view,
-        }).entries
+      const scan = (results: EarlierResults, sinceUnixMs?: number): ReturnType<typeof scanFolder> =>
+        scanFolder(folder, also, { alsoIfThere, keep, results, sinceUnixMs, git: view })
+      const list = (): Entry[] => scan(new EarlierResults(store.placed.of(folder), after)).entries
       const restored = request.isDryRun ? [] : repairUnsyncedResults(store, folder, list)
       const placed = store.placed.of(folder)
-      const results = new EarlierResults(placed, after, request.serverData)
-      // Between tasks, a new ignored file is often made from a result and meant for the next one, as by `cp last.pt best.pt`.
-      const newest = placed.size === 0 ? undefined : store.log.newest(folder)
-      const sinceUnixMs = newest && submittedAtMs(newest.order)
-      const {
-        entries: found,
-        leftOut,
-        lostModes,
-        newlyIgnored,
-      } = scanFolder(folder, also, {
-        sinceUnixMs,
-        alsoIfThere,
-        keep,
-        results,
-        git: view,
-      })
-      const entries = this.withDeferredResults(folder, found)
-      using _held = store.hold(entries)
-      const renames = findLeftOutRenames(folder, placed, entries)
-      const named = ancestorFoldersOf([...renames.values()].map((path) => `${path}/`))
-      for (const path of results.leftOut) named.add(path)
       const previous = store.newest.find(hashedName(folder)) as Snapshot | undefined
+      // Between tasks, a new ignored file is often made from a result and meant for the next one, as by `cp last.pt best.pt`.
+      const sinceUnixMs = previous && placed.size > 0 ? submittedAtMs(previous.snapshot.order) : undefined
+      const found = scan(new EarlierResults(placed, after, request.serverData), sinceUnixMs)
+      // A command goes on from the newest version of a file, also if that could not have its name yet.
+      const deferred = store.deferred.of(folder)
+      const entries = found.entries.map((entry) => deferred.get(entry.path)?.entry ?? entry)
+      using _held = store.hold(entries)
       const causes = {
         'a power cut had damaged these results of earlier tasks, and they were restored from the store':
           restored,
         'git ignores these paths, which were made or changed here since the last task, so they are uploaded only with `--with PATH`':
-          newlyIgnored.filter((path) => !named.has(path) && !placed.has(path)),
-        'these results were renamed, and are now uploaded only with `--with PATH`': [...renames.values()],
-        'git ignores these files, which are not results as a task has made them, so they are uploaded only with `--with PATH`':
-          results.leftOut,
-        'for the command, read-only folders are writable, and files have no setuid or setgid': lostModes,
-        'these files are hard links here, and separate files for the command':
-          // A result has the `stat` values that it had on its worker.
-          listHardLinks(entries).filter((path) => (statIfExists(`${folder}/${path}`)?.nlink ?? 0) > 1),
+          found.newlyIgnored,
       }
-      const tree = request.isDryRun
-        ? undefined
-        : await this.take(request, previous, entries, placed, state, [...results.leftOut, ...renames.keys()])
-      return {
-        ...(tree ? this.keep(request, tree, causes) : summarize({ entries }, request)),
-        leftOut,
-      }
+      const summary = request.isDryRun
+        ? summarize({ entries }, request)
+        : this.keep(request, await this.take(request, previous, entries, placed, state), causes)
+      return { ...summary, leftOut: found.leftOut }
     })
-  }
-
-  /** A command goes on from the newest version of a file, also if that could not have its name yet. */
-  private withDeferredResults(folder: string, entries: Entry[]): Entry[] {
-    const deferred = this.store.deferred.of(folder)
-    return deferred.size === 0 ? entries : entries.map((entry) => deferred.get(entry.path)?.entry ?? entry)
   }
 
   private orderAfter({ folder, snapshot: { order, since } }: Snapshot): number {
@@ -179,7 +141,6 @@ export class Snapshots {
     entries: Entry[],
     placed: PlacedResultsByPath,
     state: GitAnswer['state'],
-    leftOutResults: readonly string[],
   ): Promise<Snapshot> {
     const { store } = this
     const { task, folder, keep = [], also, alsoIfThere = [] } = request
@@ -241,12 +202,7 @@ export class Snapshots {
       isStored ? scanned : undefined,
     )
     writeFileSync(marker, '')
-    // Every later scan must know that an ignored file was a result.
-    const ignored = new Set(leftOutResults)
-    store.placed.settle(
-      folder,
-      gone.filter((path) => !ignored.has(path)),
-    )
+    store.placed.settle(folder, gone)
     return { ...tree, snapshot }
   }
 

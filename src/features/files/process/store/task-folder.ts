@@ -25,6 +25,7 @@ import {
   listOnlyTouchedFolders,
   nameOf,
   parentOf,
+  pathsOf,
   STATE_FOLDER_NAME,
   submittedAtMs,
 } from '../../core/index.ts'
@@ -130,7 +131,7 @@ class TaskFolder {
         throw this.store.isKept(folder) ? toDamageError(path) : new CodedError('files.changed', { path })
       return found
     }
-    const timed = paths ? entries.map(({ path }) => path) : [...this.folderTimes.keys()]
+    const timed = paths ? pathsOf(entries) : [...this.folderTimes.keys()]
     const folderTimes = limitFolderTimes(
       timed.flatMap((path): FolderTimes => {
         const ms = this.folderTimes.get(path)

@@ -23,10 +23,8 @@ import {
   type Entry,
   type FileEntry,
   formatPathsByCause,
-  isReadOnly,
   isSameVersion,
   isUnchanged,
-  listHardLinks,
   parentOf,
   type WantedFile,
 } from '../../core/index.ts'
@@ -77,7 +75,7 @@ export async function copyTree(
   if (order.mustRenew === true && !told.isFile) requireEarlierCopy(order, told.placed.entries)
   if (order.makesParents === true) makeFolderSync(dirname(to))
   order.merge?.begin(told.placed.entries)
-  const copy = new Copy(transfer, to, old, order.merge)
+  const copy = new Copy(transfer, order, old)
   const { changed, bytes } = await copy.run()
   if (records !== undefined && (told.placed !== old || copy.hasWritten)) {
     mkdirSync(records, { recursive: true })
@@ -86,26 +84,13 @@ export async function copyTree(
   }
   await copy.barrier.sync()
   const unchanged = sizeOf(told.placed.entries).files - changed.length
-  const { skipped = [] } = told.about ?? {}
+  const { skipped = [], followed, ofGroup } = told.about ?? {}
   const changedPaths = changed.map(({ path }) => path)
-  const filled = ancestorFoldersOf(
-    told.placed.entries.flatMap(({ kind, path }) => (kind === 'folder' ? [] : path)),
-  )
-  const empty = told.placed.entries.flatMap(({ kind, path }) =>
-    kind === 'folder' && !filled.has(path) ? path : [],
-  )
-  const touched = new Set([...changedPaths, ...ancestorFoldersOf(changedPaths), ...empty])
+  const touched = new Set([...changedPaths, ...ancestorFoldersOf(changedPaths)])
   const ifChanged = (paths: readonly string[] = []): string[] => paths.filter((path) => touched.has(path))
   const warnings = formatPathsByCause({
-    'these links lead out of the folder, so they were copied with their content': ifChanged(
-      told.about?.followed,
-    ),
-    'groups are not copied, so only the owner may use these paths': ifChanged(told.about?.ofGroup),
-    'these files are hard links in the source, and separate files in the copy': ifChanged(
-      listHardLinks(told.placed.entries),
-    ),
-    'these files were replaced, and their other hard links keep the old content': copy.unlinked,
-    'these files were replaced although they are read-only': copy.readOnly,
+    'these links lead out of the folder, so they were copied with their content': ifChanged(followed),
+    'groups are not copied, so only the owner may use these paths': ifChanged(ofGroup),
     'a program has the old version of these files open or mounted, and what it writes is lost until it opens them again':
       copy.inUse,
   })
@@ -140,9 +125,7 @@ class Copy {
   hasWritten = false
   /** Has the changes of the target, which are left to sync after `run`. */
   readonly barrier = new WriteBarrier()
-  /** The replaced files that `cp` would have written through, or refused. */
-  readonly unlinked: string[] = []
-  readonly readOnly: string[] = []
+  /** The replaced files that a program has open. */
   readonly inUse: string[] = []
   private open: OpenFiles | undefined
   private readonly transfer: IncomingTreeTransfer
@@ -155,12 +138,7 @@ class Copy {
   private copiedLinks: ReadonlySet<string> | undefined
   private readonly merge: CopyMergeHooks | undefined
 
-  constructor(
-    transfer: IncomingTreeTransfer,
-    to: string,
-    old: TransferredTreeRecord | undefined,
-    merge: CopyMergeHooks | undefined,
-  ) {
+  constructor(transfer: IncomingTreeTransfer, { to, merge }: CopyOrder, old: Copy['old']) {
     this.merge = merge
     this.transfer = transfer
     this.to = to
@@ -288,8 +266,6 @@ class Copy {
         // As with `cp`, a script stays executable when it is overwritten.
         const isExecutable = entry.isExecutable || (this.merge === undefined && (here.mode & 0o100) !== 0)
         chmodSync(isSame ? location : staged, chooseFileMode({ ...entry, isExecutable }, here.mode))
-        if (!isSame && here.nlink > 1) this.unlinked.push(location)
-        if (!isSame && isReadOnly(here.mode)) this.readOnly.push(location)
         this.open ??= new OpenFiles(this.transfer.told.isFile ? dirname(this.to) : this.to)
         if (!isSame && this.open.useOf(location) !== 'none') this.inUse.push(location)
       }

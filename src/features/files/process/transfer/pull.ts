@@ -18,6 +18,7 @@ import {
   findCollision,
   isDisposableCacheName,
   type NameSensitivity,
+  pathsOf,
   renameCollidingEntries,
   type WantedFile,
 } from '../../core/index.ts'
@@ -108,10 +109,7 @@ export async function applyChanges(
       ...changes.links,
       ...changes.files.map(({ entry }) => entry),
     ]
-    barrier.add(
-      folder,
-      changed.map(({ path }) => path),
-    )
+    barrier.add(folder, pathsOf(changed))
     if (record !== undefined) placed.write(record, barrier)
   }
   const receive = async (): Promise<ReceiveSummary> =>
@@ -163,10 +161,7 @@ function removeFolder(location: string): boolean {
 
 /** Rejects a tree with two names that collide on the folder's file system, as they can on macOS. @throws CodedError `files.same_name` */
 export function requireDistinctNames(folder: string, entries: readonly Entry[]): void {
-  const collision = findCollision(
-    entries.map(({ path }) => path),
-    namesOf(folder, entries),
-  )
+  const collision = findCollision(pathsOf(entries), namesOf(folder, entries))
   if (collision !== undefined)
     throw new CodedError('files.same_name', { path: collision[0], other: collision[1] })
 }
@@ -174,7 +169,7 @@ export function requireDistinctNames(folder: string, entries: readonly Entry[]):
 /** Tests with a temporary file whether the file system distinguishes names by case and by Unicode form. */
 function namesOf(folder: string, entries: readonly Entry[]): NameSensitivity {
   // Checking a short list for collisions is faster than probing the disk.
-  const few = entries.length < LIMITS.namedPathsMax && entries.map(({ path }) => path)
+  const few = entries.length < LIMITS.namedPathsMax && pathsOf(entries)
   if (few && !findCollision(few, { hasCases: false, hasForms: false }))
     return { hasCases: true, hasForms: true }
   const name = `.populi-é-${process.pid}`

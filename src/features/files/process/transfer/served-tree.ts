@@ -55,9 +55,9 @@ export class ServedTree {
   open(entry: FileEntry): OpenFile {
     const { folder, locate, isFollowed = false, tolerates, within } = this.init
     const found = locate?.(entry) ?? entry
-    if (typeof found === 'string') return new OpenFile(open(found, entry, false), entry, 'changes')
+    if (typeof found === 'string') return wrapOpenFile(open(found, entry, false), entry, 'changes')
     const file = open(`${folder}/${entry.path}`, entry, isFollowed)
-    if (within === undefined || isOpenFileInFolder(file, within)) return new OpenFile(file, found, tolerates)
+    if (within === undefined || isOpenFileInFolder(file, within)) return wrapOpenFile(file, found, tolerates)
     closeSync(file)
     throw new CodedError('files.changed', { path: entry.path })
   }
@@ -77,42 +77,28 @@ function open(location: string, { path }: FileEntry, isFollowed: boolean): numbe
   }
 }
 
-class OpenFile {
-  private readonly file: number
-  private readonly entry: FileEntry
-  private readonly tolerates: ServedTreeInit['tolerates']
-
-  constructor(file: number, entry: FileEntry, tolerates: ServedTreeInit['tolerates']) {
-    this.file = file
-    this.entry = entry
-    this.tolerates = tolerates
+function wrapOpenFile(file: number, entry: FileEntry, tolerates: ServedTreeInit['tolerates']): OpenFile {
+  const { path, ino, size } = entry
+  return {
+    read: (into, position) => {
+      for (let at = 0; at < into.length; ) {
+        const bytes = wrapReadErrors(path, () => readSync(file, into, at, into.length - at, position + at))
+        if (bytes === 0) throw new CodedError('files.changed', { path })
+        at += bytes
+      }
+    },
+    check: () => {
+      if (tolerates === 'changes') return
+      const now = fstatSync(file)
+      const hasGrown = tolerates === 'growth' && now.ino === ino && now.size > size
+      if (!hasGrown && !haveSameStamps(now, entry)) throw new CodedError('files.changed', { path })
+    },
+    [Symbol.dispose]: () => closeSync(file),
   }
+}
 
-  /** Fills the buffer with the content at a position. */
-  read(into: Uint8Array, position: number): void {
-    for (let at = 0; at < into.length; ) {
-      const bytes = wrapReadErrors(this.entry.path, () =>
-        readSync(this.file, into, at, into.length - at, position + at),
-      )
-      if (bytes === 0) throw this.changed()
-      at += bytes
-    }
-  }
-
+interface OpenFile extends Disposable {
+  read(into: Uint8Array, position: number): void
   /** Throws if the file changed since it was listed. One check after reading suffices, because every write updates `ctime`. */
-  check(): void {
-    const { tolerates } = this
-    if (tolerates === 'changes') return
-    const now = fstatSync(this.file)
-    const hasGrown = tolerates === 'growth' && now.ino === this.entry.ino && now.size > this.entry.size
-    if (!hasGrown && !haveSameStamps(now, this.entry)) throw this.changed()
-  }
-
-  [Symbol.dispose](): void {
-    closeSync(this.file)
-  }
-
-  private changed(): CodedError {
-    return new CodedError('files.changed', { path: this.entry.path })
-  }
+  check(): void
 }

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { type Entry, STATE_FOLDER_NAME } from '../../core/index.ts'
+import { type Entry, pathsOf, STATE_FOLDER_NAME } from '../../core/index.ts'
 import { isSealed, WriteBarrier } from '../barrier.ts'
 import { listFolderIfExists, readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
 import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
@@ -58,12 +58,7 @@ export class DownloadStagingArea {
 
   /** Syncs staged files that no `finish` follows. They must be on disk before they replace others. */
   sync(entries: readonly Entry[] = []): Promise<void> {
-    return this.barrier
-      .add(
-        this.folder,
-        entries.map(({ path }) => path),
-      )
-      .sync()
+    return this.barrier.add(this.folder, pathsOf(entries)).sync()
   }
 
   remove(): void {

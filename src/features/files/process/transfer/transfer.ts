@@ -34,6 +34,8 @@ export interface FilesOperationContext {
   readonly report: (progress: Progress) => void
 }
 
+type Report = FilesOperationContext['report']
+
 /** The source's description of its tree. */
 export interface SourceTreeInfo {
   /** The manifest and local file state. This is the receiver's previous record if the tree is unchanged, otherwise a new one. */
@@ -71,16 +73,11 @@ export class IncomingTreeTransfer {
   readonly told: SourceTreeInfo
   private readonly channel: Channel
   private readonly tagOf: BlockChecksummer
-  private readonly report: FilesOperationContext['report']
+  private readonly report: Report
   private readonly progress = { files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 }
   private reportedMs = 0
 
-  private constructor(
-    channel: Channel,
-    told: SourceTreeInfo,
-    tagOf: BlockChecksummer,
-    report: FilesOperationContext['report'],
-  ) {
+  private constructor(channel: Channel, told: SourceTreeInfo, tagOf: BlockChecksummer, report: Report) {
     this.channel = channel
     this.told = told
     this.tagOf = tagOf
@@ -98,12 +95,8 @@ export class IncomingTreeTransfer {
     const { reader, socket } = channel
     try {
       const version = Math.min(source.version ?? 1, TRANSFER_PROTOCOL_VERSION)
-      socket.write(
-        encodeTransferMessage(
-          TRANSFER_MESSAGE.hello,
-          encode({ version, has: old?.hash, ...(version >= 3 && wishes) }),
-        ),
-      )
+      const hello = encode({ version, has: old?.hash, ...(version >= 3 && wishes) })
+      socket.write(encodeTransferMessage(TRANSFER_MESSAGE.hello, hello))
       const { kind, length } = await reader.header()
       if (kind === TRANSFER_MESSAGE.failed) throw await readTransferError(reader, length)
       if (kind !== TRANSFER_MESSAGE.tree)
@@ -112,12 +105,8 @@ export class IncomingTreeTransfer {
       const { hash, manifest, key, ...told } = decode(treeSchema, payload, 'tree')
       const placed = manifest === undefined ? old : TransferredTreeRecord.of(hash, manifest)
       if (placed?.hash !== hash) throw malformedTransferError('a tree without its manifest')
-      return new IncomingTreeTransfer(
-        channel,
-        { ...told, placed },
-        createBlockChecksummer(key, version),
-        report,
-      )
+      const tagOf = createBlockChecksummer(key, version)
+      return new IncomingTreeTransfer(channel, { ...told, placed }, tagOf, report)
     } catch (thrown) {
       socket.destroy()
       throw thrown
@@ -179,12 +168,8 @@ export class IncomingTreeTransfer {
       throw malformedTransferError(`the source has no file of ${size} bytes`)
     Object.assign(this.progress, { filesTotal: 1, bytes: offset, bytesTotal: size })
     const { reader, socket } = this.channel
-    socket.write(
-      encodeTransferMessage(
-        TRANSFER_MESSAGE.wanted,
-        encode({ whole: bytesOf([0, 1]), partly: bytesOf([]), offset }),
-      ),
-    )
+    const wanted = encode({ whole: bytesOf([0, 1]), partly: bytesOf([]), offset })
+    socket.write(encodeTransferMessage(TRANSFER_MESSAGE.wanted, wanted))
     const content = new IncomingContent(reader)
     while (this.progress.bytes < size) {
       const part = await content.next(Math.min(size - this.progress.bytes, STREAM_PART_BYTES))

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer as createListener, type Server } from 'node:net'
 import { createServer, type TLSSocket } from 'node:tls'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { checkLimit, LIMITS } from '../../../../base/index.ts'
 import { isWildcardAddress } from '../../../../base/values/index.ts'
 import type { ServedTreeAccess } from '../operations.ts'
 import { destroySocketWhenIdle, TRANSFER_TLS_OPTIONS } from './secure-channel.ts'
@@ -44,12 +44,7 @@ export class TreeServer {
   }
 
   async serve(tree: TreeSource): Promise<ServedTreeAccess> {
-    if (this.offers.size >= LIMITS.filesServedMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of offered folders',
-        got: this.offers.size + 1,
-        max: LIMITS.filesServedMax,
-      })
+    checkLimit('the number of offered folders', this.offers.size + 1, LIMITS.filesServedMax)
     const id = randomBytes(ID_BYTES).toString('base64url')
     this.port ??= this.listen(0)
     const key = randomBytes(KEY_BYTES).toString('base64url')
