@@ -42,6 +42,7 @@ Architecture: ${architecture}
 Maintainer: ${AUTHOR}
 Installed-Size: ${sizeKib}
 Depends: libc6 (>= 2.28), libgcc-s1 | libgcc1, libstdc++6 (>= 5.2)
+Recommends: bubblewrap
 Section: net
 Priority: optional
 Description: mesh of your own machines that runs commands on any of them

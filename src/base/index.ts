@@ -47,6 +47,7 @@ export { LIMITS } from './limits.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'
 export { countStreamedBytes } from './passing-buffers.ts'
 export { findFirstDifference, isPlainData, requireEncodableData } from './plain-data.ts'
+export { BUBBLEWRAP_HINTS, bundleNameOf, PROJECT_TOOLS } from './project-tools.ts'
 export { Random } from './random.ts'
 export { REASONS, type Reason } from './reasons.ts'
 export {

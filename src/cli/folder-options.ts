@@ -65,7 +65,7 @@ export function buildFolderRequest(
     })
   const start = relative(path, here)
   const all = (field: string, paths: readonly string[]): string[] =>
-    paths.map((one) => inside(io, path, field, one))
+    paths.map((one) => relativeToFolder(io, path, field, one))
   return {
     folder: {
       path,
@@ -76,7 +76,7 @@ export function buildFolderRequest(
       ...(unmade.length > 0 && { alsoIfThere: all('--with', unmade) }),
       ...(keep.length > 0 && { keep: all('--keep', keep) }),
       deletes,
-      ...(checkpoint !== undefined && { checkpoint: inside(io, path, '--checkpoint', checkpoint) }),
+      ...(checkpoint !== undefined && { checkpoint: relativeToFolder(io, path, '--checkpoint', checkpoint) }),
       ...(followEdits && { followsEdits: true }),
       ...(sharedFolder && { isShared: true }),
       ...(start !== '' && { inside: start }),
@@ -85,7 +85,13 @@ export function buildFolderRequest(
   }
 }
 
-function inside(io: Pick<CliIo, 'cwd'>, folder: string, field: string, path: string): string {
+/** @throws CodedError `input.invalid` */
+export function relativeToFolder(
+  io: Pick<CliIo, 'cwd'>,
+  folder: string,
+  field: string,
+  path: string,
+): string {
   const found = relative(folder, absolutePath(io, path))
   if (found === '' || found === '..' || found.startsWith('../'))
     throw new CodedError('input.invalid', {

@@ -2,7 +2,7 @@
 
 import { CodedError } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
-import { findUsedOptions, optionName } from '../node/task-options/index.ts'
+import { findUsedOptions, optionName, type TaskOption } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { listGivenOptions } from './options.ts'
 
@@ -12,19 +12,21 @@ type NewerOptions = Readonly<Record<string, unknown>>
 const statuses = new WeakMap<Cli, ReturnType<Cli['client']['status']>>()
 
 /** Whether the running node is older than version `than`. Its status is cached, because the call takes seconds while the mesh has no leader. */
-export async function isOlderNode(cli: Cli, than: '0.2' | '0.3' | '0.4'): Promise<boolean> {
+export async function isOlderNode(cli: Cli, than: NonNullable<TaskOption['since']>): Promise<boolean> {
   const status = statuses.get(cli) ?? cli.client.status()
   statuses.set(cli, status)
   // Only version 0.1 reports no role.
   const { role, version } = await status
-  return role === undefined || ['0.2', '0.3'].some((old) => old < than && version.startsWith(`${old}.`))
+  return (
+    role === undefined || ['0.2', '0.3', '0.4'].some((old) => old < than && version.startsWith(`${old}.`))
+  )
 }
 
 /** Throws if the running node is too old for a given option. @param since the version that added the options. @throws CodedError `control.older_node` */
 export async function checkNodeSupportsOptions(
   cli: Cli,
   newer: NewerOptions,
-  since: '0.2' | '0.3' | '0.4' = '0.2',
+  since: NonNullable<TaskOption['since']> = '0.2',
 ): Promise<void> {
   const given = listGivenOptions(newer)
   if (given.length === 0 || !(await isOlderNode(cli, since))) return
@@ -35,7 +37,7 @@ export async function checkNodeSupportsOptions(
 /** @throws CodedError `control.older_node` */
 export async function checkNodeSupportsRequest(cli: Cli, request: Partial<RunRequest>): Promise<void> {
   const used = findUsedOptions(cli.taskOptions, request)
-  for (const version of ['0.2', '0.3', '0.4'] as const) {
+  for (const version of ['0.2', '0.3', '0.4', '0.5'] as const) {
     const flags = used
       .filter(({ since }) => since === version)
       .map((one) => [one.usedAs ?? `--${optionName(one)}`, true])

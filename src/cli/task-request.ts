@@ -13,7 +13,7 @@ import {
 } from '../node/task-options/index.ts'
 import type { ArrayOptions } from './array-options.ts'
 import type { Cli } from './command.ts'
-import { buildFolderRequest, type FolderOptions } from './folder-options.ts'
+import { buildFolderRequest, type FolderOptions, relativeToFolder } from './folder-options.ts'
 import { absolutePath, type CliIo } from './io.ts'
 import {
   choiceOptionParser,
@@ -86,6 +86,7 @@ export function buildRunRequest(
     })
   const { cwd, deadline, on = '' } = options
   const { machines = Math.max(1, on.split(',').filter((name) => name.trim() !== '').length) } = options
+  const needsFiles = taskOptions.some((one) => one.includesFiles && Object(options)[parsedFlagKey(one)])
   const request: RunRequest = {
     argv,
     cwd: cwd === undefined || isCwdInNamedPath(options) ? cwd : absolutePath(io, cwd),
@@ -100,12 +101,19 @@ export function buildRunRequest(
         ? undefined
         : unixMs(deadlineOptionParser('--deadline', LIMITS.commandTimeoutMsMax, io)(deadline)),
     traceparent: traceparentOf(io),
-    ...buildFolderRequest(io, options),
+    ...buildFolderRequest(io, needsFiles ? { ...options, files: true } : options),
   }
   for (const option of taskOptions.filter(({ isDerived }) => !isDerived)) {
     const given: unknown = Object(options)[parsedFlagKey(option)]
     const value = option.flag.startsWith('--no-') ? given === false : given
-    if (value !== undefined && value !== false) writeOptionField(request, option, value)
+    if (value === undefined || value === false) continue
+    const inFolder = (path: string): string =>
+      relativeToFolder(io, request.folder?.path ?? '', `--${optionName(option)}`, path)
+    writeOptionField(
+      request,
+      option,
+      option.includesFiles === 'paths' ? (value as string[]).map(inFolder) : value,
+    )
   }
   const { resources = {} } = request.demand ?? {}
   if (resources.gpu_kind === 'amd' && needsNvidia(resources))

@@ -55,7 +55,7 @@ export interface TaskMountPath {
   readonly path: string
   /** True for one of the owner's `[paths]`; false if the node created the path for the task. */
   readonly isNamedPath: boolean
-  /** Further places at which a container sees the path. */
+  /** Further places at which a container sees the path. A sandbox has them too, unless the path is a named one. */
   readonly mounts?: readonly { readonly target: string; readonly isReadOnly: boolean }[]
 }
 

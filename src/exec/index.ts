@@ -27,6 +27,7 @@ export {
   NO_DEADLINE,
   type OutputReader,
   type ResolvedImage,
+  type TaskMountPath,
   type UnkillableProcess,
 } from './execution.ts'
 export {

@@ -4,6 +4,7 @@ import { CORE_CALLS } from '../node/control/index.ts'
 import { anywhereFeature } from './anywhere/index.ts'
 import { artifactsFeature } from './artifacts/index.ts'
 import { backupFeature } from './backup/index.ts'
+import { commitsFeature } from './commits/index.ts'
 import { dashboardFeature } from './dashboard/index.ts'
 import { doctorFeature } from './doctor/index.ts'
 import type { Feature } from './feature.ts'
@@ -13,6 +14,7 @@ import { forwardFeature } from './forward/index.ts'
 import { guestsFeature } from './guests/index.ts'
 import { keepersFeature } from './keepers/index.ts'
 import { legacyFeature } from './legacy/index.ts'
+import { liveFeature } from './live/index.ts'
 import { mcpFeature } from './mcp/index.ts'
 import { metricsFeature } from './metrics/index.ts'
 import { modelsFeature } from './models/index.ts'
@@ -21,6 +23,7 @@ import { overviewFeature } from './overview/index.ts'
 import { rayFeature } from './ray/index.ts'
 import { reactionsFeature } from './reactions/index.ts'
 import { rolloutFeature } from './rollout/index.ts'
+import { samePathFeature } from './same-path/index.ts'
 import { schedulesFeature } from './schedules/index.ts'
 import { secretsFeature } from './secrets/index.ts'
 import { wakeFeature } from './wake/index.ts'
@@ -29,6 +32,9 @@ import { wakeFeature } from './wake/index.ts'
 export const FEATURES = [
   secretsFeature,
   filesFeature,
+  samePathFeature,
+  commitsFeature,
+  liveFeature,
   artifactsFeature,
   keepersFeature,
   anywhereFeature,

@@ -1,5 +1,6 @@
 /** os: everything that the program asks of the operating system beyond the API of Node.js. `linux/` reads the kernel's files, `macos/` asks programs, and `native/` calls the C library. */
 
+export { listBuildFolders } from './build-folders.ts'
 export {
   availableMemoryBytes,
   countOomKills,

@@ -19,7 +19,7 @@ const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
   'files-missing',
 ])
 
-/** Errors specific to one machine's container engine, images or network. The command has not started. */
+/** Errors specific to one machine's container engine, images, network or mounts. The command has not started. */
 const CONTAINER_PROBLEMS: ReadonlySet<string | undefined> = new Set([
   'container.no_engine',
   'container.engine_failed',
@@ -31,6 +31,7 @@ const CONTAINER_PROBLEMS: ReadonlySet<string | undefined> = new Set([
   'container.cdi_too_new',
   'container.docker_confined',
   'container.no_path',
+  'files.no_same_path',
 ] satisfies ErrorCode[])
 
 export const isContainerProblem = (outcome: Outcome | undefined): boolean =>

@@ -155,6 +155,8 @@ const filesGoing = z.object({
   ...attempt,
   ...filesProgress,
   pull: pullSchema.optional(),
+  /** Additive: the reason for which the transfer has not begun. */
+  waits: z.string().max(LIMITS.idBytesMax).optional(),
 })
 
 /** Flow control: the submitter has forwarded this many output bytes in total. The worker may send one window beyond that. */
@@ -237,6 +239,8 @@ export const executionOutcomeSchema = z.object({
       deleted: count,
       /** `folders`: the number of new empty folders. `stays`: paths that remain in the worker's copy, each with the reason. */
       folders: count.optional(),
+      /** The results have a git bundle. `head`: it moves the branch that was checked out. */
+      commits: z.enum(['refs', 'head']).optional(),
       stays: z
         .array(
           z.object({

@@ -441,9 +441,15 @@ export class SubmittedTask {
     this.attempt.giveInput()
   }
 
-  private onUploadProgress({ files, filesTotal, bytes, bytesTotal, pull }: TaskFilesMessage): void {
+  private onUploadProgress({ files, filesTotal, bytes, bytesTotal, pull, waits }: TaskFilesMessage): void {
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
     if (pull !== undefined) return this.recorder.do({ type: 'pulling', pull })
+    if (
+      (waits === 'copy_in_use' || waits === 'database_in_use') &&
+      this.record.state === 'offered' &&
+      this.record.reason !== waits
+    )
+      this.recorder.enter('offered', { reason: waits })
     this.recorder.do({ type: 'files-going', progress: { files, filesTotal, bytes, bytesTotal } })
   }
 

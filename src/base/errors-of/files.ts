@@ -14,6 +14,12 @@ export const FILE_TRANSFER_ERRORS = {
     2,
     'let `setup = "uv sync"` in populi.project.toml make one there, and run `uv run train.py`',
   ),
+  'files.no_same_path': entry(
+    'the command needs its folder at {path}, but {node} cannot mount it there: {cause}; {hint}, or add `--no-same-path` if the path does not matter',
+    409,
+    4,
+    'the message names what to change',
+  ),
   'files.stays_here': entry(
     '{path} is not uploaded, but the command needs it',
     400,

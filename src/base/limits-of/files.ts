@@ -2,6 +2,20 @@ import { MiB } from '../units.ts'
 
 /** The part of the limits about the files that tasks upload and download. */
 export const FILES_LIMITS = {
+  /** New bytes of a file under `--live` that travel with the logs. A larger change is sent separately, so that it delays none of them. */
+  liveSmallBytesMax: 4 * MiB,
+  /** The longest pause between two polls of the paths of `--live`. It grows from two seconds with the time that a poll takes. */
+  livePauseMsMax: 30_000,
+  /** The time for one transfer of `--live`. After that it begins again. */
+  liveTransferMsMax: 1_800_000,
+  /** How long a keeper's word that a task runs on a worker counts for `--live`. After that, the keeper is asked again. */
+  liveConfirmedMsMax: 30_000,
+  /** Subfolders of one folder that are tested for a cache of CMake or Meson. Further ones count as ordinary folders. */
+  buildFolderProbesMax: 200,
+  /** The time in which git has to pack the new commits of a task. After that, the task has no bundle. */
+  bundleMsMax: 300_000,
+  /** Paths that `populi run --dry-run` lists one by one. Above the limit, it lists the names in the folder itself. */
+  dryRunPathsMax: 200,
   /** Calls to the files process at a time: each task of a submitter may have one. Above the limit, new ones are refused with `limit.exceeded`. */
   filesCallsMax: 512,
   /** The files process ends when it has had nothing to do for this long. It takes 60 MiB, and a new one starts within 100 ms. */

@@ -54,7 +54,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
           id === task ? undefined : otherFolderText(again, cli.io.cwd),
           ...(old ? listDownloadRemarks(old, begunUnixMs) : []),
           sent?.leftOut.length ? formatUploadSummary(sent, inside) : undefined,
-          ...formatUploadWarnings(sent ?? {}, undefined),
+          ...formatUploadWarnings(sent ?? {}),
           old && unfetchedText(old, again, onlyFailed, cli.io.now()),
           old && unreachableFilesText(old),
           again.afterRetries &&

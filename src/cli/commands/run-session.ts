@@ -11,6 +11,7 @@ import { EXIT_FAILED, exitCodeOfSignal, exitCodeOfTask } from '../exit-code.ts'
 import { TransferProgressLine } from '../files-line.ts'
 import type { LocalTerminal } from '../home-terminal.ts'
 import type { TerminationSignal } from '../io.ts'
+import { findMissingInputHint } from '../missing-input-hints.ts'
 import type { ForwardedStdin } from '../passed-input.ts'
 import {
   formatDownloadRemarks,
@@ -39,6 +40,8 @@ const EXIT_UNAVAILABLE = 5
 /** These states usually last milliseconds, so they are printed only when their reason is unusual. */
 const BEFORE_START: ReadonlySet<string> = new Set(['queued', 'placing', 'leasing', 'offered'])
 
+const TAIL_CHARS = 4096
+
 interface SessionOptions {
   readonly quiet: boolean
   readonly input: ForwardedStdin | undefined
@@ -57,6 +60,8 @@ export class RunSession {
   shownBytes = 0
   /** The last signal that interrupted this program. */
   private interruptedBy: TerminationSignal | undefined
+  /** The end of the command's error output, which may name what it has missed. */
+  private errorTail = ''
   private lastWhy: string | undefined
   private readonly filesLine: TransferProgressLine
   private readonly progress: ArrayProgress
@@ -173,11 +178,14 @@ export class RunSession {
     await (event.type === 'result' ? this.progress.end() : this.progress.clear())
     switch (event.type) {
       case 'folder':
-        for (const warning of formatUploadWarnings(event, this.request))
-          await this.tell(warning, 'yellow', true)
+        for (const warning of formatUploadWarnings(event)) await this.tell(warning, 'yellow', true)
         return this.tell(formatUploadSummary(event, this.request?.folder?.inside), 'cyan')
       case 'output':
         this.shownBytes += event.chunk.length
+        if (event.stream === 'stderr' || this.options.terminal)
+          this.errorTail = (this.errorTail + Buffer.from(event.chunk.subarray(-TAIL_CHARS)).toString()).slice(
+            -TAIL_CHARS,
+          )
         return this.cli.pass(event)
       case 'state':
         return this.tellState(event)
@@ -284,7 +292,7 @@ export class RunSession {
     const task = this.result
     if (task === undefined) return
     const ran = task.exitCode !== undefined || task.signal !== undefined
-    const hint = findTaskFailureHint(task)
+    const hint = findTaskFailureHint(task) ?? (task.exitCode ? this.explainFailure() : undefined)
     const { project } = this.cli
     const lines = [
       ...(hint === undefined ? [] : [`hint: ${printable(hint)}`]),
@@ -304,6 +312,10 @@ export class RunSession {
     const advice = task.advice === 'gpu_hidden' ? undefined : formatTaskAdvice(task)
     if (advice !== undefined) await this.tell(advice, 'yellow', true)
     if (!this.options.quiet) await this.tellLeft()
+  }
+
+  private explainFailure(): string | undefined {
+    return this.request && findMissingInputHint(this.cli.io.cwd, this.request, this.errorTail)
   }
 
   /** Tells the user which background processes were killed when the command exited. */

@@ -6,6 +6,7 @@ import { checkNodeSupportsOptions, checkNodeSupportsRequest } from '../older-nod
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
+import { formatUploadList } from '../render/files.ts'
 import { printable } from '../render/text.ts'
 import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import { runWithRemoteTerminal } from '../terminal-session.ts'
@@ -82,7 +83,10 @@ export function addRunCommand(cli: Cli, program: Command): void {
 /** The exit code is 0 if the command would run now, 5 if it would wait, and 4 if it would fail. */
 async function dryRun(cli: Cli, request: RunRequest): Promise<void> {
   const view = await cli.client.plan(request)
-  await cli.answer(view, () => renderExplanation(cli, view))
+  await cli.answer(
+    view,
+    () => renderExplanation(cli, view) + formatUploadList(view.folder, request.folder?.inside),
+  )
   if (cli.project !== undefined && !cli.json) await cli.say(`populi: ${printable(cli.project)}\n`)
   if (view.surface === 'none') cli.exitCode = view.mayWait ? 5 : 4
 }

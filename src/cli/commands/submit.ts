@@ -181,7 +181,7 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
       const aboutInputs = [
         sent && formatUploadSummary(sent, request.folder?.inside),
         sent && formatSnapshotSpaceWarning(sent),
-        ...(sent ? formatUploadWarnings(sent, request) : []),
+        ...(sent ? formatUploadWarnings(sent) : []),
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
       ]
       // A command may have failed already, for the lack of these very inputs.

@@ -91,8 +91,7 @@ export class ProjectReader {
 
   /** Resolves relative paths against the project folder. */
   private placed(key: string, text: string): string {
-    if (key === 'with' || key === 'keep' || key === 'env-file')
-      return resolve(this.root, this.inside(key, text))
+    if (['with', 'keep', 'live', 'env-file'].includes(key)) return resolve(this.root, this.inside(key, text))
     return key === 'cwd' && !text.startsWith('@') ? resolve(this.root, text) : text
   }
 

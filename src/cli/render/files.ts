@@ -2,6 +2,7 @@
 
 import { relative } from 'node:path'
 import {
+  bundleNameOf,
   type Conflict,
   formatSize,
   LIMITS,
@@ -15,7 +16,7 @@ import type {
   DownloadStateView,
   ExcludedPathView,
   FileTransferProgress,
-  RunRequest,
+  PlacementExplanationView,
   TaskView,
 } from '../../node/control/index.ts'
 import { printable } from './text.ts'
@@ -60,6 +61,23 @@ export function formatUploadSummary(
   return `${uploaded}; left out: ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }
 
+/** The lists of `--dry-run`. */
+export function formatUploadList(folder: PlacementExplanationView['folder'], start = ''): string {
+  const uploaded = folder?.uploaded?.map(
+    (one) =>
+      `${printable(one.path)} (${one.path.endsWith('/') ? `${count(one.files)}, ` : ''}${formatSize(one.bytes)})`,
+  )
+  const section = (title: string, lines: readonly string[] = []): string =>
+    lines.length === 0 ? '' : `\n${title}:\n${lines.map((line) => `  ${line}\n`).join('')}`
+  return (
+    section('Uploaded', uploaded) +
+    section(
+      'Not uploaded',
+      folder?.leftOut.map((one) => leftOutText(one, start)),
+    )
+  )
+}
+
 /** Picks the excluded paths to mention. Large ones come first and machine-specific ones last, by how likely the user is to miss them. */
 function mostMissed(leftOut: readonly ExcludedPathView[]): readonly ExcludedPathView[] {
   const weightOf = ({ because, bytes = Number.MAX_VALUE }: ExcludedPathView): number =>
@@ -97,19 +115,11 @@ function leftOutText({ path, bytes, because, by, madeOn }: ExcludedPathView, sta
 }
 
 /** Warnings about ways in which a task's uploaded files may differ from what the user expects. */
-export function formatUploadWarnings(
-  { warnings = [] }: { warnings?: readonly string[] | undefined },
-  request: RunRequest | undefined,
-): string[] {
-  const { path = '', inside = '' } = request?.folder ?? {}
-  const words = [...(request?.argv ?? []), request?.array?.lines?.[0] ?? '']
-  const rest = words.flatMap((word) => word.split(path).slice(1)).find((one) => /^([/\s'";]|$)/.test(one))
-  const absolute = path && rest !== undefined ? path + rest.replace(/[\s'";].*/s, '') : undefined
-  const hint =
-    absolute &&
-    `the command names ${absolute}, but the copy of the folder has another path; write ${quoteForShell([relative(`${path}/${inside}`, absolute) || '.'])} instead`
-  return [warnings, hint ?? []].flat().map((text) => `warning: ${printable(text)}`)
-}
+export const formatUploadWarnings = ({
+  warnings = [],
+}: {
+  warnings?: readonly string[] | undefined
+}): string[] => warnings.map((text) => `warning: ${printable(text)}`)
 
 /** Warns that some files did not fit into the snapshot store, which matters if the task starts later. */
 export function formatSnapshotSpaceWarning({ unsaved }: { unsaved?: Size | undefined }): string | undefined {
@@ -290,6 +300,13 @@ export function formatDownloadRemarks(task: TaskView, listsAll = false): readonl
     return [`${printable(path)} stays on ${node}: ${STAYS[because]}${hint}`]
   })
   remarks.push(...lost, ...(folder?.warnings ?? []).map(printable))
+  if (folder?.commits !== undefined && home?.state === 'home') {
+    const bundle = relative(`/${folder.inside ?? ''}`, `/${bundleNameOf(taskId)}`)
+    const fetch = `git fetch ${bundle} 'refs/*:refs/*'`
+    // The files of the commits were downloaded, so only the index lags behind a branch that has moved.
+    const command = folder.commits === 'head' ? `${fetch} --update-head-ok && git reset -q` : fetch
+    remarks.push(`the command has made commits or refs; \`${command}\` imports them`)
+  }
   if (unfetched !== undefined)
     remarks.push(
       `${unfetched.node} keeps ${formatFileCountAndSize(unfetched)} that the command has made; \`populi files ${taskId} --get\` brings ${unfetched.files === 1 ? 'it' : 'them'}`,

@@ -71,10 +71,22 @@ fi
 # The engine starts such a container again after a power cut, and the node then needs the record to stop it.
 case " $*" in *' --restart'*) sync "$record" "$records" "\${records%/*}" "\${here%/*}" 2>/dev/null ;; esac
 
-n=0
+on_host() {
+  for start in '' -v --volume= "\${1%%source=*}source=" "\${1%%src=*}src="; do
+    case $1 in "$start$POPULI_FOLDER" | "$start$POPULI_FOLDER"[/:,]*) printf %s "$start$POPULI_FOLDER_ON_HOST\${1#"$start$POPULI_FOLDER"}"; return ;; esac
+  done
+  case $1 in .:* | ./*) printf %s "$(on_host "$PWD/")$1" ;; *) printf %s "$1" ;; esac
+}
+
+n=0 last=
 for word do
   shift
   n=$((n + 1))
+  # The engine is outside of the task's mounts, so the source of a volume needs the real path of the copy.
+  if [ -n "\${POPULI_FOLDER_ON_HOST-}" ]; then case $last/$word in
+    -v/* | --volume/* | --mount/* | */-v* | */--volume=* | */--mount=*) word=$(on_host "$word") ;;
+  esac; fi
+  last=$word
   set -- "$@" "$word"
   [ $n -ne $at ] || set -- "$@" "--label=${EXECUTION_CONTAINER_LABEL}=${owner}-$POPULI_EXECUTION_ID" "--label=${VERB_LABEL}=$verb" \\
     --env=POPULI_EXECUTION_ID --env=POPULI_EXECUTION_OWNER

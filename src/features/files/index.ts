@@ -13,5 +13,5 @@ export const filesFeature = defineFeature({
 })
 
 export { areNested, areOverlapping } from './core/index.ts'
-export type { FileTransfers } from './node/index.ts'
+export type { FileTransfers, WorkerCopies } from './node/index.ts'
 export type { KeeperFiles } from './node/keeper-files.ts'

@@ -139,7 +139,7 @@ const NO_FOLDERS: TaskFolderScanner = {
       throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
     return { request, sent: undefined }
   },
-  measure: async (request) => request,
+  measure: async (request) => ({ request }),
 }
 
 interface LocalControlInit {
@@ -463,7 +463,7 @@ export class CoreControlHandlers implements CoreHandlers {
   }
 
   async plan(asked: RunRequest): Promise<PlacementExplanationView> {
-    const request = await this.folders.measure(this.accepted(asked))
+    const { request, sent } = await this.folders.measure(this.accepted(asked))
     const { on, demand = {} } = request
     if (request.secretValues !== undefined) this.secrets.valuesOf(request)
     const about = { taskId: unpredictableTaskIds.newTaskId(), on, demand, work: buildTaskWork(request) }
@@ -475,7 +475,8 @@ export class CoreControlHandlers implements CoreHandlers {
       mayBind: request.mayBind,
       array: request.array && buildBatchTaskFields(request).array,
     }
-    return buildExplanationView(queue.explain(queue.withGpuKind(whole)).plan, undefined, undefined)
+    const view = buildExplanationView(queue.explain(queue.withGpuKind(whole)).plan, undefined, undefined)
+    return sent ? { ...view, folder: sent } : view
   }
 
   async gpus(): Promise<readonly NodeGpusView[]> {

@@ -8,6 +8,7 @@ import type { FacadeDependencies } from '../../http/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { FallbackPolicy, OfferRecord, TaskRecord } from '../../task/index.ts'
 import type { Call } from '../control/call.ts'
+import type { PlacementExplanationView } from '../control/views/explanation-view.ts'
 import type { ProblemBannerView } from '../control/views/node-view.ts'
 import type { RunEvent, RunRequest, TaskView } from '../control/views/task-view.ts'
 import type { MetricFamily } from '../events/metric-family.ts'
@@ -58,6 +59,8 @@ export interface Hooks {
   readonly admit?: (request: RunRequest) => RunRequest
   readonly filter?: PlacementFilter
   readonly prestart?: PrestartHook
+  /** Replaces steps of the worker's handling of uploaded folders, and calls the given ones. Called once, after all features were created. */
+  readonly wrapTaskFiles?: (files: TaskFiles) => Partial<TaskFiles>
 
   /** Answers a call about a task that is not in this node's journal. The first feature to return a promise handles the call. */
   readonly answerForTask?: (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
@@ -114,11 +117,26 @@ export interface TaskLoopback {
 export interface TaskFolderScanner {
   scan(request: RunRequest): Promise<{ request: RunRequest; sent: TaskFolderSummary | undefined }>
   /** Like `scan`, for a dry run. */
-  measure(request: RunRequest): Promise<RunRequest>
+  measure(request: RunRequest): Promise<{ request: RunRequest; sent?: PlacementExplanationView['folder'] }>
 }
 type TaskFolderSummary = Omit<Extract<RunEvent, { type: 'folder' }>, 'type'>
 
+const STEPS = [
+  'bring',
+  'inFolder',
+  'foldersOf',
+  'collect',
+  'leave',
+  'releaseCopy',
+  'copyOf',
+  'resume',
+] as const
+
+const bindSteps = (files: TaskFiles): TaskFiles =>
+  Object.fromEntries(STEPS.map((name) => [name, files[name]?.bind(files)])) as unknown as TaskFiles
+
 export class HookSet {
+  private wrapped: TaskFiles | undefined
   private readonly byName = new Map<string, unknown[]>()
 
   add(hooks: Hooks): void {
@@ -128,6 +146,14 @@ export class HookSet {
 
   all<Name extends keyof Hooks>(name: Name): readonly NonNullable<Hooks[Name]>[] {
     return (this.byName.get(name) ?? []) as NonNullable<Hooks[Name]>[]
+  }
+
+  get taskFiles(): TaskFiles | undefined {
+    const files = this.one('taskFiles')
+    if (this.wrapped !== undefined || files === undefined) return this.wrapped
+    this.wrapped = bindSteps(files)
+    for (const wrap of this.all('wrapTaskFiles')) this.wrapped = { ...this.wrapped, ...wrap(this.wrapped) }
+    return this.wrapped
   }
 
   one<Name extends keyof Hooks>(name: Name): Hooks[Name] | undefined {

@@ -1,7 +1,13 @@
 /** `populi retry`: the request for a new task with the command and options of one that has ended. */
 import { CodedError, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields } from '../../base/index.ts'
 import { collapseToRanges, expandRanges } from '../../base/values/index.ts'
-import { type Command, commandOf, listIncompleteIndices, type TaskRecord } from '../../task/index.ts'
+import {
+  type Command,
+  commandOf,
+  listIncompleteIndices,
+  type TaskRecord,
+  uploadedFolderOf,
+} from '../../task/index.ts'
 import type { RetryRequest, RunRequest, TaskView } from '../control/views/task-view.ts'
 
 /**
@@ -53,6 +59,7 @@ export function buildRetryRequest(
     },
     folder: folder && {
       path: folder.path,
+      origin: uploadedFolderOf(record.work)?.origin,
       also: [],
       alsoIfThere: folder.also,
       keep: folder.keep,

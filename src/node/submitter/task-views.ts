@@ -106,6 +106,7 @@ function folderView(
     ...(unfetched && { unfetched }),
     ...(warnings && { warnings }),
     ...(after && { after }),
+    ...(files?.commits && { commits: files.commits }),
     ...(files?.stays && { stays: files.stays }),
     ...(left && { unfetched: { node: left.node, files: left.files, bytes: left.bytes } }),
   }

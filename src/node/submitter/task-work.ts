@@ -32,6 +32,7 @@ export function buildTaskWork(
     | 'folderBytes'
     | 'copyOf'
     | 'names'
+    | 'demand'
   >,
 ): Work {
   const [program, ...rest] = request.argv
@@ -56,6 +57,7 @@ export function buildTaskWork(
       : {
           files: {
             ...describeUpload(request.folder, request.folderBytes),
+            ...describeOrigin(request),
             ...request.copyOf,
             ...(request.folder.isShared && { shared: request.folder.snapshot ?? request.names?.taskId }),
           },
@@ -107,7 +109,17 @@ function checkBytes(what: string, got: number, max: number): void {
 export const workspaceIdOf = (folder: string): string =>
   createHash('sha256').update(folder).digest('hex').slice(0, 16)
 
-/** Describes the folder for the task envelope. Only the last component of its path is revealed to the worker. */
+/** At a keeper, `path` is that of its own store. */
+function describeOrigin({
+  folder,
+  demand,
+  copyOf,
+}: Pick<RunRequest, 'folder' | 'demand' | 'copyOf'>): Pick<UploadedFolder, 'origin'> {
+  const origin = copyOf === undefined ? folder?.path : folder?.origin
+  return origin === undefined || demand?.resources?.extra?.['no_same_path'] === true ? {} : { origin }
+}
+
+/** Describes the folder for the task envelope. */
 function describeUpload(
   { path, inside, setup, checkpoint }: NonNullable<RunRequest['folder']>,
   bytes: number | undefined,

@@ -24,9 +24,11 @@ export interface TaskOption {
   readonly isList?: true
   /** The command line computes the field from several options, instead of copying the value. */
   readonly isDerived?: true
+  /** The option includes `--files`. With `paths`, its values are paths in the folder, and the field has them relative to it. */
+  readonly includesFiles?: true | 'paths'
   readonly isDroppedByRetry?: true
   /** The minimum version that the local node must run to understand this option. */
-  readonly since?: '0.2' | '0.3' | '0.4'
+  readonly since?: '0.2' | '0.3' | '0.4' | '0.5'
   /** The protocol feature that the leader, or a machine that takes over the task, must support. Without it the field would be dropped. */
   readonly needs?: ProtocolFeature
   /** If set, `since` and `needs` apply only to the values for which this returns true. */

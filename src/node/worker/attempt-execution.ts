@@ -461,7 +461,10 @@ export class AttemptExecution {
     this.prestart(record, owner)
     const devices = this.devicesOf(owner, command.env)
     const given = Object.assign({}, ...this.prepared.map((one) => one.env), devices)
-    const own = [...context.files().foldersOf(owner), ...this.prepared.flatMap(({ folders = [] }) => folders)]
+    const own = [
+      ...context.files().foldersOf(owner),
+      ...this.prepared.flatMap(({ folders = [] }) => folders.map((path) => ({ path }))),
+    ]
     const named = (owner.resources?.paths ?? []).map((name) => ({
       path: present(context.config.paths[name], 'a named path'),
       isNamedPath: true,
@@ -469,7 +472,7 @@ export class AttemptExecution {
     }))
     return {
       ...buildCommandSpec(record, command, leases?.deadline, given, input),
-      folders: [...own.map((path) => ({ path, isNamedPath: false })), ...named],
+      folders: [...own.map((one) => ({ ...one, isNamedPath: false })), ...named],
       container: buildContainerSpec(
         record,
         around,

@@ -26,6 +26,7 @@ const PERMANENT_FOLDER_ERRORS: ReadonlySet<string> = new Set([
   'files.changed',
   'files.damaged',
   'files.forgotten',
+  'files.no_same_path',
   'files.same_name',
   'files.unreadable',
 ])

@@ -19,6 +19,7 @@ import type {
   OutputReader,
   ResolvedImage,
   SurvivingCommandControl,
+  TaskMountPath,
 } from '../../exec/index.ts'
 import type { AdminState } from '../../membership/index.ts'
 import type {
@@ -116,13 +117,13 @@ export interface TaskFiles {
   /** Syncs the worker's copy with the submitter's folder. @returns warnings for the user about remaining differences. @throws CodedError */
   bring(
     record: OfferRecord,
-    report: (progress: FilesProgress) => void,
+    report: (progress: FilesProgress & { readonly waits?: Reason }) => void,
     signal: AbortSignal,
   ): Promise<readonly string[]>
   /** Adapts the command to run in the copy of its folder, if it has one. @param around the enclosing task, whose folder it shares. */
   inFolder(record: OfferRecord, around: OfferRecord | undefined, command: Command): Command
   /** The paths that the command must be able to write: its copy of the folder, and its setup state file. */
-  foldersOf(record: OfferRecord): readonly string[]
+  foldersOf(record: OfferRecord): readonly Pick<TaskMountPath, 'path' | 'mounts'>[]
   /**
    * Keeps the files that the command created or changed until the submitter has them. Called after all its processes have ended.
    * @param signal stops retries, because the task may run elsewhere.

@@ -1,6 +1,7 @@
 /** The files that processes have open. */
 
-import { constants, readFileSync, readlinkSync, realpathSync } from 'node:fs'
+import { constants, lstatSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs'
+import { tryOrUndefined } from '../../base/index.ts'
 import { listKernelFolder } from './kernel-files.ts'
 
 /** The mask for the access mode in `open` flags. A mode of 0 means read-only. */
@@ -13,10 +14,12 @@ export type WriteModeByPath = ReadonlyMap<string, 'writes' | 'appends'>
 export function filesOpenForWriting(folder: string): WriteModeByPath {
   const real = realpathSync(folder)
   const open = new Map<string, 'writes' | 'appends'>()
-  for (const pid of listKernelFolder('/proc').filter((name) => /^\d+$/.test(name)))
+  for (const pid of listKernelFolder('/proc').filter((name) => /^\d+$/.test(name))) {
+    const hasOwnMounts = readMountNamespace(pid) !== readMountNamespace('self')
     for (const fd of listKernelFolder(`/proc/${pid}/fd`))
       try {
-        const file = readlinkSync(`/proc/${pid}/fd/${fd}`)
+        const link = `/proc/${pid}/fd/${fd}`
+        const file = (hasOwnMounts && findInFolder(link, real)) || readlinkSync(link)
         if (!file.startsWith(`${real}/`)) continue
         const [, digits = '0'] =
           /flags:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8')) ?? []
@@ -26,7 +29,24 @@ export function filesOpenForWriting(folder: string): WriteModeByPath {
       } catch {
         // The file was closed during the scan.
       }
+  }
   return open
+}
+
+const readMountNamespace = (pid: string): string | undefined =>
+  tryOrUndefined(() => readlinkSync(`/proc/${pid}/ns/mnt`))
+
+/** A process with mounts of its own may know the folder by another path. Some end of that path then names the same file here. */
+function findInFolder(link: string, folder: string): string | undefined {
+  const names = readlinkSync(link).split('/').slice(1)
+  const open = names.length > 0 ? statSync(link) : undefined
+  if (open?.isFile() !== true) return undefined
+  return names
+    .map((_, at) => [folder, ...names.slice(at)].join('/'))
+    .find((path) => {
+      const here = tryOrUndefined(() => lstatSync(path, { throwIfNoEntry: false }))
+      return here?.ino === open.ino && here.dev === open.dev
+    })
 }
 
 /** Whether an open file is inside the folder. Checking its path instead would race with a program that swaps a folder for a symlink. */

@@ -27,6 +27,8 @@ export interface WantedFile {
   readonly present: FileEntry | undefined
   /** The path of the `present` file, if it is not the destination path. That file is read for reusable content and never modified. */
   readonly basis?: string
+  /** The bytes of `present` after its last whole block, if they are compared too. Senders before version 0.5 cannot do that. */
+  readonly tail?: number
 }
 
 /** Compares the entries found in a folder with the wanted ones. @param placed looks up a file that an earlier transfer wrote. */

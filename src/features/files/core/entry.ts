@@ -148,3 +148,9 @@ export function listHardLinks(entries: readonly Entry[]): string[] {
 }
 
 export const pathsOf = (entries: readonly Entry[]): string[] => entries.map(({ path }) => path)
+
+/** Adds the folders above some files, and sorts all. */
+export function withAncestors(files: readonly Entry[]): Entry[] {
+  const folders = Array.from(ancestorFoldersOf(pathsOf(files)), (path) => ({ kind: 'folder', path }) as const)
+  return inWalkOrder([...folders, ...files])
+}

@@ -46,6 +46,7 @@ export {
   pickSmallestWithinBudget,
   stampsFromNumbers,
   stampsToNumbers,
+  withAncestors,
 } from './entry.ts'
 export {
   findDatabaseOfJournal,

@@ -50,6 +50,10 @@ export interface HomePolicy {
   readonly isMirrored: boolean
   /** The local file is at least as long as the base. */
   readonly mayHaveGrown: boolean
+  /** A program may follow the local file, so it should grow in place. */
+  readonly mayAppend: boolean
+  /** The final result follows, and reports whatever cannot have its name. */
+  readonly isLive: boolean
   /** The local file is read-only, and was writable for the command. */
   readonly isProtected: boolean
   /** The result is a folder with nothing new in it. */
@@ -87,11 +91,12 @@ export type Notice = Outcome | 'collision' | 'hiddenEdit'
 export interface Decision {
   /**
    * - `take`: the result takes the name, or the local version is deleted. `displace`: the same, and the local version gets another name.
+   * - `append`: the local version is the beginning of the result, and gets its rest.
    * - `merge`: the result gets the lines of both. `equal`: the local version stands in for it.
    * - `beside`: the result gets another name. `defer`: the same, until the local file is closed.
    * - `skip`: the local version stays, and the result is not written.
    */
-  readonly action: 'take' | 'displace' | 'merge' | 'equal' | 'beside' | 'defer' | 'skip'
+  readonly action: 'take' | 'append' | 'displace' | 'merge' | 'equal' | 'beside' | 'defer' | 'skip'
   readonly notices: readonly Notice[]
   readonly because?: 'steers' | 'unseen' | 'kind' | 'protected' | 'open' | undefined
 }
@@ -99,8 +104,17 @@ export interface Decision {
 export function reconcile(versions: Versions, policy: HomePolicy | InputPolicy): Decision {
   if (policy.target === 'input') return reconcileInput(versions, policy)
   if (policy.isForbidden) return decide('skip', versions.result && 'refused')
-  if (versions.result === undefined) return reconcileDeletion(versions, policy)
-  return versions.result === 'folder' ? reconcileFolder(versions, policy) : reconcileFile(versions, policy)
+  const ofKind = {
+    folder: reconcileFolder,
+    file: reconcileFile,
+    link: reconcileFile,
+    none: reconcileDeletion,
+  }
+  const decision = ofKind[versions.result ?? 'none'](versions, policy)
+  if (policy.isLive && decision.action !== 'take' && decision.action !== 'equal') return decide('skip')
+  const mayAppend =
+    policy.mayAppend && decision.action === 'take' && versions.result === 'file' && versions.local === 'file'
+  return mayAppend && versions.relation() === 'beginning_of_result' ? decide('append') : decision
 }
 
 const decide = (action: Decision['action'], ...notices: (Notice | false | undefined)[]): Decision => ({

@@ -21,6 +21,7 @@ import {
   findInterruptedFiles,
   isFinal,
   mergeDownloadStates,
+  type OfferRecord,
   uploadedFolderOf,
 } from '../../../task/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
@@ -39,6 +40,7 @@ import { KeptFilesManager } from './kept-files-manager.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
 import { FILES_STREAM } from './messages.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
+import { resultsIdOf } from './results-id.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
 import { type NodeFreeSpaceLookup, SubmitterFiles } from './submitter-files.ts'
@@ -54,12 +56,19 @@ import { WorkerFiles } from './worker-files.ts'
 
 /** Lets other features transfer single files. The calling feature is responsible for access control. */
 export interface FileTransfers {
-  readonly client: Pick<FilesClient, 'serve' | 'stopServing' | 'relay' | 'endRelay'>
+  readonly client: Pick<FilesClient, 'call' | 'serve' | 'stopServing' | 'relay' | 'endRelay'>
+  readonly resultsIdOf: (record: OfferRecord) => string
   readonly sourceAt: (peer: PeerId, served: ServedTreeAccess) => Promise<TransferSource>
   readonly isLostLink: typeof isTransientTransferError
 }
 
-type FilesService = { readonly keeperFiles: KeeperFiles; readonly transfers: FileTransfers }
+export type WorkerCopies = Pick<WorkerFiles, 'describe' | 'claim'>
+
+type FilesService = {
+  readonly keeperFiles: KeeperFiles
+  readonly transfers: FileTransfers
+  readonly workerCopies: WorkerCopies
+}
 
 export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesService> {
   const { dataDir, registry, node } = host
@@ -186,8 +195,10 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     folders: home,
     service: {
       keeperFiles,
+      workerCopies: taskFiles,
       transfers: {
         client,
+        resultsIdOf: (record) => resultsIdOf(record, record),
         sourceAt: (...at) => resolveTransferSource(parts, ...at),
         isLostLink: isTransientTransferError,
       },

@@ -69,6 +69,10 @@ export class SharedCopies {
     this.members.set(executionIdOf(record), { array, execution, copy, hasStarted: true })
   }
 
+  hasMembers({ submitter, work }: OfferRecord): boolean {
+    return this.of(`${submitter} ${work && uploadedFolderOf(work)?.shared}`).length > 0
+  }
+
   started(record: OfferRecord): void {
     const member = this.members.get(executionIdOf(record))
     if (member === undefined) return

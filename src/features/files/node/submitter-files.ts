@@ -168,7 +168,7 @@ export class SubmitterFiles implements ResultDownloadService {
         ...(seen.warnings ?? []),
         ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
       ]
-      const { files, bytes, unsaved } = seen
+      const { files, bytes, unsaved, uploaded } = seen
       const folderSeen = { git: seen.git, after: seen.after }
       return {
         request: {
@@ -184,6 +184,7 @@ export class SubmitterFiles implements ResultDownloadService {
           leftOut,
           ...(warnings.length > 0 && { warnings }),
           ...(unsaved && { unsaved }),
+          ...(uploaded && { uploaded }),
         },
       }
     } catch (thrown) {
@@ -208,10 +209,10 @@ export class SubmitterFiles implements ResultDownloadService {
   }
 
   /** Like `scan`, for a dry run: nothing is stored. @throws as `scan`. */
-  async measure(asked: RunRequest): Promise<RunRequest> {
-    const { request } = await this.scan(asked, true)
-    if (request.names !== undefined) await this.init.client.call('forget', { task: request.names.taskId })
-    return request
+  async measure(asked: RunRequest): ReturnType<SubmitterFiles['scan']> {
+    const scanned = await this.scan(asked, true)
+    if (scanned.request.names) await this.init.client.call('forget', { task: scanned.request.names.taskId })
+    return scanned
   }
 
   /**

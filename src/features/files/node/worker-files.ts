@@ -70,7 +70,10 @@ interface Watched {
 export class WorkerFiles implements TaskFiles {
   private readonly init: WorkerFilesInit
   /** The folder copy of each running execution. */
-  private readonly folders = new Map<ExecutionId, Pick<SyncedWorkspace, 'folder' | 'git'>>()
+  private readonly folders = new Map<
+    ExecutionId,
+    Pick<SyncedWorkspace, 'folder' | 'git' | 'keep' | 'copies'>
+  >()
   /** Maps results ids to workspace ids, for executions that have a folder copy or are receiving one. */
   private readonly taking = new Map<string, string>()
   /** The checkpoint folder of each running execution, keyed by results id. */
@@ -107,11 +110,11 @@ export class WorkerFiles implements TaskFiles {
       : inside
   }
 
-  foldersOf(record: OfferRecord): readonly string[] {
+  foldersOf(record: OfferRecord): { path: string }[] {
     const root = this.folders.get(executionIdOf(record))?.folder
     if (root === undefined) return []
     const hasSetup = record.work !== undefined && uploadedFolderOf(record.work)?.setup !== undefined
-    return hasSetup ? [root, ensureSetupFile(root)] : [root]
+    return (hasSetup ? [root, ensureSetupFile(root)] : [root]).map((path) => ({ path }))
   }
 
   async bring(record: OfferRecord, report: ReportProgress, signal: AbortSignal): Promise<readonly string[]> {
@@ -315,6 +318,20 @@ export class WorkerFiles implements TaskFiles {
     this.reserve(record)
     this.shared.resume(record, { ...copy, files: 0, bytes: 0 })
     this.runIn(record, copy)
+  }
+
+  /** The copy of a task that has one, all copies of the same folder, and the paths that stay on this machine. */
+  describe(
+    record: OfferRecord,
+  ): { copy: string; copies: readonly string[]; keep: readonly string[] } | undefined {
+    const { folder: copy, copies, keep = [] } = this.folders.get(executionIdOf(record)) ?? {}
+    return copy === undefined ? undefined : { copy, copies: copies ?? [copy], keep }
+  }
+
+  /** Reserves one copy for the task's next `bring`. @returns false while a task has it whose copy this one does not share. */
+  async claim(record: OfferRecord, copy: string): Promise<boolean> {
+    const request = { workspace: this.reserve(record), execution: resultsIdOf(record, record), copy }
+    return this.shared.hasMembers(record) || (await this.init.client.call('claim', request))
   }
 
   /** Protects the task's workspace from eviction. @returns its id. */

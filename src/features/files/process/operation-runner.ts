@@ -23,6 +23,7 @@ import {
   type ServedTreeAccess,
 } from './operations.ts'
 import { Downloads } from './placing/downloads.ts'
+import { downloadLiveFiles } from './placing/live-files.ts'
 import { copyStoredResults } from './placing/stored-results.ts'
 import { Checkpoints, listSettledCheckpoints } from './store/checkpoints.ts'
 import { nextPendingResultTree, receiveSnapshot } from './store/keeper-store.ts'
@@ -68,11 +69,12 @@ export class FilesOperationRunner {
     scan: (request) => this.scan(request),
     edits: (request) => new Snapshots(this.store).edits(request),
     reenter: (request) => this.copies.reenter(request),
+    claim: (request) => this.copies.workspaces.claim(request),
     join: (request) => this.copies.join(request),
     receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),
     bringPending: (request, running) => this.downloads.bringPending(request, running),
     readReceipt: (request) => readReceipt(this.store.log, request),
-    serve: (tree) => this.offer(tree),
+    serve: (tree) => this.offer(tree as FileTreeDescriptor),
     stopServing: ({ id }) => this.stopServing(id),
     fill: (request, running) => this.copies.fill(request, running),
     updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
@@ -83,6 +85,11 @@ export class FilesOperationRunner {
     collect: (request) => this.copies.collect(request),
     locate: (request) => this.copies.locate(request),
     bringHome: (request, running) => this.downloads.bring(request, running),
+    listMade: (request) =>
+      this.copies
+        .listMade(request)
+        .map((one) => ({ path: one.path, size: 'size' in one ? one.size : 0, mtimeMs: one.mtimeMs ?? 0 })),
+    bringLive: (request, running) => downloadLiveFiles(this.downloads, request, running),
     restoreRecent: (request) => this.copies.restoreRecent(request),
     placeCheckpoints: (request) => this.downloads.placeCheckpoints(request),
     copyResults: (request) => copyStoredResults(this.store, request),
@@ -212,6 +219,8 @@ export class FilesOperationRunner {
         return this.copies.heldTree(tree.execution)
       case 'made':
         return this.copies.madeTree(tree.execution)
+      case 'live':
+        return this.copies.liveTree(tree)
       case 'complete':
         return this.copies.checkpointTree(tree.execution, tree.below)
       case 'checkpoints':

@@ -11,6 +11,8 @@ const clockSpans = z.array(clockSpanSchema).optional()
 
 const ofTask = { task: z.string(), partOf: z.string().optional() }
 
+const liveScope = { execution: z.string(), below: z.array(z.string()) }
+
 /** Identifies a file tree that the files process can serve. */
 const treeSchema = z.discriminatedUnion('kind', [
   /** A task's input folder. With `isForKeeper`, only the snapshot, without other commands' results on top. */
@@ -27,6 +29,13 @@ const treeSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('held'), execution: z.string() }),
   /** The files that a running execution has created or changed so far. */
   z.strictObject({ kind: z.literal('made'), execution: z.string() }),
+  /** `only` some of those at or below the paths `below`. The receiver has earlier versions of the `deleted` ones. */
+  z.strictObject({
+    kind: z.literal('live'),
+    ...liveScope,
+    only: z.array(z.string()),
+    deleted: z.array(z.string()),
+  }),
   /** The complete checkpoint files in the subfolder `below` of a running or finished execution. */
   z.strictObject({ kind: z.literal('complete'), execution: z.string(), below: z.string() }),
   /** The checkpoints that this node has downloaded for a task that it submitted. */
@@ -120,6 +129,8 @@ const homeRequest = {
 /** The answer does not wait for the disk, because nothing is acknowledged yet. */
 const syncsLater = z.boolean().optional()
 
+/** All copies of a folder, and the paths that stay in them. */
+const neighbours = { copies: paths.optional(), keep: paths.optional() }
 const idRanges = z.array(z.tuple([z.number(), z.number()]))
 const size = { files: count, bytes: count }
 
@@ -181,6 +192,8 @@ export const FILES_PROCESS_OPERATIONS = {
       git: gitStateSchema.optional(),
       /** The count and size of the files whose content was not saved in the snapshot. */
       unsaved: z.strictObject(size).optional(),
+      /** For a dry run: the files, or the names in the folder itself if there are many. */
+      uploaded: z.array(z.strictObject({ path: z.string(), ...size })).optional(),
       hasStart: z.boolean().optional(),
       hasCheckpoints: z.boolean().optional(),
       warnings: paths.optional(),
@@ -216,6 +229,7 @@ export const FILES_PROCESS_OPERATIONS = {
       folder: z.string(),
       ...size,
       git: gitStateSchema.optional(),
+      ...neighbours,
       /** Warnings for the user about how the worker's copy differs from the submitted folder. */
       notices: paths.optional(),
     }),
@@ -223,7 +237,12 @@ export const FILES_PROCESS_OPERATIONS = {
   /** The copy that an earlier attempt of a task with `--restart always` has filled, if there is one. */
   reenter: {
     request: z.strictObject({ execution: z.string() }),
-    result: z.strictObject({ folder: z.string(), git: gitStateSchema.optional() }).nullable(),
+    result: z.strictObject({ folder: z.string(), git: gitStateSchema.optional(), ...neighbours }).nullable(),
+  },
+  /** Reserves a copy for the next `fill` of an execution, unless another one has it. */
+  claim: {
+    request: z.strictObject({ workspace: z.string(), execution: z.string(), copy: z.string() }),
+    result: z.boolean(),
   },
   /** Lets `execution` share the folder copy of the execution `beside`. */
   join: { request: z.strictObject({ execution: z.string(), beside: z.string() }), result: z.null() },
@@ -334,6 +353,16 @@ export const FILES_PROCESS_OPERATIONS = {
       deletes: z.boolean(),
     }),
     result: receiptSchema,
+  },
+  /** The files and links that a running execution has created or changed at or below some paths. */
+  listMade: {
+    request: z.strictObject(liveScope),
+    result: z.array(z.strictObject({ path: z.string(), size: count, mtimeMs: z.number() })),
+  },
+  /** Downloads a tree of the kind `live`. Calls of one task may overlap if their `lane` differs. */
+  bringLive: {
+    request: z.strictObject({ ...homeRequest, from: sourceSchema, below: paths, lane: z.string() }),
+    result: z.null(),
   },
   /** Copies a task's stored checkpoints into the subfolder `below` of the user's folder. */
   placeCheckpoints: {

@@ -4,7 +4,7 @@ import { execFile, spawnSync } from 'node:child_process'
 import { accessSync, constants, existsSync } from 'node:fs'
 import { delimiter, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { CodedError, LIMITS, type Reason } from '../../../base/index.ts'
+import { BUBBLEWRAP_HINTS, CodedError, LIMITS, type Reason } from '../../../base/index.ts'
 import type { ExecutionSpec } from '../../../exec/index.ts'
 import { findNvidiaDeviceNodes } from '../../../os/index.ts'
 import { isAtOrBelow, type SandboxBindMount } from '../core/mounts.ts'
@@ -51,12 +51,10 @@ const AS_ROOT: SandboxBlocker = {
 const MISSING: SandboxBlocker = {
   reason: 'sandbox_missing',
   cause: 'bubblewrap is not installed',
-  hint: 'install it, such as with `sudo apt install bubblewrap`',
+  hint: BUBBLEWRAP_HINTS.install,
 }
 
 const TUN_DEVICE = '/dev/net/tun'
-
-const APPARMOR_COMMAND = `echo 'abi <abi/4.0>, profile bwrap /usr/bin/bwrap flags=(unconfined) { userns, }' | sudo tee /etc/apparmor.d/bwrap && sudo apparmor_parser -r /etc/apparmor.d/bwrap`
 
 export interface SandboxRestrictions extends Pick<SandboxLaunchPlan, 'network'> {
   readonly hidesPrivateFiles?: boolean
@@ -124,11 +122,10 @@ export class Sandbox {
       (command.folders ?? []).flatMap(({ path, isNamedPath }) => (isNamedPath === isNamed ? path : []))
     const nodes = findNvidiaDeviceNodes(gpus)
     const homes: readonly SandboxBindMount[] = home === undefined ? [] : [{ real: home, path: GUEST_HOME }]
-    const view = {
-      ...buildHostMounts(this.dataDir, pathsOf(true)),
-      writable: [...homes, ...resolveBindMounts(pathsOf(false))],
-      devices: deviceFiles,
-    }
+    const shown = buildHostMounts(this.dataDir, pathsOf(true))
+    const own = [...homes, ...resolveBindMounts(pathsOf(false))]
+    const aliases = listAliases(command, [...shown.readOnly, ...own])
+    const view = { ...shown, writable: [...own, ...aliases], devices: deviceFiles }
     const cwd = resolve(GUEST_HOME, command.cwd ?? '.')
     const isShown = [...view.readOnly, ...view.writable].some(({ path }) => isAtOrBelow(cwd, path))
     if (!isShown && !['/', '/tmp'].includes(cwd)) throw new CodedError('guest.folder_hidden', { path: cwd })
@@ -187,6 +184,19 @@ export class Sandbox {
   }
 }
 
+/** The further paths of the task's own folders. One inside another mount could lead through a link of the guest. @throws CodedError */
+function listAliases({ folders = [] }: Command, mounts: readonly SandboxBindMount[]): SandboxBindMount[] {
+  return folders
+    .filter(({ isNamedPath }) => !isNamedPath)
+    .flatMap(({ path, mounts: targets = [] }) =>
+      targets.flatMap(({ target }) => {
+        if (mounts.some((one) => isAtOrBelow(target, one.path) || isAtOrBelow(one.path, target)))
+          throw new CodedError('guest.folder_hidden', { path: target })
+        return resolveBindMounts([path]).map(({ real }) => ({ real, path: target }))
+      }),
+    )
+}
+
 function refusal(said: string): SandboxBlocker {
   const [line = ''] = said.replace(/^populi: [^:]*: /, '').split('\n')
   const hint = line.includes("desktop's socket")
@@ -195,7 +205,7 @@ function refusal(said: string): SandboxBlocker {
       ? 'install GNU coreutils 8.31 or newer'
       : /child failed|slirp4netns|nsenter/.test(said)
         ? "repair slirp4netns, or let the guest use this machine's network with `populi guests share NODE --host-network`"
-        : `allow user namespaces for bubblewrap, which a container usually forbids; on Ubuntu 24.04, type \`${APPARMOR_COMMAND}\``
+        : BUBBLEWRAP_HINTS.allow
   return {
     reason: 'sandbox_refused',
     cause: `a trial of the sandbox has failed (${line.slice(0, LIMITS.sandboxErrorCharsMax)})`,

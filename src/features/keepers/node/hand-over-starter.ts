@@ -464,7 +464,13 @@ export class HandOverStarter {
       ...names,
       request: {
         ...request,
-        folder: folder && { ...folder, path: basename(folder.path) || 'root', also: [], alsoIfThere: also },
+        folder: folder && {
+          ...folder,
+          path: basename(folder.path) || 'root',
+          origin: folder.path,
+          also: [],
+          alsoIfThere: also,
+        },
       },
       files: folder && {
         workspace: workspaceIdOf(folder.path),

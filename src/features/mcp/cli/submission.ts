@@ -93,7 +93,7 @@ export async function submitAgentTask(
       }))
   const { sent } = task.folder ?? {}
   if (sent !== undefined)
-    notes.push(formatUploadSummary(sent, request.folder?.inside), ...formatUploadWarnings(sent, request))
+    notes.push(formatUploadSummary(sent, request.folder?.inside), ...formatUploadWarnings(sent))
   return { id: task.taskId, notes: notes.map((notice) => formatForAgent(call.cli, notice)) }
 }
 

@@ -1,6 +1,7 @@
 /** The result of `populi explain` and `populi run --dry-run`: a task's status, and the current placement verdict for each node. */
 import { z } from 'zod'
 import { absent, list, nodeIdField, number, optional, text } from './fields.ts'
+import { leftOutSchema } from './task-view.ts'
 
 const verdictSchema = z.lazy(() =>
   z.object({
@@ -19,6 +20,13 @@ export type NodeVerdictView = z.infer<typeof verdictSchema>
 export const placementExplanationSchema = z.object({
   /** The task's status and its cause, in one sentence. Absent when no task was submitted. */
   now: absent(text),
+  /** For a dry run with a folder: what would be uploaded, and what would not. A path that ends with a slash stands for its files. */
+  folder: optional(
+    z.object({
+      uploaded: optional(list(z.object({ path: text, files: number, bytes: number }))),
+      leftOut: list(leftOutSchema),
+    }),
+  ),
   /** The number of tasks ahead in the queue. Absent if the task is not queued. */
   ahead: absent(number),
   /** The kind of connection to the node that would get the task now, or `none` if no node would. */

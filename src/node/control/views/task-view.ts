@@ -37,7 +37,7 @@ const filesCount = { files: count, bytes: count }
 export type DownloadStateView = DownloadState
 
 /** A file or subfolder that is excluded from the upload. */
-const leftOutSchema = z.object({
+export const leftOutSchema = z.object({
   path: text,
   bytes: optional(count),
   because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
@@ -193,6 +193,8 @@ export const taskSchema = z.object({
       warnings: optional(list(text)),
       /** Id ranges (first, last) of the tasks whose results this task receives through `--after`. */
       after: optional(list(z.tuple([number, number]).readonly())),
+      /** The results have the file `commits-ID.bundle`. `head`: it moves the branch that was checked out. */
+      commits: optional(text),
       /** Files that the command wrote but that are not downloaded. `because` is `machine`, `kept`, `leads_out`, `too_deep` or `outside`; `hard_link` and `mode` say that only this property is not. */
       stays: optional(list(z.object({ path: text, because: text }))),
     }),
@@ -402,6 +404,8 @@ export const runRequestSchema = z.object({
   folder: optional(
     z.object({
       path: withoutNul.min(1),
+      /** In a hand-over: the path on the machine where the task was submitted. */
+      origin: optional(withoutNul.min(1)),
       /** Paths in the folder that are uploaded even if a `.gitignore` excludes them. */
       also: z.array(withoutNul).readonly(),
       /** Further paths to upload despite `.gitignore`. Unlike those in `also`, they need not exist. */

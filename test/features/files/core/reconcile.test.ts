@@ -65,6 +65,8 @@ function applyAtHome(
     isForbidden: false,
     isOnlyTouched: false,
     mayCountTwice: false,
+    mayAppend: one.writer === 'own',
+    isLive: false,
     mayHaveGrown: base !== undefined && (local ?? '').length >= base.length,
     use: () => one.use,
     steers: () => one.isConfig && local !== result,
@@ -76,7 +78,7 @@ function applyAtHome(
   if (action === 'merge') return applyAtHome({ ...one, result: merged }, true)
   const isBeside = action === 'beside' || action === 'defer'
   const other = action === 'displace' ? local : isBeside ? result : undefined
-  const isTaken = action === 'take' || action === 'displace'
+  const isTaken = action === 'take' || action === 'append' || action === 'displace'
   return {
     local: isTaken ? result : local,
     others: other === undefined ? [] : [other],

@@ -89,7 +89,7 @@ it('names what a command needs and what stays here, as a shell reads it', async 
 })
 
 it('forgets the folder of a command that is not run', async () => {
-  expect((await home.measure({ ...REQUEST, on: undefined })).folderBytes).toBe(SENT.bytes)
+  expect((await home.measure({ ...REQUEST, on: undefined })).request.folderBytes).toBe(SENT.bytes)
   expect(forgotten).toBe(1)
 })
 

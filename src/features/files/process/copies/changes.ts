@@ -76,7 +76,7 @@ interface Changes {
 }
 
 interface Scope {
-  /** Limits the scan to this subfolder. */
+  /** Limits the scan to this subfolder or file. */
   readonly below?: string
   /** The command's processes have all exited, so the scan may safely fix permissions and invalid file names. */
   readonly hasEnded?: boolean
@@ -91,6 +91,7 @@ export function findCopyChanges(
   if (below === undefined) scan.enter('', 'all')
   else if (staysInsideFolder(folder, below) && statIfExists(`${folder}/${below}`)?.isDirectory() === true)
     scan.enter(below, 'all')
+  else if (staysInsideFolder(folder, below)) scan.takeLeaf(below, 'all')
   const isMeant = (path: string): boolean =>
     (below === undefined || path.startsWith(`${below}/`)) && !path.split('/').some(isRepositoryName)
   const gone = [...before.placed.keys()].filter((path) => !scan.unchanged.has(path) && isMeant(path))
@@ -181,7 +182,7 @@ class Scan {
     return ctimeMs !== mtimeMs || !found.some(({ name }) => isNewCache(name))
   }
 
-  private takeLeaf(path: string, takes: Takes): void {
+  takeLeaf(path: string, takes: Takes): void {
     const location = `${this.folder}/${path}`
     const [before, now] = [this.before.placed.get(path), statIfExists(location)]
     if (now === undefined) return

@@ -11,11 +11,13 @@ import {
   type Entry,
   filterEntries,
   haveSameStamps,
+  indexByPath,
   isAtOrBelow,
   isFile,
   isOfAllAttempts,
   STATE_FOLDER_NAME,
   setupFileOf,
+  withAncestors,
   withUploadedMode,
 } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
@@ -34,6 +36,7 @@ import {
 import type {
   CollectedResults,
   FilesOpRequest,
+  FileTreeDescriptor,
   PathLeftOnWorker,
   SyncedWorkspace,
   WorkspaceSyncRequest,
@@ -67,7 +70,7 @@ import { type Workspace, Workspaces } from './workspaces.ts'
 
 export class WorkerCopies {
   private readonly root: string
-  private readonly workspaces: Workspaces
+  readonly workspaces: Workspaces
   private readonly held: HeldResults
   private ignoresModes: boolean | undefined
   private readonly kept: TaskFileStorage
@@ -123,7 +126,8 @@ export class WorkerCopies {
       else await record.barrier.sync()
       const lost =
         'the files of the attempt before could not be put back, so this one has only its checkpoints'
-      return resumes && !isResumed ? { ...filled, notices: [...(filled.notices ?? []), lost] } : filled
+      const notices = resumes && !isResumed ? { notices: [...(filled.notices ?? []), lost] } : {}
+      return { ...filled, ...notices, ...this.listNeighbours(workspace) }
     } catch (thrown) {
       // Release the workspace but leave the files received so far, for the next execution to reuse.
       this.dropRecord(workspace.place)
@@ -144,7 +148,11 @@ export class WorkerCopies {
       return null
     this.discardLatestSetup(workspace)
     const saved = tryOrUndefined(() => JSON.parse(readNonEmptyText(workspace.stateFile('filled')) ?? ''))
-    return { ...saved, folder: workspace.folder }
+    return { ...saved, folder: workspace.folder, ...this.listNeighbours(workspace) }
+  }
+
+  private listNeighbours(workspace: Workspace): Pick<SyncedWorkspace, 'copies' | 'keep'> {
+    return { copies: this.workspaces.listCopies(workspace), keep: [...readKeptPaths(workspace).keep] }
   }
 
   /** Undoes an interrupted setup, and spares the files that earlier attempts have made in the same copy. */
@@ -268,6 +276,25 @@ export class WorkerCopies {
     const entries = this.withKnownModes(workspace, findCopyChanges(workspace.folder, before, {}).entries)
     const { folder } = workspace
     return new ServedTree({ folder, within: folder, entries, about, tolerates: 'changes' })
+  }
+
+  listMade({ execution, below: paths }: FilesOpRequest<'listMade'>): Exclude<Entry, { kind: 'folder' }>[] {
+    const workspace = this.workspaceOf(execution)
+    const { before } = this.stateOf(workspace)
+    const made = paths.flatMap((below) => findCopyChanges(workspace.folder, before, { below }).entries)
+    return [...indexByPath(this.withKnownModes(workspace, made)).values()].filter(
+      (one) => one.kind !== 'folder',
+    )
+  }
+
+  /** `seen` has the uploaded versions, because a submitter forgets its snapshot when a keeper has it. */
+  liveTree({ only, deleted, ...scope }: Extract<FileTreeDescriptor, { kind: 'live' }>): ServedTree {
+    const workspace = this.workspaceOf(scope.execution)
+    const [{ folder }, record, chosen] = [workspace, this.recordOf(workspace), new Set(only)]
+    const entries = withAncestors(this.listMade(scope).filter(({ path }) => chosen.has(path)))
+    const about = { basis: record.hash, seen: entries.flatMap(({ path }) => record.entryAt(path) ?? []) }
+    const gone = deleted.filter((path) => record.entryAt(path) === undefined)
+    return new ServedTree({ folder, within: folder, entries, deleted: gone, about, tolerates: 'changes' })
   }
 
   /** Returns an execution's complete checkpoints in the subfolder `below`. @throws CodedError `files.forgotten` */

@@ -11,6 +11,7 @@ import {
   requireFolderName,
   writeViaRename,
 } from '../disk.ts'
+import type { FilesOpRequest } from '../operations.ts'
 
 export interface Workspace {
   /** The name of this workspace's directory under `workspaces`. */
@@ -83,6 +84,21 @@ export class Workspaces {
     writeFileSync(join(root, STATE_FOLDER, 'filling'), '')
     this.join(place, execution)
     return workspaceAt(root, name)
+  }
+
+  claim({ workspace: id, execution, copy }: FilesOpRequest<'claim'>): boolean {
+    const place = basename(dirname(copy))
+    if (!this.isCopyOf(place, id) || this.holders(place).some((one) => one !== execution)) return false
+    this.taken.set(execution, place)
+    return Boolean(this.take(id, basename(copy), execution))
+  }
+
+  /** The folders of all copies of the same folder, the first one first. */
+  listCopies({ place, folder }: Workspace): string[] {
+    const places = new Set(listFolderIfExists(this.root))
+    // A place is `OWNER-FOLDER`, and from the second copy on `OWNER-FOLDER-NUMBER`.
+    const all = this.placesOf(decodeURIComponent(place.split('-', 2).join('-')))
+    return all.flatMap((one) => (places.has(one) ? join(this.root, one, basename(folder)) : []))
   }
 
   join(place: string, execution: string): void {

@@ -13,14 +13,12 @@ import {
   tryOrUndefined,
 } from '../../../../base/index.ts'
 import {
-  ancestorFoldersOf,
   decodeManifest,
   type Entry,
   encodeManifest,
   filterEntries,
   findDatabaseOfJournal,
   indexByPath,
-  inWalkOrder,
   isFile,
   isJournalOfResult,
   isMachineSpecificName,
@@ -29,6 +27,7 @@ import {
   pathsOf,
   pickSmallestWithinBudget,
   submittedAtMs,
+  withAncestors,
 } from '../../core/index.ts'
 import { statIfExists, systemErrorCode } from '../disk.ts'
 import { OpenFiles } from '../open-files.ts'
@@ -127,8 +126,7 @@ export class Downloads {
     mkdirSync(dirname(`${staging.folder}/${entry.path}`), { recursive: true })
     linkOrCopy(`${folder}/${as}`, `${staging.folder}/${entry.path}`)
     await staging.sync([entry])
-    const folders = Array.from(ancestorFoldersOf([entry.path]), (path) => ({ kind: 'folder', path }) as const)
-    const came = { entries: inWalkOrder([...folders, entry]), deleted: [] }
+    const came = { entries: withAncestors([entry]), deleted: [] }
     const source = { kind: 'final', task, node, order: 0, mayOverlap: true, deletes: false } as const
     // The result is its own base, so it replaces only the file that it was deferred for.
     const receipt = this.place(
@@ -266,7 +264,7 @@ export class Downloads {
     }
   }
 
-  private describe(
+  describe(
     request: Omit<FilesOpRequest<'placeCheckpoints'>, 'below'> & { readonly deletes?: boolean },
     kind: Result['kind'],
     id: string,
@@ -316,14 +314,16 @@ export class Downloads {
       const [base, results] = [decodeBase(result), indexByPath(entries)]
       const damaged = (came.about?.damaged ?? []).map((one) => ({ ...one, because: 'damaged' }))
       // The fetched version of a damaged file may be the only good one.
-      const vanished = damaged.length > 0 ? [] : findVanished(earlier, result, results)
+      const growsInPlace = earlier.some(isLiveMarker)
+      const mirrored = growsInPlace && !isKept ? listMirrored(store, folder, result, results) : []
+      const vanished = damaged.length > 0 ? [] : [...findVanished(earlier, result, results), ...mirrored]
       const deleted = [...new Set([...came.deleted, ...vanished])]
       const files = deleted.filter(
         (path) => base.has(path) && base.get(path)?.kind !== 'folder' && !isJournalOfResult(path, results),
       )
       const placed = isKept
         ? { ...EMPTY_RECEIPT, ...countResults(entries), stayed: result.deletes ? [] : files }
-        : this.place(target, result, staging, { ...came, entries, deleted }, base)
+        : this.place(target, { ...result, growsInPlace }, staging, { ...came, entries, deleted }, base)
       const removed = result.deletes && files.length > 0 && { removed: files }
       const receipt = { ...placed, ...removed, beside: [...damaged, ...placed.beside] }
       // A logged result is never placed again, so the log must not reach the disk before the files do.
@@ -356,7 +356,7 @@ export class Downloads {
   }
 
   /** The logged results of the same task, and the interim ones of its shared copy. A pool's results never overlap. */
-  private listEarlier(folder: string, { task, node, copy }: Result): LoggedResult[] {
+  listEarlier(folder: string, { task, node, copy }: Result): LoggedResult[] {
     if (copy === undefined) return this.listLogged(folder, task)
     if (copy.of === 'pool') return []
     const isSameCopy = (one: LoggedResult): boolean =>
@@ -436,13 +436,33 @@ function findVanished(
   { kind, node }: Result,
   results: ReadonlyMap<string, Entry>,
 ): string[] {
-  const last = earlier.findLast((one) => one.kind === 'interim')
+  const last = earlier.findLast((one) => one.kind === 'interim' && !isLiveMarker(one))
   if (last === undefined || (kind !== 'final' && kind !== 'interim')) return []
   const uploaded = decodeBase(last)
   const made = decodeManifest(last.manifest).flatMap((one) => (one.kind === 'folder' ? [] : one.path))
   const missing = [...made, ...last.deleted].filter((path) => !uploaded.has(path) && !results.has(path))
   // An attempt on another machine never had those files, and the fetched ones may be all that is left of them.
   return last.node === node ? missing : missing.filter((path) => isJournalOfResult(path, results))
+}
+
+/** `--live` logs one empty result for all its downloads. */
+export const liveMarkerIdOf = (task: string): string => `live-${task}`
+export const isLiveMarker = ({ id, task }: Result): boolean => id === liveMarkerIdOf(task)
+
+/** The files that came with `--live` from the same attempt, and that the command has deleted since. */
+function listMirrored(
+  store: FolderSnapshotStore,
+  folder: string,
+  { kind, task, attempts, copy }: Result,
+  results: ReadonlyMap<string, Entry>,
+): string[] {
+  if (kind !== 'final' && kind !== 'interim') return []
+  return [...store.placed.of(folder)].flatMap(([path, one]) => {
+    const isOwn = one.task === (copy?.of === 'array' ? copy.id : task) && one.attempt === attempts?.last
+    return isOwn && one.early === 'mirrored' && typeof one.local === 'object' && !results.has(path)
+      ? path
+      : []
+  })
 }
 
 function wasMadeAfter(folder: string, unixMs: number): boolean {

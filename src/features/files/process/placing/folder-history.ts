@@ -25,7 +25,12 @@ import type { FolderSnapshotStore } from '../store/store.ts'
 export type ResultSource = Pick<
   Result,
   'kind' | 'task' | 'node' | 'attempts' | 'copy' | 'order' | 'mayOverlap'
->
+> & {
+  /** The task has `--live`, so a program here may follow its files. */
+  readonly growsInPlace?: boolean
+  /** The result is one of the downloads of `--live`. */
+  readonly isLive?: boolean
+}
 
 export class FolderHistory {
   readonly source: ResultSource

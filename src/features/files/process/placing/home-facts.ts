@@ -108,6 +108,9 @@ export class HomeFacts {
     const here = statIfExists(local)
     const writer = this.writerOf(path, here)
     const placed = history?.placed.get(path)
+    const mayAppend =
+      history?.source.growsInPlace === true &&
+      (placed?.early !== undefined || (history.source.isLive === true && isFile(base)))
     let relation: ContentRelation | undefined
     let use: ReturnType<HomePolicy['use']> | undefined
     let merged: Buffer | undefined
@@ -141,7 +144,12 @@ export class HomeFacts {
         deletes,
         // After a restart, the worker may have lost the file.
         isMirrored: placed?.early === 'mirrored' && placed.attempt === history?.source.attempts?.last,
-        mayHaveGrown: isFile(base) && here !== undefined && here.size >= base.size,
+        // A crash may have interrupted an append.
+        mayHaveGrown:
+          (isFile(base) && here !== undefined && here.size >= base.size) ||
+          (mayAppend && placed?.early !== undefined),
+        mayAppend: mayAppend && isInPlace && here?.nlink === 1,
+        isLive: history?.source.isLive === true,
         isProtected: isInPlace && this.isProtected(path, here),
         isOnlyTouched: this.onlyTouched.has(entry?.path ?? path),
         mayCountTwice: isFile(entry)

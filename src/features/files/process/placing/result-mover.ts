@@ -1,10 +1,16 @@
 import { createHash } from 'node:crypto'
 import {
   chmodSync,
+  closeSync,
+  constants,
   copyFileSync,
   existsSync,
+  fstatSync,
+  fsyncSync,
+  futimesSync,
   lstatSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readlinkSync,
   renameSync,
@@ -16,16 +22,24 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, posix } from 'node:path'
-import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { LIMITS, MiB, tryOrUndefined } from '../../../../base/index.ts'
 import { makeFolderSync, syncPathSync } from '../../../../os/index.ts'
-import { conflictName, type Decision, isFile, modeOf, type Notice, WAL_SUFFIX } from '../../core/index.ts'
+import {
+  conflictName,
+  type Decision,
+  haveSameStamps,
+  isFile,
+  modeOf,
+  type Notice,
+  WAL_SUFFIX,
+} from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
 import { chooseFileMode } from '../transfer/file-writer.ts'
 import { isPrivate } from '../walk.ts'
 import type { AtomicFileMover } from './file-mover.ts'
 import type { Change, HomeFacts, Judgement } from './home-facts.ts'
 import { inheritProperties, setOwner } from './inheritance.ts'
-import { compareFileContents, isUntouched } from './versions.ts'
+import { compareFileContents, isUntouched, piecesOf } from './versions.ts'
 
 interface Init {
   readonly staging: string
@@ -144,6 +158,8 @@ export class ResultMover {
       const notices = [...merges, ...judged.notices]
       if (action === 'equal') this.moves.remove(result)
       if (action === 'equal' || action === 'skip') return { ...judged, notices, as: path }
+      if (action === 'append' && here && !this.append(result, path, here)) continue
+      if (action === 'append') return { ...judged, notices, as: path }
       result = this.bringNear(result, path)
       if (action === 'beside' || action === 'defer') return { ...judged, as: this.placeBeside(result, path) }
       const done = here
@@ -152,6 +168,21 @@ export class ResultMover {
       if (done) return { ...judged, as: path, ...done, notices }
     }
     return { action: 'beside', notices: [], as: this.placeBeside(this.bringNear(result, path), path) }
+  }
+
+  /** @returns false if the local file has changed since it was judged. */
+  private append(result: string, path: string, here: Stats): boolean {
+    const file = openSync(this.facts.at(path), constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW)
+    try {
+      if (!haveSameStamps(fstatSync(file), here)) return false
+      for (const piece of piecesOf(result, MiB, here.size)) writeFileSync(file, piece)
+      futimesSync(file, new Date(), lstatSync(result).mtimeMs / 1000)
+      fsyncSync(file)
+    } finally {
+      closeSync(file)
+    }
+    this.moves.remove(result)
+    return true
   }
 
   private rewrite(result: string, content: Buffer): void {

@@ -3,10 +3,11 @@ import { createHash } from 'node:crypto'
 import { closeSync, lstatSync, openSync, readFileSync, readlinkSync, readSync, type Stats } from 'node:fs'
 import { LIMITS, MiB } from '../../../../base/index.ts'
 import type { ContentRelation, Entry } from '../../core/index.ts'
-import { mergeAppended, SQLITE_HEADER } from '../../core/index.ts'
+import { isSameVersion, mergeAppended, SQLITE_HEADER } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import { sha256 } from '../transfer/blocks.ts'
-import { toPortableLinkTarget } from '../walk.ts'
+import type { TreeMetadata } from '../transfer/wire.ts'
+import { fileEntry, toPortableLinkTarget } from '../walk.ts'
 
 /** An entry as it was uploaded. `sha256` (hex) is set for small files and for those modified just before the scan. */
 export type SentEntry = Entry & { readonly sha256?: string | undefined }
@@ -75,14 +76,14 @@ export function sha256Of(path: string): string {
 }
 
 /** Reads a file in chunks, all full except the last. The buffer is reused, so a chunk is valid only until the next one. */
-function* piecesOf(path: string, pieceBytes = PIECE_BYTES): Generator<Buffer, undefined> {
+export function* piecesOf(path: string, pieceBytes = PIECE_BYTES, start = 0): Generator<Buffer, undefined> {
   const descriptor = openSync(path, 'r')
   try {
     const buffer = Buffer.allocUnsafe(pieceBytes)
-    for (;;) {
+    for (let position = start; ; position += buffer.length) {
       let filled = 0
       for (let read = -1; read !== 0 && filled < buffer.length; filled += read)
-        read = readSync(descriptor, buffer, filled, buffer.length - filled, null)
+        read = readSync(descriptor, buffer, filled, buffer.length - filled, position + filled)
       if (filled > 0) yield buffer.subarray(0, filled)
       if (filled < buffer.length) return undefined
     }
@@ -106,4 +107,23 @@ export function mergeFiles(
   if (sha256(bytes.subarray(0, seen.size)).toString('hex') !== seen.sha256) return undefined
   const text = mergeAppended(readFileSync(current, 'latin1'), bytes.toString('latin1'), seen.size, mayOverlap)
   return text === undefined ? undefined : Buffer.from(text, 'latin1')
+}
+
+/** The base of results whose sender names it by size and time, because this machine has no snapshot. */
+export function readSeenVersions(folder: string, about: TreeMetadata | undefined): Map<string, SentEntry> {
+  const seen = new Map<string, SentEntry>()
+  for (const one of about?.seen ?? []) {
+    if (one.kind !== 'file') {
+      seen.set(one.path, one)
+      continue
+    }
+    const { path, size, mtimeMs } = one
+    const now = path.split('/').includes('..') ? undefined : statIfExists(`${folder}/${path}`)
+    if (now?.isFile() !== true) continue
+    // If the local file was edited, record the sender's version with inode 0. That matches no file, so the edit is detected.
+    const version = isSameVersion(now, { size, mtimeMs }) ? {} : { size, mtimeMs, ino: 0 }
+    seen.set(path, { ...fileEntry(now, path, 0), ...version, isFresh: false })
+  }
+
+  return seen
 }

@@ -16,7 +16,10 @@ export function ignoreFilesIn(folder: string, shown: string, find: Find): Ignore
     find(name)?.isFile() === true ? read(`${folder}/${name}`, shown + name) : []
   const [git, populi] = [readIf('.gitignore'), readIf('.populiignore')]
   if (find('.git') === undefined) return git.length + populi.length === 0 ? NONE : { git, populi }
-  return { git: [...read(excludeFileOf(folder), `${shown}.git/info/exclude`), ...git], populi }
+  return {
+    git: [...read(`${findGitFolders(folder).common}/info/exclude`, `${shown}.git/info/exclude`), ...git],
+    populi,
+  }
 }
 
 /** The root of the repository in which a folder lies. */
@@ -49,12 +52,13 @@ const ignoreFilesAt = (folder: string, shown: string): IgnoreFiles =>
 const find = (folder: string, name: string): Stats | undefined =>
   lstatSync(`${folder}/${name}`, { throwIfNoEntry: false })
 
-/** Locates git's `info/exclude`. In a worktree or submodule, this means following the `.git` file and then `commondir`. */
-function excludeFileOf(folder: string): string {
+/** In a worktree or submodule, this follows the file `.git` and then `commondir`. */
+export function findGitFolders(top: string): { own: string; common: string } {
+  const folder = resolve(top)
   const named = textOf(`${folder}/.git`)?.match(/^gitdir: (.+)/)?.[1]
   const own = resolve(folder, named ?? '.git')
   const common = textOf(`${own}/commondir`)?.trim() ?? '.'
-  return `${resolve(own, common)}/info/exclude`
+  return { own, common: resolve(own, common) }
 }
 
 function read(path: string, name: string): IgnoreFile[] {

@@ -47,7 +47,7 @@ export function scanFolder(
   folder: string,
   also: readonly string[],
   options: ScanOptions = {},
-): { entries: Entry[]; leftOut: LeftOutPath[]; newlyIgnored: string[] } {
+): { entries: Entry[]; leftOut: LeftOutPath[] } & Pick<FolderScan, 'newlyIgnored' | 'linkedRepositories'> {
   const { alsoIfThere = [], git } = options
   const walk = new FolderScan(folder, options)
   const lines = [
@@ -68,6 +68,7 @@ export function scanFolder(
     entries,
     leftOut: [...above, ...optional, ...walk.leftOut.list(folder)],
     newlyIgnored: walk.newlyIgnored,
+    linkedRepositories: walk.linkedRepositories,
   }
 }
 
@@ -91,6 +92,8 @@ interface Within {
 class FolderScan {
   readonly entries: Entry[] = []
   readonly newlyIgnored: string[] = []
+  /** The files `.git` of worktrees and submodules. */
+  readonly linkedRepositories: string[] = []
   readonly leftOut = new ExcludedPathCollector()
   private readonly folder: string
   private readonly roots: readonly string[]
@@ -100,6 +103,7 @@ class FolderScan {
   /** The tracked files and the folders above them. */
   private tracked: ReadonlySet<string> | undefined
   private readonly beganMs = Date.now()
+  private hasRepository = false
 
   constructor(folder: string, options: ScanOptions) {
     this.folder = folder
@@ -135,6 +139,8 @@ class FolderScan {
 
   private judge(path: string, found: Dirent, rules: FolderUploadRules, within: Within | undefined): void {
     const { name } = found
+    // Without its own repository, a submodule would get the version of the project around it.
+    if (name === '.git' && found.isFile() && this.hasRepository) return this.addRepository(path, found)
     const isFolder = found.isDirectory() || (found.isSymbolicLink() && this.isFollowed(path, rules))
     const isKept = this.keep.has(path) && !rules.isSpelledOut(name, false)
     const reason = isKept ? KEPT : rules.reasonAgainst(name, isFolder)
@@ -221,8 +227,8 @@ class FolderScan {
 
   /** Adds a folder such as `.git` without applying ignore rules, because git needs all of its files. */
   private addRepository(path: string, found: Dirent): void {
-    if (!found.isDirectory())
-      throw notWith(path, 'it belongs to a worktree or submodule, whose history lies elsewhere')
+    this.hasRepository = true
+    if (!found.isDirectory()) return void this.linkedRepositories.push(path)
     this.add({ kind: 'folder', path })
     // Skips lock files: one held by a local git command would block git on the worker permanently.
     for (const entry of walk(`${this.folder}/${path}`, (inside) => inside.endsWith('.lock'))) {

@@ -1,6 +1,7 @@
 import { existsSync, lstatSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { listBuildFolders } from '../../../../os/index.ts'
 import {
   type Entry,
   encodeManifest,
@@ -8,6 +9,7 @@ import {
   formatPathsByCause,
   haveSameStamps,
   indexByPath,
+  inWalkOrder,
   isAtOrBelow,
   isFile,
   isOptional,
@@ -26,6 +28,7 @@ import { compareFileContents, mergeFiles, type SentEntry } from '../placing/vers
 import { isInputOfLaterTasks } from '../result.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
 import { readGitView } from '../scan/git-view.ts'
+import { readLinkedRepository } from '../scan/linked-repository.ts'
 import { usesMtimeBasedBuilds } from '../scan/mtime-builds.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
@@ -44,7 +47,7 @@ import {
 /** Characters that suggest a decomposed (NFD) name: combining marks, including Japanese ones, and Korean jamo. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 /** Files whose changes are not reported as edits, because notebooks, editors and loggers write them constantly. */
-const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
+const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$|(^|\/)\.git\//
 const EDITS_NAMED_MAX = 3
 
 type OpenTasks = Snapshot['snapshot']['open']
@@ -60,7 +63,7 @@ export class Snapshots {
   /** Scans a folder and saves the task's snapshot. @param known git information to use for a folder that has no repository. */
   async scan(request: ScanRequest, known?: GitAnswer): Promise<ScanSummary> {
     const { store } = this
-    const { task, folder, also, alsoIfThere, keep = [], after = [] } = request
+    const { task, folder, also, alsoIfThere, after = [] } = request
     if (request.snapshot !== undefined) return summarize(store.renew(request.snapshot), request)
     if (request.reuses && store.has(task)) return summarize(store.snapshotOf(task), request)
     // A keeper cannot scan the owner's folder. Reuse the latest upload, and order this task between that submission and the next.
@@ -69,6 +72,7 @@ export class Snapshots {
       return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: this.orderAfter(last) } })
     const { view, state } = known ?? (await readGitView(folder))
     return await store.turns.run(folder, async () => {
+      const keep = [...new Set([...(request.keep ?? []), ...this.listOwnBuilds(request)])]
       const scan = (results: EarlierResults, sinceUnixMs?: number): ReturnType<typeof scanFolder> =>
         scanFolder(folder, also, { alsoIfThere, keep, results, sinceUnixMs, git: view })
       const list = (): Entry[] => scan(new EarlierResults(store.placed.of(folder), after)).entries
@@ -80,7 +84,12 @@ export class Snapshots {
       const found = scan(new EarlierResults(placed, after, request.serverData), sinceUnixMs)
       // A command goes on from the newest version of a file, also if that could not have its name yet.
       const deferred = store.deferred.of(folder)
-      const entries = found.entries.map((entry) => deferred.get(entry.path)?.entry ?? entry)
+      let entries = found.entries.map((entry) => deferred.get(entry.path)?.entry ?? entry)
+      for (const link of found.linkedRepositories)
+        entries = inWalkOrder([
+          ...entries,
+          ...(await readLinkedRepository(folder, link, request.isDryRun ? undefined : store)),
+        ])
       using _held = store.hold(entries)
       const causes = {
         'a power cut had damaged these results of earlier tasks, and they were restored from the store':
@@ -89,9 +98,18 @@ export class Snapshots {
           found.newlyIgnored,
       }
       const summary = request.isDryRun
-        ? summarize({ entries }, request)
-        : this.keep(request, await this.take(request, previous, entries, placed, state), causes)
+        ? { ...summarize({ entries }, request), uploaded: listUploads(entries) }
+        : this.keep(request, await this.take({ ...request, keep }, previous, entries, placed, state), causes)
       return { ...summary, leftOut: found.leftOut }
+    })
+  }
+
+  /** A build folder that was configured here has the paths and compilers of this machine, so each machine keeps its own. */
+  private listOwnBuilds({ folder, also, alsoIfThere = [] }: ScanRequest): string[] {
+    return listBuildFolders(folder).flatMap(({ path, cache }) => {
+      const result = this.store.placed.of(folder, [cache]).get(cache)
+      const isAsked = [...also, ...alsoIfThere].includes(path)
+      return isAsked || (result && isUneditedResult(result, statIfExists(`${folder}/${cache}`))) ? [] : path
     })
   }
 
@@ -340,6 +358,13 @@ function differences(folder: string, before: ReadonlyMap<string, Entry>, now: re
     ({ kind, path }) => kind !== 'folder' && !existsSync(`${folder}/${path}`),
   )
   return [...changed, ...gone].map(({ path }) => path)
+}
+
+function listUploads(entries: readonly Entry[]): ScanSummary['uploaded'] {
+  const files = entries.filter((entry) => entry.kind !== 'folder' && !isOptional(entry))
+  const isLong = files.length > LIMITS.dryRunPathsMax
+  const groups = Map.groupBy(files, ({ path }) => (isLong ? path.replace(/\/.*/s, '/') : path))
+  return Array.from(groups, ([path, all]) => ({ path, ...sizeOf(all) }))
 }
 
 function summarize(

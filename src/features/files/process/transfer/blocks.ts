@@ -49,12 +49,12 @@ export const createBlockChecksummer = (key: Uint8Array, version: number): BlockC
 const STEP_BYTES = 2 * MiB
 
 /** The number of blocks of the local file that can be compared with those of the source. */
-export function comparableBlocks({ entry, present }: WantedFile): number {
+export function comparableBlocks({ entry, present, tail }: WantedFile): number {
   if (present === undefined) return 0
   const block = chooseBlockSize(entry.size)
   return present.size === entry.size
     ? Math.ceil(entry.size / block)
-    : Math.floor(Math.min(present.size, entry.size) / block)
+    : Math.floor(Math.min(present.size, entry.size) / block) + (tail ? 1 : 0)
 }
 
 /** Sends the checksums of the receiver's existing blocks, so that the sender can skip them. No block is overwritten before its checksum is sent. */

@@ -47,6 +47,7 @@ export async function downloadTree(
   label: string,
   running: FilesOperationContext,
   choose?: (told: SourceTreeInfo) => readonly Entry[],
+  withBasis = (file: WantedFile): WantedFile => file,
 ): Promise<SourceTreeInfo> {
   const old = TransferredTreeRecord.read(record)
   using transfer = await IncomingTreeTransfer.open(source, old, running)
@@ -61,7 +62,7 @@ export async function downloadTree(
     ...all,
     folders: all.folders.filter(isChosen),
     links: all.links.filter(isChosen),
-    files: all.files.filter(({ entry }) => isChosen(entry)),
+    files: all.files.filter(({ entry }) => isChosen(entry)).map(withBasis),
   }
   await applyChanges(transfer, changes, { folder, record, barrier, placed, entries, leavesReserve: true })
   return transfer.told

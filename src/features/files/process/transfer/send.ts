@@ -34,7 +34,7 @@ const TELL_MS = 200
 
 interface Wanted {
   readonly whole: readonly FileEntry[]
-  readonly partly: readonly (readonly [entry: FileEntry, blocks: number])[]
+  readonly partly: readonly (readonly [entry: FileEntry, blocks: number, tail: number])[]
   readonly offset: number
 }
 
@@ -84,7 +84,12 @@ async function readMessage(reader: ByteReader, kind: TransferMessageKind, bytesM
 }
 
 function readWanted({ entries }: ServedTree, bytes: Uint8Array): Wanted {
-  const { whole, partly, offset = 0 } = decode(requestedFilesSchema, bytes, 'list of wanted files')
+  const {
+    whole,
+    partly,
+    tails = [],
+    offset = 0,
+  } = decode(requestedFilesSchema, bytes, 'list of wanted files')
   const file = (index: number): FileEntry => {
     const entry = entries[index]
     if (entry?.kind !== 'file') throw malformedTransferError(`entry ${index} is no file`)
@@ -95,7 +100,7 @@ function readWanted({ entries }: ServedTree, bytes: Uint8Array): Wanted {
       if (first + count > entries.length) throw malformedTransferError('files are wanted that do not exist')
       return Array.from({ length: count }, (_, at) => file(first + at))
     }),
-    partly: pairs(partly).map(([index, blocks]) => [file(index), blocks]),
+    partly: pairs(partly).map(([index, blocks], at) => [file(index), blocks, tails[at] ?? 0]),
     offset,
   }
 }
@@ -136,7 +141,7 @@ class Content implements AsyncIterable<Buffer> {
     this.tagOf = tagOf
     // Size the buffers for the content plus message headers, since each chunk may need its own header.
     const files = [...wanted.whole, ...wanted.partly.map(([entry]) => entry)]
-    this.outgoing = new Outgoing(files.reduce((sum, { size }) => sum + size + 2 * HEADER_BYTES, KiB))
+    this.outgoing = new Outgoing(files.reduce((sum, { size }) => sum + size + 3 * HEADER_BYTES, KiB))
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
@@ -148,7 +153,7 @@ class Content implements AsyncIterable<Buffer> {
       }
     }
     if (this.wanted.partly.length > 0) yield this.take()
-    for (const [entry, blocks] of this.wanted.partly) yield* this.compared(entry, blocks)
+    for (const file of this.wanted.partly) yield* this.compared(...file)
     if (this.outgoing.freeBytes === 0) yield this.take()
     this.outgoing.mark(TRANSFER_MESSAGE.end, 0)
     yield this.take()
@@ -176,7 +181,7 @@ class Content implements AsyncIterable<Buffer> {
   }
 
   /** Sends only the blocks that differ from the receiver's. The receiver concurrently sends the checksums of its first `blocks` blocks. */
-  private async *compared(entry: FileEntry, blocks: number): AsyncGenerator<Buffer> {
+  private async *compared(entry: FileEntry, blocks: number, tail: number): AsyncGenerator<Buffer> {
     using file = this.tree.open(entry)
     const step = chooseBlockSize(entry.size)
     const buffer = Buffer.allocUnsafe(Math.min(step, entry.size))
@@ -184,9 +189,10 @@ class Content implements AsyncIterable<Buffer> {
       const block = buffer.subarray(0, Math.min(step, entry.size - position))
       file.read(block, position)
       if (this.outgoing.freeBytes < PIECE_BYTES || this.isSilent) yield this.take()
-      if (position / step < blocks && (await this.isThere(block)))
-        this.outgoing.mark(TRANSFER_MESSAGE.same, block.length)
-      else yield* this.pieces(block)
+      const known = tail > 0 && position / step === blocks - 1 ? block.subarray(0, tail) : block
+      const sameBytes = position / step < blocks && (await this.isThere(known)) ? known.length : 0
+      if (sameBytes > 0) this.outgoing.mark(TRANSFER_MESSAGE.same, sameBytes)
+      yield* this.pieces(block.subarray(sameBytes))
     }
     file.check()
   }

@@ -224,6 +224,7 @@ function encodeWanted(whole: readonly WantedFile[], partly: readonly WantedFile[
   return encode({
     whole: bytesOf(ranges),
     partly: bytesOf(partly.flatMap((file) => [file.index, comparableBlocks(file)])),
+    ...(partly.some(({ tail }) => tail) && { tails: partly.map(({ tail = 0 }) => tail) }),
   })
 }
 

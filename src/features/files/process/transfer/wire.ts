@@ -158,7 +158,7 @@ export const treeMetadataSchema = z.object({
   /** `submitted` is set for a snapshot sent to a keeper, and `result` for a result sent from one. */
   submitted: submissionOrderSchema.optional(),
   result: resultSchema.optional(),
-  /** For results from a version 0.3 keeper: the earlier file versions that these results replace or delete. */
+  /** For `--live`, and results from a version 0.3 keeper: the earlier file versions that these results replace or delete. */
   seen: z
     .array(
       z.discriminatedUnion('kind', [
@@ -203,6 +203,8 @@ export const treeSchema = z.strictObject({
 export const requestedFilesSchema = z.strictObject({
   whole: bytesSchema,
   partly: bytesSchema,
+  /** For each of `partly`: the bytes that its last checksum covers, or 0 for a whole block. Since version 0.5. */
+  tails: z.array(z.int().min(0)).max(LIMITS.folderEntriesMax).optional(),
   /** The number of bytes to skip at the start of each whole file. Only nodes with the feature `model_copies` support it. */
   offset: z.int().min(0).optional(),
 })

@@ -1,0 +1,38 @@
+/** Everything that `--files` knows about other programs by their names (ADR 0118). */
+export const PROJECT_TOOLS = {
+  /** CMake and Meson write the absolute paths of the sources into this file of a build folder. */
+  buildCaches: ['CMakeCache.txt', 'meson-info/meson-info.json'],
+  /** A folder with one of these has sources, so it is more than a build folder. */
+  buildSources: ['CMakeLists.txt', 'meson.build'],
+  /** The usual places of build folders that are not directly in the project. */
+  buildParents: /^(build|out)/,
+  objectFiles: /\.(o|obj)$/,
+  /** The files in `site-packages` through which pip, uv, Poetry and Hatch lead to the sources of an editable install. */
+  editableFiles: /\.(pth|egg-link)$|editable.*\.py$/,
+  editableInstall: /\binstall\b[^;&|]*\s(-e|--editable)\b/,
+  /** The Python environments in a home folder, besides those on `PATH` and those in conda's list. */
+  environments: ['*', '.*', '{.virtualenvs,.venvs,venvs,.pyenv/versions,.cache/pypoetry/virtualenvs}/*'],
+  condaEnvironmentList: '.conda/environments.txt',
+  /** MLflow stores the absolute path of every artifact, and its client at home looks there. */
+  trackerStores: ['mlruns', 'mlflow.db'],
+  trackerDatabase: 'mlflow.db',
+  /** How Optuna and MLflow are given a database. Two copies of one cannot be merged. */
+  databaseUrl: /\bsqlite:\/\/\/(\w[\w./-]*)/g,
+  trackerName: /\bmlflow\b/i,
+  trackerServerVariable: 'MLFLOW_TRACKING_URI',
+  dependencyFiles: /^(requirements.*\.txt|pyproject\.toml|setup\.(py|cfg)|(environment|conda)\.ya?ml)$/,
+  /** These need setuid, which has no effect in a user namespace. */
+  setuidPrograms: /(?<![\w.-])(sudo|su|doas|podman|snap)(?![\w./-])/,
+  /** ssh refuses these files if they belong to neither root nor the user, and in a user namespace root's files belong to nobody. */
+  sshIncludes: '/etc/ssh/ssh_config.d',
+} as const
+
+const APPARMOR_COMMAND = `echo 'abi <abi/4.0>, profile bwrap /usr/bin/bwrap flags=(unconfined) { userns, }' | sudo tee /etc/apparmor.d/bwrap && sudo apparmor_parser -r /etc/apparmor.d/bwrap`
+
+export const BUBBLEWRAP_HINTS = {
+  install: 'install it, such as with `sudo apt install bubblewrap`',
+  allow: `allow user namespaces for bubblewrap, which a container usually forbids; on Ubuntu 24.04, type \`${APPARMOR_COMMAND}\``,
+} as const
+
+/** The result that holds the commits of a task. */
+export const bundleNameOf = (taskId: string | number): string => `commits-${taskId}.bundle`

@@ -1,0 +1,49 @@
+/** Decides at which path a command sees its copy. */
+
+export interface PathFacts {
+  /** The folder's path on the machine where the task was submitted. */
+  readonly origin: string
+  readonly copy: string
+  /** The paths that an editable install or a build folder leads to: the origin, or copies of the folder. */
+  readonly remembered: readonly string[]
+  /** `required`: the result is wrong without the origin's path. `preferred`: it may be. */
+  readonly originNeed: 'required' | 'preferred' | undefined
+}
+
+/** The path at which the command has to start, or `undefined` if its copy serves as it is. */
+export function chooseRoot({ origin, copy, remembered, originNeed }: PathFacts): string | undefined {
+  if (originNeed !== undefined || remembered.includes(origin)) return origin
+  return remembered.find((path) => path !== copy)
+}
+
+/** What a command does that cannot have a mount: it runs where it is, waits for the copy that is remembered, or is refused. */
+export function planWithoutMount({
+  origin,
+  copy,
+  remembered,
+  originNeed,
+}: PathFacts): { readonly copy: string } | 'refuse' {
+  const [only = copy, other] = new Set(remembered)
+  return originNeed === 'required' || only === origin || other !== undefined ? 'refuse' : { copy: only }
+}
+
+/** Whether a text has a path, or one below it. */
+export const namesPath = (text: string, path: string): boolean =>
+  text
+    .split(path)
+    .some((rest, at, all) => at > 0 && !/^[\w.+~-]/.test(rest) && !/[\w.]$/.test(all[at - 1] ?? ''))
+
+const SYSTEM =
+  /^\/((bin|boot|dev|etc|lib\w*|nix|proc|sbin|snap|sys|run(?!\/media\/.)|usr(?!(\/local)?\/src\/.))(\/.*)?|home|media|mnt|opt|srv|tmp|var(\/(cache|lib|log|tmp))?)$/s
+
+/** The path is another machine's word. @returns why the copy must not be mounted there. */
+export function findForbiddenCover(
+  path: string,
+  { home, dataDir }: { readonly home: string; readonly dataDir: string },
+): string | undefined {
+  const covers = (outer: string, inner: string): boolean => `${inner}/`.startsWith(`${outer}/`)
+  if (!/^(\/(?!\.\.?(\/|$))[^/\0]+)+$/.test(path)) return 'it is no plain absolute path'
+  if (SYSTEM.test(path)) return 'it is a system folder there'
+  if (covers(path, home)) return 'it would hide the home folder there'
+  return covers(path, dataDir) || covers(dataDir, path) ? "it overlaps the node's data" : undefined
+}

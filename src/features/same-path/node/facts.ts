@@ -1,0 +1,128 @@
+/** Reads which paths the tools of a folder have remembered. */
+
+import { existsSync } from 'node:fs'
+import { glob, lstat, readdir, readFile } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { basename, dirname, join, resolve } from 'node:path'
+import { LIMITS, PROJECT_TOOLS } from '../../../base/index.ts'
+import { listBuildFolders } from '../../../os/index.ts'
+import type { Command } from '../../../task/index.ts'
+import { namesPath, type PathFacts } from '../core/view.ts'
+
+export interface Place {
+  readonly origin: string
+  readonly copy: string
+  /** All copies of the folder on this machine, the first one first. */
+  readonly copies: readonly string[]
+  /** The paths that stay on this machine. */
+  readonly keep: readonly string[]
+  /** The `PATH` of a command that can use the environments of this machine, which a container or a guest cannot. */
+  readonly searchPath: string | undefined
+}
+
+export const commandText = ({ argv, env, files }: Command): string =>
+  [...argv, files?.setup?.run ?? '', ...Object.values(env)].join(' ')
+
+export async function readPathFacts(command: Command, program: string, place: Place, isTyped: boolean): Promise<PathFacts> {
+  const { origin, copy, copies, searchPath } = place
+  const caches = [
+    ...listBuildFolders(copy).map(({ cache }) => join(copy, cache)),
+    ...listMissingBuilds(place).map(({ from, cache }) => join(from, cache)),
+  ]
+  const [texts, need] = await Promise.all([
+    Promise.all([...caches, ...(await listEditableFiles(command, place))].map(readSmallFile)),
+    isTyped ? ('required' as const) : findTrackerNeed(command, program, copy),
+  ])
+  const remembered = [origin, ...copies].filter((path) => texts.some((text) => namesPath(text, path)))
+  const installs = searchPath !== undefined && PROJECT_TOOLS.editableInstall.test(commandText(command))
+  // A path that exists here may be meant as it is, as on a shared home folder.
+  const isNamed = namesPath(commandText(command), origin) && (searchPath === undefined || !existsSync(origin))
+  return {
+    origin,
+    copy,
+    // Two tasks that install at the same time must agree on one path.
+    remembered: remembered.length === 0 && installs ? copies.slice(0, 1) : remembered,
+    originNeed: isNamed ? 'required' : need,
+  }
+}
+
+/** The build folders that stay on this machine, and that only another copy has. */
+export function listMissingBuilds({ copy, copies, keep }: Place): { from: string; path: string; cache: string }[] {
+  const missing = new Set(keep.filter((path) => !existsSync(join(copy, path))))
+  return copies.flatMap((from) =>
+    missing.size === 0
+      ? []
+      : listBuildFolders(from).flatMap((build) => (missing.delete(build.path) ? { from, ...build } : [])),
+  )
+}
+
+/** The command, and the Python scripts that it names. */
+export async function readProgram(command: Command, copy: string): Promise<string> {
+  const scripts = listWords(commandText(command))
+    .map((word) => join(command.files?.inside ?? '', word))
+    .filter((path) => path.endsWith('.py') && !path.startsWith('../'))
+  const texts = await Promise.all(scripts.map((path) => readSmallFile(join(copy, path))))
+  return [commandText(command), ...texts].join('\n')
+}
+
+/** Whether the program names an SQLite database that its copy has. */
+export function usesDatabase(command: Command, program: string, copy: string): boolean {
+  const { databaseUrl, trackerName, trackerDatabase } = PROJECT_TOOLS
+  const named = Array.from(program.matchAll(databaseUrl), ([, path = '']) => path)
+  const paths = trackerName.test(program) && !hasTrackerServer(command) ? [...named, trackerDatabase] : named
+  return paths.some((path) => !path.includes('..') && existsSync(join(copy, command.files?.inside ?? '', path)))
+}
+
+const hasTrackerServer = ({ env, secrets = {} }: Command): boolean =>
+  PROJECT_TOOLS.trackerServerVariable in secrets || /^http/.test(env[PROJECT_TOOLS.trackerServerVariable] ?? '')
+
+async function findTrackerNeed(command: Command, program: string, copy: string): Promise<PathFacts['originNeed']> {
+  const { trackerName, trackerStores, dependencyFiles, setuidPrograms } = PROJECT_TOOLS
+  if (hasTrackerServer(command)) return undefined
+  if (trackerName.test(program)) return 'required'
+  const names = await listNames(copy)
+  if (trackerStores.some((name) => names.includes(name)))
+    return setuidPrograms.test(commandText(command)) ? 'preferred' : 'required'
+  const files = names.filter((name) => dependencyFiles.test(name)).map((name) => readSmallFile(join(copy, name)))
+  return (await Promise.all(files)).some((text) => trackerName.test(text)) ? 'preferred' : undefined
+}
+
+const listWords = (text: string): string[] =>
+  text.split(/[\s;&|"'():=]+/, LIMITS.inspectedPathsMax).filter(Boolean)
+
+/** With one copy and no environment in it, only an install under the origin's path could matter, and that needs a Python package. */
+async function listEditableFiles(command: Command, { copy, copies, searchPath }: Place): Promise<string[]> {
+  const names = await listNames(copy)
+  if (copies.length === 1 && !names.some((name) => PROJECT_TOOLS.dependencyFiles.test(name))) return []
+  const own = names.filter((name) => name.includes('env')).map((name) => join(copy, name))
+  const prefixes = [...own, ...(searchPath === undefined ? [] : await listEnvironments(command, searchPath))]
+  const inside = async (folders: readonly string[], pattern: RegExp, below = ''): Promise<string[]> => {
+    const found = folders.map(async (folder) =>
+      (await listNames(folder)).filter((name) => pattern.test(name)).map((name) => join(folder, name, below)),
+    )
+    return (await Promise.all(found)).flat()
+  }
+  const libraries = [...new Set(prefixes)].map((prefix) => join(prefix, 'lib'))
+  return inside(await inside(libraries, /^python\d/, 'site-packages'), PROJECT_TOOLS.editableFiles)
+}
+
+async function listEnvironments(command: Command, searchPath: string): Promise<string[]> {
+  const home = homedir()
+  const words = listWords(`${commandText(command)} ${searchPath}`)
+  const named = words
+    .map((word) => word.replace(/^(~|\$HOME)\//, `${home}/`).replace(/\/bin(\/[^/]*)?$/, '/bin'))
+    .flatMap((path) => (path.startsWith('/') && basename(path) === 'bin' ? dirname(path) : []))
+  const ofConda = (await readSmallFile(join(home, PROJECT_TOOLS.condaEnvironmentList))).split('\n')
+  const inHome: string[] = []
+  for await (const path of glob(PROJECT_TOOLS.environments, { cwd: home })) inHome.push(path)
+  return [...named, ...[...ofConda, ...inHome].filter(Boolean).map((path) => resolve(home, path))]
+}
+
+const listNames = (folder: string): Promise<string[]> => readdir(folder).catch(() => [])
+
+/** Anything but a small regular file reads as empty, because a command may have left a named pipe or a link there. */
+async function readSmallFile(path: string): Promise<string> {
+  const stats = await lstat(path).catch(() => undefined)
+  const isSmall = stats?.isFile() === true && stats.size <= LIMITS.inspectedScriptBytesMax
+  return isSmall ? readFile(path, 'utf8').catch(() => '') : ''
+}

@@ -1,0 +1,171 @@
+/** On the worker: chooses the path of each command after its copy was filled, and mounts the copy there or lets the task wait for its turn. */
+
+import { existsSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { dirname, join, relative } from 'node:path'
+import { CodedError, type ExecutionId, PROJECT_TOOLS, present, restartsAlways } from '../../../base/index.ts'
+import { executionIdOf, type FeatureParts, type Host, type TaskFiles } from '../../../node/index.ts'
+import { type Command, commandOf, type OfferRecord } from '../../../task/index.ts'
+import { filesFeature, type WorkerCopies } from '../../files/index.ts'
+import { chooseRoot, findForbiddenCover, namesPath, planWithoutMount } from '../core/view.ts'
+import { copyMissingBuilds } from './builds.ts'
+import { commandText, type Place, readPathFacts, readProgram, usesDatabase } from './facts.ts'
+import { CopyMounts, type MountBlocker, resolveMountPoint } from './mounts.ts'
+import { DatabaseUsers, WaitingLines } from './turns.ts'
+
+interface View {
+  readonly copy: string
+  /** The path at which the command starts. */
+  readonly root: string
+  /** The further paths that lead into its copy. */
+  readonly others: readonly string[]
+  /** A container or a guest's sandbox makes the mounts. */
+  readonly isConfined: boolean
+  readonly release: () => void
+}
+
+interface Turn {
+  readonly reason: 'copy_in_use' | 'database_in_use'
+  readonly key: string
+  readonly take: () => boolean | Promise<boolean>
+}
+
+export function create(host: Host): FeatureParts {
+  return { handlers: {}, wrapTaskFiles: (files) => new SamePathFiles(host, files).buildTaskFiles() }
+}
+
+class SamePathFiles {
+  private readonly host: Host
+  private readonly files: TaskFiles
+  private readonly copies: WorkerCopies
+  private readonly mounts: CopyMounts
+  private readonly views = new Map<ExecutionId, View>()
+  private readonly lines: WaitingLines
+  private readonly databases = new DatabaseUsers()
+
+  constructor(host: Host, files: TaskFiles) {
+    this.host = host
+    this.files = files
+    this.copies = present(host.use(filesFeature), 'the feature files').workerCopies
+    this.lines = new WaitingLines(host.scheduler)
+    this.mounts = new CopyMounts(join(host.dataDir, 'files'))
+  }
+
+  buildTaskFiles(): Partial<TaskFiles> {
+    const { files, views } = this
+    return {
+      bring: (...asked) => this.bring(...asked),
+      inFolder: (record, around, command) =>
+        this.inView(views.get(executionIdOf(around ?? record)), files.inFolder(record, around, command)),
+      foldersOf: (record) => {
+        const { copy, root = '', others = [] } = views.get(executionIdOf(record)) ?? {}
+        const mounts = [root, ...others].map((target) => ({ target, isReadOnly: false }))
+        return files.foldersOf(record).map((one) => (one.path === copy ? { ...one, mounts } : one))
+      },
+      collect: (record, ...rest) => files.collect(record, ...rest).finally(() => this.forget(record)),
+      leave: (record) => files.leave(record).finally(() => this.forget(record)),
+      resume: (record, copy) => {
+        files.resume?.(record, copy)
+        // Only `populi exec` needs the view of a command that already runs.
+        this.prepare(record, this.databases.ends).catch(() => undefined)
+      },
+    }
+  }
+
+  private async bring(...[record, report, signal]: Parameters<TaskFiles['bring']>): Promise<readonly string[]> {
+    for (;;) {
+      const filledAt = this.databases.ends
+      const notices = await this.files.bring(record, report, signal)
+      const turn = await this.prepare(record, filledAt)
+      if (turn === undefined) return [...notices, ...this.warnOfOtherFolder(record)]
+      await this.files.leave(record)
+      const tell = (): void => report({ files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0, waits: turn.reason })
+      await this.lines.wait(`${turn.reason} ${turn.key}`, executionIdOf(record), turn.take, tell, signal)
+    }
+  }
+
+  /** @returns what the task has to wait for, unless it can start. @throws CodedError `files.no_same_path` */
+  private async prepare(record: OfferRecord, filledAt: number): Promise<Turn | undefined> {
+    const { host, mounts } = this
+    const command = record.work && commandOf(record.work)
+    const [origin, own] = [command?.files?.origin, this.copies.describe(record)]
+    if (command === undefined || origin === undefined || own === undefined) return undefined
+    const [execution, program] = [executionIdOf(record), await readProgram(command, own.copy)]
+    // A server never ends, and would lose its data if it left its copy.
+    const mayWait = !restartsAlways(record.resources)
+    const [key = '', group] = [own.copies[0], command.files?.shared ?? execution]
+    if (mayWait && usesDatabase(command, program, own.copy) && !this.databases.enter(execution, key, group, filledAt))
+      return { reason: 'database_in_use', key, take: () => this.databases.enter(execution, key, group) }
+    const isGuest = host.hooks.one('guests')?.list().includes(record.submitter) === true
+    const isConfined = isGuest || record.resources?.image !== undefined
+    const place: Place = { ...own, origin, searchPath: isConfined ? undefined : await this.readSearchPath() }
+    const facts = await readPathFacts(command, program, place, record.resources?.extra?.['same_path'] === true)
+    const root = chooseRoot(facts)
+    if (root === undefined) return undefined
+    const blocker = (root === origin && this.checkOrigin(origin, isConfined)) || (!isConfined && (await this.checkMount(record, command)))
+    if (blocker) {
+      const plan = planWithoutMount(facts)
+      if (plan !== 'refuse' && plan.copy === own.copy) return undefined
+      if (plan !== 'refuse' && mayWait)
+        return { reason: 'copy_in_use', key: plan.copy, take: () => this.copies.claim(record, plan.copy) }
+      throw new CodedError('files.no_same_path', { node: host.identity.nodeId, path: root, ...blocker })
+    }
+    // A guest could swap a folder of its other copy for a link while that is read. Without a build folder, the build tool says so itself.
+    if (!isGuest) await copyMissingBuilds(place).catch((err: unknown) => host.logger.warn({ err }, 'a build folder could not be copied'))
+    const others = own.copies.filter((one) => one !== root && one !== own.copy)
+    const release = isConfined ? () => undefined : mounts.makeMountPoint(root)
+    this.views.set(execution, { copy: own.copy, root, others, isConfined, release })
+    return undefined
+  }
+
+  private async readSearchPath(): Promise<string> {
+    const { loginPath, config } = this.host
+    await loginPath?.refresh()
+    return config.commandsEnv['PATH'] ?? loginPath?.current ?? process.env['PATH'] ?? ''
+  }
+
+  private checkOrigin(origin: string, isConfined: boolean): MountBlocker | undefined {
+    const check = (resolve: (path: string) => string): string | undefined =>
+      findForbiddenCover(resolve(origin), { home: resolve(homedir()), dataDir: resolve(this.host.dataDir) })
+    const cause = check(String) ?? (isConfined ? undefined : check(resolveMountPoint))
+    return cause === undefined ? undefined : { cause, hint: 'move the folder' }
+  }
+
+  private async checkMount({ resources }: OfferRecord, command: Command): Promise<MountBlocker | undefined> {
+    const [program] = PROJECT_TOOLS.setuidPrograms.exec(commandText(command)) ?? []
+    if (program === undefined || resources?.extra?.['same_path'] === true) return this.mounts.findBlocker()
+    return { cause: `${program} does not work beside such a mount`, hint: `run ${program} as a task of its own` }
+  }
+
+  private inView(view: View | undefined, command: Command): Command {
+    if (view === undefined) return command
+    const { copy, root, others, isConfined } = view
+    const { cwd: asked = copy, argv } = command
+    const cwd = `${asked}/`.startsWith(`${copy}/`) ? join(root, relative(copy, asked)) : asked
+    const env = {
+      ...command.env,
+      ...(command.env['GIT_CEILING_DIRECTORIES'] === dirname(copy) && { GIT_CEILING_DIRECTORIES: `${dirname(copy)}:${dirname(root)}` }),
+      ...(command.env['POPULI_SETUP_FOLDER'] === copy && { POPULI_SETUP_FOLDER: root }),
+    }
+    if (isConfined) return { ...command, cwd, env }
+    const wrapper = this.mounts.wrap(copy, root, others.filter(existsSync), cwd)
+    return { ...command, argv: [...wrapper, ...argv], env: { ...env, POPULI_FOLDER: root, POPULI_FOLDER_ON_HOST: copy } }
+  }
+
+  private warnOfOtherFolder(record: OfferRecord): string[] {
+    const { identity } = this.host
+    const command = record.work && commandOf(record.work)
+    const origin = command?.files?.origin
+    const isMounted = this.views.get(executionIdOf(record))?.root === origin
+    return command && origin && !isMounted && namesPath(command.argv.join(' '), origin)
+      ? [`the command names ${origin}, which on ${identity.nodeId} is another folder than its copy; with \`--same-path\` it is the copy`]
+      : []
+  }
+
+  private forget(record: OfferRecord): void {
+    const execution = executionIdOf(record)
+    this.views.get(execution)?.release()
+    this.views.delete(execution)
+    this.databases.leave(execution)
+  }
+}
