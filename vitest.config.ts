@@ -70,6 +70,9 @@ const PACKAGES = 'test/packages/**/*.test.ts'
 /** The page of `populi dashboard`, in Chromium. */
 const PAGE = 'test/page/**/*.test.ts'
 
+/** Real tools in tiny projects, which `bootstrap/testbeds/projects/install.sh` installs. */
+const PROJECTS = 'test/projects/**/*.test.ts'
+
 const BUNDLE = 'bootstrap/testbeds/bundle.ts'
 
 const REAL_NODES = {
@@ -124,7 +127,7 @@ export default defineConfig({
         test: {
           name: 'modules',
           include: ['test/**/*.test.ts'],
-          exclude: [...MOCKING, ...ISOLATED, ...LONG, UPGRADE, PACKAGES, PAGE],
+          exclude: [...MOCKING, ...ISOLATED, ...LONG, UPGRADE, PACKAGES, PAGE, PROJECTS],
           isolate: false,
           ...NATIVE,
         },
@@ -141,6 +144,7 @@ export default defineConfig({
           ...REAL_NODES,
         },
       },
+      { extends: true, test: { name: 'projects', include: [PROJECTS], globalSetup: BUNDLE, ...REAL_NODES } },
       // After the others, because some of them build `dist` anew.
       {
         extends: true,

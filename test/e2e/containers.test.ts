@@ -270,6 +270,12 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     expect(statSync(join(work, `shared/made-${engine}`)).uid).toBe(LAB_UID)
   })
 
+  it('has the uploaded folder at the same path on request', async () => {
+    const folder = await project({ 'in.txt': 'data\n' })
+    const { err, out } = await run(['--same-path', '--', 'sh', '-c', 'pwd; cp in.txt "$0/out"', folder], folder)
+    expect([out, readFileSync(join(folder, 'out'), 'utf8')], err).toEqual([`${folder}\n`, 'data\n'])
+  })
+
   it('runs the setup of a project in the container, once for each image', NIGHTLY, async () => {
     const folder = await project({
       'populi.project.toml': `image = "${IMAGE}"\nsetup = "test ! -e /usr && touch made"\n`,
@@ -602,6 +608,15 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
       expect(running('70004')).toEqual([])
       expect(await taskOf(id)).toMatchObject({ state: 'cancelled' })
       await expect.poll(() => ask('ps', '--all', '--quiet', '--filter=name=mine')).toBe('')
+    })
+
+    it('mounts the copy with `-v "$PWD"`, which Docker also does beside the same path', async () => {
+      const script = `${engine} run --rm --network=host -v "$PWD":/w ${IMAGE} cp /w/in.txt /w/out`
+      for (const option of ['--files', ...(engine === 'docker' ? ['--same-path'] : [])]) {
+        const folder = await project({ 'in.txt': option })
+        const { err, code } = await populi(['run', '--on', engine, option, '--', 'sh', '-c', script], folder)
+        expect([code, readFileSync(join(folder, 'out'), 'utf8')], err).toEqual([0, option])
+      }
     })
 
     it('ends with the task if it was detached, keeps its files, and spares other containers', async () => {

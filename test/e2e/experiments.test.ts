@@ -372,7 +372,7 @@ describe('3 real nodes', () => {
     write('cafe\u0301.txt', '')
     const { err } = await user.does('touch job.sh; R sh $PWD/job.sh')
     expect(err).toMatch(/NFD.*cafe\u0301\.txt/)
-    expect(err).toContain('write job.sh instead')
+    expect(err).toContain('with `--same-path` it is the copy')
   })
 
   it.skipIf(!existsSync(SNAKEMAKE))('E17: the recipe for Snakemake in the manual works', async () => {

@@ -133,6 +133,10 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     expect(out, err).toBe('dri kfd dri/renderD129 0\n')
   })
 
+  it('a guest gets its folder at the same path, and nothing else with it', async () => {
+    expect((await asGuest('/bin/pwd; ls -A ..', '--same-path')).out).toBe(`${project}\nproject\n`)
+  })
+
   it('a guest can write only into its own folders', async () => {
     const tries =
       'for at in /usr /etc / ~ /tmp $POPULI_ARTIFACTS; do touch $at/.x && echo yes || echo no; done'
