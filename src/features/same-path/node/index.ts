@@ -72,14 +72,17 @@ class SamePathFiles {
     }
   }
 
-  private async bring(...[record, report, signal]: Parameters<TaskFiles['bring']>): Promise<readonly string[]> {
+  private async bring(
+    ...[record, report, signal]: Parameters<TaskFiles['bring']>
+  ): Promise<readonly string[]> {
     for (;;) {
       const filledAt = this.databases.ends
       const notices = await this.files.bring(record, report, signal)
       const turn = await this.prepare(record, filledAt)
       if (turn === undefined) return [...notices, ...this.warnOfOtherFolder(record)]
       await this.files.leave(record)
-      const tell = (): void => report({ files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0, waits: turn.reason })
+      const tell = (): void =>
+        report({ files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0, waits: turn.reason })
       await this.lines.wait(`${turn.reason} ${turn.key}`, executionIdOf(record), turn.take, tell, signal)
     }
   }
@@ -94,15 +97,26 @@ class SamePathFiles {
     // A server never ends, and would lose its data if it left its copy.
     const mayWait = !restartsAlways(record.resources)
     const [key = '', group] = [own.copies[0], command.files?.shared ?? execution]
-    if (mayWait && usesDatabase(command, program, own.copy) && !this.databases.enter(execution, key, group, filledAt))
+    if (
+      mayWait &&
+      usesDatabase(command, program, own.copy) &&
+      !this.databases.enter(execution, key, group, filledAt)
+    )
       return { reason: 'database_in_use', key, take: () => this.databases.enter(execution, key, group) }
     const isGuest = host.hooks.one('guests')?.list().includes(record.submitter) === true
     const isConfined = isGuest || record.resources?.image !== undefined
     const place: Place = { ...own, origin, searchPath: isConfined ? undefined : await this.readSearchPath() }
-    const facts = await readPathFacts(command, program, place, record.resources?.extra?.['same_path'] === true)
+    const facts = await readPathFacts(
+      command,
+      program,
+      place,
+      record.resources?.extra?.['same_path'] === true,
+    )
     const root = chooseRoot(facts)
     if (root === undefined) return undefined
-    const blocker = (root === origin && this.checkOrigin(origin, isConfined)) || (!isConfined && (await this.checkMount(record, command)))
+    const blocker =
+      (root === origin && this.checkOrigin(origin, isConfined)) ||
+      (!isConfined && (await this.checkMount(record, command)))
     if (blocker) {
       const plan = planWithoutMount(facts)
       if (plan !== 'refuse' && plan.copy === own.copy) return undefined
@@ -111,7 +125,10 @@ class SamePathFiles {
       throw new CodedError('files.no_same_path', { node: host.identity.nodeId, path: root, ...blocker })
     }
     // A guest could swap a folder of its other copy for a link while that is read. Without a build folder, the build tool says so itself.
-    if (!isGuest) await copyMissingBuilds(place).catch((err: unknown) => host.logger.warn({ err }, 'a build folder could not be copied'))
+    if (!isGuest)
+      await copyMissingBuilds(place).catch((err: unknown) =>
+        host.logger.warn({ err }, 'a build folder could not be copied'),
+      )
     const others = own.copies.filter((one) => one !== root && one !== own.copy)
     const release = isConfined ? () => undefined : mounts.makeMountPoint(root)
     this.views.set(execution, { copy: own.copy, root, others, isConfined, release })
@@ -134,7 +151,10 @@ class SamePathFiles {
   private async checkMount({ resources }: OfferRecord, command: Command): Promise<MountBlocker | undefined> {
     const [program] = PROJECT_TOOLS.setuidPrograms.exec(commandText(command)) ?? []
     if (program === undefined || resources?.extra?.['same_path'] === true) return this.mounts.findBlocker()
-    return { cause: `${program} does not work beside such a mount`, hint: `run ${program} as a task of its own` }
+    return {
+      cause: `${program} does not work beside such a mount`,
+      hint: `run ${program} as a task of its own`,
+    }
   }
 
   private inView(view: View | undefined, command: Command): Command {
@@ -144,12 +164,18 @@ class SamePathFiles {
     const cwd = `${asked}/`.startsWith(`${copy}/`) ? join(root, relative(copy, asked)) : asked
     const env = {
       ...command.env,
-      ...(command.env['GIT_CEILING_DIRECTORIES'] === dirname(copy) && { GIT_CEILING_DIRECTORIES: `${dirname(copy)}:${dirname(root)}` }),
+      ...(command.env['GIT_CEILING_DIRECTORIES'] === dirname(copy) && {
+        GIT_CEILING_DIRECTORIES: `${dirname(copy)}:${dirname(root)}`,
+      }),
       ...(command.env['POPULI_SETUP_FOLDER'] === copy && { POPULI_SETUP_FOLDER: root }),
     }
     if (isConfined) return { ...command, cwd, env }
     const wrapper = this.mounts.wrap(copy, root, others.filter(existsSync), cwd)
-    return { ...command, argv: [...wrapper, ...argv], env: { ...env, POPULI_FOLDER: root, POPULI_FOLDER_ON_HOST: copy } }
+    return {
+      ...command,
+      argv: [...wrapper, ...argv],
+      env: { ...env, POPULI_FOLDER: root, POPULI_FOLDER_ON_HOST: copy },
+    }
   }
 
   private warnOfOtherFolder(record: OfferRecord): string[] {
@@ -158,7 +184,9 @@ class SamePathFiles {
     const origin = command?.files?.origin
     const isMounted = this.views.get(executionIdOf(record))?.root === origin
     return command && origin && !isMounted && namesPath(command.argv.join(' '), origin)
-      ? [`the command names ${origin}, which on ${identity.nodeId} is another folder than its copy; with \`--same-path\` it is the copy`]
+      ? [
+          `the command names ${origin}, which on ${identity.nodeId} is another folder than its copy; with \`--same-path\` it is the copy`,
+        ]
       : []
   }
 
