@@ -45,6 +45,17 @@ export { CLUSTER_LAUNCHER_FIELDS, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields } 
 export * from './ids.ts'
 export { LIMITS } from './limits.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'
+export {
+  formatFirstFew,
+  fromWarnings,
+  NOTICE_RANKS,
+  NOTICES,
+  type Notice,
+  type NoticeCode,
+  notice,
+  rankOf,
+  toWarnings,
+} from './notices.ts'
 export { countStreamedBytes } from './passing-buffers.ts'
 export { findFirstDifference, isPlainData, requireEncodableData } from './plain-data.ts'
 export { BUBBLEWRAP_HINTS, bundleNameOf, PROJECT_TOOLS } from './project-tools.ts'

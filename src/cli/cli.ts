@@ -70,6 +70,7 @@ export async function main(
   features: readonly CliFeature[],
 ): Promise<number> {
   const cli = new Cli(io, deps, features)
+  cli.words = argv
   const written: Promise<void>[] = []
   const program = buildProgram(
     cli,

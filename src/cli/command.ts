@@ -17,6 +17,7 @@ import { allTaskOptions, type TaskOption, type TaskOptionsProvider } from '../no
 import type { CliDeps } from './deps.ts'
 import { type CommandMetadata, HELP_GROUPS, metadataByCommand } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
+import { NoticePrinter } from './notice-printer.ts'
 import { resolveDataDirectory } from './options.ts'
 import { type DataDirOptions, formatProfileNotice, resolveDataDirOptions } from './profiles.ts'
 import { createColourizer, type TextColourizer } from './render/paint.ts'
@@ -43,6 +44,9 @@ export class Cli {
   isLineOpen = false
   /** Describes the options taken from `populi.project.toml`. Shown with errors, because the user may have forgotten about that file. */
   project: string | undefined
+  readonly notices = new NoticePrinter((text) => this.say(text))
+  /** The arguments as they were typed. */
+  words: readonly string[] = []
   /** An `AbortSignal` for calls that stream until the program exits. It never aborts, because an OS signal ends the whole process. */
   readonly untilEnd = new AbortController().signal
 
@@ -108,6 +112,8 @@ export class Cli {
   }
 }
 
+export const VERBOSE_OPTION = ['--verbose', 'print every step and every notice on standard error'] as const
+
 export const addDataDirOptions = (command: Command): Command =>
   command
     .option('--data-dir <folder>', 'folder in which the node keeps its data')
@@ -135,7 +141,10 @@ export function addCommand<Options>(
     .option('--json', 'print JSON instead of text')
     .addHelpText('after', `\nExample:\n${examples}`)
     .action(async () => {
-      const options = command.optsWithGlobals<DataDirOptions & { json?: boolean; quiet?: boolean }>()
+      const options = command.optsWithGlobals<
+        DataDirOptions & { json?: boolean; quiet?: boolean; verbose?: boolean }
+      >()
+      cli.notices.isVerbose = options.verbose === true
       cli.json = options.json === true
       if (text.hasOwnMesh !== true) {
         const typed = { ...options, ...command.opts<DataDirOptions>() }

@@ -1,10 +1,12 @@
 /** Tells of the results of tasks that had ended before a command began to wait, and that it therefore does not cover. */
 
 import { existsSync } from 'node:fs'
+import { EMPTY_RECEIPT, type Notice, notice } from '../base/index.ts'
 import type { TaskView } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
-import { conflictRemarks, formatDownloadRemarks, hasArrivingResults } from './render/files.ts'
-import { printable } from './render/text.ts'
+import { nameTask } from './notice-printer.ts'
+import { listFileNotices, listReceiptNotices } from './render/file-notices.ts'
+import { hasArrivingResults } from './render/files.ts'
 
 export const RECENT_HOURS = 12
 
@@ -22,29 +24,26 @@ export async function mentionEarlierResults(cli: Cli, { waits = false, told }: O
     () => [],
   )
   const known = new Set(told?.map(({ taskId }) => taskId))
+  const notices: Notice[] = []
   for (const task of tasks) {
     const { taskId } = task
     const isArriving = hasArrivingResults(task, cli.io.now())
     const ended =
       isArriving && waits ? await cli.client.wait(taskId, cli.untilEnd).catch(() => undefined) : undefined
-    const remarks = ended
-      ? formatDownloadRemarks(ended)
-      : isArriving
-        ? [`its results are not here yet; \`populi wait ${taskId}\` waits for them`]
-        : told && !known.has(taskId)
-          ? listOpenConflicts(task, cli.io.now())
-          : []
-    for (const remark of remarks) await cli.say(`populi: about the earlier task ${taskId}: ${remark}\n`)
+    const late = notice('files.results_missing', {
+      reader: 'its folder still',
+      files: 'the results',
+      advice: `\`populi wait ${taskId}\` waits for them`,
+    })
+    if (isArriving) notices.push(...nameTask(taskId, ended ? listFileNotices(ended) : late))
+    else if (told && !known.has(taskId)) notices.push(...listOpenConflicts(task, cli.io.now()))
   }
+  await cli.notices.print(notices)
 }
 
-function listOpenConflicts({ taskId, folder, partOf }: TaskView, nowUnixMs: number): string[] {
+function listOpenConflicts({ taskId, folder, partOf }: TaskView, nowUnixMs: number): Notice[] {
   const home = partOf === undefined ? folder?.home : undefined
   if (home === undefined || nowUnixMs - (home.atUnixMs ?? 0) > RECENT_HOURS * 3_600_000) return []
   const beside = home.beside.filter(({ as }) => existsSync(`${folder?.path}/${as}`))
-  return beside.length === 0
-    ? []
-    : conflictRemarks({ ...home, beside }, taskId).map(
-        (one) => `${one} (in ${printable(folder?.path ?? '')})`,
-      )
+  return nameTask(`${taskId} in ${folder?.path}`, listReceiptNotices({ ...EMPTY_RECEIPT, beside }, taskId))
 }

@@ -12,6 +12,7 @@ export {
   Cli,
   type CliFeature,
   type TaskFilters,
+  VERBOSE_OPTION,
 } from './command.ts'
 export { COMPLETION_SCRIPTS } from './commands/completion.ts'
 export { stopNode } from './commands/down.ts'

@@ -1,20 +1,57 @@
-/** Explains a failure by a file that the command's error names, and that is here but not on its worker. */
+/** Explains a failure by something that the command's error names, and that is here but not on its worker. */
 
 import { existsSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
-import type { RunRequest } from '../node/control/index.ts'
-import { printable } from './render/text.ts'
+import { quoteForShell } from '../base/index.ts'
+import type { ExcludedPathView, RunRequest } from '../node/control/index.ts'
+import type { CliIo } from './io.ts'
+import { relativeToStart } from './render/file-notices.ts'
 
+/** The worker has values of its own for these. */
+const OF_THE_MACHINE =
+  /^(HOME|USER|SHELL|PATH|PWD|TERM|LANG|DISPLAY|(XDG|SSH|LC|CONDA|POPULI)_\w+|\w+_VISIBLE_DEVICES)$/
+
+/** @param errors the end of the command's error output. */
 export function findMissingInputHint(
-  cwd: string,
-  { argv, folder, inside }: RunRequest,
+  { cwd, env }: Pick<CliIo, 'cwd' | 'env'>,
+  request: RunRequest,
   errors: string,
+  leftOut: readonly ExcludedPathView[],
 ): string | undefined {
-  if ((folder ?? inside) !== undefined) return undefined
-  const missed = argv
-    .flatMap((word) => word.split(/[\s;&|"'=]+/))
-    .find(
-      (word) => /\w/.test(word) && !isAbsolute(word) && errors.includes(word) && existsSync(join(cwd, word)),
-    )
-  return missed && `${printable(missed)} is in this folder, which only \`--files\` uploads`
+  const { argv, folder, inside } = request
+  const words = new Set(errors.split(/[^\w./-]+/).map((word) => word.replace(/\.$/, '')))
+  const variable = Object.keys(env).find(
+    (name) =>
+      /^[A-Z]\w{2,}$/.test(name) &&
+      words.has(name) &&
+      !OF_THE_MACHINE.test(name) &&
+      !(name in { ...request.env, ...request.secrets }),
+  )
+  if (variable !== undefined)
+    return `the command gets no variables of this shell; \`--env ${variable}\` passes that one`
+  const isHere = (word: string): boolean =>
+    /\w/.test(word) && !isAbsolute(word) && existsSync(join(cwd, word))
+  if (folder === undefined) {
+    const missed = argv
+      .flatMap((word) => word.split(/[\s;&|"'=]+/))
+      .find((word) => errors.includes(word) && isHere(word))
+    return inside === undefined
+      ? missed && `${missed} is in this folder, which only \`--files\` uploads`
+      : undefined
+  }
+  const above = [...words].find(
+    (word) => word.startsWith('../') && isHere(word) && join(folder.inside ?? '', word).startsWith('../'),
+  )
+  if (above !== undefined)
+    return `${above} is above this folder, and was not uploaded; an empty populi.project.toml in the outer folder makes that the uploaded one`
+  const isNamed = ({ path, because }: ExcludedPathView): boolean => {
+    if (path === '.git') return /not a git repository|unable to detect version/i.test(errors)
+    const name = path.replace(/^\*\*\/|\/$/g, '')
+    const matches = (word: string): boolean =>
+      name.startsWith('*') ? word.endsWith(name.slice(1)) && isHere(word) : `/${word}/`.includes(`/${name}/`)
+    return because !== 'machine' && [...words].some(matches)
+  }
+  const missed = leftOut.find(isNamed)
+  const path = missed && relativeToStart(missed, folder.inside)
+  return path && `${path} was not uploaded; \`--with ${quoteForShell([path])}\` uploads it`
 }

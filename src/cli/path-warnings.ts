@@ -1,4 +1,5 @@
 /** Warns when `@photos` in a command looks like a named path but will not be replaced. */
+import { notice } from '../base/index.ts'
 import { parsePathReference, pathVariableName } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
@@ -21,12 +22,10 @@ export async function warnAboutUnreplacedPaths(
   if (cli.json || left.size === 0) return
   const known = (await cli.client.nodes()).flatMap(({ paths = [] }) => paths)
   for (const name of left) {
-    const stays = `populi: @${name} in ${schedule === undefined ? 'the command' : `the schedule ${schedule}`} is not replaced, because`
-    const missing = schedule === undefined ? `--path ${name}` : `path = "${name}"`
-    if (asked.includes(name))
-      await cli.say(
-        `${stays} it is inside quotes or a longer text; a shell finds the path in "$${pathVariableName(name)}"\n`,
-      )
-    else if (known.includes(name)) await cli.say(`${stays} \`${missing}\` is missing\n`)
+    const place = schedule === undefined ? 'the command' : `the schedule ${schedule}`
+    const missing = `\`${schedule === undefined ? `--path ${name}` : `path = "${name}"`}\` is missing`
+    const quoted = `it is inside quotes or a longer text; a shell finds the path in "$${pathVariableName(name)}"`
+    const cause = asked.includes(name) ? quoted : known.includes(name) ? missing : undefined
+    await cli.notices.print(notice('task.path_unreplaced', { name, place, cause }))
   }
 }

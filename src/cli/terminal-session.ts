@@ -1,4 +1,5 @@
 /** Runs a command on another machine, attached to the local terminal. */
+
 import { CodedError, type TaskId, toCodedError } from '../base/index.ts'
 import type { LogEvent, RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
@@ -6,7 +7,7 @@ import { RunSession } from './commands/run-session.ts'
 import { exitCodeOfTask } from './exit-code.ts'
 import type { RawModeTerminal } from './home-terminal.ts'
 import { type ForwardedStdin, forwardStdinAsStream } from './passed-input.ts'
-import { formatDownloadRemarks } from './render/files.ts'
+import { listFileNotices } from './render/file-notices.ts'
 import { formatTaskEndClause } from './render/task.ts'
 import { type EscapeAction, interceptEscapeKeys, KeystrokeBuffer } from './typed-keys.ts'
 
@@ -90,7 +91,7 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
       window.close(result.exitCode === undefined)
       if (result.exitCode === undefined || result.mayBeRunning === true)
         await cli.say(`populi: task ${formatTaskEndClause(result)}\n`)
-      for (const remark of formatDownloadRemarks(result)) await cli.say(`populi: ${remark}\n`)
+      await cli.notices.print(listFileNotices(result))
       return exitCodeOfTask(result)
     } catch (thrown) {
       if (left.signal.aborted) {

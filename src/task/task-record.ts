@@ -113,6 +113,7 @@ const folderSchema = z.object({
     .optional(),
   /** Warnings for the user about unexpected differences in the files that the attempts used. */
   warnings: z.array(z.string()).readonly().optional(),
+  warningCodes: z.array(z.string()).readonly().optional(),
   /** For an array: member results that are still on their workers. `expected` counts the members whose results will download automatically. */
   unfetched: z
     .object({ node: branded<NodeId>(), files: z.number(), bytes: z.number(), expected: z.number() })

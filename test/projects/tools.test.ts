@@ -48,8 +48,7 @@ const oracles = new Map<Tool, { outputs: unknown[]; answer: string }>()
 async function runAtHome(mesh: LaptopAndDesk, tool: Tool) {
   const user = await createProject(mesh, tool)
   const outputs = []
-  for (const value of VALUES.slice(1))
-    outputs.push(lastLine(await user.out(`git checkout -q b${value}; ${tool.command}`)))
+  for (const value of VALUES.slice(1)) outputs.push(lastLine(await user.out(`git checkout -q b${value}; ${tool.command}`)))
   return { outputs, answer: await user.out(tool.ask) }
 }
 
@@ -67,16 +66,14 @@ describe.each(['allowed', 'forbidden'] as const)('with user namespaces %s', (nam
     const typed = await user.does(script)
     const transcripts = process.env['TRANSCRIPTS']
     const said = typed.err.split('\n').filter((line) => /^(populi:| {2}hint:)/.test(line))
-    if (transcripts)
-      appendFileSync(join(transcripts, `${namespaces}.txt`), [`$ ${script}`, ...said, ''].join('\n'))
+    if (transcripts) appendFileSync(join(transcripts, `${namespaces}.txt`), [`$ ${script}`, ...said, ''].join('\n'))
     for (const [, command = ''] of typed.err.matchAll(/`(git fetch [^`]+)`/g)) await user.does(command)
     return typed.out
   }
 
   it.each(TOOLS)('$name', { timeout: 900_000 }, async (tool) => {
     const { prepare, command, options = '' } = tool
-    const onDesk = (verb: string, script: string) =>
-      `populi ${verb} --on desk --files ${options} -- sh -c ${quoteForShell([script])}`
+    const onDesk = (verb: string, script: string) => `populi ${verb} --on desk --files ${options} -- sh -c ${quoteForShell([script])}`
     const user = await createProject(mesh, tool)
     if (namespaces === 'forbidden' && tool.needsMount) {
       const { code, err } = await user.type(onDesk('run', command))
@@ -88,10 +85,7 @@ describe.each(['allowed', 'forbidden'] as const)('with user namespaces %s', (nam
 
     if (prepare) await type(user, onDesk('run', prepare))
     const alone = await type(user, `git checkout -q b2; ${onDesk('run', command)}`)
-    const first = await type(
-      user,
-      `git checkout -q b3; ${onDesk('submit', `WAIT; ${command}`).replace('WAIT', `'"$WAIT"'`)}`,
-    )
+    const first = await type(user, `git checkout -q b3; ${onDesk('submit', `WAIT; ${command}`).replace('WAIT', `'"$WAIT"'`)}`)
     await user.until(`populi explain ${first}`, 'runs on desk')
     const second = await type(user, `git checkout -q b4; ${onDesk('submit', command)}`)
     await user.until(`populi explain ${second}`, /has completed|has failed|it waits for/)

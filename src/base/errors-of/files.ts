@@ -142,7 +142,7 @@ export const FILE_TRANSFER_ERRORS = {
     'name {path}/ with the slash to copy into that folder, or {parent}/ to write over its files',
   ),
   'files.server_conflict': entry(
-    'the server was not started, because {path} has changed here too, and its own version came home as {as}',
+    'the server was not started, because its own version of {path} was saved as {as}',
     409,
     4,
     '`populi files {taskId}` lists all such files; rename each to its original name, or delete it to keep yours, and repeat the command',

@@ -2,6 +2,8 @@ import { MiB } from '../units.ts'
 
 /** The part of the limits about the files that tasks upload and download. */
 export const FILES_LIMITS = {
+  /** Notices that one command prints without `--verbose`. For more, it names the command that lists them. */
+  printedNoticesMax: 3,
   /** New bytes of a file under `--live` that travel with the logs. A larger change is sent separately, so that it delays none of them. */
   liveSmallBytesMax: 4 * MiB,
   /** The longest pause between two polls of the paths of `--live`. It grows from two seconds with the time that a poll takes. */

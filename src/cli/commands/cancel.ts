@@ -6,7 +6,7 @@ import { confirmWithUser } from '../confirm.ts'
 import { reportError } from '../errors.ts'
 import { completeTaskIds } from '../help/command-text.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
-import { formatDownloadRemarks } from '../render/files.ts'
+import { listFileNotices } from '../render/file-notices.ts'
 import { readShownState } from '../render/queue.ts'
 import { formatTaskEndSentence } from '../render/task.ts'
 import { printable } from '../render/text.ts'
@@ -76,7 +76,7 @@ async function cancel(cli: Cli, id: string, force: boolean, mayHaveEnded: boolea
     // Fetch the task again, because the node decides what happens to result files only after the task has ended.
     const settled =
       ended.folder && !cli.json ? await cli.client.task(ended.taskId).catch(() => ended) : undefined
-    for (const remark of settled ? formatDownloadRemarks(settled) : []) await cli.say(`populi: ${remark}\n`)
+    if (settled) await cli.notices.print(listFileNotices(settled))
     return 0
   } catch (thrown) {
     if (mayHaveEnded && isErrorWithCode(thrown, 'task.ended')) return 0

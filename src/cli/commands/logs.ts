@@ -6,7 +6,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { mentionEarlierResults } from '../earlier-results.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import { parseAttemptOption, parseTailOption } from '../options.ts'
-import { formatDownloadRemarks } from '../render/files.ts'
+import { listFileNotices } from '../render/file-notices.ts'
 import { printable } from '../render/text.ts'
 import { encodeOutputEvent } from './run-session.ts'
 import { warnIfUnreachable } from './wait.ts'
@@ -69,7 +69,7 @@ export function addLogsCommand(cli: Cli, program: Command): void {
 async function awaitResults(cli: Cli, id: TaskId): Promise<void> {
   // The output is complete, so a failed lookup must not fail the command.
   const ended = await cli.client.wait(id, cli.untilEnd).catch(() => undefined)
-  for (const remark of ended ? formatDownloadRemarks(ended) : []) await cli.say(`populi: ${remark}\n`)
+  if (ended) await cli.notices.print(listFileNotices(ended))
   if (ended?.folder === undefined) await mentionEarlierResults(cli)
 }
 

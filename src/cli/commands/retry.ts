@@ -1,19 +1,12 @@
 import { realpathSync } from 'node:fs'
 import type { Command } from 'commander'
-import { type TaskId, toCodedError, tryOrUndefined } from '../../base/index.ts'
+import { type Notice, notice, type TaskId, toCodedError, tryOrUndefined } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
-import {
-  findRecentCheckpoint,
-  findWaitingResults,
-  formatDownloadRemarks,
-  formatDownloadSummary,
-  formatUploadSummary,
-  formatUploadWarnings,
-} from '../render/files.ts'
+import { listFileNotices, listUploadNotices } from '../render/file-notices.ts'
+import { findWaitingResults, formatDownloadSummary } from '../render/files.ts'
 import { formatKeeperNote } from '../render/task.ts'
-import { printable } from '../render/text.ts'
 import {
   addRetryVariableOptions,
   collectRetrySecrets,
@@ -48,26 +41,39 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         // The new task exists already, so a failed lookup must not fail the command.
         const old = await cli.client.task(task).catch(() => undefined)
         const size = again.array?.size
-        const remarks = [
-          // A name can mean the small array that `retry --failed` has made.
-          size === undefined ? undefined : `the new array has ${size} ${size === 1 ? 'member' : 'members'}`,
-          id === task ? undefined : otherFolderText(again, cli.io.cwd),
-          ...(old ? listDownloadRemarks(old, begunUnixMs) : []),
-          sent?.leftOut.length ? formatUploadSummary(sent, inside) : undefined,
-          ...formatUploadWarnings(sent ?? {}),
-          old && unfetchedText(old, again, onlyFailed, cli.io.now()),
-          old && unreachableFilesText(old),
-          again.afterRetries &&
-            `the new task comes after task ${again.afterRetries.join(', ')}, the retry of its --after`,
-          old?.reason === 'dependency_failed' && again.afterRetries === undefined
-            ? 'warning: the new task does not wait for the tasks in --after; to wait, cancel it, retry those, and then retry it again'
+        const isFresh = (old?.folder?.home?.atUnixMs ?? 0) >= begunUnixMs
+        const isOrphan = old?.reason === 'dependency_failed' && again.afterRetries === undefined
+        const differences = [
+          id === task ? undefined : describeOtherFolder(again, cli.io.cwd),
+          isOrphan
+            ? 'does not wait for the tasks in --after; to wait, cancel it, retry those, and then retry it again'
             : undefined,
-          retryText(again),
+          again.folder?.isCopy
+            ? `has the files that ${again.typedOn} uploaded last to the keeper; \`populi retry ${task}\` on ${again.typedOn} would upload its edits`
+            : undefined,
         ]
         // The JSON of the new task does not show what it lacks from the old one.
-        for (const remark of remarks)
-          if (remark !== undefined && (!cli.json || remark.startsWith('warning: ')))
-            await cli.say(`populi: ${remark}\n`)
+        await cli.notices.print(
+          [
+            old ? listMissingFiles(old, cli.io.now()) : [],
+            sent ? listUploadNotices(sent, inside) : [],
+            differences.flatMap((difference) => notice('task.retry_differs', { difference })),
+            old?.folder?.home?.state === 'home' && (isFresh || old.restartsAlways) && !cli.json
+              ? listFileNotices(isFresh ? old : { ...old, folder: { ...old.folder, home: undefined } })
+              : [],
+          ].flat(),
+        )
+        const lines = [
+          // A name can mean the small array that `retry --failed` has made.
+          size && `the new array has ${size} ${size === 1 ? 'member' : 'members'}`,
+          old && isFresh && formatDownloadSummary(old),
+          again.afterRetries &&
+            `the new task comes after task ${again.afterRetries.join(', ')}, the retry of its --after`,
+          again.noKeeper
+            ? `this machine has to stay on, because no other machine keeps the task (${again.noKeeper})`
+            : again.typedOn && !again.folder?.isCopy && formatKeeperNote(again),
+        ]
+        for (const line of cli.json ? [] : lines) if (line) await cli.say(`populi: ${line}\n`)
       },
     },
   )
@@ -77,73 +83,40 @@ export function addRetryCommand(cli: Cli, program: Command): void {
       '--force',
       'first give an unfinished task up, as `populi cancel --force` does; both may then run at once',
     )
-  addRetryVariableOptions(command)
+  addRetryVariableOptions(command.option(...VERBOSE_OPTION))
 }
 
 /** A name means the newest task, which may come from a copy of the current folder. */
-function otherFolderText({ folder }: TaskView, cwd: string): string | undefined {
+function describeOtherFolder({ folder }: TaskView, cwd: string): string | undefined {
   if (folder === undefined || folder.isCopy) return undefined
   const isInside = [cwd, tryOrUndefined(() => realpathSync(cwd))].some((one) =>
     `${one}/`.startsWith(`${folder.path}/`),
   )
-  return isInside
-    ? undefined
-    : `warning: the task runs the folder ${printable(folder.path)}, not the current one`
+  return isInside ? undefined : `runs the folder ${folder.path}, not the current one`
 }
 
 /** At home, a command that is started again finds what it had written before it was interrupted. */
-function unfetchedText(
-  old: TaskView,
-  again: TaskView,
-  onlyFailed: boolean,
-  nowUnixMs: number,
-): string | undefined {
-  const id = old.taskId
+function listMissingFiles(old: TaskView, nowUnixMs: number): Notice[] {
+  const { taskId, folder, submitter, mayBeRunning } = old
+  if (folder === undefined || folder.home?.state === 'home') return []
+  const { checkpoint, home, unfetched, stays = [] } = folder
   const waiting = findWaitingResults(old, nowUnixMs)
-  const checkpoints = old.folder?.checkpoint?.home
-  if (waiting === undefined) return undefined
-  const recent = findRecentCheckpoint(old)
-  if (recent === undefined && waiting.files === checkpoints?.files && waiting.bytes === checkpoints.bytes)
-    return undefined
-  const except = checkpoints === undefined ? '' : ', except the checkpoints that are in this folder'
-  const newest = recent === undefined ? '' : `, and without its newest checkpoint ${recent}`
-  const commands = `populi cancel ${again.taskId}; populi files ${id} --get && populi retry ${onlyFailed ? '--failed ' : ''}${id}`
-  // Another cancel would bring newer checkpoints, and leave the log of those steps on the worker in turn.
-  const advice =
-    checkpoints === undefined
-      ? `to continue from them, type \`${commands}\``
-      : `after its end, \`populi files ${id} --get\` puts them beside its results, such as the earlier rows of a log`
-  return `warning: the new task starts without the files that task ${id} has left on ${waiting.node}${except}${newest}; ${advice}`
-}
-
-/** Lists the files that the retry has downloaded, and warns of a server's files that are never downloaded. */
-function listDownloadRemarks(old: TaskView, begunUnixMs: number): readonly (string | undefined)[] {
-  const { folder, restartsAlways } = old
-  if (folder?.home?.state !== 'home') return []
-  if ((folder.home.atUnixMs ?? 0) >= begunUnixMs)
-    return [formatDownloadSummary(old), ...formatDownloadRemarks(old)]
-  return restartsAlways ? formatDownloadRemarks({ ...old, folder: { ...folder, home: undefined } }) : []
-}
-
-/** Warns of files on an unreachable worker or keeper, which has not reported them. */
-function unreachableFilesText(old: TaskView): string | undefined {
-  const { taskId, folder, submitter, node = 'its worker', mayBeRunning } = old
-  if (folder === undefined || folder.home?.state === 'home') return undefined
-  const { checkpoint, home, unfetched } = folder
-  if (submitter !== undefined && checkpoint !== undefined && checkpoint.home === undefined)
-    return `warning: the new task starts without the checkpoints and other files of task ${taskId}; its checkpoints are only on ${submitter}`
-  if (mayBeRunning !== true || (home ?? unfetched) !== undefined) return undefined
-  const except = checkpoint?.home === undefined ? '' : ', except its checkpoints'
-  return `warning: the new task may start without the files that task ${taskId} has made on ${node}${except}; \`populi files ${taskId} --get\` fetches them when that machine is back`
-}
-
-function retryText(task: TaskView): string | undefined {
-  const { typedOn, folder, noKeeper } = task
-  if (folder?.isCopy === true)
-    return `the task has the files that ${typedOn} uploaded last to the keeper; \`populi retry\` on ${typedOn} would upload its edits`
-  if (noKeeper !== undefined)
-    return `this machine has to stay on, because no other machine keeps the task (${noKeeper})`
-  return typedOn && formatKeeperNote(task)
+  const isWhole = waiting?.files === checkpoint?.home?.files && waiting?.bytes === checkpoint?.home?.bytes
+  const hasMore = waiting && (!isWhole || stays.some(({ because }) => because === 'recent'))
+  const isAtKeeper = checkpoint !== undefined && checkpoint.home === undefined
+  const node = hasMore
+    ? waiting.node
+    : isAtKeeper
+      ? submitter
+      : mayBeRunning && !(home ?? unfetched)
+        ? old.node
+        : undefined
+  const except = checkpoint?.home === undefined ? '' : ', except the checkpoints in this folder'
+  return notice('files.results_missing', {
+    reader: 'the new task',
+    files: node && `the files that task ${taskId} has left on ${node}${except}`,
+    advice: `\`populi files ${taskId} --get\` downloads them`,
+  })
 }
 
 async function giveUp(cli: Cli, id: TaskId): Promise<void> {

@@ -3,7 +3,17 @@
  * the last one was written, so that a slow reader of the output slows the command down.
  */
 
-import { CodedError, LIMITS, type TaskId, toCodedError, unreachable } from '../../base/index.ts'
+import {
+  CodedError,
+  fromWarnings,
+  LIMITS,
+  type Notice,
+  notice,
+  type TaskId,
+  toCodedError,
+  unreachable,
+} from '../../base/index.ts'
+import type { ExcludedPathView } from '../../node/control/index.ts'
 import { type RunEvent, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import type { Cli } from '../command.ts'
@@ -13,20 +23,14 @@ import type { LocalTerminal } from '../home-terminal.ts'
 import type { TerminationSignal } from '../io.ts'
 import { findMissingInputHint } from '../missing-input-hints.ts'
 import type { ForwardedStdin } from '../passed-input.ts'
-import {
-  formatDownloadRemarks,
-  formatDownloadSummary,
-  formatPathsKeptOnWorker,
-  formatUploadSummary,
-} from '../render/files.ts'
-import { formatUploadWarnings } from '../render/index.ts'
+import { listUploadNotices } from '../render/file-notices.ts'
+import { formatDownloadSummary, formatUploadSummary } from '../render/files.ts'
 import { type Colour, createColourizer } from '../render/paint.ts'
 import {
   findTaskFailureHint,
-  formatLeftoverProcesses,
   formatReasonWithCode,
-  formatTaskAdvice,
   formatTaskEndClause,
+  listTaskNotices,
   stateColour,
   USUAL_REASONS,
 } from '../render/task.ts'
@@ -41,6 +45,8 @@ const EXIT_UNAVAILABLE = 5
 const BEFORE_START: ReadonlySet<string> = new Set(['queued', 'placing', 'leasing', 'offered'])
 
 const TAIL_CHARS = 4096
+/** After this time, a command with files is worth a look through `populi cp` or `exec`, which need its id. */
+const LONG_RUN_MS = 10_000
 
 interface SessionOptions {
   readonly quiet: boolean
@@ -62,6 +68,8 @@ export class RunSession {
   private interruptedBy: TerminationSignal | undefined
   /** The end of the command's error output, which may name what it has missed. */
   private errorTail = ''
+  private leftOut: readonly ExcludedPathView[] = []
+  private longRun: NodeJS.Timeout | undefined
   private lastWhy: string | undefined
   private readonly filesLine: TransferProgressLine
   private readonly progress: ArrayProgress
@@ -110,6 +118,7 @@ export class RunSession {
       return this.exitCode
     } finally {
       release()
+      clearTimeout(this.longRun)
       await this.progress.end().catch(() => undefined)
     }
   }
@@ -178,14 +187,21 @@ export class RunSession {
     await (event.type === 'result' ? this.progress.end() : this.progress.clear())
     switch (event.type) {
       case 'folder':
-        for (const warning of formatUploadWarnings(event)) await this.tell(warning, 'yellow', true)
-        return this.tell(formatUploadSummary(event, this.request?.folder?.inside), 'cyan')
+        this.leftOut = event.leftOut
+        await this.tellVerbose(formatUploadSummary(event, this.request?.folder?.inside))
+        return this.cli.notices.print(
+          this.options.quiet ? fromWarnings(event) : listUploadNotices(event, this.request?.folder?.inside),
+        )
       case 'output':
         this.shownBytes += event.chunk.length
         if (event.stream === 'stderr' || this.options.terminal)
           this.errorTail = (this.errorTail + Buffer.from(event.chunk.subarray(-TAIL_CHARS)).toString()).slice(
             -TAIL_CHARS,
           )
+        // A worker writes its notices into the output, and the task's record has them too.
+        if (event.stream === 'stderr' && this.shownBytes < TAIL_CHARS)
+          for (const [, text = ''] of this.errorTail.matchAll(/^populi: (.*)$/gm))
+            this.cli.notices.seen.add(text)
         return this.cli.pass(event)
       case 'state':
         return this.tellState(event)
@@ -193,10 +209,11 @@ export class RunSession {
         // With a terminal, the result is printed later, after the local terminal has been restored.
         return this.options.terminal === undefined ? this.tellResult() : undefined
       case 'input-unused':
-        return this.tell(
-          `${event.node} has an older version of populi, which passes no standard input to commands`,
-          'yellow',
-          true,
+        return this.cli.notices.print(
+          notice('task.input_unused', {
+            reader: 'the command gets',
+            advice: `${event.node} has an older version of populi`,
+          }),
         )
       default:
         return unreachable(event)
@@ -255,26 +272,30 @@ export class RunSession {
       (reason === undefined || USUAL_REASONS.has(reason) ? undefined : formatReasonWithCode(reason))
     if (BEFORE_START.has(event.state) && (why === undefined || why === this.lastWhy)) return
     const where = event.node === undefined ? '' : ` on ${event.node}`
-    const lease =
-      event.leaseId === undefined || this.cli.io.stderr.isTerminal ? '' : `, lease ${event.leaseId}`
+    const lease = event.leaseId !== undefined && this.cli.notices.isVerbose ? `, lease ${event.leaseId}` : ''
     // Several states in a row can have the same reason, which is printed only once.
     const because = why === undefined || why === this.lastWhy ? '' : `: ${printableLines(why)}`
     this.lastWhy = why
     const text = `task ${event.taskId} ${event.state}${where}${lease}`
     const loss = this.lossBefore(event)
     if (loss === undefined) {
-      await this.tell(`${text}${because}`, stateColour(event.state))
-      return event.state === 'running' ? this.tellRisk(event.taskId) : undefined
+      if (!this.isRunning || because !== '') return this.tell(`${text}${because}`, stateColour(event.state))
+      return this.tellStart(event, text)
     }
     // Printed even with `--quiet`, because the task restarts on another machine, with that machine's files, and may repeat work.
     const from = this.request?.folder?.checkpoint !== undefined ? 'its last checkpoint' : 'the beginning'
     await this.tell(`${text}, starting again from ${from}: ${printableLines(loss)}`, 'yellow', true)
   }
 
-  private async tellRisk(id: TaskId): Promise<void> {
+  private async tellStart({ taskId, node }: StateEvent, text: string): Promise<void> {
     const { cli, request } = this
-    const risk = request && (await buildNoCheckpointWarning(cli, request, id))
-    if (risk !== undefined) await this.tell(risk, 'yellow')
+    if (cli.notices.isVerbose) {
+      await this.tell(text, 'cyan')
+      return cli.notices.print(request ? await listCheckpointRisk(cli, request, taskId) : [])
+    }
+    if (request?.folder !== undefined)
+      this.longRun ??= setTimeout(() => this.remark(`this is task ${taskId}`, 'cyan'), LONG_RUN_MS)
+    if (request?.on === undefined && node !== undefined) await this.tell(`running on ${node}`, 'cyan')
   }
 
   /** If this event restarts the task on a different machine, returns why the previous machine lost it. */
@@ -292,40 +313,43 @@ export class RunSession {
     const task = this.result
     if (task === undefined) return
     const ran = task.exitCode !== undefined || task.signal !== undefined
-    const hint = findTaskFailureHint(task) ?? (task.exitCode ? this.explainFailure() : undefined)
-    const { project } = this.cli
-    const lines = [
-      ...(hint === undefined ? [] : [`hint: ${printable(hint)}`]),
-      ...(ran || project === undefined ? [] : [`project: ${printable(project)}`]),
-    ]
-    const more = lines.map((line) => `\n  ${line}`).join('')
-    const home = formatDownloadSummary(task)
-    const came = home === undefined ? '' : `; ${home}`
+    const { cli, request, options } = this
+    const missed =
+      task.exitCode && request
+        ? findMissingInputHint(cli.io, request, this.errorTail, this.leftOut)
+        : undefined
+    const hint = findTaskFailureHint(task, cli.words.includes('run') ? cli.words : undefined)
+    const lines = [hint && `hint: ${hint}`, !ran && cli.project && `project: ${cli.project}`]
+    const more = lines.map((line) => (line ? `\n  ${printable(line)}` : '')).join('')
     const isImportant =
       (!ran && task.state !== 'completed') || task.mayBeRunning === true || task.reason === 'out_of_memory'
-    const isShown = isImportant || (this.options.terminal !== undefined && home !== undefined)
-    await this.tell(`task ${formatTaskEndClause(task)}${came}${more}`, stateColour(task.state), isShown)
-    const stays = formatPathsKeptOnWorker(task)
-    if (stays !== undefined) await this.tell(stays, 'cyan')
-    for (const remark of formatDownloadRemarks(task)) await this.tell(remark, 'yellow', true)
-    // The worker has already written `gpu_hidden` into the output.
-    const advice = task.advice === 'gpu_hidden' ? undefined : formatTaskAdvice(task)
-    if (advice !== undefined) await this.tell(advice, 'yellow', true)
-    if (!this.options.quiet) await this.tellLeft()
-  }
-
-  private explainFailure(): string | undefined {
-    return this.request && findMissingInputHint(this.cli.io.cwd, this.request, this.errorTail)
+    // An exit code speaks for itself, as with ssh.
+    const isPlain =
+      (task.error ?? task.signal) === undefined && task.state !== 'cancelled' && !isImportant && more === ''
+    if (!isPlain || cli.notices.isVerbose)
+      await this.tell(`task ${formatTaskEndClause(task)}${more}`, stateColour(task.state), isImportant)
+    const home = formatDownloadSummary(task)
+    if (home !== undefined) await this.tell(home, 'green', options.terminal !== undefined)
+    if (missed !== undefined) await this.tell(`hint: ${printable(missed)}`, 'yellow')
+    // A quiet command leaves the leftovers to `tellLeft`.
+    if (!cli.json)
+      await cli.notices.print(
+        listTaskNotices({
+          ...task,
+          ...(options.quiet && { left: undefined }),
+          ...(task.advice === 'gpu_hidden' && { advice: undefined }),
+        }),
+      )
   }
 
   /** Tells the user which background processes were killed when the command exited. */
   async tellLeft(): Promise<void> {
-    const { node = 'NODE' } = this.result ?? {}
-    const left = this.result && formatLeftoverProcesses(this.result)
-    if (left === undefined) return
-    const text = `ended what the command had left running: ${printable(left)}`
-    const hint = `\`populi submit --on ${node} -- PROGRAM\` starts a program that keeps running`
-    await this.tell(`${text}\n  hint: ${hint}`, 'yellow', true)
+    if (this.result && !this.cli.json)
+      await this.cli.notices.print(listTaskNotices({ ...this.result, advice: undefined }))
+  }
+
+  private async tellVerbose(text: string): Promise<void> {
+    if (this.cli.notices.isVerbose) await this.tell(text, 'cyan')
   }
 
   /** Prints a status message without awaiting the write, which could block after the terminal has hung up. */
@@ -346,15 +370,10 @@ export function encodeOutputEvent({ type, stream, chunk }: Extract<RunEvent, { t
   return { type, stream, base64: Buffer.from(chunk).toString('base64') }
 }
 
-/** Returns a warning if a training task runs without checkpoints over an overlay network or in the cloud, where a failure loses all its work. */
-export async function buildNoCheckpointWarning(
-  cli: Cli,
-  request: RunRequest,
-  id: TaskId,
-): Promise<string | undefined> {
-  if (request.demand?.workType !== 'training' || request.folder?.checkpoint !== undefined) return undefined
-  // A failed lookup only skips the warning; the task continues.
+/** For a training without checkpoints over an overlay network or in the cloud, where a failure loses all its work. */
+export async function listCheckpointRisk(cli: Cli, request: RunRequest, id: TaskId): Promise<Notice[]> {
+  if (request.demand?.workType !== 'training' || request.folder?.checkpoint !== undefined) return []
+  // A failed lookup only skips the notice; the task continues.
   const { node, surface } = (await cli.client.task(id).catch(() => undefined)) ?? {}
-  if (surface !== 'overlay' && surface !== 'cloud') return undefined
-  return `a lost connection to ${node}, or the loss of that machine, costs all work of the task; \`--checkpoint FOLDER\` prevents that`
+  return surface === 'overlay' || surface === 'cloud' ? notice('task.no_checkpoint', { node }) : []
 }

@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
+import { notice } from '../../base/index.ts'
 import type { RunRequest } from '../../node/control/index.ts'
 import { applyArrayOptions, refuseConflictingOptions } from '../array-options.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
 import { checkNodeSupportsOptions, checkNodeSupportsRequest } from '../older-node.ts'
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
@@ -11,7 +12,6 @@ import { printable } from '../render/text.ts'
 import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import { runWithRemoteTerminal } from '../terminal-session.ts'
 import { addTaskVariables } from '../variable-options.ts'
-import { warnAboutMissingVariables } from '../variable-warnings.ts'
 import { RunSession } from './run-session.ts'
 
 interface RunOptions extends TaskFlags {
@@ -46,15 +46,15 @@ export function addRunCommand(cli: Cli, program: Command): void {
         refuseConflictingOptions('an array', { '--tty': options.tty, '--interactive': options.interactive })
         await checkNodeSupportsOptions(cli, { '--array': true }, '0.3')
         if (options.each !== '-' && (await cli.io.hasUnreadInput()))
-          await cli.say(
-            'populi: warning: the members of an array get no standard input; `--each -` makes one for each line of it\n',
+          await cli.notices.print(
+            notice('task.input_unused', {
+              reader: 'the members of an array get',
+              advice: '`--each -` makes one for each line of it',
+            }),
           )
       }
       await checkNodeSupportsRequest(cli, request)
-      if (options.quiet !== true) {
-        await warnAboutUnreplacedPaths(cli, request)
-        await warnAboutMissingVariables(cli, request)
-      }
+      if (options.quiet !== true) await warnAboutUnreplacedPaths(cli, request)
       if (options.dryRun === true) return dryRun(cli, request)
       if (options.tty === true) {
         cli.exitCode = await runWithRemoteTerminal(cli, request, options.quiet)
@@ -74,6 +74,7 @@ export function addRunCommand(cli: Cli, program: Command): void {
       '-q, --quiet',
       'print messages about the task only if it cannot run or starts again on another node',
     )
+    .option(...VERBOSE_OPTION)
     .option(
       '--dry-run',
       'do not run the command; explain where it would run now and why not on the other nodes',

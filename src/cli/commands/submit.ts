@@ -1,23 +1,30 @@
 import type { Command } from 'commander'
-import { CodedError, neverRestarts, reservationOf, restartsAlways, type TaskId } from '../../base/index.ts'
+import {
+  CodedError,
+  type Notice,
+  neverRestarts,
+  notice,
+  reservationOf,
+  restartsAlways,
+  type TaskId,
+} from '../../base/index.ts'
 import { findControlSocket, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import type { Dependencies } from '../../node/task-options/index.ts'
 import { asksForResources } from '../../task/index.ts'
 import { applyArrayOptions } from '../array-options.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
 import { TransferProgressLine } from '../files-line.ts'
 import { checkNodeSupportsRequest, isOlderNode } from '../older-node.ts'
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
-import { formatSnapshotSpaceWarning, formatUploadSummary } from '../render/files.ts'
-import { formatUploadWarnings } from '../render/index.ts'
+import { listUploadNotices } from '../render/file-notices.ts'
+import { formatFileCountAndSize, formatUploadSummary } from '../render/files.ts'
 import { formatKeeperNote, formatTaskEndClause } from '../render/task.ts'
 import { duration } from '../render/time.ts'
 import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import { addTaskVariables } from '../variable-options.ts'
-import { warnAboutMissingVariables } from '../variable-warnings.ts'
-import { buildNoCheckpointWarning } from './run-session.ts'
+import { listCheckpointRisk } from './run-session.ts'
 
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
   const { submitter, needsThisNode, noKeeper, endedUnixMs } = task
@@ -25,25 +32,22 @@ function keeperText(task: TaskView, request: RunRequest): string | undefined {
   if (submitter !== undefined) return formatKeeperNote(task)
   const need = needText(task, request)
   return need && noKeeper && (needsThisNode || repeats(request))
-    ? `${need}\npopuli: no other machine keeps it (${noKeeper})`
+    ? `${need}; no other machine keeps it (${noKeeper})`
     : need
 }
 
 /** A command that works on the real files of its machine may not be safe to repeat, such as a rotation of backups. */
-function restartText(
-  { submitter, needsThisNode, endedUnixMs }: TaskView,
-  request: RunRequest,
-): string | undefined {
+function listRepeatRisk({ submitter, needsThisNode, endedUnixMs }: TaskView, request: RunRequest): Notice[] {
   const { folder, demand, on, fallback, machines } = request
   const usesRealFiles = folder === undefined || demand?.resources?.paths !== undefined
-  if (!usesRealFiles || endedUnixMs !== undefined || machines !== undefined) return undefined
-  if (repeats(request) || neverRestarts(demand?.resources)) return undefined
+  if (!usesRealFiles || endedUnixMs !== undefined || machines !== undefined) return []
+  if (repeats(request) || neverRestarts(demand?.resources)) return []
   const isAtSubmitter = needsThisNode === 'runs_here' || (on !== undefined && on === submitter)
   const isPlacedAgain =
     on === undefined || (fallback === undefined && asksForResources({ demand: demand ?? {} }))
   return isAtSubmitter || fallback === 'local' || (isPlacedAgain && fallback !== 'none')
-    ? 'if its machine reboots, the command starts again from the beginning, unless it has `--restart never`'
-    : undefined
+    ? notice('task.may_repeat', {})
+    : []
 }
 
 const repeats = ({ retries = 0, folder, demand }: RunRequest): boolean =>
@@ -70,32 +74,23 @@ function needText(task: TaskView, request: RunRequest): string | undefined {
     : `the task runs on ${node}, and all other machines may be switched off${again}`
 }
 
-const NO_INPUT =
-  'warning: the command does not get the standard input of `populi submit`; put it into a file, or use `populi run`'
-
-const volumesText = ({ demand }: RunRequest): string | undefined =>
-  restartsAlways(demand?.resources) && demand?.resources?.image !== undefined
-    ? "the image's volumes last through restarts, and are deleted when the task is cancelled or fails; keep lasting data in a `--path`"
-    : undefined
-
 /** Says that the task will never start, because an `--after` dependency has failed or was cancelled. */
-async function failedDependencyText(cli: Cli, { after = [] }: RunRequest): Promise<string | undefined> {
+async function listFailedDependency(cli: Cli, { after = [] }: RunRequest): Promise<Notice[]> {
   for (const { taskId: id } of after.filter(({ anyEnd }) => !anyEnd)) {
     const { state } = await cli.client.task(id)
     if (state === 'failed' || state === 'cancelled')
-      return `task ${id} ${state === 'failed' ? 'has failed' : 'was cancelled'}, so this one is cancelled without running; \`--after ${id}:any\` would run it all the same`
+      return notice('task.dependency_failed', {
+        task: id,
+        ended: state === 'failed' ? 'has failed' : 'was cancelled',
+      })
   }
-  return undefined
+  return []
 }
 
 const watchText = (id: TaskId, { array }: RunRequest): string =>
   array === undefined
     ? `\`populi logs -f ${id}\` shows its output`
     : `\`populi wait ${id}\` shows its progress, and \`populi logs --members ${id}\` the output of its members`
-
-async function sayRemarks(cli: Cli, remarks: readonly (string | undefined)[]): Promise<void> {
-  for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
-}
 
 const idLine = (task: TaskView): string => `${task.taskId}\n`
 
@@ -169,7 +164,6 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
       }
       await checkNodeSupportsRequest(cli, request)
       await warnAboutUnreplacedPaths(cli, request)
-      await warnAboutMissingVariables(cli, request)
       const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
       const isUnplaced = task.state === 'failed' && task.node === undefined && task.error !== undefined
@@ -178,65 +172,70 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
         cli.exitCode = exitCodeOfTask(task)
       if (cli.json) return
       const { sent } = task.folder ?? {}
-      const aboutInputs = [
-        sent && formatUploadSummary(sent, request.folder?.inside),
-        sent && formatSnapshotSpaceWarning(sent),
-        ...(sent ? formatUploadWarnings(sent) : []),
-        options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
-      ]
+      const { inside } = request.folder ?? {}
+      const { resources } = request.demand ?? {}
+      const hasInput = options.each !== '-' && (await cli.io.hasUnreadInput())
+      const doomed = await listFailedDependency(cli, request)
+      if (sent && cli.notices.isVerbose) await cli.say(`populi: ${formatUploadSummary(sent, inside)}\n`)
       // A command may have failed already, for the lack of these very inputs.
-      if (!isUnplaced) await sayRemarks(cli, aboutInputs)
+      if (!isUnplaced)
+        await cli.notices.print(
+          [
+            doomed,
+            sent ? listUploadNotices(sent, inside) : [],
+            notice('files.not_in_snapshot', {
+              paths:
+                sent?.unsaved && `${formatFileCountAndSize(sent.unsaved)} for which the store has no space`,
+            }),
+            hasInput
+              ? notice('task.input_unused', {
+                  reader: 'a submitted command gets',
+                  advice: 'put it into a file, or use `populi run`',
+                })
+              : [],
+            listRepeatRisk(task, request),
+            restartsAlways(resources) && resources?.image !== undefined
+              ? notice('task.volumes_deleted', {})
+              : [],
+            cli.notices.isVerbose ? await listCheckpointRisk(cli, request, task.taskId) : [],
+          ].flat(),
+        )
       if (task.state === 'failed') return cli.say(`populi: task ${formatTaskEndClause(task)}\n`)
-      await sayRemarks(cli, [
-        (await failedDependencyText(cli, request)) ?? keeperText(task, request),
-        restartText(task, request),
-        volumesText(request),
-        await buildNoCheckpointWarning(cli, request, task.taskId),
-        // Suggest how to follow the task only on a terminal. Scripts need just the id.
-        cli.io.stdout.isTerminal ? watchText(task.taskId, request) : undefined,
-      ])
-      if (!cli.io.stderr.isTerminal) return
-      if (task.submitter !== undefined) await followHandOver(cli, task, request)
-      else if (sent !== undefined && task.members === undefined) await followFiles(cli, task)
+      const text = doomed.length === 0 && (await describeNeed(cli, task, request))
+      if (text) await cli.say(`populi: ${text}\n`)
+      if (cli.notices.isVerbose) await cli.say(`populi: ${watchText(task.taskId, request)}\n`)
     },
   })
-  addTaskArguments(cli, command, 'submit')
+  addTaskArguments(cli, command, 'submit').option(...VERBOSE_OPTION)
 }
 
 const POLL_EVERY_MS = 250
 
-/** Shows upload progress until this machine may sleep or the task has to wait for a node. Ctrl-C does not cancel the task. */
-async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }: TaskView): Promise<void> {
-  if (first === 'running') return
-  const line = new TransferProgressLine(cli.io)
-  for (;;) {
-    const { state, node, folder, pull } = await cli.client.task(id)
-    if (state !== 'placing' && state !== 'leasing' && state !== 'offered') {
-      await line.clear()
-      if (state === 'running' && needsThisNode === undefined)
-        await cli.say(`populi: ${node} has everything that task ${id} needs: this machine may sleep now\n`)
-      return
-    }
-    if (pull !== undefined) await line.replace(`${node} is fetching ${pull.image}: ${pull.line}`)
-    else if (folder?.moved !== undefined) await line.show(folder.moved, node)
-    await cli.io.pause(POLL_EVERY_MS)
-  }
-}
-
-/** Shows progress until the keeper (the machine that takes over the task) accepts or refuses it. Ctrl-C does not cancel the hand-over. */
-async function followHandOver(cli: Cli, first: TaskView, request: RunRequest): Promise<void> {
-  if (first.needsThisNode === undefined) return
+/** Says whether this machine may sleep. On a terminal, it first shows the upload until that is known. Ctrl-C does not cancel the task. */
+async function describeNeed(cli: Cli, first: TaskView, request: RunRequest): Promise<string | undefined> {
+  const isUnderWay = ({ state, source, needsThisNode, folder, members }: TaskView): boolean =>
+    first.submitter === undefined
+      ? folder !== undefined && members === undefined && ['placing', 'leasing', 'offered'].includes(state)
+      : source === 'note' && needsThisNode !== undefined
+  if (!cli.io.stderr.isTerminal || !isUnderWay(first)) return keeperText(first, request)
   const line = new TransferProgressLine(cli.io)
   let task = first
-  while (task.source === 'note' && task.needsThisNode !== undefined) {
-    if (task.folder?.moved !== undefined) await line.show(task.folder.moved, task.submitter)
+  while (isUnderWay(task)) {
+    const { pull, node = task.submitter, folder } = task
+    if (folder?.moved !== undefined && pull === undefined) await line.show(folder.moved, node)
+    else
+      await line.replace(
+        pull ? `${node} is fetching ${pull.image}: ${pull.line}` : (keeperText(first, request) ?? ''),
+      )
     await cli.io.pause(POLL_EVERY_MS)
-    task = await cli.client.task(task.taskId)
+    task = await cli.client.task(first.taskId)
   }
   await line.clear()
-  const text =
-    task.submitter === undefined
-      ? `${first.submitter} has refused the task, so this machine has to stay on`
-      : keeperText(task, request)
-  await cli.say(`populi: ${text ?? `task ${formatTaskEndClause(task)}`}\n`)
+  if (first.submitter !== undefined && task.submitter === undefined)
+    return `${first.submitter} has refused the task, so this machine has to stay on`
+  if (first.submitter !== undefined) return keeperText(task, request) ?? `task ${formatTaskEndClause(task)}`
+  const isFree = task.state === 'running' && first.needsThisNode === undefined
+  return isFree
+    ? `${task.node} has everything that task ${task.taskId} needs: this machine may sleep now`
+    : keeperText({ ...task, needsThisNode: first.needsThisNode }, request)
 }

@@ -4,7 +4,7 @@ import { formatLocalIso } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { formatDownloadRemarks } from '../render/files.ts'
+import { listFileNotices } from '../render/file-notices.ts'
 import { readShownState } from '../render/queue.ts'
 import { formatResourceLimits, formatTaskRequirements } from '../render/requirements.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
@@ -59,7 +59,7 @@ function renderTask(cli: Cli, task: TaskDetailView, isWide: boolean): string {
       ['outcome', task.waits ?? formatTaskOutcome(task)],
       ['advice', formatTaskAdvice(task), 'yellow'],
       ['left', formatLeftoverProcesses(task)],
-      ...formatDownloadRemarks(task).map((remark) => ['files', remark.replace(/\n.*/s, '')] as const),
+      ...listFileNotices(task).map(({ text }) => ['files', text] as const),
       ['node', task.node],
       ['member of', task.partOf],
       ['typed on', task.typedOn ?? task.submitter],

@@ -1,20 +1,15 @@
 import type { Command } from 'commander'
-import { listTasksOfRanges, type TaskId } from '../../base/index.ts'
+import { listTasksOfRanges, type Notice, notice, type TaskId } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
 import { mentionEarlierResults, RECENT_HOURS } from '../earlier-results.ts'
-import { exitCodeOfDamage, exitCodeOfTask, hasResultsElsewhere } from '../exit-code.ts'
-import { conflictRemarks, formatDownloadRemarks, formatPathsKeptOnWorker } from '../render/files.ts'
-import { formatTruncatedList } from '../render/index.ts'
-import {
-  formatLeftoverProcesses,
-  formatTaskAdvice,
-  formatTaskEndSentence,
-  formatUnreachableWorker,
-} from '../render/task.ts'
+import { exitCodeOfTask, hasResultsElsewhere } from '../exit-code.ts'
+import { nameTask } from '../notice-printer.ts'
+import { listFileNotices } from '../render/file-notices.ts'
+import { formatTaskEndSentence, formatUnreachableWorker, listTaskNotices } from '../render/task.ts'
 import { printable } from '../render/text.ts'
-import { warnAboutRepeatedStarts } from '../repeated-starts.ts'
+import { listRepeatedStarts } from '../repeated-starts.ts'
 import {
   addEndedTaskSelection,
   addTaskSelection,
@@ -52,7 +47,9 @@ export function addWaitCommand(cli: Cli, program: Command): void {
         })
     },
   })
-  addEndedTaskSelection(cli, addTaskSelection(command)).option('-q, --quiet', 'print only warnings')
+  addEndedTaskSelection(cli, addTaskSelection(command))
+    .option('-q, --quiet', 'print only notices')
+    .option(...VERBOSE_OPTION)
 }
 
 /** A task that fails at once has ended before `wait --all` begins, and exit code 0 would hide it. */
@@ -69,10 +66,7 @@ async function warnOfEarlierFailures(
   const names = failed
     .filter(({ attached, taskId }) => !attached && !counted.has(taskId))
     .map(({ name, taskId }) => name ?? taskId)
-  if (names.length > 0)
-    await cli.say(
-      `populi: warning: the exit code leaves out tasks that had already failed: ${printable(formatTruncatedList(names.reverse()))}; \`--since ${RECENT_HOURS}h\` counts them\n`,
-    )
+  await cli.notices.print(notice('task.earlier_failures', { tasks: names.reverse(), hours: RECENT_HOURS }))
 }
 
 /** Warns the user if the task is held, or its worker or keeper is unreachable. */
@@ -95,6 +89,7 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: b
     const found = await Promise.all(ids.map((typed) => cli.task(typed)))
     if (!quiet) void progress.follow(found)
     let hasFolderless = false
+    const notices: Notice[] = []
     const codes = await Promise.all(
       found.map(async (id) => {
         if (!quiet) await warnIfUnreachable(cli, id)
@@ -103,17 +98,19 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: b
         await progress.clear()
         if (error !== '') await cli.say(error)
         if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
-        const remarks = cli.json
-          ? []
-          : quiet
-            ? listWarnings(task)
-            : [...listRemarks(task), ...(await listEarlierRemarks(cli, task, found))]
-        for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
-        await warnAboutRepeatedStarts(cli, task)
+        const own = cli.json ? [] : quiet ? listFileNotices(task) : listTaskNotices(task)
+        if (quiet && !cli.json && task.error && hasResultsElsewhere(task))
+          await cli.say(`populi: ${printable(task.error)}\n`)
+        notices.push(
+          ...(found.length > 1 ? nameTask(id, own) : own),
+          ...(await listRepeatedStarts(cli, task)),
+        )
+        if (!quiet && !cli.json) notices.push(...(await listEarlierSteps(cli, task, found)))
         hasFolderless ||= task.folder === undefined
         return exitCodeOfTask(task)
       }),
     )
+    await cli.notices.print(notices)
     // The last step of a pipeline, such as a notification, does not wait for the files of the others.
     if (hasFolderless && isNamed) await mentionEarlierResults(cli)
     return codes.find((code) => code !== 0) ?? 0
@@ -125,40 +122,20 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: b
 }
 
 /** A user who waits only for the last step of a pipeline would not learn what has happened to the files of earlier steps. */
-async function listEarlierRemarks(cli: Cli, last: TaskView, told: readonly TaskId[]): Promise<string[]> {
+async function listEarlierSteps(cli: Cli, last: TaskView, told: readonly TaskId[]): Promise<Notice[]> {
   const ids = listTasksOfRanges(last.folder?.after).filter((id) => !told.includes(id))
   const steps = await Promise.all(ids.map((id) => cli.client.task(id).catch(() => undefined)))
   return steps.flatMap((step) => {
-    if (step === undefined || step.partOf !== undefined) return []
-    const { warnings = [], home } = step.folder ?? {}
-    const { beside = [], deduplicated, setAside, displaced, atUnixMs = 0 } = home ?? {}
-    const once =
-      home && (deduplicated ?? setAside ?? displaced)
-        ? conflictRemarks({ ...home, beside: [], moreBeside: undefined }, step.taskId)
-        : []
-    const conflict =
-      beside.length === 0 || atUnixMs < last.createdUnixMs
-        ? []
-        : `its results ${exitCodeOfDamage(step.folder) ? 'are damaged' : 'have not replaced your files, and lie beside them'}: ${formatTruncatedList(beside.map(({ as }) => as))}; \`populi wait ${step.taskId}\` says why`
-    return [conflict, once, warnings.filter((one) => !last.folder?.warnings?.includes(one)).map(printable)]
-      .flat()
-      .map((remark) => `about the earlier task ${step.taskId}: ${remark}`)
+    // What had arrived before the submission was said then.
+    if (
+      step === undefined ||
+      step.partOf !== undefined ||
+      (step.folder?.home?.atUnixMs ?? 0) < last.createdUnixMs
+    )
+      return []
+    return nameTask(
+      step.taskId,
+      listFileNotices(step).filter(({ text }) => !last.folder?.warnings?.includes(text)),
+    )
   })
-}
-
-function listWarnings(task: TaskView): readonly string[] {
-  if (hasResultsElsewhere(task))
-    return [...(task.error ? [printable(task.error)] : []), ...formatDownloadRemarks(task)]
-  const { home, warnings = [] } = task.folder ?? {}
-  return [...(home ? conflictRemarks(home, task.taskId) : []), ...warnings.map(printable)]
-}
-
-function listRemarks(task: TaskView): readonly string[] {
-  const left = formatLeftoverProcesses(task)
-  return [
-    formatPathsKeptOnWorker(task) ?? [],
-    formatDownloadRemarks(task),
-    formatTaskAdvice(task) ?? [],
-    left === undefined ? [] : `ended what the command had left running: ${printable(left)}`,
-  ].flat()
 }

@@ -78,7 +78,7 @@ function effectText(
   const prepares =
     isUploaded && setup !== undefined ? [`setup = ${formatValueForError(JSON.stringify(setup.run))}`] : []
   const sets = [...options, ...prepares].join(', ')
-  const does = [isUploaded ? 'takes its folder along' : '', sets === '' ? '' : `sets ${sets}`].filter(Boolean)
+  const does = [isUploaded ? 'uploads its folder' : '', sets === '' ? '' : `sets ${sets}`].filter(Boolean)
   return does.length === 0 ? undefined : `${path} ${does.join(' and ')}`
 }
 

@@ -1,16 +1,14 @@
 /** cli/render: text formatting shared by the web page and the CLI. It also runs in a browser, so it uses no Node.js APIs. */
 
 export { describeEventType } from './event.ts'
+export { listFileNotices } from './file-notices.ts'
 export {
   findWaitingResults,
   formatCopySummary,
-  formatDownloadRemarks,
   formatDownloadSummary,
   formatFileCountAndSize,
-  formatPathsKeptOnWorker,
   formatTruncatedList,
   formatUploadSummary,
-  formatUploadWarnings,
   hasArrivingResults,
 } from './files.ts'
 export { formatActiveOrders, formatLinkStatus, hasLinkProblem, shortenGpuName } from './node.ts'

@@ -1,8 +1,17 @@
 /** Describes tasks for people, in the same words in `run`, `tasks` and `task`. */
 
-import { CodedError, isLimitBlocker, REASONS, type Reason } from '../../base/index.ts'
+import {
+  CodedError,
+  isLimitBlocker,
+  type Notice,
+  notice,
+  quoteForShell,
+  REASONS,
+  type Reason,
+} from '../../base/index.ts'
 import type { TaskDetailView, TaskState, TaskView } from '../../node/control/index.ts'
 import { mayNeedShell, wrapInShell } from '../shell-command.ts'
+import { listFileNotices } from './file-notices.ts'
 import { formatDownloadSummary, formatFileCountAndSize } from './files.ts'
 import type { Colour } from './paint.ts'
 import { printableLines } from './text.ts'
@@ -54,8 +63,8 @@ export function throwIfGroupTask(task: TaskView): void {
   if (members !== undefined) throw new CodedError('task.is_group', { taskId: task.taskId, members })
 }
 
-/** Suggests a fix if the task failed for a common reason, such as a missing program; otherwise `undefined`. */
-export function findTaskFailureHint(task: TaskView): string | undefined {
+/** Suggests a fix if the task failed for a common reason, such as a missing program; otherwise `undefined`. @param typed the words of `populi run`. */
+export function findTaskFailureHint(task: TaskView, typed?: readonly string[]): string | undefined {
   const { taskId, reason, argv } = task
   if (reason === 'no_eligible_node' || reason === 'too_few_machines')
     return `\`populi explain ${taskId}\` shows what must change`
@@ -70,14 +79,16 @@ export function findTaskFailureHint(task: TaskView): string | undefined {
     return `the command may have finished meanwhile; check \`populi task ${taskId}\` before you repeat it`
   if (reason !== 'cannot_start') return undefined
   if (!mayNeedShell(argv)) return hintForMissing(task, argv[0] ?? '')
-  return `this command needs a shell: \`populi run ${task.folder === undefined ? '' : '--files '}-- ${wrapInShell(argv)}\``
+  const options = [...(task.node ? ['--on', task.node] : []), ...(task.folder ? ['--files'] : [])]
+  const start = typed?.slice(0, -argv.length).filter((word) => word !== '--') ?? ['run', ...options]
+  return `this command needs a shell: \`populi ${quoteForShell(start)} -- ${wrapInShell(argv)}\``
 }
 
 function hintForMissing({ errorCode, node }: TaskView, program: string): string | undefined {
   if (errorCode !== 'exec.not_found' || node === undefined) return undefined
   return program.includes('/')
-    ? `\`--files\` takes the current folder along; \`--cwd\` names a folder on ${node}`
-    : `\`[commands.env]\` in populi.toml on ${node} sets \`PATH\` for all commands; programs are not taken along`
+    ? `\`--files\` uploads the current folder; \`--cwd\` names a folder on ${node}`
+    : `\`[commands.env]\` in populi.toml on ${node} sets \`PATH\` for all commands; programs are not uploaded`
 }
 
 /** The worker's advice on the command's use of GPUs; `undefined` if there is none, or only a newer version knows its code. */
@@ -96,6 +107,19 @@ export function formatLeftoverProcesses({ left = [] }: TaskView): string | undef
 }
 
 const LEFT_NAMED_MAX = 3
+
+/** The notices about an ended task. */
+export function listTaskNotices(task: TaskView): Notice[] {
+  const { advice = '', node = 'NODE' } = task
+  const { sentence, hint } = Object.hasOwn(REASONS, advice)
+    ? REASONS[advice as Reason]
+    : { sentence: undefined, hint: undefined }
+  return [
+    ...listFileNotices(task),
+    ...notice('task.advice', { cause: sentence, advice: hint }),
+    ...notice('task.left_running', { processes: formatLeftoverProcesses(task), node }),
+  ]
+}
 
 /** The task's outcome and downloaded results as a complete sentence. @param now the local time, to show the age of the download. */
 export function formatTaskEndSentence(task: TaskView, now?: number): string {

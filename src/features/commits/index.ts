@@ -2,8 +2,4 @@
 
 import { defineFeature } from '../feature.ts'
 
-export const commitsFeature = defineFeature({
-  name: 'commits',
-  calls: {},
-  load: () => import('./node/index.ts'),
-})
+export const commitsFeature = defineFeature({ name: 'commits', calls: {}, load: () => import('./node/index.ts') })

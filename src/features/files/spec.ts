@@ -50,6 +50,7 @@ const copyNoticeSchema = z.lazy(() =>
       /** The paths that could not be copied: dangling links, sockets and devices. */
       skipped: optional(list(text)),
       warnings: optional(list(text)),
+      warningCodes: optional(list(text)),
     }),
   ]),
 )
@@ -108,7 +109,7 @@ const snapshotRequestSchema = z.lazy(() =>
 )
 export type SnapshotRequest = z.infer<typeof snapshotRequestSchema>
 
-const snapshotSchema = z.object({ id: taskIdField, warnings: list(text) })
+const snapshotSchema = z.object({ id: taskIdField, warnings: list(text), warningCodes: optional(list(text)) })
 export type SnapshotView = z.infer<typeof snapshotSchema>
 
 const placeOf = ({ node, path }: CopyRequestView['to']): string => (node ? `${node}:${path}` : path)

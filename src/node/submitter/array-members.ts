@@ -3,7 +3,7 @@
  * created until one has to wait. Like any task, the waiting member shows why it waits, queues at the workers and wakes machines.
  */
 
-import { LIMITS, type NodeId, type TaskId, toCodedError } from '../../base/index.ts'
+import { LIMITS, type NodeId, notice, type TaskId, toCodedError } from '../../base/index.ts'
 import type { SubmitterEvent } from '../../task/index.ts'
 import {
   arrayMemberPosition,
@@ -168,9 +168,9 @@ export class TaskArrayDriver {
     // A worker can crash before it reports a start.
     const wasRestarted = starts > 1 || earlier.some(({ number }) => number < attempts)
     if (uploadedFolderOf(work)?.shared === undefined || !wasRestarted) return
-    this.array.addFolderWarnings([
-      `${name} was restarted, and the shared folder keeps what it had written before, so appended lines may be there twice`,
-    ])
+    const detail =
+      ', and the shared folder keeps what it had written before, so appended lines may be there twice'
+    this.array.addFolderNotices(notice('files.restarted', { task: name ?? 'a member', detail }))
   }
 
   /** Updates the average duration of array members. Measures from offer to result, since on a busy machine a member holds its core longer than it runs. */

@@ -7,13 +7,16 @@
 
 import {
   CodedError,
+  fromWarnings,
   type LeaseId,
   LIMITS,
   type Logger,
+  type Notice,
   type PeerId,
   type ScopeKey,
   type TaskId,
   toCodedError,
+  toWarnings,
 } from '../../base/index.ts'
 import type { ImagePullProgress, PlaceholderTerms, SecretValues } from '../../task/index.ts'
 import {
@@ -179,10 +182,13 @@ export class Submission {
     await this.resultDownload.afterEnd()
   }
 
-  addFolderWarnings(more: readonly string[]): void {
-    const known = this.task.record.folder?.warnings ?? []
-    const warnings = [...new Set([...known, ...more])].slice(0, LIMITS.folderWarningsMax)
-    if (warnings.length > known.length) this.handle({ type: 'folder-updated', change: { warnings } })
+  addFolderNotices(more: readonly Notice[]): void {
+    const known = fromWarnings(this.task.record.folder)
+    const all = [...new Map([...known, ...more].map((one) => [one.text, one])).values()].slice(
+      0,
+      LIMITS.folderWarningsMax,
+    )
+    if (all.length > known.length) this.handle({ type: 'folder-updated', change: toWarnings(all) })
   }
 
   /** Records a result download. Also updates the parent array for late downloads and earlier attempts, which `member-ended` does not report. */

@@ -87,7 +87,16 @@ function describeRestarts({ starts, history, array }: TaskRecord): Pick<TaskView
 }
 
 function folderView(
-  { path, home, git, checkpoint, unfetched, warnings, after }: NonNullable<TaskRecord['folder']>,
+  {
+    path,
+    home,
+    git,
+    checkpoint,
+    unfetched,
+    warnings,
+    warningCodes,
+    after,
+  }: NonNullable<TaskRecord['folder']>,
   record: TaskRecord,
 ): NonNullable<TaskView['folder']> {
   const { files } = record.outcome ?? {}
@@ -104,7 +113,7 @@ function folderView(
     ...(checkpoint && { checkpoint }),
     ...(inside && { inside }),
     ...(unfetched && { unfetched }),
-    ...(warnings && { warnings }),
+    ...(warnings && { warnings, warningCodes }),
     ...(after && { after }),
     ...(files?.commits && { commits: files.commits }),
     ...(files?.stays && { stays: files.stays }),

@@ -1,12 +1,7 @@
 /** Fetches the task details that only a browser with the `output` right may see. */
 
 import { formatSize, toCodedError } from '../../../base/index.ts'
-import {
-  capitalizeFirst,
-  formatDownloadRemarks,
-  formatErrorSentences,
-  formatPathsKeptOnWorker,
-} from '../../../cli/render/index.ts'
+import { capitalizeFirst, formatErrorSentences, listFileNotices } from '../../../cli/render/index.ts'
 import type { CoreClient, TaskDetailView } from '../../../node/control/index.ts'
 import { hasFailure, readTaskFailure, type TaskSearchClient } from '../../overview/index.ts'
 import { formatCountWithNoun } from '../../overview/render/index.ts'
@@ -52,7 +47,6 @@ function filesOf(task: TaskDetailView): readonly string[] {
     home?.state === 'home' && home.files > 0
       ? `downloaded ${formatCountWithNoun(home.files, 'file')} (${formatSize(home.bytes)}): ${names.join(', ')}${more}`
       : undefined,
-    ...formatDownloadRemarks(task),
-    formatPathsKeptOnWorker(task),
+    ...listFileNotices(task).map(({ text }) => text),
   ].flatMap((line, at) => (line === undefined ? [] : [`${at < 2 ? capitalizeFirst(line) : line}.`]))
 }

@@ -1,20 +1,16 @@
 import { posix } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, toCodedError, unreachable } from '../../../base/index.ts'
+import { CodedError, fromWarnings, notice, toCodedError, unreachable } from '../../../base/index.ts'
 import {
   absolutePath,
   addCommand,
   type Cli,
   type CliIo,
   TransferProgressLine,
+  VERBOSE_OPTION,
   wakeNamedMachines,
 } from '../../../cli/index.ts'
-import {
-  createColourizer,
-  formatCopySummary,
-  formatTruncatedList,
-  printable,
-} from '../../../cli/render/index.ts'
+import { createColourizer, formatCopySummary, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { type CopyNotice, type CopyRequestView, FILES_CALLS, namesFolderContents } from '../spec.ts'
 
@@ -51,6 +47,7 @@ export function addCp(cli: Cli, program: Command): void {
       '<target...>',
       'the same; `attic:` is the home folder of attic. With more paths, the last one is a folder that gets all others',
     )
+    .option(...VERBOSE_OPTION)
     .option('-r, --recursive', 'accepted like that of `cp`: folders are always copied with what is in them')
 }
 
@@ -114,32 +111,33 @@ async function copy(cli: Cli, from: Source, to: End): Promise<void> {
   const here = to.node === undefined ? 'receives' : from.node === undefined ? 'sends' : undefined
   const say = (text: string, colour: 'green' | 'yellow'): Promise<void> =>
     cli.say(`${createColourizer(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
-  const tell = async (notice: CopyNotice): Promise<void> => {
-    if (cli.json) return cli.io.stdout.write(`${toJson(notice)}\n`)
-    if (notice.type === 'progress')
+  const tell = async (event: CopyNotice): Promise<void> => {
+    if (cli.json) return cli.io.stdout.write(`${toJson(event)}\n`)
+    if (event.type === 'progress')
       return line.show(
-        { way: here === 'receives' ? 'home' : 'out', ...notice },
+        { way: here === 'receives' ? 'home' : 'out', ...event },
         here === 'receives' ? from.node : to.node,
       )
     await line.clear()
-    switch (notice.type) {
+    switch (event.type) {
       case 'waiting':
-        return say(`${notice.node} cannot be reached; the copy continues when it is back`, 'yellow')
+        return say(`${event.node} cannot be reached; the copy continues when it is back`, 'yellow')
       case 'copied':
-        if (notice.skipped !== undefined)
-          await say(
-            `skipped what is neither a file, a folder nor a link to one: ${formatTruncatedList(notice.skipped)}`,
-            'yellow',
-          )
-        for (const warning of notice.warnings ?? []) await say(`warning: ${printable(warning)}`, 'yellow')
-        if (isNested(from, to, notice.path))
-          await say(
-            `warning: the folder itself was copied, to ${printable(notice.path)}; ${from.isDot ? 'end the source with `/.`' : `update ${notice.to}`} to copy only what is in it`,
-            'yellow',
-          )
-        return say(formatCopySummary(notice, here, cli.io.now() - begunMs), 'green')
+        await cli.notices.print([
+          ...notice('files.not_uploaded', {
+            cause: '',
+            paths: event.skipped,
+            advice: 'they are neither files, folders nor links to one',
+          }),
+          ...fromWarnings(event),
+          ...notice('files.copied_as_folder', {
+            path: isNested(from, to, event.path) ? event.path : undefined,
+            advice: from.isDot ? 'end the source with `/.`' : `update ${event.to}`,
+          }),
+        ])
+        return say(formatCopySummary(event, here, cli.io.now() - begunMs), 'green')
       default:
-        return unreachable(notice)
+        return unreachable(event)
     }
   }
   try {

@@ -14,11 +14,10 @@ import {
   describeEarlierAttempt,
   type EarlierAttemptView,
   findWaitingResults,
-  formatDownloadRemarks,
   formatDownloadSummary,
   formatFileCountAndSize,
-  formatPathsKeptOnWorker,
   formatTruncatedList,
+  listFileNotices,
   printable,
 } from '../../../cli/render/index.ts'
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
@@ -117,7 +116,7 @@ async function copyResults(
     () => `${formatFileCountAndSize(copied)} of task ${task} went to ${printable(to)}\n`,
   )
   if (copied.beside.length > 0)
-    await cli.say(`populi: names were taken, so some lie beside: ${formatTruncatedList(copied.beside)}\n`)
+    await cli.say(`populi: names were taken, so some were saved as ${formatTruncatedList(copied.beside)}\n`)
   if (copied.missing.length > 0)
     throw new CodedError('files.not_stored', { paths: formatTruncatedList(copied.missing) })
 }
@@ -201,18 +200,16 @@ async function sayResults(
     cli.exitCode = EXIT_NOT_NOW
   else if (get) cli.exitCode = exitCodeOfDamage(folder) ?? cli.exitCode
   if (cli.json) return cli.answer(task, () => '')
-  const remarks = [
-    formatPathsKeptOnWorker(task, true) ?? [],
-    formatDownloadRemarks(
-      { ...task, folder: { ...folder, unfetched: task.array && folder.unfetched } },
-      !get,
-    ),
-  ].flat()
-  for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
+  const notices = listFileNotices(
+    { ...task, folder: { ...folder, unfetched: task.array && folder.unfetched } },
+    !get,
+  )
+  cli.notices.isVerbose = !get
+  await cli.notices.print(notices)
   const home = formatDownloadSummary(task, cli.io.now())
   if (deletes) return cli.io.stdout.write(`${node} has deleted the files of task ${id}.\n`)
   if (home !== undefined) return cli.io.stdout.write(`${home}\n`)
-  if (remarks.length > 0) return
+  if (notices.length > 0) return
   const isOver = task.endedUnixMs !== undefined
   const now = state === 'running' ? `; \`populi files ${id} --get\` fetches what it has made so far` : ''
   const text =

@@ -114,15 +114,6 @@ export const isOptional = (entry: Entry): boolean => isFile(entry) && entry.isOp
 export const indexByPath = <One extends Entry>(entries: readonly One[]): Map<string, One> =>
   new Map(entries.map((entry) => [entry.path, entry]))
 
-/** A sentence such as `cause: a, b, c and 2 more` for each cause that has paths. */
-export const formatPathsByCause = (causes: Record<string, readonly string[]>): string[] =>
-  Object.entries(causes)
-    .filter(([, paths]) => paths.length > 0)
-    .map(
-      ([cause, paths]) =>
-        `${cause}: ${paths.slice(0, 3).join(', ')}${paths.length > 3 ? ` and ${paths.length - 3} more` : ''}`,
-    )
-
 export const NO_STAMPS: FileStamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 0 }
 export const stampsToNumbers = ({ size, mtimeMs, ctimeMs, ino }: FileStamps): number[] => [
   size,

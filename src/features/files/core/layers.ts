@@ -1,5 +1,5 @@
 /** A task's working folder: its snapshot, overlaid with the results of other commands (promise P12). Earlier revisions stay readable. */
-import { includesTask, type TaskRanges } from '../../../base/index.ts'
+import { includesTask, type Notice, notice, type TaskRanges } from '../../../base/index.ts'
 import { isSameEntry } from './comparison.ts'
 import {
   ancestorFoldersOf,
@@ -50,11 +50,11 @@ interface Layer {
 
 export class LayeredFolder {
   /** Paths where one command's result overwrote another's, without the later command having seen the earlier result. */
-  readonly collisions = new Set<string>()
+  private readonly collisions = new Set<string>()
   /** Paths where the result of an `--after` task overrides an edit or a deletion that the user made later. */
-  readonly hiddenEdits = new Set<string>()
+  private readonly hiddenEdits = new Set<string>()
   /** Paths that an `--after` task deleted without `--delete`, and that none has written since. */
-  readonly spared = new Set<string>()
+  private readonly spared = new Set<string>()
   /** Keyed by `order`: the revision of each earlier submission's newest layer, and the modification time of its newest file. */
   private readonly earlier = new Map<number, { revision: number; mtimeMs: number }>()
   private readonly snapshot: readonly Entry[]
@@ -78,6 +78,19 @@ export class LayeredFolder {
   /** The revision of the newest layer that changed anything, or 0. */
   get revision(): number {
     return this.changes.at(-1)?.revision ?? 0
+  }
+
+  /** @param hiddenEdits and `isThere` are for a snapshot that these layers have not been put on. */
+  listNotices(
+    hiddenEdits = [...this.hiddenEdits],
+    isThere = (path: string) => isFile(this.at(path)),
+  ): Notice[] {
+    const spared = [...this.spared].filter(isThere)
+    return [
+      ...notice('files.input_collision', { paths: [...this.collisions] }),
+      ...notice('files.after_wins', { difference: 'and not as they are in the folder', paths: hiddenEdits }),
+      ...notice('files.after_wins', { difference: 'except that a deletion needs --delete', paths: spared }),
+    ]
   }
 
   /** How a result relates to this task. `undefined` if the task does not get it. */

@@ -86,7 +86,7 @@ export interface InputPolicy {
   changesFolder(): boolean
 }
 
-export type Notice = Outcome | 'collision' | 'hiddenEdit'
+export type PathNotice = Outcome | 'collision' | 'hiddenEdit'
 
 export interface Decision {
   /**
@@ -97,7 +97,7 @@ export interface Decision {
    * - `skip`: the local version stays, and the result is not written.
    */
   readonly action: 'take' | 'append' | 'displace' | 'merge' | 'equal' | 'beside' | 'defer' | 'skip'
-  readonly notices: readonly Notice[]
+  readonly notices: readonly PathNotice[]
   readonly because?: 'steers' | 'unseen' | 'kind' | 'protected' | 'open' | undefined
 }
 
@@ -117,7 +117,7 @@ export function reconcile(versions: Versions, policy: HomePolicy | InputPolicy):
   return mayAppend && versions.relation() === 'beginning_of_result' ? decide('append') : decision
 }
 
-const decide = (action: Decision['action'], ...notices: (Notice | false | undefined)[]): Decision => ({
+const decide = (action: Decision['action'], ...notices: (PathNotice | false | undefined)[]): Decision => ({
   action,
   notices: notices.filter((notice) => typeof notice === 'string'),
 })
@@ -141,7 +141,7 @@ function reconcileFile(versions: Versions, home: HomePolicy): Decision {
   if (versions.hasUnseenJournal()) return conflict(versions, home)
   const isSeen = hasSeenLocal(versions, home)
   const isBlocked = (): boolean => home.isProtected || home.use() === 'writes'
-  const stale = (): Notice | false => home.use() === 'reads' && 'stale'
+  const stale = (): PathNotice | false => home.use() === 'reads' && 'stale'
   if (isSeen && writer !== 'lost_attempt' && !isBlocked() && !home.steers()) return decide('take', stale())
   const merge = isSeen || writer === 'unseen' || isBlocked() ? undefined : versions.merge()
   const dropped = merge?.dropsLines && 'deduplicated'
@@ -218,7 +218,7 @@ function reconcileInput(versions: Versions, input: InputPolicy): Decision {
   if (source === 'later' && input.isSubmittedCode) return decide('skip')
   if ((isNamed || edit !== 'rewritten') && versions.merge() !== undefined) return decide('merge')
   const hidesResult = source === 'after' ? holder === 'after' || holder === 'own' : holder !== 'submission'
-  const collision = (): Notice | false =>
+  const collision = (): PathNotice | false =>
     local !== undefined &&
     hidesResult &&
     !versions.isLocalAsBase() &&

@@ -2,7 +2,15 @@
 
 import { randomBytes } from 'node:crypto'
 import { resolve } from 'node:path'
-import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/index.ts'
+import {
+  CodedError,
+  fromWarnings,
+  LIMITS,
+  type Notice,
+  type PeerId,
+  toCodedError,
+  toWarnings,
+} from '../../../base/index.ts'
 import { KEEP_CONNECTED_MS, type Scheduler, sleep } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import { type CopyNotice, type CopyRequestView, namesFolderContents } from '../spec.ts'
@@ -22,7 +30,7 @@ interface CopiesInit extends FilePeersInit {
   readonly paths: Pick<ServedPaths, 'allow'>
   readonly inTask: TaskPathResolver
   /** Downloads the results that keepers hold for a local path. @returns warnings about those that may still be missing. */
-  readonly awaitResults?: (path: string) => Promise<readonly string[]>
+  readonly awaitResults?: (path: string) => Promise<readonly Notice[]>
 }
 
 type Report = (notice: CopyNotice) => Promise<void>
@@ -63,8 +71,7 @@ export class CopyCoordinator {
       const recorded: Report = async (notice) => {
         if (notice.type !== 'copied') return report(notice)
         if (target === transport.self) await from.onCopiedHere?.(notice.path)
-        const warnings = [...(notice.warnings ?? []), ...missing]
-        return report(missing.length === 0 ? notice : { ...notice, warnings })
+        return report({ ...notice, ...toWarnings([...fromWarnings(notice), ...missing]) })
       }
       await this.follow({ id, source, target, path: from.path, to: to.path }, recorded, signal)
     } finally {
@@ -95,8 +102,8 @@ export class CopyCoordinator {
       place = answer?.place ?? place
       if (answer?.copied !== undefined) {
         const [from, to] = [this.nodes.nameOf(source), this.nodes.nameOf(target)]
-        const { unchanged, skipped, warnings } = answer
-        const rest = { unchanged, skipped, warnings }
+        const { unchanged, skipped, warnings, warningCodes } = answer
+        const rest = { unchanged, skipped, warnings, warningCodes }
         return report({ type: 'copied', ...answer.copied, ...rest, from, to, path: place ?? '' })
       }
       const missing = answer === undefined ? target : answer.isWaiting ? source : undefined

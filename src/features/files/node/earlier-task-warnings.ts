@@ -1,6 +1,6 @@
 /** Warnings about what a task gets, or lacks, from earlier tasks of its folder. */
 
-import { restartsAlways } from '../../../base/index.ts'
+import { type Notice, notice, restartsAlways } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 
 /** A task that was submitted on this machine from a folder, whether it or a keeper has it. */
@@ -26,7 +26,7 @@ export function warnAboutOpenTasks(
   { demand, folder, retryOf }: RunRequest,
   open: readonly FolderTask[],
   resumes: boolean,
-): string[] {
+): Notice[] {
   const checkpoint = folder?.checkpoint
   const inOrder = open.toSorted((one, other) => one.createdUnixMs - other.createdUnixMs)
   const newest = inOrder.at(-1)
@@ -40,40 +40,55 @@ export function warnAboutOpenTasks(
     const continues = resumes || !one.folder?.checkpoint?.home?.files
     return checkpoint !== undefined && one.checkpoint === checkpoint ? continues : one === newest
   })?.taskId
-  const shells = open.filter(({ restartsAlways }) => !restartsAlways)
+  const keptBy =
+    orphan && `\`populi files ${orphan.taskId} --on ${orphan.node ?? 'WORKER'}\` says how to copy them`
   return [
-    warnAboutRunning(shells, 'this command'),
-    orphan &&
-      `the keeper of task ${orphan.taskId} was lost, so this task gets only those of its files that you have fetched or copied here; if its worker still exists and you need the rest, cancel this one, copy them as \`populi files ${orphan.taskId} --on ${orphan.node ?? 'WORKER'}\` says, and start it again`,
-    resumed &&
-      `the task starts without the files that task ${resumed} has left on its worker${resumes ? ', except the checkpoints in this folder, which may be older' : ''}; to continue from them, cancel this one, type \`populi files ${resumed} --get\`, and submit it again; \`populi files ${resumed} --delete\` discards them`,
-  ].flatMap((warning) => warning ?? [])
+    ...warnAboutRunning(
+      open.filter(({ restartsAlways }) => !restartsAlways),
+      'this command',
+    ),
+    ...notice('files.results_missing', {
+      reader: 'this task',
+      files: orphan && `the files of task ${orphan.taskId}, whose keeper was lost`,
+      advice: keptBy,
+    }),
+    ...warnAboutUnfetched(resumed),
+  ]
 }
 
-function warnAboutRunning(open: readonly FolderTask[], reader: string): string | undefined {
+export const warnAboutUnfetched = (task: string | undefined): Notice[] =>
+  notice('files.results_missing', {
+    reader: 'this task',
+    files: task && `the files that task ${task} has left on its worker`,
+    advice: `\`populi files ${task} --get\` downloads them, and \`--delete\` instead discards them`,
+  })
+
+export function warnAboutRunning(open: readonly TaskView[], reader: string): Notice[] {
   const task = open.findLast((one) => one.endedUnixMs === undefined && (one.restartsAlways || one.terminal))
-  return (
-    task &&
-    `the ${task.restartsAlways ? 'server' : 'shell'} of task ${task.taskId} works in another copy of this folder, so ${reader} has only those of its changes that \`populi files ${task.taskId} --get\` has fetched`
-  )
+  return notice('files.results_missing', {
+    reader,
+    files:
+      task &&
+      `the changes of the ${task.restartsAlways ? 'server' : 'shell'} of task ${task.taskId}, which works in another copy of this folder`,
+    advice: `\`populi files ${task?.taskId} --get\` downloads them`,
+  })
 }
 
 /** @param unasked the tasks whose keeper could not be reached. */
-export function warnAboutMissingResults(open: readonly FolderTask[], unasked: readonly string[]): string[] {
+export function warnAboutMissingResults(open: readonly FolderTask[], unasked: readonly string[]): Notice[] {
   const late = open.findLast(isArriving)?.taskId ?? unasked.at(-1)
-  return [
-    late &&
-      `the copy may lack results of task ${late}, which had not arrived when it began; copy again after \`populi wait ${late}\``,
-    warnAboutRunning(open, 'the new copy'),
-  ].flatMap((warning) => warning ?? [])
+  const files = late && `the results of task ${late} that had not arrived`
+  const missing = notice('files.results_missing', {
+    reader: 'the copy',
+    files,
+    advice: `copy again after \`populi wait ${late}\``,
+  })
+  return [...missing, ...warnAboutRunning(open, 'the copy')]
 }
 
 /** Warns of the tasks in `--after` whose files are still on their worker, as after a cancel or a reboot. */
-export const warnAboutLeftFiles = (before: readonly TaskView[], path: string | undefined): string[] =>
+export const warnAboutLeftFiles = (before: readonly TaskView[], path: string | undefined): Notice[] =>
   before
     .filter(({ state }) => state === 'failed' || state === 'cancelled')
     .filter(({ folder }) => folder?.path === path && (folder?.unfetched || folder?.home?.state === 'kept'))
-    .map(
-      ({ taskId }) =>
-        `the command starts without the files that task ${taskId} in --after has left on its worker; \`populi files ${taskId} --get\` fetches them`,
-    )
+    .flatMap(({ taskId }) => warnAboutUnfetched(taskId))

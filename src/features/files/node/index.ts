@@ -1,7 +1,7 @@
 /** Wires the files feature into the node, for both of the node's roles: worker and submitter. */
 
 import { join } from 'node:path'
-import { LIMITS, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
+import { formatFirstFew, LIMITS, type Notice, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
 import { findMatchingName } from '../../../base/values/index.ts'
 import { CORE_CALLS, type TaskView } from '../../../node/control/index.ts'
 import {
@@ -25,7 +25,7 @@ import {
   uploadedFolderOf,
 } from '../../../task/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
-import { areOverlapping, formatPathsByCause } from '../core/index.ts'
+import { areOverlapping } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
 import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
@@ -158,7 +158,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     ])
     return { ...endpoint, onCopiedHere: (to) => recordIfCopiedToOwnPath(client, task, path, to) }
   }
-  const awaitResults = async (path: string): Promise<readonly string[]> => {
+  const awaitResults = async (path: string): Promise<readonly Notice[]> => {
     const folders = new Set(keeperFiles.handedFrom(path).flatMap((one) => one.folder?.path ?? []))
     const unasked = await Promise.all(Array.from(folders, (one) => keeperFiles.catchUp(one)))
     return warnAboutMissingResults(listTasks(path), unasked.flat())
@@ -294,10 +294,10 @@ function unfetchedCautions(views: readonly TaskView[], nowUnixMs: number): reado
     const waiting = folder?.unfetched ?? (folder?.home?.state === 'home' ? undefined : folder?.home)
     return waiting?.files && !partOf && leftMs > 0 && leftMs <= LIMITS.resultsExpiryWarningMs ? taskId : []
   })
-  return formatPathsByCause({
-    [`workers delete the results of these tasks within a week, unless a command such as \`populi files ${tasks[0]} --get\` fetches them`]:
-      tasks,
-  })
+  const command = `a command such as \`populi files ${tasks[0]} --get\` fetches them`
+  return tasks.length === 0
+    ? []
+    : [`workers delete the results of these tasks within a week, unless ${command}: ${formatFirstFew(tasks)}`]
 }
 
 /** The folders into which results may still be downloaded. */

@@ -100,6 +100,7 @@ const copyAnswer = z.object({
   unchanged: z.int().min(0).optional(),
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
   warnings: z.array(z.string()).max(LIMITS.folderWarningsMax).optional(),
+  warningCodes: z.array(id).max(LIMITS.folderWarningsMax).optional(),
   error: peerErrorSchema.optional(),
 })
 export type CopyAnswer = z.output<typeof copyAnswer>

@@ -1,7 +1,8 @@
 /** The results of a task with `--restart always` are its data. At home, the next server from that folder would find it. */
 
-import { CodedError, type Conflict } from '../../../base/index.ts'
+import { CodedError, type Conflict, type Notice } from '../../../base/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
+import { warnAboutRunning, warnAboutUnfetched } from './earlier-task-warnings.ts'
 
 export interface EarlierServer {
   readonly task: TaskView
@@ -20,7 +21,7 @@ export function checkServerData(
   name: string | undefined,
   earlier: readonly EarlierServer[],
   exists: (path: string) => boolean,
-): string[] {
+): Notice[] {
   for (const { task, conflicts } of earlier.filter((one) => one.task.name === name)) {
     const open = conflicts.find(({ as }) => exists(as))
     if (open !== undefined)
@@ -28,11 +29,5 @@ export function checkServerData(
   }
   const here = earlier.map(({ task }) => task).sort((one, other) => one.createdUnixMs - other.createdUnixMs)
   const unfetched = here.findLast(({ folder }) => folder?.home?.state === 'kept')?.taskId
-  const running = here.findLast(({ endedUnixMs }) => endedUnixMs === undefined)?.taskId
-  return [
-    unfetched &&
-      `this server starts without the data that task ${unfetched} has left on its worker; to keep that data, cancel this one, type \`populi files ${unfetched} --get\`, and submit it again; \`--delete\` instead discards the data`,
-    running &&
-      `task ${running} runs a server from this folder in another copy, so the two share no data; to replace it, cancel both and submit this one again`,
-  ].flatMap((warning) => warning ?? [])
+  return [...warnAboutUnfetched(unfetched), ...warnAboutRunning(here, 'this server')]
 }

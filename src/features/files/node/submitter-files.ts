@@ -6,10 +6,13 @@ import {
   CodedError,
   EMPTY_RECEIPT,
   formatSize,
+  fromWarnings,
   includesTask,
   LIMITS,
   type Logger,
   listTasksOfRanges,
+  type Notice,
+  notice,
   type PeerId,
   present,
   quoteForShell,
@@ -19,6 +22,7 @@ import {
   restartsAlways,
   type TaskId,
   toCodedError,
+  toWarnings,
 } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 import type { ResultDownloadService, Scheduler, TaskIdGenerator } from '../../../node/index.ts'
@@ -42,7 +46,6 @@ import type {
   ScanSummary,
 } from '../process/index.ts'
 import { type FolderTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-task-warnings.ts'
-import { warnAboutMissingInputs } from './missing-input-warnings.ts'
 import { resultsIdOf } from './results-id.ts'
 import { checkServerData, type EarlierServer } from './server-data.ts'
 import {
@@ -159,14 +162,12 @@ export class SubmitterFiles implements ResultDownloadService {
       // Do not report an excluded path that was created only on the target machine: that machine already has it.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
       const open = earlier.filter(({ taskId }) => !includesTask(after, taskId))
-      const lacksRepository = seen.git !== undefined && !also.some((one) => /(^|\/)\.git\/?$/.test(one))
-      const warnings = [
+      const notices = [
         ...warnAboutLeftFiles(before, path),
         ...aboutServers,
-        ...warnAboutMissingInputs(argv, { ...folder, lacksRepository }),
         ...warnAboutOpenTasks(request, open, seen.hasCheckpoints === true),
-        ...(seen.warnings ?? []),
-        ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
+        ...fromWarnings(seen),
+        ...(nested && !folder.followsEdits ? warnAboutNested(nested) : []),
       ]
       const { files, bytes, unsaved, uploaded } = seen
       const folderSeen = { git: seen.git, after: seen.after }
@@ -182,7 +183,7 @@ export class SubmitterFiles implements ResultDownloadService {
           files,
           bytes,
           leftOut,
-          ...(warnings.length > 0 && { warnings }),
+          ...toWarnings(notices),
           ...(unsaved && { unsaved }),
           ...(uploaded && { uploaded }),
         },
@@ -422,8 +423,11 @@ const writesInto = ({ folder, state, outcome }: TaskRecord, path: string): boole
   areNested(folder.path, path) &&
   (!isFinal(state) || (!!outcome?.files && folder.home?.state !== 'home'))
 
-const nestedWarning = ({ taskId, folder }: TaskRecord): string =>
-  `task ${taskId} in --after runs in ${folder?.path}, so this one takes its folder as it is when its turn comes, with your edits; a populi.project.toml in the outer folder gives both the same one`
+const warnAboutNested = ({ taskId, folder }: TaskRecord): Notice[] =>
+  notice('files.follows_edits', {
+    version: 'its folder as it is when its turn comes, with your edits',
+    cause: `task ${taskId} in --after runs in ${folder?.path}; a populi.project.toml in the outer folder gives both the same one`,
+  })
 
 type Folder = NonNullable<RunRequest['folder']>
 

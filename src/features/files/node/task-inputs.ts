@@ -1,6 +1,14 @@
 /** Serves a task's input folder to its worker, after waiting for the results of earlier tasks that belong in it (promise P12). */
 
-import { type Clock, LIMITS, listTasksOfRanges, type PeerId, type TaskId } from '../../../base/index.ts'
+import {
+  type Clock,
+  formatFirstFew,
+  LIMITS,
+  listTasksOfRanges,
+  notice,
+  type PeerId,
+  type TaskId,
+} from '../../../base/index.ts'
 import {
   buildTaskView,
   type Scheduler,
@@ -10,7 +18,6 @@ import {
   type Transport,
 } from '../../../node/index.ts'
 import { readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
-import { formatPathsByCause } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import { warnAboutLeftFiles } from './earlier-task-warnings.ts'
 import type { KeeperFiles } from './keeper-files.ts'
@@ -48,23 +55,30 @@ export class TaskInputs {
       .map((one) => buildTaskView(one))
     await keeperFiles.requireResults(folder?.path ?? '', before)
     const round = readGroupRankInfo(work)?.members[0]?.taskId
-    const {
-      warnings = [],
-      newer = [],
-      ...served
-    } = await client.serve({ kind: 'sent', task, partOf: partOf ?? folder?.snapshot, round, reader: worker })
-    warnings.push(
-      ...warnAboutLeftFiles(before, folder?.path),
-      ...formatPathsByCause({
-        'the command starts without the results of these earlier tasks, which are on another machine':
-          lacking,
-      }),
-    )
+    const { notices = [], ...served } = await client.serve({
+      kind: 'sent',
+      task,
+      partOf: partOf ?? folder?.snapshot,
+      round,
+      reader: worker,
+    })
     const { checkpoint, shared } = uploadedFolderOf(work) ?? {}
-    if (shared !== undefined && lacksSharing(worker))
-      warnings.push(
-        `${attempt?.nodeId} needs an update for --shared-folder, and gives each member a copy of its own`,
-      )
+    const files =
+      lacking[0] &&
+      `the results of the earlier ${lacking.length === 1 ? 'task' : 'tasks'} ${formatFirstFew(lacking)}`
+    const effect =
+      shared && lacksSharing(worker)
+        ? ' for --shared-folder, and gives each member a copy of its own'
+        : undefined
+    notices.push(
+      ...warnAboutLeftFiles(before, folder?.path),
+      ...notice('files.results_missing', {
+        reader: 'this task',
+        files,
+        advice: 'they are on another machine',
+      }),
+      ...notice('files.old_node', { node: attempt?.nodeId, effect }),
+    )
     const last = earlier?.at(-1)
     const resumes =
       checkpoint !== undefined && shared === undefined && last?.peer === worker && last.home === undefined
@@ -77,12 +91,13 @@ export class TaskInputs {
       resumes || !last?.outcome?.files?.files || last.home !== undefined
         ? ''
         : `; \`populi files ${task} --get --attempt ${last.number}\` fetches those`
-    const restart =
-      starts > 0 && shared === undefined
-        ? [`${record.name ?? `task ${task}`} was restarted on ${attempt?.nodeId}, ${beginning}${fetching}`]
-        : []
+    const detail =
+      starts > 0 && shared === undefined ? ` on ${attempt?.nodeId}, ${beginning}${fetching}` : undefined
+    const restart = notice('files.restarted', { task: record.name ?? `task ${task}`, detail })
     for (const id of [task, partOf ?? []].flat())
-      submitter.get(id)?.addFolderWarnings([...warnings, ...newer, ...restart])
+      submitter.get(id)?.addFolderNotices([...notices, ...restart])
+    // The worker reads from the transfer which files are newer than the snapshot.
+    const warnings = notices.flatMap(({ code, text }) => (code === 'files.not_in_snapshot' ? [] : text))
     return { ...served, warnings, ...(resumes && { resumes: resultsIdOf(record, last) }) }
   }
 

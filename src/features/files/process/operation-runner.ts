@@ -1,7 +1,6 @@
 import { join } from 'node:path'
-import { tryOrUndefined, validateDecoded } from '../../../base/index.ts'
+import { type Notice, notice, tryOrUndefined, validateDecoded } from '../../../base/index.ts'
 import { makeFolderSync } from '../../../os/index.ts'
-import { formatPathsByCause } from '../core/index.ts'
 import { sizeOnDisk, TaskFileStorage } from './copies/task-file-storage.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
 import { mapDiskFullError } from './disk.ts'
@@ -30,7 +29,7 @@ import { nextPendingResultTree, receiveSnapshot } from './store/keeper-store.ts'
 import { readReceipt } from './store/receipts.ts'
 import { Snapshots } from './store/snapshots.ts'
 import { FolderSnapshotStore } from './store/store.ts'
-import { NOT_IN_SNAPSHOT_WARNING, TaskFolders } from './store/task-folder.ts'
+import { TaskFolders } from './store/task-folder.ts'
 import { hashedName } from './transfer/blocks.ts'
 import { copyTree } from './transfer/copy.ts'
 import { buildTreeFromPath, confinedPathTree } from './transfer/path-tree.ts'
@@ -175,19 +174,16 @@ export class FilesOperationRunner {
     return served
   }
 
-  private update(
-    tree: Extract<FileTreeDescriptor, { kind: 'sent' }>,
-  ): Pick<FilesOpResult<'serve'>, 'warnings' | 'newer'> {
+  private update(tree: Extract<FileTreeDescriptor, { kind: 'sent' }>): { notices: Notice[] } {
     const folder = this.folders.of(tree)
-    const warnings = [
-      ...folder.update(tree.round),
-      ...formatPathsByCause({
-        'a power cut has damaged the stored copy of these checkpoints, so the command gets them only if its last worker still has them':
-          this.checkpoints.setDamagedAside(tree.task),
-      }),
-    ]
-    const newer = formatPathsByCause({ [NOT_IN_SNAPSHOT_WARNING]: folder.tree.about?.newer ?? [] })
-    return { warnings, newer }
+    const cause =
+      'were damaged by a power cut, so the command gets them only if its last worker still has them'
+    const unused = notice('files.checkpoints_unused', {
+      cause,
+      paths: this.checkpoints.setDamagedAside(tree.task),
+    })
+    const newer = notice('files.not_in_snapshot', { paths: folder.tree.about?.newer })
+    return { notices: [...folder.update(tree.round), ...unused, ...newer] }
   }
 
   private serve(tree: FileTreeDescriptor): Promise<ServedTreeAccess> {

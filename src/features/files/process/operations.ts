@@ -89,9 +89,12 @@ const leftOutSchema = z.strictObject({
   by: z.string().optional(),
   /** Set if the path holds large results of earlier commands: the workers that produced them and have a copy. */
   madeOn: z.array(z.string()).optional(),
+  isNew: z.boolean().optional(),
 })
 
 const paths = z.array(z.string())
+const notices = z.array(z.strictObject({ code: z.string(), text: z.string() }))
+const warnings = { warnings: paths.optional(), warningCodes: paths.optional() }
 
 /** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. A `recent` checkpoint comes only with the other results. */
 export const pathLeftOnWorkerSchema = z.strictObject({
@@ -196,7 +199,7 @@ export const FILES_PROCESS_OPERATIONS = {
       uploaded: z.array(z.strictObject({ path: z.string(), ...size })).optional(),
       hasStart: z.boolean().optional(),
       hasCheckpoints: z.boolean().optional(),
-      warnings: paths.optional(),
+      ...warnings,
       after: idRanges.optional(),
     }),
   },
@@ -206,10 +209,10 @@ export const FILES_PROCESS_OPERATIONS = {
   listenOn: { request: z.strictObject({ hosts: z.array(z.string()).readonly() }), result: z.null() },
   /** Shortens the idle timeout of transfers from a peer address that the node has stopped using. */
   doubtHost: { request: z.strictObject({ host: z.string() }), result: z.null() },
-  /** Starts serving a tree. `warnings` go to the worker and the task record. `newer`, about files that are newer than the snapshot, is only for the record. */
+  /** Starts serving a tree. `notices` are about a task's input folder. */
   serve: {
     request: treeSchema,
-    result: servedTreeAccessSchema.extend({ warnings: paths.optional(), newer: paths.optional() }),
+    result: servedTreeAccessSchema.extend({ notices: notices.optional() }),
   },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
   /** Updates a workspace to match the tree that the submitter serves. Idempotent. */
@@ -400,7 +403,7 @@ export const FILES_PROCESS_OPERATIONS = {
       ...size,
       unchanged: count.optional(),
       skipped: paths.optional(),
-      warnings: paths.optional(),
+      ...warnings,
     }),
   },
   /** Posts a served file to a local server. Until `endRelay`, another call with the same `id` resumes the relay. */

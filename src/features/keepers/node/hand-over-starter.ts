@@ -4,12 +4,16 @@ import { basename, isAbsolute, relative } from 'node:path'
 import {
   CodedError,
   formatSize,
+  fromWarnings,
   LIMITS,
+  type Notice,
+  notice,
   type PeerId,
   present,
   type Reason,
   restartsAlways,
   type TaskId,
+  toWarnings,
 } from '../../../base/index.ts'
 import { countNumbersInRanges } from '../../../base/values/index.ts'
 import { supportsProtocolFeature } from '../../../membership/index.ts'
@@ -397,7 +401,7 @@ export class HandOverStarter {
   private planFolder(
     keeper: KeeperCandidate,
     { folder, after }: RunRequest,
-  ): { isSnapshot: boolean; warnings: string[] } {
+  ): { isSnapshot: boolean; notices: Notice[] } {
     const { host, handOvers } = this.init
     const { peer, name, record } = keeper
     const hasSnapshots =
@@ -415,21 +419,30 @@ export class HandOverStarter {
       ...open.filter((one) => one.keeper.peer !== peer),
     ].at(0)?.taskId
     const nested = unfinished.find((one) => one.folder && folder && areNested(one.folder.path, folder.path))
-    const warnings = [
-      after && nested
-        ? `${name} keeps folders apart, so the new task will not see the results of task ${nested.taskId} from ${nested.folder?.path}; a populi.project.toml in the outer folder gives both the same one`
-        : [],
-      folder?.followsEdits
-        ? `${name} keeps the task, and learns of your edits only with your next submission from this folder; with \`--keeper here\` it follows every edit`
-        : [],
-      hasSnapshots
-        ? []
-        : `${name} needs an update: members, retries and later steps there take the folder of your newest submission, and cannot share a copy; \`--keeper here\` keeps the folder as it is now`,
-      elsewhere
-        ? `${name} does not keep the unfinished task ${elsewhere} from this folder, so the new task will not see its results; \`--after ${elsewhere}\` waits for them`
-        : [],
-    ].flat()
-    return { isSnapshot, warnings }
+    const lacks = (task: string | undefined, advice: string): Notice[] =>
+      notice('files.results_missing', {
+        reader: 'this task',
+        files: task && `the results of task ${task}`,
+        advice,
+      })
+    const cause = folder?.followsEdits
+      ? `${name} keeps it; with \`--keeper here\` it follows every edit`
+      : undefined
+    const effect =
+      ': members, retries and later steps there take the folder of your newest submission, and cannot share a copy; `--keeper here` keeps the folder as it is now'
+    const notices = [
+      ...lacks(
+        after && nested?.taskId,
+        `${name} keeps ${nested?.folder?.path} apart, and a populi.project.toml in the outer folder gives both the same one`,
+      ),
+      ...lacks(elsewhere, `${name} does not keep that task, and \`--after ${elsewhere}\` waits for it`),
+      ...notice('files.follows_edits', {
+        version: 'your edits only with your next submission from this folder',
+        cause,
+      }),
+      ...(hasSnapshots ? [] : notice('files.old_node', { node: name, effect })),
+    ]
+    return { isSnapshot, notices }
   }
 
   /** Takes the folder snapshot and saves the hand-over record. */
@@ -452,8 +465,7 @@ export class HandOverStarter {
     const scan = { ...request, names, tasksBefore, folderSeen, retryOf, on: undefined, attached: false }
     const { sent, request: scanned } = (await host.hooks.one('folders')?.scan(scan)) ?? {}
     const { after } = scanned?.folderSeen ?? {}
-    const { isSnapshot, warnings } = this.planFolder(keeper, request)
-    warnings.push(...(sent?.warnings ?? []))
+    const { isSnapshot, notices } = this.planFolder(keeper, request)
     // Include large earlier results that the scan left out if the keeper or the `--on` machine produced them, and so already has them.
     const isNeeded = ({ madeOn = [] }: { madeOn?: readonly string[] | undefined }): boolean =>
       madeOn.includes(name) || (on !== undefined && madeOn.includes(host.core.existing(on)))
@@ -516,7 +528,7 @@ export class HandOverStarter {
     return (
       sent && {
         ...sent,
-        ...(warnings.length > 0 && { warnings }),
+        ...toWarnings([...notices, ...fromWarnings(sent)]),
         leftOut: sent.leftOut.filter((one) => !isNeeded(one)),
       }
     )

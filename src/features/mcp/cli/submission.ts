@@ -13,7 +13,7 @@ import {
   resolveHomeFolder,
   type TaskFlags,
 } from '../../../cli/index.ts'
-import { formatUploadSummary, formatUploadWarnings } from '../../../cli/render/index.ts'
+import { formatUploadSummary } from '../../../cli/render/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { optionName, type TaskOption } from '../../../node/task-options/index.ts'
 import {
@@ -93,7 +93,7 @@ export async function submitAgentTask(
       }))
   const { sent } = task.folder ?? {}
   if (sent !== undefined)
-    notes.push(formatUploadSummary(sent, request.folder?.inside), ...formatUploadWarnings(sent))
+    notes.push(formatUploadSummary(sent, request.folder?.inside), ...(sent.warnings ?? []))
   return { id: task.taskId, notes: notes.map((notice) => formatForAgent(call.cli, notice)) }
 }
 

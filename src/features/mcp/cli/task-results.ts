@@ -3,11 +3,10 @@
 import { LIMITS, quoteForShell, type TaskId } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import {
-  formatDownloadRemarks,
   formatDownloadSummary,
   formatLeftoverProcesses,
-  formatPathsKeptOnWorker,
   formatReasonSentence,
+  listFileNotices,
 } from '../../../cli/render/index.ts'
 import type { LogEvent, TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { shellHints } from '../core/hints.ts'
@@ -42,11 +41,7 @@ export async function buildTaskReport(
   task: TaskDetailView,
   explains = false,
 ): Promise<object> {
-  const files = [
-    formatDownloadSummary(task) ?? [],
-    formatPathsKeptOnWorker(task) ?? [],
-    formatDownloadRemarks(task),
-  ].flat()
+  const files = [formatDownloadSummary(task) ?? [], listFileNotices(task).map(({ text }) => text)].flat()
   const left = formatLeftoverProcesses(task)
   const isUnplaced = task.node === undefined && task.state !== 'cancelled'
   return {

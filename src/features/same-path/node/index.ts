@@ -3,7 +3,14 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
-import { CodedError, type ExecutionId, PROJECT_TOOLS, present, restartsAlways } from '../../../base/index.ts'
+import {
+  CodedError,
+  type ExecutionId,
+  notice,
+  PROJECT_TOOLS,
+  present,
+  restartsAlways,
+} from '../../../base/index.ts'
 import { executionIdOf, type FeatureParts, type Host, type TaskFiles } from '../../../node/index.ts'
 import { type Command, commandOf, type OfferRecord } from '../../../task/index.ts'
 import { filesFeature, type WorkerCopies } from '../../files/index.ts'
@@ -184,9 +191,7 @@ class SamePathFiles {
     const origin = command?.files?.origin
     const isMounted = this.views.get(executionIdOf(record))?.root === origin
     return command && origin && !isMounted && namesPath(command.argv.join(' '), origin)
-      ? [
-          `the command names ${origin}, which on ${identity.nodeId} is another folder than its copy; with \`--same-path\` it is the copy`,
-        ]
+      ? notice('files.other_folder', { path: origin, node: identity.nodeId }).map(({ text }) => text)
       : []
   }
 

@@ -45,6 +45,8 @@ export const leftOutSchema = z.object({
   by: optional(text),
   /** Set if the path is a large result of an earlier command: the machines that have it. Commands can use it only there. */
   madeOn: optional(list(text)),
+  /** The path is left out for the first time, and a command may need it. */
+  isNew: optional(z.boolean()),
 })
 export type ExcludedPathView = z.infer<typeof leftOutSchema>
 
@@ -56,6 +58,8 @@ const sentFolderSchema = z.object({
   unsaved: optional(z.object(filesCount)),
   /** Human-readable warnings about how the task's files will differ from what the user may expect. */
   warnings: optional(list(text)),
+  /** The code of each warning (docs/reference/notices.md). */
+  warningCodes: optional(list(text)),
 })
 
 /** Progress of an image pull on the worker. `line` is the container engine's latest output line. */
@@ -191,6 +195,8 @@ export const taskSchema = z.object({
       isArriving: optional(z.boolean()),
       /** Human-readable warnings about how the attempts' files differed from what the user may expect. */
       warnings: optional(list(text)),
+      /** The code of each warning (docs/reference/notices.md). */
+      warningCodes: optional(list(text)),
       /** Id ranges (first, last) of the tasks whose results this task receives through `--after`. */
       after: optional(list(z.tuple([number, number]).readonly())),
       /** The results have the file `commits-ID.bundle`. `head`: it moves the branch that was checked out. */

@@ -10,7 +10,7 @@ import {
   rmSync,
   type Stats,
 } from 'node:fs'
-import { CodedError, formatSize, MiB } from '../../../../base/index.ts'
+import { CodedError, formatFirstFew, formatSize, MiB, type Notice, notice } from '../../../../base/index.ts'
 import { replaceFileSync } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
@@ -19,7 +19,6 @@ import {
   type FileStamps,
   type FolderChanges,
   folderModeAt,
-  formatPathsByCause,
   haveSameStamps,
   isFile,
   isMachineSpecificFolder,
@@ -41,7 +40,6 @@ import {
 } from '../disk.ts'
 import { setFolderTimes } from '../folder-times.ts'
 import type { SyncedWorkspace, TransferSource } from '../operations.ts'
-import { NOT_IN_SNAPSHOT_WARNING } from '../store/task-folder.ts'
 import type { MtimeChooser } from '../transfer/file-writer.ts'
 import { applyChanges } from '../transfer/pull.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
@@ -135,11 +133,17 @@ export async function syncFolderCopy(
   else record.unwatch()
   rmSync(stateFile('returned'), { force: true })
   const missing = isSame ? [] : record.missing()
-  const lacks = `the worker lacks ${formatSize(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads`
-  const notices = [
-    ...copy.notices,
-    ...formatPathsByCause({ [NOT_IN_SNAPSHOT_WARNING]: newer, [lacks]: missing.map(({ path }) => path) }),
-  ]
+  const files =
+    missing[0] &&
+    `${formatSize(sizeOf(missing).bytes)} of earlier results (${formatFirstFew(missing.map(({ path }) => path))})`
+  const lacking = notice('files.results_missing', {
+    reader: 'the worker',
+    files,
+    advice: '`--with` uploads them',
+  })
+  const notices = [...copy.notices, ...notice('files.not_in_snapshot', { paths: newer }), ...lacking].map(
+    ({ text }) => text,
+  )
   return { folder, ...moved, ...(git && { git }), ...(notices.length > 0 && { notices }) }
 }
 
@@ -163,7 +167,7 @@ function removeBytecode(folder: string, { files }: FolderChanges, record: Folder
 }
 
 class Copy {
-  readonly notices: string[] = []
+  readonly notices: Notice[] = []
   /** The top paths of the subtrees to preserve in the copy, although they are not part of the upload. */
   readonly roots: Set<string>
   readonly hasChangedRules: boolean
@@ -265,8 +269,7 @@ class Copy {
     if (!this.roots.has(parentOf(path))) this.roots.add(as)
     this.save()
     renameSync(`${folder}/${path}`, `${folder}/${as}`)
-    if (this.notices.length < NAMED_MAX)
-      this.notices.push(`the ${path} that was made on the worker is now called ${as}`)
+    if (this.notices.length < NAMED_MAX) this.notices.push(...notice('files.moved_on_worker', { path, as }))
   }
 
   private save(): void {

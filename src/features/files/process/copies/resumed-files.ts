@@ -3,14 +3,8 @@
 import { chmodSync, lstatSync, mkdirSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
-import {
-  filterEntries,
-  formatPathsByCause,
-  isAtOrBelow,
-  isFile,
-  isSameVersion,
-  parentOf,
-} from '../../core/index.ts'
+import { type Notice, notice } from '../../../../base/index.ts'
+import { filterEntries, isAtOrBelow, isFile, isSameVersion, parentOf } from '../../core/index.ts'
 import { removeTree, statIfExists, staysInsideFolder } from '../disk.ts'
 import type { StoredFileTree } from '../tree-manifests.ts'
 import { walk } from '../walk.ts'
@@ -80,10 +74,14 @@ export async function restoreRecentCheckpoints(
     !replaced.has(unitOf(path)) && filled.has(unitOf(path)) && staysInsideFolder(folder, path)
   const used = recent.filter(isUsed)
   for (const path of used) await cp(join(left.folder, path), join(folder, path), { preserveTimestamps: true })
-  return formatPathsByCause({
-    'these checkpoints were written just before the interruption and may be incomplete, but the task has made no earlier one':
-      used,
-    'these checkpoints were written just before the interruption and may be incomplete, so the command gets the earlier ones':
-      recent.filter((path) => !isUsed(path)),
-  })
+  const warn = (paths: readonly string[], effect: string): Notice[] =>
+    notice('files.checkpoints_unused', {
+      cause: `were written just before the interruption and may be incomplete, ${effect}`,
+      paths,
+    })
+  const unused = recent.filter((path) => !isUsed(path))
+  return [
+    ...warn(used, 'but the task has made no earlier one'),
+    ...warn(unused, 'so the command gets the earlier ones'),
+  ].map(({ text }) => text)
 }

@@ -5,7 +5,7 @@
 
 import { existsSync, lstatSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { CodedError, LIMITS, MiB, tryOrUndefined } from '../../../../base/index.ts'
+import { CodedError, LIMITS, MiB, notice, tryOrUndefined } from '../../../../base/index.ts'
 import { filesOpenForWriting, ignoresModes } from '../../../../os/index.ts'
 import {
   type Entry,
@@ -124,9 +124,9 @@ export class WorkerCopies {
       // After a failure, the record is read again without its seal.
       if (syncsLater) record.barrier.syncLater(() => this.dropRecord(workspace.place))
       else await record.barrier.sync()
-      const lost =
-        'the files of the attempt before could not be put back, so this one has only its checkpoints'
-      const notices = resumes && !isResumed ? { notices: [...(filled.notices ?? []), lost] } : {}
+      const detail = ' with only its checkpoints, because the files of its last attempt could not be put back'
+      const lost = notice('files.restarted', { task: 'the task', detail }).map(({ text }) => text)
+      const notices = resumes && !isResumed ? { notices: [...(filled.notices ?? []), ...lost] } : {}
       return { ...filled, ...notices, ...this.listNeighbours(workspace) }
     } catch (thrown) {
       // Release the workspace but leave the files received so far, for the next execution to reuse.

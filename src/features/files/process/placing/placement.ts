@@ -17,8 +17,8 @@ import {
   findDatabaseOfJournal,
   isFile,
   isJournalOfResult,
-  type Notice,
   nameOf,
+  type PathNotice,
   parentOf,
   toCopiedMode,
   toPortableFileName,
@@ -89,7 +89,7 @@ class Placement {
   /** Where each result lies, by its own path. */
   private readonly placed = new Map<string, Entry>([['', { kind: 'folder', path: '' }]])
   private readonly renamed: ReadonlyMap<string, string>
-  private readonly notices = new Map<Notice, Set<string>>()
+  private readonly notices = new Map<PathNotice, Set<string>>()
   private readonly beside = new Map<string, Conflict>()
   /** Files that this run has not synced: displaced ones, and those that stand in for an equal result. */
   private readonly unsynced: string[] = []
@@ -150,7 +150,7 @@ class Placement {
     }
   }
 
-  private note(notice: Notice, path: string): void {
+  private note(notice: PathNotice, path: string): void {
     this.notices.set(notice, (this.notices.get(notice) ?? new Set<string>()).add(path))
   }
 

@@ -30,7 +30,7 @@ import {
   haveSameStamps,
   isFile,
   modeOf,
-  type Notice,
+  type PathNotice,
   WAL_SUFFIX,
 } from '../../core/index.ts'
 import { makeLink, statIfExists } from '../disk.ts'
@@ -141,7 +141,7 @@ export class ResultMover {
 
   private settle(change: Change, from: string): Applied {
     const { path } = change
-    const merges: Notice[] = []
+    const merges: PathNotice[] = []
     let result = from
     for (let attempts = 0; attempts < LIMITS.placeAttemptsMax; attempts++) {
       const statAtMs = Date.now()

@@ -1,12 +1,19 @@
 import { existsSync, lstatSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import {
+  CodedError,
+  formatFirstFew,
+  LIMITS,
+  type Notice,
+  notice,
+  toWarnings,
+  tryOrUndefined,
+} from '../../../../base/index.ts'
 import { listBuildFolders } from '../../../../os/index.ts'
 import {
   type Entry,
   encodeManifest,
   type FileEntry,
-  formatPathsByCause,
   haveSameStamps,
   indexByPath,
   inWalkOrder,
@@ -20,7 +27,7 @@ import {
   retryOrder,
   submittedAtMs,
 } from '../../core/index.ts'
-import { readTopMode, statIfExists } from '../disk.ts'
+import { readNonEmptyText, readTopMode, statIfExists } from '../disk.ts'
 import { readFolderTimes } from '../folder-times.ts'
 import { repairUnsyncedResults } from '../migrations/unsynced-results.ts'
 import type { FilesOpRequest, ScanRequest, ScanSummary } from '../operations.ts'
@@ -36,13 +43,7 @@ import type { StoredFileTree } from '../tree-manifests.ts'
 import { sizeOf } from '../walk.ts'
 import { isUneditedResult, localStampsOf, type PlacedResultsByPath } from './placed-results.ts'
 import type { FolderSnapshotStore, Snapshot } from './store.ts'
-import {
-  buildResultLayer,
-  HIDDEN_EDITS_WARNING,
-  RESULT_COLLISION_WARNING,
-  requireUndamaged,
-  SPARED_WARNING,
-} from './task-folder.ts'
+import { buildResultLayer, requireUndamaged } from './task-folder.ts'
 
 /** Characters that suggest a decomposed (NFD) name: combining marks, including Japanese ones, and Korean jamo. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
@@ -91,17 +92,37 @@ export class Snapshots {
           ...(await readLinkedRepository(folder, link, request.isDryRun ? undefined : store)),
         ])
       using _held = store.hold(entries)
-      const causes = {
-        'a power cut had damaged these results of earlier tasks, and they were restored from the store':
-          restored,
-        'git ignores these paths, which were made or changed here since the last task, so they are uploaded only with `--with PATH`':
-          found.newlyIgnored,
-      }
-      const summary = request.isDryRun
-        ? { ...summarize({ entries }, request), uploaded: listUploads(entries) }
-        : this.keep(request, await this.take({ ...request, keep }, previous, entries, placed, state), causes)
-      return { ...summary, leftOut: found.leftOut }
+      if (request.isDryRun)
+        return { ...summarize({ entries }, request), uploaded: listUploads(entries), leftOut: found.leftOut }
+      const tree = await this.take({ ...request, keep }, previous, entries, placed, state)
+      const isNew = this.recordLeftOut(folder, found)
+      const notices = [
+        ...notice('files.repaired', { paths: restored }),
+        ...notice('files.not_uploaded', {
+          cause: ', because git ignores them, although they were made or changed here since the last task',
+          paths: found.newlyIgnored.filter((path) => isNew(path) || placed.has(path)),
+          advice: '`--with PATH` uploads one',
+        }),
+      ]
+      const leftOut = found.leftOut.map((one) =>
+        isNew(one.path) && mayBeInput(one) && !found.newlyIgnored.some((path) => one.path.endsWith(path))
+          ? { ...one, isNew: true }
+          : one,
+      )
+      return { ...this.keep(request, tree, notices), leftOut }
     })
+  }
+
+  /** @returns whether no earlier scan of the folder has left a path out. */
+  private recordLeftOut(
+    folder: string,
+    { leftOut, newlyIgnored }: ReturnType<typeof scanFolder>,
+  ): (path: string) => boolean {
+    const file = join(this.store.newest.folderOf(hashedName(folder)), 'left-out')
+    const known = new Set(readNonEmptyText(file)?.split('\0'))
+    const all = new Set([...known, ...leftOut.map(({ path }) => path), ...newlyIgnored])
+    if (all.size > known.size) writeFileSync(file, [...all].slice(-LIMITS.leftOutScansTotalMax).join('\0'))
+    return (path) => !known.has(path)
   }
 
   /** A build folder that was configured here has the paths and compilers of this machine, so each machine keeps its own. */
@@ -286,11 +307,7 @@ export class Snapshots {
   }
 
   /** Saves a task's snapshot. The downloaded results of its `--after` tasks override any later local changes to those files. */
-  private keep(
-    request: ScanRequest,
-    tree: Snapshot,
-    ofScan: Record<string, readonly string[]> = {},
-  ): ScanSummary {
+  private keep(request: ScanRequest, tree: Snapshot, ofScan: readonly Notice[] = []): ScanSummary {
     const { store } = this
     const { task, folder, followsEdits, delivered = [] } = request
     const snapshot = {
@@ -325,17 +342,18 @@ export class Snapshots {
       isFile(named.at(path)) && whole.at(path, 0) === undefined && !existsSync(`${folder}/${path}`)
     const own = { ...tree, entries: whole.entries(), snapshot: { ...snapshot, pinned } }
     const kept = store.keepSnapshot(task, own, whole.revision === 0 ? tree.manifest : undefined)
-    return summarize(kept, request, {
-      [HIDDEN_EDITS_WARNING]: differing,
+    const unlisted = followsEdits
+      ? []
+      : delivered.filter((id) => !results.some((one) => id === one.task || id === one.submission))
+    const hidden = new Set([...differing, ...(store.isKept(folder) ? [] : pinned.filter(isDeletedHere))])
+    return summarize(kept, request, [
+      ...named.listNotices([...hidden], (path) => isFile(whole.at(path))),
       ...ofScan,
-      'the task gets these results of the tasks in --after, although they are no longer in the folder':
-        store.isKept(folder) ? [] : pinned.filter(isDeletedHere),
-      [RESULT_COLLISION_WARNING]: [...named.collisions],
-      [SPARED_WARNING]: [...named.spared].filter((path) => isFile(whole.at(path))),
-      'the task gets the folder as it is, because this machine has no list of the results of': followsEdits
-        ? []
-        : delivered.filter((id) => !results.some((one) => id === one.task || id === one.submission)),
-    })
+      ...notice('files.follows_edits', {
+        version: 'the folder as it is',
+        cause: unlisted[0] && `this machine has no list of the results of ${formatFirstFew(unlisted)}`,
+      }),
+    ])
   }
 
   /** Whether the local version equals the result, or contains all lines that the result appended. */
@@ -360,6 +378,12 @@ function differences(folder: string, before: ReadonlyMap<string, Entry>, now: re
   return [...changed, ...gone].map(({ path }) => path)
 }
 
+/** No command misses a cache, a conflict copy or the result of an earlier one. */
+const mayBeInput = ({ path, because, by, madeOn }: ScanSummary['leftOut'][number]): boolean =>
+  because === 'ignored'
+    ? by?.endsWith('.populiignore') === false && !madeOn
+    : because !== 'machine' || path === '.git'
+
 function listUploads(entries: readonly Entry[]): ScanSummary['uploaded'] {
   const files = entries.filter((entry) => entry.kind !== 'folder' && !isOptional(entry))
   const isLong = files.length > LIMITS.dryRunPathsMax
@@ -370,28 +394,19 @@ function listUploads(entries: readonly Entry[]): ScanSummary['uploaded'] {
 function summarize(
   { entries, about, snapshot }: Pick<StoredFileTree, 'entries' | 'about' | 'snapshot'>,
   { start, checkpoint }: ScanRequest,
-  causes: Record<string, readonly string[]> = {},
+  notices: readonly Notice[] = [],
 ): ScanSummary {
   const live = new Set(snapshot?.live)
   const decomposed = entries.filter(({ path }) => DECOMPOSED.test(path) && path !== path.normalize('NFC'))
-  const checkpoints = entries.flatMap(({ kind, path }) =>
-    kind === 'file' && checkpoint !== undefined && isAtOrBelow(path, checkpoint) ? path : [],
-  )
-  const warnings = formatPathsByCause({
-    ...causes,
-    // They may have arrived in the background, after the user has deleted their folder.
-    'the command finds these checkpoints, and may resume from them': checkpoints,
-    'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern':
-      decomposed.map(({ path }) => path),
-  })
+  const hasCheckpoints = entries.some((one) => isFile(one) && checkpoint && isAtOrBelow(one.path, checkpoint))
   return {
     ...sizeOf(entries.filter((entry) => !isOptional(entry))),
     leftOut: [],
     ...(about?.git && { git: about.git }),
     ...(snapshot?.after.length && { after: snapshot.after as [number, number][] }),
-    ...(warnings.length > 0 && { warnings }),
+    ...toWarnings([...notices, ...notice('files.decomposed', { paths: decomposed.map(({ path }) => path) })]),
     ...(live.size > 0 && { unsaved: sizeOf(entries.filter(({ path }) => live.has(path))) }),
-    ...(checkpoints.length > 0 && { hasCheckpoints: true }),
+    ...(hasCheckpoints && { hasCheckpoints }),
     ...(start !== undefined && { hasStart: entries.some(({ path }) => path === start) }),
   }
 }

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, LIMITS, MiB } from '../../../../base/index.ts'
+import { CodedError, LIMITS, MiB, type Notice } from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
   buildUnignoreLine,
@@ -11,7 +11,6 @@ import {
   encodeManifest,
   type FileEntry,
   FolderUploadRules,
-  formatPathsByCause,
   hasChangedMode,
   IgnoreFile,
   indexByPath,
@@ -41,13 +40,6 @@ import { hasSyntheticStamps, inodeOfMerged } from './content-store.ts'
 import type { LoggedResult } from './result-log.ts'
 import type { FolderSnapshotStore, Snapshot } from './store.ts'
 
-export const RESULT_COLLISION_WARNING =
-  'commands that ran at the same time have written the same file, and this one gets only the version of the one that ended last'
-export const HIDDEN_EDITS_WARNING =
-  'unless you cancel the task and submit its command without --after, it gets the versions that the tasks in --after have made, and not those in the folder'
-export const SPARED_WARNING =
-  'the task still gets these files, because the task in --after that deleted them had no --delete'
-export const NOT_IN_SNAPSHOT_WARNING = 'not in the snapshot of the task, and taken as it is now'
 /** The offset in a tree's hash at which its revision number is embedded. Workers of every version return that hash with their results. */
 const REVISION_AT = 52
 
@@ -78,8 +70,8 @@ class TaskFolder {
     this.backdated = new Map(this.tree.snapshot.backdated)
   }
 
-  /** Layers newly arrived results onto the snapshot, and returns warnings. @param round a group's round, whose ranks must all get the same files. */
-  update(round?: string): string[] {
+  /** Layers newly arrived results onto the snapshot, and returns notices. @param round a group's round, whose ranks must all get the same files. */
+  update(round?: string): Notice[] {
     const { store, tree, layers } = this
     const results = round !== undefined && round === this.round ? [] : store.log.since(tree.folder, this.read)
     this.round = round ?? this.round
@@ -97,11 +89,7 @@ class TaskFolder {
         )
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
     }
-    return formatPathsByCause({
-      [RESULT_COLLISION_WARNING]: [...layers.collisions],
-      [HIDDEN_EDITS_WARNING]: [...layers.hiddenEdits],
-      [SPARED_WARNING]: [...layers.spared].filter((path) => isFile(layers.at(path))),
-    })
+    return layers.listNotices()
   }
 
   /** Builds the tree for one transfer. @param isForKeeper serve only the snapshot, because a keeper layers the results on top itself. */

@@ -15,14 +15,13 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { CodedError, tryOrUndefined } from '../../../../base/index.ts'
+import { CodedError, notice, toWarnings, tryOrUndefined } from '../../../../base/index.ts'
 import { makeFolderSync } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
   compareFolder,
   type Entry,
   type FileEntry,
-  formatPathsByCause,
   isSameVersion,
   isUnchanged,
   parentOf,
@@ -88,18 +87,23 @@ export async function copyTree(
   const changedPaths = changed.map(({ path }) => path)
   const touched = new Set([...changedPaths, ...ancestorFoldersOf(changedPaths)])
   const ifChanged = (paths: readonly string[] = []): string[] => paths.filter((path) => touched.has(path))
-  const warnings = formatPathsByCause({
-    'these links lead out of the folder, so they were copied with their content': ifChanged(followed),
-    'groups are not copied, so only the owner may use these paths': ifChanged(ofGroup),
-    'a program has the old version of these files open or mounted, and what it writes is lost until it opens them again':
-      copy.inUse,
-  })
+  const notices = [
+    ...notice('files.attributes_lost', {
+      cause: 'links out of the folder were copied with their content',
+      paths: ifChanged(followed),
+    }),
+    ...notice('files.attributes_lost', {
+      cause: 'groups are not copied, so only the owner may use these paths',
+      paths: ifChanged(ofGroup),
+    }),
+    ...notice('files.stale', { paths: copy.inUse }),
+  ]
   const copied = {
     files: changed.length,
     bytes,
     ...(unchanged > 0 && { unchanged }),
     ...(skipped.length > 0 && { skipped }),
-    ...(warnings.length > 0 && { warnings }),
+    ...toWarnings(notices),
   }
   return { copied, changed, told }
 }

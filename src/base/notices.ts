@@ -1,0 +1,132 @@
+/**
+ * The notices about tasks and their files. A notice rests on something that has happened, and that the user can act on (ADR 0119).
+ * `npm run rewrite` writes `docs/reference/notices.md` from this table.
+ */
+
+/** The gravest comes first. `missing`: results or inputs are not where they should be. `detail` is printed only with `--verbose`. */
+export const NOTICE_RANKS = ['missing', 'changed', 'detail'] as const
+
+export const NOTICES = {
+  missing: {
+    'files.damaged':
+      'these results were missing, cut short or filled with NUL bytes, as after a power cut, and have replaced no file here: {paths}; `populi cp {task}:PATH FOLDER/` fetches what the worker still has, and `populi retry {task}` makes them again',
+    'files.waiting': '{node} keeps {files}{detail}; `populi files {task} --get` downloads the results',
+    'files.download_failed': 'the results still wait on {node}: {error}',
+    'files.conflict': '{path} {cause}, so the result was saved as {as}',
+    'files.collision':
+      'several commands have written {paths} in copies of their own, so the other versions were saved as {as}; with `--shared-folder`, the members of an array on one machine use one copy, and `--after` lets one task wait for another',
+    'files.refused':
+      'not downloaded, because no other machine may write into a repository or a data directory: {paths}',
+    'files.not_downloaded': '{path} stays on {node}: {cause}',
+    'files.results_missing': '{reader} lacks {files}; {advice}',
+    'files.input_collision':
+      'commands that ran at the same time have written the same file, and this one gets only the version of the one that ended last: {paths}',
+    'files.commits': 'the command has made commits or refs; `{command}` imports them',
+    'files.other_folder':
+      'the command names {path}, which on {node} is another folder than its copy; with `--same-path` it is the copy',
+    'task.dependency_failed':
+      'task {task} {ended}, so this one is cancelled without running; `--after {task}:any` would run it all the same',
+    'task.earlier_failures':
+      'the exit code leaves out tasks that had already failed: {tasks}; `--since {hours}h` counts them',
+    'task.input_unused': '{reader} no standard input; {advice}',
+    'task.advice': '{cause}; {advice}',
+  },
+  changed: {
+    'files.not_uploaded': 'not uploaded{cause}: {paths}; {advice}',
+    'files.not_in_snapshot': 'not in the snapshot of the task, and taken as it is at the upload: {paths}',
+    'files.after_wins':
+      'the task gets these files as the tasks in --after have left them, {difference}: {paths}',
+    'files.follows_edits': 'the task takes {version}, because {cause}',
+    'files.restarted': '{task} was restarted{detail}',
+    'files.checkpoints_unused': 'these checkpoints {cause}: {paths}',
+    'files.checkpoints_downloaded':
+      'its checkpoints were downloaded: {paths}; `populi retry {task}` begins with them',
+    'files.folder_replaced':
+      'the folder was replaced after the submission, and the results are in the new one at that path',
+    'files.deduplicated':
+      'lines or other changes of the command were made here or by another command as well, and are kept only once in {paths}; if each must count, use one file per command, `--after`, or `--shared-folder` with `--on`',
+    'files.recreated':
+      'the command changed files that were deleted or moved here meanwhile, so they are back: {paths}',
+    'files.set_aside':
+      'the task was restarted, and these results replace files that you had fetched from another attempt; those are saved as {paths}',
+    'files.displaced': 'results have taken the names of files that were not uploaded; those are now {paths}',
+    'files.stale':
+      'a program has the old version of {paths} open or mounted, and sees the new one only if it opens that again',
+    'files.deleted':
+      '`--delete` has deleted {paths}; `populi files {task} --to FOLDER` restores them while the store has space',
+    'files.not_deleted': 'the command deleted {paths}, but {cause}',
+    'files.repaired':
+      'a power cut had damaged these results of earlier tasks, and they were restored from the store: {paths}',
+    'files.decomposed':
+      'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern: {paths}',
+    'files.old_node': '{node} needs an update{effect}',
+    'files.moved_on_worker': 'the {path} that was made on the worker is now called {as}',
+    'files.pool_outdated':
+      'the folder has changed since the first call of this pool, and only a new pool gets: {paths}',
+    'files.copied_as_folder': 'the folder itself was copied, to {path}; {advice} to copy only what is in it',
+    'task.started_again':
+      '{tasks} started more than once, and may have made changes twice; `populi task {task}` says why',
+    'task.left_running':
+      'ended what the command had left running: {processes}; `populi submit --on {node} -- PROGRAM` starts a program that keeps running',
+    'task.path_unreplaced': '@{name} in {place} is not replaced, because {cause}',
+    'task.retry_differs': 'the new task {difference}',
+  },
+  detail: {
+    'files.merged': 'lines that were appended at the same time are merged in {paths}',
+    'files.cache_kept':
+      '{node} keeps {paths} for the next command; `populi cp {task}:PATH .` fetches from there',
+    'files.attributes_lost': '{cause}: {paths}',
+    'task.may_repeat':
+      'if its machine reboots, the command starts again from the beginning, unless it has `--restart never`',
+    'task.volumes_deleted':
+      "the image's volumes last through restarts, and are deleted when the task is cancelled or fails; keep lasting data in a `--path`",
+    'task.no_checkpoint':
+      'a lost connection to {node}, or the loss of that machine, costs all work of the task; `--checkpoint FOLDER` prevents that',
+  },
+} as const satisfies Record<(typeof NOTICE_RANKS)[number], Record<string, string>>
+
+const TEXTS = { ...NOTICES.missing, ...NOTICES.changed, ...NOTICES.detail }
+export type NoticeCode = keyof typeof TEXTS
+
+type FieldsOf<Text> = Text extends `${string}{${infer Name}}${infer Rest}` ? Name | FieldsOf<Rest> : never
+
+/** `code` may be that of a newer version, and is empty for a warning of version 0.4. */
+export interface Notice {
+  readonly code: string
+  readonly text: string
+}
+
+const NAMED_MAX = 3
+
+/** Lists the first few, as in `a, b, c and 2 more`. @param total the full count, if `all` is already cut. */
+export const formatFirstFew = (all: readonly string[], total = all.length): string =>
+  `${all.slice(0, NAMED_MAX).join(', ')}${total > Math.min(NAMED_MAX, all.length) ? ` and ${total - Math.min(NAMED_MAX, all.length)} more` : ''}`
+
+/** @returns one notice, or none if a field is an empty list or `undefined`. */
+export function notice<Code extends NoticeCode>(
+  code: Code,
+  fields: Readonly<Record<FieldsOf<(typeof TEXTS)[Code]>, string | number | readonly string[] | undefined>>,
+): Notice[] {
+  const values: Record<string, string | number | readonly string[] | undefined> = fields
+  if (Object.values(values).some((one) => one === undefined || (typeof one === 'object' && one.length === 0)))
+    return []
+  const fill = (_: string, name: string, value = values[name]): string =>
+    typeof value === 'object' ? formatFirstFew(value) : String(value)
+  return [{ code, text: TEXTS[code].replace(/\{(\w+)\}/g, (whole, name: string) => fill(whole, name)) }]
+}
+
+/** The position of a notice's rank in `NOTICE_RANKS`. */
+export const rankOf = ({ code }: Notice): number =>
+  Object.hasOwn(NOTICES.missing, code) ? 0 : Object.hasOwn(NOTICES.detail, code) ? 2 : 1
+
+/** The released form of notices, with their codes beside it. */
+export interface Warnings {
+  readonly warnings?: readonly string[] | undefined
+  readonly warningCodes?: readonly string[] | undefined
+}
+
+export const toWarnings = (all: readonly Notice[]): { warnings?: string[]; warningCodes?: string[] } =>
+  all.length === 0 ? {} : { warnings: all.map(({ text }) => text), warningCodes: all.map(({ code }) => code) }
+
+export const fromWarnings = ({ warnings = [], warningCodes = [] }: Warnings = {}): Notice[] =>
+  warnings.map((text, at) => ({ code: warningCodes[at] ?? '', text }))

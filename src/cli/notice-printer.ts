@@ -1,0 +1,41 @@
+/** Prints the notices of one command: the gravest few, and then the command for the rest. */
+
+import { formatFirstFew, LIMITS, NOTICE_RANKS, type Notice, rankOf } from '../base/index.ts'
+import { printable } from './render/text.ts'
+
+/** @param task is set if `populi files` lists the notice again. */
+export type TaskNotice = Notice & { readonly task?: string }
+
+export class NoticePrinter {
+  isVerbose = false
+  /** The texts that the user has read, here or in the output of a task. */
+  readonly seen = new Set<string>()
+  private printed = 0
+  private readonly say: (text: string) => Promise<void>
+
+  constructor(say: NoticePrinter['say']) {
+    this.say = say
+  }
+
+  async print(all: readonly TaskNotice[]): Promise<void> {
+    const unseen = all
+      .filter((one) => this.isVerbose || NOTICE_RANKS[rankOf(one)] !== 'detail')
+      .filter(({ text }) => !this.seen.has(text) && this.seen.add(text))
+      .sort((one, other) => rankOf(one) - rankOf(other))
+    // What a run has said before its start must not hide that its results are missing.
+    const count = Math.max(
+      LIMITS.printedNoticesMax - this.printed,
+      unseen[0] && rankOf(unseen[0]) === 0 ? 1 : 0,
+    )
+    const rest = this.isVerbose ? [] : unseen.splice(count)
+    this.printed += unseen.length
+    for (const { text } of unseen) await this.say(`populi: ${printable(text)}\n`)
+    if (rest.length === 0) return
+    const commands = [...new Set(rest.map(({ task }) => (task ? `\`populi files ${task}\`` : '`--verbose`')))]
+    await this.say(`populi: for ${rest.length} more, see ${formatFirstFew(commands)}\n`)
+  }
+}
+
+/** For a command that speaks of several tasks. */
+export const nameTask = (task: string, all: readonly TaskNotice[]): TaskNotice[] =>
+  all.map((one) => ({ ...one, text: `task ${task}: ${one.text}` }))

@@ -1,0 +1,207 @@
+/** The notices that follow from the view of a task. */
+
+import { relative } from 'node:path'
+import {
+  bundleNameOf,
+  type Conflict,
+  formatFirstFew,
+  fromWarnings,
+  LIMITS,
+  type Notice,
+  type NoticeCode,
+  notice,
+  type Outcome,
+  quoteForShell,
+  type Receipt,
+} from '../../base/index.ts'
+import type { DownloadStateView, ExcludedPathView, TaskView } from '../../node/control/index.ts'
+import { formatFileCountAndSize, keptMsOf } from './files.ts'
+import { moment } from './time.ts'
+
+type Folder = NonNullable<TaskView['folder']>
+
+/** The notices of a submission. @param start the user's current subfolder, to which `--with` is relative. */
+export function listUploadNotices(sent: NonNullable<Folder['sent']>, start = ''): Notice[] {
+  const paths = sent.leftOut.filter(({ isNew }) => isNew).map((one) => relativeToStart(one, start))
+  const advice = `\`--with ${quoteForShell(paths.slice(0, 1))}\` uploads ${paths.length === 1 ? 'it' : 'one'}`
+  return [...fromWarnings(sent), ...notice('files.not_uploaded', { cause: '', paths, advice })]
+}
+
+export const relativeToStart = ({ path }: Pick<ExcludedPathView, 'path'>, start = ''): string =>
+  relative(`/${start}`, `/${path}`)
+
+const CONFLICT_CAUSES: Readonly<Record<string, string>> = {
+  unseen: 'exists here and the command has not seen it',
+  kind: 'is a folder on one machine and not on the other',
+  protected: 'is read-only here',
+  open: 'is open or mounted in a program here, whose later writes would be lost',
+  name: 'and another result have the same name on this disk',
+  steers: 'is a configuration file of populi or git',
+}
+
+/** The lists about deletions depend on the task, and `listResultNotices` has them. */
+const OUTCOME_CODES = {
+  merged: 'files.merged',
+  deduplicated: 'files.deduplicated',
+  recreated: 'files.recreated',
+  setAside: 'files.set_aside',
+  displaced: 'files.displaced',
+  stale: 'files.stale',
+  refused: 'files.refused',
+} as const satisfies Record<Exclude<Outcome, 'stayed' | 'removed'>, NoticeCode>
+
+function describeConflict({ path, as, because = '', isDeferred }: Conflict): Notice[] {
+  const known = Object.hasOwn(CONFLICT_CAUSES, because)
+    ? CONFLICT_CAUSES[because]
+    : 'was changed here as well'
+  const until = '; later commands go on from it, and it gets the name when the program has closed the file'
+  return notice('files.conflict', {
+    path,
+    cause: isDeferred ? 'is open in a program here' : known,
+    as: isDeferred ? as + until : as,
+  })
+}
+
+/** @param listsAll names every path of a list, instead of the first few. */
+export function listReceiptNotices(receipt: Receipt | undefined, task: string, listsAll = false): Notice[] {
+  const list = (paths: readonly string[] = []): string | readonly string[] =>
+    listsAll && paths.length > 0 ? paths.join(', ') : paths
+  const {
+    damaged = [],
+    collisions = [],
+    others = [],
+  } = Object.groupBy(receipt?.beside ?? [], ({ because, isCollision }) => {
+    if (because === 'damaged') return 'damaged'
+    return isCollision && because !== 'steers' ? 'collisions' : 'others'
+  })
+  return [
+    notice('files.damaged', { paths: list(damaged.map(({ as }) => as)), task }),
+    others.flatMap(describeConflict),
+    notice('files.collision', {
+      paths: [...new Set(collisions.map(({ path }) => path))],
+      as: list(collisions.map(({ as }) => as)),
+    }),
+    receipt?.isFolderReplaced ? notice('files.folder_replaced', {}) : [],
+    Object.entries(OUTCOME_CODES).flatMap(([outcome, code]) =>
+      notice(code, { paths: list(receipt?.[outcome as Outcome]) }),
+    ),
+  ].flat()
+}
+
+const LOST_ATTRIBUTES = {
+  hard_link: 'the command has made hard links, which are downloaded as separate files',
+  mode: 'folders arrive writable, and files arrive readable and without setuid or setgid',
+  pipe: 'named pipes are not downloaded',
+}
+const STAY_CAUSES: Readonly<Record<string, string>> = {
+  leads_out: 'a link that leads out of the folder',
+  too_deep: 'its folders are nested too deeply',
+  outside: 'it lies outside of the folder, and is deleted with the copy',
+  recent: 'a checkpoint of the last seconds, which may be incomplete, comes only with `--get`',
+}
+/** Unlike a cache, these folders hold no state of a server. */
+const INSTALLED_CODE = /(^|\/)(\.?venv|node_modules|__pycache__)$/
+
+function listLeftPathNotices(view: TaskView, folder: Folder): Notice[] {
+  const { taskId: task, restartsAlways } = view
+  const node = view.node ?? 'the worker'
+  const { stays = [], inside, home, unfetched } = folder
+  const pathsFor = (...causes: string[]): string[] =>
+    stays.flatMap(({ path, because }) => (causes.includes(because) ? path : []))
+  const explain = (path: string, because: string): string | undefined => {
+    if (restartsAlways && because === 'machine' && !INSTALLED_CODE.test(path))
+      return "a later task may start without it, so keep a server's state elsewhere, such as in a `--path`"
+    if (
+      !Object.hasOwn(STAY_CAUSES, because) ||
+      (because === 'recent' && home?.state !== 'kept' && !unfetched)
+    )
+      return undefined
+    const source = quoteForShell([`${task}:${relative(`/copy/${inside ?? ''}`, `/copy/${path}`)}`])
+    return STAY_CAUSES[because] + (because === 'outside' ? `; \`populi cp ${source} .\` fetches it` : '')
+  }
+  return [
+    ...stays.flatMap(({ path, because }) =>
+      notice('files.not_downloaded', { path, node, cause: explain(path, because) }),
+    ),
+    ...notice('files.cache_kept', { node, paths: pathsFor('machine', 'kept'), task }),
+    ...Object.entries(LOST_ATTRIBUTES).flatMap(([because, cause]) =>
+      notice('files.attributes_lost', { cause, paths: pathsFor(because) }),
+    ),
+  ]
+}
+
+/** The notices about the files of a task, such as conflicts and pending downloads. */
+export function listFileNotices(view: TaskView, listsAll = false): (Notice & { task: string })[] {
+  const { taskId: task, folder } = view
+  if (folder === undefined) return []
+  const { home, unfetched, commits, inside } = folder
+  const checkpoints = home?.state === 'home' ? undefined : folder.checkpoint?.home
+  const fetch = `git fetch ${relativeToStart({ path: bundleNameOf(task) }, inside)} 'refs/*:refs/*'`
+  // The files of the commits were downloaded, so only the index lags behind a branch that has moved.
+  const command = commits === 'head' ? `${fetch} --update-head-ok && git reset -q` : commits && fetch
+  return [
+    unfetched
+      ? notice('files.waiting', {
+          node: unfetched.node,
+          files: formatFileCountAndSize(unfetched),
+          detail: '',
+          task,
+        })
+      : [],
+    home ? listResultNotices(view, folder, home) : [],
+    [home, checkpoints, home?.small].flatMap((receipt) => listReceiptNotices(receipt, task, listsAll)),
+    checkpoints
+      ? notice('files.checkpoints_downloaded', {
+          paths: formatFirstFew(checkpoints.names, checkpoints.files),
+          task,
+        })
+      : [],
+    home?.state === 'home' ? notice('files.commits', { command }) : [],
+    listLeftPathNotices(view, folder),
+    fromWarnings(folder),
+  ].flatMap((all) => all.map((one) => ({ ...one, task })))
+}
+
+function listResultNotices(view: TaskView, folder: Folder, home: DownloadStateView): Notice[] {
+  const { taskId: task, endedUnixMs, source, submitter } = view
+  const { state, files, stayed, error, small } = home
+  // For a task with a keeper, known file names mean that the results have already moved from the worker to the keeper.
+  const node = (folder.isCopy && home.names.length > 0 ? submitter : view.node) ?? 'the worker'
+  const removed = state === 'home' ? (home.removed ?? []).filter((path) => !stayed.includes(path)) : []
+  const isCut = home.removed?.length === LIMITS.namedPathsMax
+  const wasInterrupted = view.state === 'failed' && (view.array ?? view.exitCode ?? view.signal) === undefined
+  const cause =
+    wasInterrupted && removed.length === 0
+      ? 'it was interrupted, so nothing is deleted here'
+      : folder.deletes
+        ? '`--delete` spares files that were not uploaded, were changed, are open or read-only here, or configure populi or git'
+        : 'without `--delete` nothing is deleted here'
+  const checkpoints = folder.checkpoint?.home
+  const hasOnlyCheckpoints =
+    state === 'kept' && files === checkpoints?.files && home.bytes === checkpoints.bytes
+  const detail = [
+    state === 'kept' &&
+      endedUnixMs !== undefined &&
+      ` until ${moment(endedUnixMs + keptMsOf(view)).slice(0, 10)}`,
+    state === 'waiting' &&
+      source === 'worker' &&
+      ` until ${submitter} is back, and \`populi cp ${task}:PATH .\` copies a file now`,
+    small?.files && `, and only the small ones were downloaded: ${formatFirstFew(small.names, small.files)}`,
+  ]
+  const hint = error?.hint?.replace('files TASK', `files ${task}`)
+  return [
+    notice('files.deleted', { paths: isCut ? `${formatFirstFew(removed, 0)} and many more` : removed, task }),
+    notice('files.not_deleted', { paths: stayed, cause }),
+    state === 'home' || hasOnlyCheckpoints
+      ? []
+      : state === 'waiting' && error
+        ? notice('files.download_failed', { node, error: [error.message, hint].filter(Boolean).join('; ') })
+        : // There is no count if the task only deleted files, or ended between two attempts of `--restart always`.
+          notice('files.waiting', {
+            node,
+            files: files === 0 ? 'the results' : formatFileCountAndSize(home),
+            detail: detail.filter(Boolean).join(''),
+            task,
+          }),
+  ].flat()
+}
