@@ -39,9 +39,9 @@ export async function collectRecap(
     ),
   ])
   const found = keepLastViews(pages.flatMap(({ tasks }) => tasks))
-  const tasks = found
-    .filter(isUnwatched)
-    .toSorted((one, other) => (other.endedUnixMs ?? nowUnixMs) - (one.endedUnixMs ?? nowUnixMs))
+  const endOf = ({ endedUnixMs = unixMs(nowUnixMs) }: TaskView): number => endedUnixMs
+  // A `populi run` has printed its end in a terminal, so the tasks that nobody has seen come first.
+  const tasks = found.filter(isUnwatched).toSorted((a, b) => +a.attached - +b.attached || endOf(b) - endOf(a))
   // A schedule that fails every minute takes one entry.
   const failed = [
     ...Map.groupBy(tasks.filter(hasFailure), ({ schedule, taskId }) => schedule ?? taskId).values(),

@@ -38,6 +38,13 @@ test('status begins with failures, restarts and waiting files, without watched o
   expect((await cli(['status', '--since', '2d'], { control: setup.control })).out).toContain('ancient')
 })
 
+test('a failed sweep comes before newer failures of long runs, which have printed their end', async () => {
+  const run = { ...FAILED, attached: true, createdUnixMs: unixMs(NOW - 600_000), endedUnixMs: unixMs(NOW) }
+  const sweep = { ...FAILED, name: 'sweep', endedUnixMs: unixMs(NOW - 3_600_000) }
+  const { out } = await cli(['status'], onTerminal([sweep, ...Array.from({ length: 7 }, () => run)]))
+  expect(out).toMatch(/^Tasks since.*\nfailed +sweep /)
+})
+
 test('task and wait show the cause even if a launcher has printed its report after it, and pass no control characters', async () => {
   const setup = onTerminal([], `KeyError: 7\u0007\nChildFailedError: train.py\n${'====\n'.repeat(20)}`)
   expect((await cli(['task', '81'], setup)).out).toMatch(/^Last lines.*\n {2}KeyError: 7\\u0007\n/)
