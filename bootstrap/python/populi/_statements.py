@@ -21,6 +21,11 @@ from ._script import namespace
 _CACHED_SOURCES_MAX = 64
 _SEEDING = re.compile(r"\bseed|_seed|set_default_dtype|set_grad_enabled|set_config|seterr")
 _SETTER = re.compile(r"\.(set_|use|register|update|enable|disable|(basic|dict|file)Config)\w*$")
+# Display options change no number, and the caller formats the results itself.
+_DISPLAY = re.compile(
+    r"[\w.]+\.(set_printoptions|set_eng_float_format|options\.display\."
+    r"|set_option\(\{?'(display\.|max_|min_rows|precision|float_format|expand_frame|width))"
+)
 SEEDING = "(seeding)"
 """Stands for the generators and settings of libraries."""
 
@@ -86,7 +91,8 @@ def _writes_below(parent: ast.AST, function: str, loop: range, is_plain: bool) -
         elif isinstance(node, ast.Assign | ast.AnnAssign) and node.value is not None:
             for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
                 is_whole = not any(isinstance(one, ast.Load) for one in ast.walk(target))
-                setting = "" if is_whole else ast.unparse(target)
+                text = ast.unparse(target)
+                setting = "" if is_whole or _DISPLAY.match(text) else text
                 for name in _root_of(target):
                     yield _Write(name, line, is_plain and is_whole, function, loop, setting)
         elif isinstance(node, ast.Expr) and isinstance(node.value, ast.Call):
@@ -94,7 +100,8 @@ def _writes_below(parent: ast.AST, function: str, loop: range, is_plain: bool) -
             names = [*_root_of(called)] if isinstance(called, ast.Attribute) else []
             text = ast.unparse(called)
             names += [SEEDING] if _SEEDING.search(text) else []
-            setting = text if _SETTER.search(text) and SEEDING not in names else ""
+            is_setting = _SETTER.search(text) and not _DISPLAY.match(ast.unparse(node))
+            setting = text if is_setting and SEEDING not in names else ""
             yield from (_Write(name, line, False, function, loop, setting) for name in names)
         elif isinstance(node, ast.For | ast.While):
             lines = loop or range(node.lineno, line + 1)

@@ -888,11 +888,17 @@ call(Path("made").write_text, "text")
 while all(list(pool.map(os.path.exists, ["made"] * 8))):
     pass
 
-# %% a setting of a library [says `np.set_printoptions` here does not reach]
+# %% a setting of a library [says `gc.set_threshold` here does not reach]
+import gc
+
+gc.set_threshold(99)
+call(lambda: gc.get_threshold())
+
+# %% display options give no warning
 import numpy as np
 
 np.set_printoptions(precision=2)
-call(lambda: str(np.ones(1) / 3))
+print(call(lambda: np.ones(1) / 3))
 
 # %% logging is set up here [says `logging.basicConfig` here does not reach]
 import logging
@@ -930,12 +936,12 @@ call(util.train)
 random.random = int
 call(lambda: random.random())
 
-# %% a method makes a setting [says `np.set_printoptions` here does not reach]
-import numpy as np
+# %% a method makes a setting [says `gc.set_threshold` here does not reach]
+import gc
 
 
 def configure():
-    np.set_printoptions(precision=2)
+    gc.set_threshold(99)
 
 
 class Experiment:
@@ -944,15 +950,16 @@ class Experiment:
 
 
 experiment = Experiment()
-call(lambda: str(np.ones(1) / 3))
+call(lambda: gc.get_threshold())
 
-# %% a module of the project makes a setting [says `numpy.set_printoptions` here does not reach]
-Path("util.py").write_text("def prepare():\n import numpy\n numpy.set_printoptions(precision=2)")
-import numpy as np
+# %% a module of the project makes a setting [says `gc.set_threshold` here does not reach]
+Path("util.py").write_text("def prepare():\n import gc\n gc.set_threshold(99)")
+import gc
+
 from util import prepare
 
 prepare()
-call(lambda: str(np.ones(1) / 3))
+call(lambda: gc.get_threshold())
 
 # %% a text makes a setting [says `exec` here does not reach]
 exec("random.random = int")
