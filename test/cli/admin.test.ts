@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { LIMITS, unixMs } from '../../src/base/index.ts'
+import { LIMITS, taskId, unixMs } from '../../src/base/index.ts'
 import type { NodeView } from '../../src/node/control/index.ts'
-import { ATTIC, FakeControl, NO_ORDERS, NODES, NOW } from '../node/control/fake-control.ts'
+import { ATTIC, DESK, DONE, FakeControl, NO_ORDERS, NODES, NOW } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 
 const ASKED = { node: 'attic', on: true, reason: undefined, until: undefined, drainMs: undefined }
@@ -45,6 +45,20 @@ test('quarantine, maintenance and retire ask the node, and say what holds now', 
     { ...ASKED, field: 'retire' },
     { ...ASKED, field: 'retire', on: false },
   ])
+})
+
+test('a quarantine names the shells, tasks and array members that it ends', async () => {
+  const control = new FakeControl()
+  const running = { ...DONE, state: 'running', node: ATTIC, endedUnixMs: undefined } as const
+  control.tasks = () =>
+    [{ terminal: true }, { name: 'train' }, { name: 'sweep[1]', partOf: taskId('7') }, { node: DESK }].map(
+      (task, at) => ({ ...running, ...task, taskId: taskId(`${81 + at}`) }),
+    )
+  const said = async (...argv: string[]) => (await cli(['admin', ...argv, 'attic'], { control })).out
+  expect(await said('quarantine')).toContain(
+    '\nThis ends 81 (shell), 82 (train) and 83 (sweep[1]) on attic.\n',
+  )
+  expect((await said('quarantine', '--off')) + (await said('maintenance'))).not.toContain('81')
 })
 
 test('maintenance --until: a time with a zone is that moment, one without is local', async () => {

@@ -5,7 +5,7 @@ import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { durationOptionParser, futureTimeOptionParser, parseReasonOption } from '../options.ts'
 import { formatAdminOrder } from '../render/order.ts'
 import { type Column, renderTable } from '../render/table.ts'
-import { printable } from '../render/text.ts'
+import { joinWithAnd, printable } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
 
 interface OrderOptions {
@@ -53,14 +53,14 @@ function addMaintenance(cli: Cli, admin: Command): void {
       'populi admin maintenance attic --off',
     ],
     run: async (options, [node = '']) => {
-      const { until, deadline } = options
-      if (options.off === true && [until, options.for, deadline].some((value) => value !== undefined))
+      const { until, for: inMs, deadline } = options
+      if (options.off === true && [until, inMs, deadline].some((value) => value !== undefined))
         throw new CodedError('input.invalid', {
           field: '--off',
           got: 'with --until, --for or --deadline',
           accepts: '--off alone, because it lifts the order at once',
         })
-      const end = endOf(until, options.for)
+      const end = until !== undefined ? { atUnixMs: until } : inMs !== undefined ? { inMs } : undefined
       await sendOrder(cli, { ...orderOf(node, options), field: 'maintenance', until: end, drainMs: deadline })
     },
   })
@@ -144,13 +144,18 @@ function orderOf(node: string, { off, reason }: OrderOptions): Omit<OrderRequest
   return { node, on: off !== true, reason, until: undefined, drainMs: undefined }
 }
 
-function endOf(until: number | undefined, inMs: number | undefined): OrderRequest['until'] {
-  if (until !== undefined) return { atUnixMs: until }
-  return inMs === undefined ? undefined : { inMs }
-}
-
 async function sendOrder(cli: Cli, request: OrderRequest): Promise<void> {
-  await cli.answer(await cli.client.order(request), (order) => `${formatAdminOrder(order)}.\n`)
+  const endsTasks = request.on && request.field !== 'maintenance'
+  // The search starts first, because shells end at once, but the order does not wait for it.
+  const [running = [], order] = await Promise.all([
+    endsTasks && !cli.json ? cli.features.find((one) => one.tasksOfMesh)?.tasksOfMesh?.(cli) : [],
+    cli.client.order(request),
+  ])
+  const names = running
+    .filter(({ node }) => node === order.node)
+    .map(({ taskId, terminal, name, argv }) => `${taskId} (${terminal ? 'shell' : (name ?? argv[0])})`)
+  const ends = names.length === 0 ? '' : `This ends ${printable(joinWithAnd(names))} on ${order.node}.\n`
+  await cli.answer(order, () => `${formatAdminOrder(order)}.\n${ends}`)
 }
 
 const columns = (now: number): readonly Column<OrderView>[] => [

@@ -28,10 +28,7 @@ export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<
 }
 
 export async function listRunningMeshTasks(cli: Cli): Promise<readonly TaskView[] | undefined> {
-  const query = { mesh: true, states: ['running'], limit: LIMITS.taskPageMax } as const
-  const page = await cli
-    .clientOf(ANYWHERE_CALLS)
-    .searchTasks(query)
-    .catch(() => undefined)
-  return page?.tasks.toReversed()
+  const query = { mesh: true, states: ['running'], members: 'all', limit: LIMITS.taskPageMax } as const
+  const search = cli.clientOf(ANYWHERE_CALLS).searchTasks(query)
+  return (await search.catch(() => undefined))?.tasks.toReversed()
 }
