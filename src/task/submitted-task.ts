@@ -45,8 +45,7 @@ import type { SubmitterEffect, SubmitterEvent, TaskTime, WorkerResourceShortage 
 import { isArrayRunning, onArrayEvent } from './task-array.ts'
 import { updateTaskFolderState } from './task-folder.ts'
 import { beginGroupRound, hasActiveGroupRound, onGroupRoundEvent } from './task-group.ts'
-import type { TaskRecord } from './task-record.ts'
-import { hasEndlessAttempts } from './task-record.ts'
+import { hasEndlessAttempts, type TaskRecord } from './task-record.ts'
 import { TaskRecorder } from './task-recorder.ts'
 import { isGroupRankWork, readGroupRankInfo } from './work.ts'
 
@@ -218,10 +217,12 @@ export class SubmittedTask {
   }
 
   private onUnplaceable(reason: Reason, detail: string): void {
-    if (this.record.state !== 'placing') return
-    const outcome = this.record.attempt?.outcome
+    const { state, starts, history, error, attempt: { outcome } = {} } = this.record
+    if (state !== 'placing') return
+    const stop = history.at(-1)?.detail ?? error ?? 'it was interrupted'
+    const why = starts === 0 ? detail : `${stop}; ${detail.replace('not placed', 'it cannot start again')}`
     if (outcome === undefined || !(isMemberWithoutProgram(this.record) || isContainerProblem(outcome)))
-      return this.recorder.finish('failed', { reason, error: detail })
+      return this.recorder.finish('failed', { reason, error: why })
     // No other machine can try, so the last machine's error becomes the task's result.
     this.recorder.update({ outcome })
     this.attempt.change({ outcome: undefined })

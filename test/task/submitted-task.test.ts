@@ -301,6 +301,17 @@ describe('a submitted task', () => {
     expect(script.task.record).toMatchObject({ state: 'failed', reason: 'worker_not_alive', finalResults: 1 })
   })
 
+  it('says what stopped it, when it had run and no other node can take it', () => {
+    const script = new SubmitterScript({ demand: { resources: { gpus: 1 } } })
+    script.run()
+    script.say(WORKER, result(L1, endedBy('quarantined')))
+    script.do({ type: 'unplaceable', reason: 'quarantined', detail: 'not placed: no node is left' })
+    expect(script.task.record).toMatchObject({
+      state: 'failed',
+      error: 'worker had to stop: quarantined; it cannot start again: no node is left',
+    })
+  })
+
   it('does not begin when its deadline passes while it waits for a lease', () => {
     const script = new SubmitterScript({ deadlineUnixMs: unixMs(100) })
     script.place()
