@@ -428,3 +428,24 @@ test('wait: results that are still on their way are waited for with --all, and n
   await cli(['wait', '--all'], { control })
   expect(waited).toEqual(['81', '80'])
 })
+
+test.each(['tasks', 'task 81'])('%s shows an array as running, and as queued in JSON', async (line) => {
+  const control = new FakeControl()
+  const waiting = { state: 'queued', reason: 'array_at_work' } as const
+  control.detail = {
+    ...DETAIL,
+    ...waiting,
+    attached: false,
+    endedUnixMs: undefined,
+    queuedFor: ATTIC,
+    array: { size: 2, completed: 0, failed: 0, unfinished: 2, running: 1 },
+    history: DETAIL.history.slice(0, 1).map((change) => ({ ...change, ...waiting })),
+  }
+  control.tasks = () => [control.detail]
+  const { out } = await cli(line.split(' '), { control, columns: 100 })
+  expect(out).toContain('running')
+  expect(out).not.toContain('queued')
+  expect((await cli([...line.split(' '), '--json'], { control, columns: 100 })).out).toMatch(
+    /"state": ?"queued"/,
+  )
+})

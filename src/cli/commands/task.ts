@@ -71,7 +71,7 @@ function renderTask(cli: Cli, task: TaskDetailView, isWide: boolean): string {
         'reason',
         isWide ? task.reason && formatReasonWithCode(task.reason) : describeUnusualReason(task.reason),
       ],
-      ['kind', whole && kindText(whole)],
+      ['kind', whole && kindText(state === 'running' ? { ...whole, queuedFor: undefined } : whole)],
       ['needs', formatTaskRequirements(task.demand)],
       [
         'fetching',
@@ -112,7 +112,10 @@ function renderTask(cli: Cli, task: TaskDetailView, isWide: boolean): string {
     ],
     cli.display,
   )
-  return whole ? `${fields}\n${renderTable(historyColumns(task, isWide), task.history, cli.display)}` : fields
+  const history = task.history.map((one) =>
+    state === 'running' && one.reason === 'array_at_work' ? { ...one, state } : one,
+  )
+  return whole ? `${fields}\n${renderTable(historyColumns(task, isWide), history, cli.display)}` : fields
 }
 
 function sourceText({ source, submitter, node }: TaskDetailView): string {
@@ -151,18 +154,12 @@ function usageText({ usage, runs, array }: TaskDetailView): string | undefined {
     .join(', ')
 }
 
-function resultsText({ finalResults, refusedResults }: TaskDetailView): string {
-  return refusedResults === 0
-    ? `${finalResults}`
-    : `${finalResults}, and ${refusedResults} late ones that changed nothing`
-}
+const resultsText = ({ finalResults, refusedResults: late }: TaskDetailView): string =>
+  late === 0 ? `${finalResults}` : `${finalResults}, and ${late} late ones that changed nothing`
 
-function runText(task: TaskDetailView): string | undefined {
-  if (task.runs.length === 0) return undefined
-  return task.runs
-    .map(({ state, atUnixMs }) => `${state} ${formatTimeSinceCreation(task, atUnixMs)}`)
-    .join(', ')
-}
+const runText = (task: TaskDetailView): string | undefined =>
+  task.runs.map((run) => `${run.state} ${formatTimeSinceCreation(task, run.atUnixMs)}`).join(', ') ||
+  undefined
 
 function outputText({ taskId: id, outputBytes, outputBytesKept, source, submitter }: TaskDetailView): string {
   if (outputBytes === 0) return 'none'
