@@ -116,8 +116,7 @@ export class MeshTaskLookup {
       next,
       tasks: tasks
         .map((task) => ({ ...task, submitter: task.submitter ?? from }))
-        // Use a worker's entry only if the task's submitter did not answer.
-        .filter(({ source, submitter }) => source !== 'worker' || !pages.has(submitter)),
+        .filter((task) => !(mayLagBehindSubmitter(task) && pages.has(task.submitter))),
     }))
     return { ...mergeTaskPages(told, query.limit), unasked: [...unasked, ...hidden] }
   }
@@ -202,6 +201,10 @@ export class MeshTaskLookup {
     return others.flatMap(({ nodeId: node }, at) => (whys[at] === undefined ? [] : [{ node, why: whys[at] }]))
   }
 }
+
+/** If the submitter has answered without such a task, the task no longer matches the query. */
+const mayLagBehindSubmitter = ({ source, endedUnixMs, needsThisNode }: TaskView): boolean =>
+  source === 'worker' || (source === 'note' && (endedUnixMs ?? needsThisNode) === undefined)
 
 function shrinkToSizeLimit(page: TaskPageSlice): TaskPageSlice {
   const { length } = page.tasks

@@ -116,14 +116,14 @@ export class KeeperHandOverSender {
     const view = toLocalTaskView(entry, { ...entry.task, source: 'note' })
     const away = this.init.isThere(peer) ? '' : ', which is out of reach'
     const moved = this.moved.get(entry.taskId)
+    const isStale = away !== '' && entry.state === 'kept' && view.endedUnixMs === undefined
+    const cancel = entry.isCancelPending || entry.state === 'withdrawn' ? 'cancel pending; ' : ''
     return {
       ...view,
-      ...(away &&
-        entry.state === 'kept' &&
-        view.endedUnixMs === undefined && { waits: `its keeper ${name} is out of reach` }),
+      ...(isStale && { waits: `${cancel}last known state: its keeper ${name} is out of reach` }),
       ...(isAwaitingKeeperReply(entry) && {
         needsThisNode: 'waits_here',
-        waits: `is being handed over to ${name}${away}`,
+        waits: `${cancel}is being handed over to ${name}${away}`,
       }),
       ...(view.folder && moved && { folder: { ...view.folder, moved } }),
     }

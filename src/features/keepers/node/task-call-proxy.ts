@@ -11,11 +11,11 @@ import {
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
-import type { RetryRequest } from '../../../node/control/index.ts'
 import {
   type Call,
   CORE_CALLS,
   type LogRequest,
+  type RetryRequest,
   type RunRequest,
   type TaskView,
 } from '../../../node/control/index.ts'
@@ -175,13 +175,14 @@ export class KeeperTaskCallProxy {
     )
     const wasUnanswered = withdrawn !== undefined && isAwaitingKeeperReply(withdrawn)
     const untilMs = host.scheduler.now() + TIMEOUT_MS
-    const isOver = (): boolean =>
-      host.scheduler.now() > untilMs || !describeKeeperCandidate(host, keeper.peer).isThere
-    if (wasUnanswered) await handOvers.untilAnswered({ taskId: id, keeper }, isOver)
+    const isOpen = (): boolean => handOvers.get(id)?.offer !== undefined
+    const mayAnswer = (): boolean =>
+      host.scheduler.now() < untilMs && describeKeeperCandidate(host, keeper.peer).isThere
+    if (wasUnanswered && withdrawn.isUnsent) await handOvers.sync(keeper.peer)
+    // A round with a keeper that has fallen silent lasts several timeouts, so it is not awaited.
+    for (; isOpen() && mayAnswer(); await this.pause(undefined)) void handOvers.sync(keeper.peer)
     try {
-      const entry = handOvers.get(id)
-      if (entry !== undefined && isAwaitingKeeperReply(entry))
-        throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
+      if (isOpen()) throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
       if (wasUnanswered) return await this.wait(id, AbortSignal.timeout(LIMITS.taskLostMsMax))
       const view = await this.forward(CORE_CALLS.cancel, args)
       if (view.source === undefined) {
