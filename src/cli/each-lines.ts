@@ -9,7 +9,7 @@ import type { CliIo } from './io.ts'
 import { absolutePath } from './io.ts'
 
 /**
- * Reads the `--each` list, split at newlines or at NULs (`find -print0`). Empty lines are skipped, and nothing is trimmed.
+ * Reads the `--each` list, split at newlines or at NULs (`find -print0`). Blank lines are skipped, and the others are not trimmed.
  * @param typed a file, or `-` for standard input.
  * @throws CodedError `input.invalid`, `input.not_text`, `limit.exceeded`
  */
@@ -28,7 +28,7 @@ export async function readEachOptionLines(io: CliIo, typed: string): Promise<rea
       `a file that can be read (${(thrown as NodeJS.ErrnoException).code ?? thrown}), or - for standard input`,
     )
   })
-  const lines = linesOf(name, bytes).filter((line) => line !== '')
+  const lines = linesOf(name, bytes).filter((line) => line.trim() !== '')
   if (lines.length === 0) throw invalid(`a list with at least one line, but ${name} has none`)
   if (lines.length > LIMITS.arrayMembersMax)
     throw new CodedError('limit.exceeded', {

@@ -55,6 +55,11 @@ it.each([
   expect(expandPlaceholders('{}|{.}|{/}|{/.}|{//}|{#}|{x}', line, 7)).toBe(expected)
 })
 
+it('a line of blanks is skipped, and other lines keep their blanks', async () => {
+  const { array } = await submitted(['--each', '-', '--', 'x'], ['a\n \t\n b \n'])
+  expect(array).toMatchObject({ indices: [[1, 2]], lines: ['a', ' b '] })
+})
+
 it('a list in another encoding is refused with its line', async () => {
   const { err } = await submitted(['--each', '-', '--', 'x'], bytes(Buffer.from('a\nb\xfc\n', 'latin1')))
   expect(err).toContain('line 2 is in another encoding')
