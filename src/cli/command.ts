@@ -108,7 +108,11 @@ export class Cli {
   async say(text: string): Promise<void> {
     const start = this.isLineOpen && this.io.stderr.isTerminal ? '\n' : ''
     this.isLineOpen = false
-    await this.io.stderr.write(`${start}${text}`)
+    const isForPeople = this.io.stderr.isTerminal && !this.json
+    const short = isForPeople
+      ? this.features.find((one) => one.shortenTaskIds)?.shortenTaskIds?.(this, text)
+      : undefined
+    await this.io.stderr.write(`${start}${short === undefined ? text : await short}`)
   }
 }
 
@@ -192,6 +196,8 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   readonly commands?: CommandAdders
   /** Finds a task by name or id prefix. @returns `undefined` if the argument should be treated as a full task id. */
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
+  /** Shortens the task ids in the commands of a notice. @returns `undefined` at once if it has none, so that it is not delayed. */
+  shortenTaskIds?(cli: Cli, text: string): Promise<string> | undefined
   /** `populi attach`: the running tasks of all machines, or `undefined` when they cannot be fetched. */
   tasksOfMesh?(cli: Cli): Promise<readonly TaskView[] | undefined>
   /** `--all`: the user's tasks that match, oldest first. */

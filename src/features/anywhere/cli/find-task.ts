@@ -1,5 +1,5 @@
 import { LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
-import type { Cli } from '../../../cli/index.ts'
+import { awaitBestEffort, type Cli } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import { formatUnqueriedNodes, nameOfTask } from '../listing.ts'
@@ -25,6 +25,26 @@ export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<
     )
   }
   return task.taskId
+}
+
+/** A whole id in a `populi …` command, before any `--`. */
+const ID_IN_COMMAND = /(?<=`populi\s(?:(?!-- )[^`\s]+ )+)\d{13,15}(?=[ :`])/g
+/** Among 10,000 tasks, about one id in 4,000 shares its first 8 digits with another. */
+const SHORT_ID_DIGITS = 8
+
+/** Asks the node about each id, because the members of an array begin with the same digits as the array, which those digits select. */
+export function shortenTaskIds(cli: Cli, text: string): Promise<string> | undefined {
+  const ids = text.match(ID_IN_COMMAND)
+  if (ids === null || cli.dataDir === '') return undefined
+  const shorten = async (id: string): Promise<string> => {
+    const idPrefix = id.slice(0, SHORT_ID_DIGITS)
+    const page = await awaitBestEffort(cli.clientOf(ANYWHERE_CALLS).searchTasks({ idPrefix, limit: 2 }))
+    const [task, other] = page?.tasks ?? []
+    return task?.taskId === id && task.partOf === undefined && other === undefined ? idPrefix : id
+  }
+  return Promise.all(ids.map(shorten)).then((short) =>
+    text.replace(ID_IN_COMMAND, (id) => short.shift() ?? id),
+  )
 }
 
 export async function listRunningMeshTasks(cli: Cli): Promise<readonly TaskView[] | undefined> {
