@@ -19,6 +19,24 @@ import { printable } from './render/text.ts'
 /** The exit code for wrong use of the command line, as in `ERRORS`. */
 const EXIT_USAGE = 2
 
+/** Habits from other programs, as patterns of `COMMAND: ERROR`, and the form that populi has for each. */
+const HABITS: readonly (readonly [mistake: RegExp, form: string])[] = [
+  [
+    /^populi: .* 'restart'/,
+    '`populi retry ID` runs a task again, and `populi service restart` restarts this node',
+  ],
+  [/^run: .* '(-d|--detach)'/, '`populi submit -- COMMAND` runs a command in the background'],
+  [/^(run|submit|shell|exec): .* '-e/, '`--env NAME=VALUE` sets a variable'],
+  [/^shell: (too many|.* '-\w)/, '`populi run --on NODE -- COMMAND` runs a command on that machine'],
+  [/^logs: missing/, '`populi logs last` prints the output of your newest task'],
+  [/^logs: .* '-[n\d]/, '`--tail 20` prints the last 20 lines'],
+  [/^status: too many/, '`populi nodes` shows each machine, and `populi task ID` shows a task'],
+  [
+    /^schedule: .* 'edit'/,
+    '`populi schedule add NAME --replace --cron PATTERN -- COMMAND` changes a schedule',
+  ],
+]
+
 /**
  * Prints the error and returns the exit code. With `--json`, the error is also printed as JSON on standard output.
  * @param called the command that failed, such as `populi run`.
@@ -82,8 +100,12 @@ export async function reportUsageError(
   const refused = guessed.length > 0 ? commandWordsOf(resolveSubcommand(program, program.args)[0]) : argv
   const path = commandPath(program, refused)
   const sentence = thrown.message.replace(/^error: /, '')
-  const meant = guessed.map((line) => `\`${line}\``).join(' or ') || meantBy(sentence, path.at(-1) ?? program)
-  const suggestion = onlyForSubmit(sentence, path) ?? (meant === undefined ? '' : `Did you mean ${meant}? `)
+  const called = path.at(-1) ?? program
+  const meant = guessed.map((line) => `\`${line}\``).join(' or ') || meantBy(sentence, called)
+  const form =
+    HABITS.find(([mistake]) => mistake.test(`${called.name()}: ${sentence}`))?.[1] ??
+    onlyForSubmit(sentence, path)
+  const suggestion = form ? `${form}. ` : meant ? `Did you mean ${meant}? ` : ''
   const help = `\`${nameOf(path)} --help\` lists the commands and options`
   await cli.say(lines(cli.io, sentence, `${suggestion}${help}`))
   return EXIT_USAGE
@@ -112,18 +134,21 @@ function onlyForSubmit(sentence: string, [program, called]: readonly Command[]):
   if (called?.name() !== 'run') return undefined
   const [, typed] = /^unknown option '([^'=]+)/.exec(sentence) ?? []
   const submit = program?.commands.find((command) => command.name() === 'submit')
-  const isThere = typed !== undefined && submit?.options.some(({ long }) => long === typed)
-  return isThere ? `Only \`populi submit\` has ${typed}. ` : undefined
+  return typed && hasOption(submit, typed) ? `Only \`populi submit\` has ${typed}` : undefined
 }
 
-/** The command or option whose name is closest to the unknown one. */
+const hasOption = (command: Command | undefined, name: string): boolean =>
+  command?.options.some(({ long }) => long === name) === true
+
+/** The command or option whose name is closest to the unknown one, unless it is its opposite, as `--files` is of `--no-files`. */
 function meantBy(sentence: string, command: Command): string | undefined {
   const [, kind, typed = ''] = /^unknown (command|option) '([^'=]+)/.exec(sentence) ?? []
-  if (kind === 'command')
-    return findClosestWord(typed, [...command.commands.map((one) => one.name()), 'help'])
-  const options = command.options.flatMap(({ long }) => long ?? [])
-  if (typed === '-v' && options.includes('--version')) return '--version'
-  return typed.startsWith('--') ? findClosestWord(typed, options) : undefined
+  if (typed === '-v' && hasOption(command, '--version')) return '--version'
+  const options = typed.startsWith('--') ? command.options.flatMap(({ long }) => long ?? []) : []
+  const names = kind === 'command' ? [...command.commands.map((one) => one.name()), 'help'] : options
+  const meant = findClosestWord(typed, names)
+  const stem = (word: string): string => word.replace(/^(un|--no-|--)/, '')
+  return meant && stem(meant) !== stem(typed) ? meant : undefined
 }
 
 /** Suggests command lines for the unknown command that `program` has just refused, such as `kill 42`. */
@@ -133,6 +158,7 @@ function guessedLines(program: Command): readonly string[] {
   const mesh = [...(dataDir ? ['--data-dir', dataDir] : []), ...(profile ? ['--profile', profile] : [])]
   const found = flattenCommandTree(parent).flatMap((command) => {
     const guesses = Object.entries(metadataByCommand.get(command)?.guessedAs ?? {})
+    if (hasOption(command, '--off')) guesses.push([`un${command.name()}`, (words) => [...words, '--off']])
     const fits = command.registeredArguments.length > 0 || (args[0]?.startsWith('-') ?? true)
     // Also match a subcommand entered without its parent, such as `quarantine attic` without `admin`.
     const meant =

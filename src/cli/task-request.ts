@@ -65,11 +65,17 @@ export function addTaskFlags(
 }
 
 /** The arguments and flags that `run` and `submit` have in common. */
-export const addTaskArguments = (cli: Cli, command: Command, entry: TaskEntryPoint): Command =>
-  addTaskFlags(cli, command, entry)
+export function addTaskArguments(cli: Cli, command: Command, entry: TaskEntryPoint): Command {
+  const nodes = new Set<string>()
+  // A warning and not an error, because scripts override an earlier `--on` with a later one.
+  const warning = `populi: warning: only the last --on counts; to run on several machines, use one \`populi ${entry} --on NODE -- COMMAND\` for each, or --everywhere for all\n`
+  return addTaskFlags(cli, command, entry)
     .argument('[command...]', 'program and its arguments; put -- before them; optional with --image')
     .option('--no-project', 'ignore the `populi.project.toml` of this folder or of one above it')
     .passThroughOptions()
+    .on('option:on', (node: string) => nodes.add(node))
+    .hook('preAction', () => (nodes.size > 1 ? cli.say(warning) : undefined))
+}
 
 /** Builds a run request from the flags. Callers add secrets, arrays and dependencies, which need I/O. @throws CodedError `input.invalid` */
 export function buildRunRequest(
@@ -85,6 +91,12 @@ export function buildRunRequest(
       accepts: 'a program and its arguments, such as `populi run -- ls -l`',
     })
   const { cwd, deadline, on = '' } = options
+  if (cwd !== undefined && /^~(\/|$)/.test(cwd))
+    throw new CodedError('input.invalid', {
+      field: '--cwd',
+      got: cwd,
+      accepts: `an absolute path; for the home folder of that machine, run \`sh -c 'cd ${cwd} && COMMAND'\``,
+    })
   const { machines = Math.max(1, on.split(',').filter((name) => name.trim() !== '').length) } = options
   const needsFiles = taskOptions.some((one) => one.includesFiles && Object(options)[parsedFlagKey(one)])
   const request: RunRequest = {

@@ -69,7 +69,11 @@ test.each([
   ['kill -9 42 43', 'cancel 42 43'],
   ['--profile lab stop 42', 'cancel --profile lab 42'],
   ['stop --data-dir /d', 'down --data-dir /d'],
-  ['stop attic', 'drain attic'],
+  ['stop attic', 'cancel attic` or `populi drain attic'],
+  ['stop last', 'cancel last'],
+  ['stop --all', 'cancel --all'],
+  ['unquarantine attic', 'admin quarantine attic --off'],
+  ['undrain attic', 'admin maintenance attic --off'],
   ['quarantine attic --off', 'admin quarantine attic --off'],
 ])('populi %s does nothing, and names populi %s', async (typed, meant) => {
   const { code, out, err } = await cli(typed.split(' '))
@@ -79,6 +83,7 @@ test.each([
 
 test.each([
   ['admin unfreeze desk', '`populi admin freeze desk --off`? `populi admin --help`'],
+  ['admin unquarantine desk', '`populi admin quarantine desk --off`?'],
   ['schedule ls', '`populi schedule list`?'],
   ['schedule rm x', '`populi schedule remove x`?'],
   ['help schedule ad', 'add?'],

@@ -55,7 +55,7 @@ export const TASK_ERRORS = {
     'tasks on several machines are a pilot, which is switched off on this node',
     409,
     4,
-    'stop the node with `populi down`, and start it with `populi up --groups`; in populi.toml, that is `groups = true` under `[placement]`',
+    '`populi run --everywhere -- COMMAND` runs a separate copy on each machine. For one task on several, stop the node with `populi down`, and start it with `populi up --groups`; in populi.toml, that is `groups = true` under `[placement]`',
   ),
   'task.restart_needs_node': entry(
     '`--restart always` needs `--on`, because the folder and volumes of the task stay on one machine',

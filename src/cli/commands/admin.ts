@@ -47,6 +47,7 @@ function addQuarantine(cli: Cli, admin: Command): void {
 function addMaintenance(cli: Cli, admin: Command): void {
   const command = addCommand<MaintenanceOptions>(cli, admin, 'maintenance', {
     summary: 'give a node no new tasks, and let its running tasks finish',
+    guessedAs: { undrain: (args) => [...args, '--off'] },
     description: `${REACH}\n\nTasks that still run at the deadline get the signal TERM, and KILL after their grace period. \`populi drain\` gives the same order and can wait until the node is drained.`,
     examples: [
       'populi admin maintenance attic --for 2h --deadline 30m',
@@ -86,7 +87,6 @@ function addMaintenance(cli: Cli, admin: Command): void {
 function addFreeze(cli: Cli, admin: Command): void {
   const command = addCommand<OrderOptions>(cli, admin, 'freeze', {
     summary: 'give a node only the new tasks that name it',
-    guessedAs: { unfreeze: (args) => [...args, '--off'] },
     description: `${REACH}\n\nThe node keeps its running tasks, its vote, and the schedules that no other node takes. \`populi depends\` shows what still needs it.`,
     examples: ['populi admin freeze attic --reason "to be sold"', 'populi admin freeze attic --off'],
     run: async (options, [node = '']) => {

@@ -21,7 +21,10 @@ export function addCancelCommand(cli: Cli, program: Command): void {
   const command = addCommand<TaskSelection & { force?: boolean; yes?: boolean }>(cli, program, 'cancel', {
     group: 'run',
     summary: 'cancel tasks and wait until they have ended',
-    guessedAs: { kill: (args) => idsIn(args) ?? ['ID'], stop: idsIn },
+    guessedAs: {
+      kill: (args) => idsIn(args) ?? ['ID'],
+      stop: (args) => idsIn(args) ?? (args[0] ? args : undefined),
+    },
     values: { id: completeTaskIds(({ endedUnixMs }) => endedUnixMs === undefined) },
     description:
       'Several tasks are cancelled at the same time. If a task is bound to a node that is out of reach, the cancel is recorded for later and the command exits with 5. Any other task on such a node counts as ended when its lease expires. Ctrl-C ends the waiting, but the tasks are still cancelled. With --json, each task is one line.',

@@ -23,9 +23,7 @@ export function addDrainCommand(cli: Cli, program: Command): void {
   addCommand<DrainOptions>(cli, program, 'drain', {
     group: 'machines',
     summary: 'give a node no new tasks, and optionally wait until it is idle',
-    guessedAs: {
-      stop: (args) => (args.length === 0 || args.some((word) => /^\d+$/.test(word)) ? undefined : args),
-    },
+    guessedAs: { stop: (args) => (/^(?!last$|\d+$)\w[\w-]*$/.test(args.join(' ')) ? args : undefined) },
     description:
       'This is the same order as `populi admin maintenance`, and `populi admin maintenance NODE --off` takes it back. With --wait, the progress is printed on standard error. The exit code is then 0 when the node runs no tasks any more, and 1 when the deadline passes first, after which the node ends the remaining tasks. Ctrl-C ends the waiting, but the order stays in force.',
     examples: ['populi drain attic --wait', 'populi drain attic --deadline 30m --wait && ssh attic reboot'],

@@ -65,6 +65,7 @@ export function addRunCommand(cli: Cli, program: Command): void {
       const input = hasInput ? await cli.io.passedInput(options.interactive === true) : undefined
       const session = new RunSession(cli, { quiet: options.quiet === true, input })
       cli.exitCode = await session.run(request)
+      if (cli.exitCode === 127 && request.on === undefined) await hintIfMachine(cli, argv[0])
     },
   })
   addTaskArguments(cli, command, 'run')
@@ -90,4 +91,10 @@ async function dryRun(cli: Cli, request: RunRequest): Promise<void> {
   )
   if (cli.project !== undefined && !cli.json) await cli.say(`populi: ${printable(cli.project)}\n`)
   if (view.surface === 'none') cli.exitCode = view.mayWait ? 5 : 4
+}
+
+/** Users of ssh type `populi run desk ls`. The hint waits for the failure, because a program can have the name of a machine. */
+async function hintIfMachine(cli: Cli, program: string | undefined): Promise<void> {
+  if ((await cli.client.nodes().catch(() => [])).some(({ nodeId }) => nodeId === program))
+    await cli.say(`populi: ${program} is a machine; use \`populi run --on ${program} -- COMMAND\`\n`)
 }

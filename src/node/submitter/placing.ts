@@ -103,9 +103,10 @@ export function resolveFallbackPolicy(
   return { fallback: fallback ?? usual, ...((fallback ?? 'wait') === 'wait' && { mayBind: true }) }
 }
 
-/** @throws CodedError `task.no_such_node`, `input.invalid`. */
+/** @throws CodedError `task.no_such_node` */
 export function checkRequestedNode(on: string | undefined, known: readonly NodeId[]): void {
-  if (on !== undefined && !known.includes(nodeId(on.toLowerCase()))) throw createNoSuchNodeError(on, known)
+  if (on !== undefined && !known.some((name) => name === on.toLowerCase()))
+    throw createNoSuchNodeError(on, known)
 }
 
 /** How many array members run at once on a mesh with fewer cores than this. Exceeding the cores pays off, since many tasks wait for I/O. */

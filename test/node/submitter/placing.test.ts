@@ -30,6 +30,7 @@ test('a node that does not exist is named, with the one that was probably meant'
     hint: 'did you mean attic? `populi nodes` lists the nodes of the mesh',
   })
   expect(failure('Dexk')).toMatchObject({ code: 'task.no_such_node', details: { meant: 'desk' } })
+  expect(failure('ann@desk')).toMatchObject({ details: { meant: 'desk' } })
   expect(failure('moon')).toMatchObject({ hint: '`populi nodes` lists the nodes of the mesh' })
   expect(failure('attic')).toBeUndefined()
 })
