@@ -17,7 +17,7 @@ const FIND_CAUSE = '`populi doctor` finds the cause and says how to fix it'
 const RESTART_DRIVER =
   '`populi gpus` on that node shows which GPU it is; restart its driver or the machine to free it'
 const CHECK_EVIDENCE =
-  '`populi gpus` on that node shows the evidence; `populi gpus release` ends the quarantine early'
+  '`populi gpus` on that node shows the evidence; `populi gpus release UUID` ends the quarantine early'
 const DELEGATE =
   'on that machine, add `Delegate=cpu memory pids` under `[Service]` with `sudo systemctl edit user@.service`, and reboot'
 const SWITCHED_OFF = '`populi switch` on that node says what turns it off'
@@ -31,11 +31,11 @@ export const REASONS = {
   ),
   local_queue_fallback_after_remote_relay_error: reason(
     'the task runs where it was submitted, because the attempt on another node failed',
-    '`populi task` shows what happened on the other node',
+    '`populi task ID` shows what happened on the other node',
   ),
   local_queue_fallback_insufficient_vram: reason(
     'the task runs where it was submitted, because no other node has enough GPU memory',
-    '`populi explain` shows how much memory must be freed, and where',
+    '`populi explain ID` shows how much memory must be freed, and where',
   ),
 
   // Why the rules of the mesh exclude a node for a task.
@@ -191,7 +191,7 @@ export const REASONS = {
   wrong_scope: reason('the task belongs to another mesh', 'submit it on a node of that mesh'),
   worker_tried_before: reason(
     'the node was already tried for this task',
-    '`populi task` shows what happened there',
+    '`populi task ID` shows what happened there',
   ),
   typed_there: reason(
     'the task was handed over by that machine, which may sleep',
@@ -242,11 +242,11 @@ export const REASONS = {
   ),
   driver_too_old: reason(
     'the NVIDIA driver of the node is older than the task needs, or missing',
-    'update the driver; `populi explain` shows both versions',
+    'update the driver; `populi explain ID` shows both versions',
   ),
   cuda_too_old: reason(
     'the GPU driver of the node does not support the CUDA version that the task needs',
-    'update the driver; `populi explain` shows both versions',
+    'update the driver; `populi explain ID` shows both versions',
   ),
   gpu_missing: reason('the node has fewer GPUs than the task needs', 'ask for fewer GPUs with `--gpus`'),
   gpu_kind_missing: reason(
@@ -291,7 +291,7 @@ export const REASONS = {
   ),
   gpu_foreign_use: reason(
     'a program outside the mesh uses a GPU of the node, and such programs come before tasks',
-    'end that program; `populi explain` shows its name',
+    'end that program; `populi explain ID` shows its name',
   ),
   gpu_serving: reason(
     'a model is loaded on a GPU of the node, and leaves it for a waiting task when its requests are answered',
@@ -312,7 +312,7 @@ export const REASONS = {
   ),
   gpu_memory_taken: reason(
     'a GPU of the node has too little free memory',
-    '`populi explain` shows which program holds the memory and how much it must free',
+    '`populi explain ID` shows which program holds the memory and how much it must free',
   ),
   gpu_quarantined: reason('a GPU of the node is in quarantine because of errors', CHECK_EVIDENCE),
   reserved_for_earlier: reason(
@@ -328,7 +328,7 @@ export const REASONS = {
   ),
   no_eligible_node: reason(
     'no node can run the task as it was submitted',
-    '`populi explain` shows what each node lacks',
+    '`populi explain ID` shows what each node lacks',
   ),
   busier_than_chosen: reason(
     'the node could run the task, but it has fewer idle cores or more tasks than the chosen node',
@@ -405,7 +405,7 @@ export const REASONS = {
     'the lease authority did not grant a lease',
     '`populi status --wide` shows whether the authority has a leader, and what is missing if it has none',
   ),
-  offer_refused: reason('the worker refused the task', '`populi task` shows the reason that it gave'),
+  offer_refused: reason('the worker refused the task', '`populi task ID` shows the reason that it gave'),
   worker_lost: reason(
     'the worker stopped answering while it had the task',
     '`populi nodes` and `populi events` show what happened to the worker',
@@ -436,11 +436,11 @@ export const REASONS = {
   ),
   retry_pause: reason(
     'the command has failed, and is repeated after a pause',
-    '`populi logs` shows its output, and `populi cancel` ends the retries',
+    '`populi logs ID` shows its output, and `populi cancel ID` ends the retries',
   ),
   restart_pause: reason(
     'the command has ended, and `--restart always` starts it again after a pause',
-    '`populi logs` shows its output, and `populi cancel` ends the task',
+    '`populi logs ID` shows its output, and `populi cancel ID` ends the task',
   ),
   held: reason('the task is held, and does not start', '`populi queue ID --release` lets it start'),
   dependency_unfinished: reason(
@@ -453,24 +453,24 @@ export const REASONS = {
   ),
   array_at_work: reason(
     'the task is an array, and ends with its last member',
-    '`populi tasks` lists its members, and `populi logs` those that have ended',
+    '`populi tasks` lists its members, and `populi logs ID` those that have ended',
   ),
   array_ended: reason(
     'the task is an array whose members have all ended',
-    '`populi logs` lists their results',
+    '`populi logs ID` lists their results',
   ),
   fits_group: reason('the node is suitable as one of the machines of the task', NOTHING_TO_DO),
   too_few_machines: reason(
     'the task needs more machines than there are nodes that can run it',
-    '`populi explain` shows what must change',
+    '`populi explain ID` shows what must change',
   ),
   group_not_agreed: reason(
     'the machines of the task did not all agree to start it',
-    '`populi task` names the machine, and `populi nodes --wide` there shows its connections',
+    '`populi task ID` names the machine, and `populi nodes --wide` there shows its connections',
   ),
   member_failed: reason(
     'the task has failed or was lost on one of its machines',
-    '`populi task` names the machine, and `populi logs` shows the output',
+    '`populi task ID` names the machine, and `populi logs ID` shows the output',
   ),
   ended_with_group: reason(
     'the task is a member of a group, whose members end together',
@@ -478,13 +478,13 @@ export const REASONS = {
   ),
   session_busy: reason(
     'the task has to wait for earlier tasks of its session',
-    '`populi tasks` lists them, and `populi cancel` ends one',
+    '`populi tasks` lists them, and `populi cancel ID` ends one',
   ),
   replaced: reason('a newer task of its session has replaced the task', NOTHING_TO_DO),
   cancelled_by_user: reason('the task was cancelled by its owner', NOTHING_TO_DO),
   local_execution_ended: reason(
     'the task had to be ended on the node where it was submitted',
-    '`populi task` shows the message of that node',
+    '`populi task ID` shows the message of that node',
   ),
   timed_out: reason(
     'the task has reached its time limit or its deadline',

@@ -96,7 +96,7 @@ export const ENROLMENT_ERRORS = {
     'the machine did not prove that it holds the key of {peer}',
     401,
     4,
-    'run `populi join` on the machine that is to join',
+    'run `populi join INVITE` on the machine that is to join',
   ),
   'enrol.other_node_id': entry(
     'the mesh already knows this machine as "{node}"',

@@ -55,13 +55,13 @@ export const FILE_TRANSFER_ERRORS = {
     'the store of this machine no longer has {paths}',
     404,
     3,
-    '`populi retry` makes results again; deleted files can only come from your own backup',
+    '`populi retry ID` makes results again; deleted files can only come from your own backup',
   ),
   'files.too_many_retries': entry(
     'the keeper has repeated tasks too often from one upload of the folder',
     409,
     4,
-    '`populi retry` on the machine where the task was typed uploads it again',
+    '`populi retry ID` on the machine where the task was typed uploads it again',
   ),
   'files.forgotten': entry(
     'this machine keeps no files of {id}',
@@ -73,7 +73,7 @@ export const FILE_TRANSFER_ERRORS = {
     '{what} is damaged or missing in the store of {node}, as after a power cut',
     410,
     6,
-    '`populi retry` on the machine where the task was typed uploads its files and runs it again',
+    '`populi retry ID` on the machine where the task was typed uploads its files and runs it again',
   ),
   'files.damaged_here': entry(
     'results of an earlier task are empty or end in NUL bytes, as after a power cut: {paths}',
@@ -85,7 +85,7 @@ export const FILE_TRANSFER_ERRORS = {
     'the list of results in {path} is damaged',
     500,
     6,
-    'run `populi down`, delete that file, and run `populi up`; `populi retry` repeats the tasks with files that had not delivered their results',
+    'run `populi down`, delete that file, and run `populi up`; `populi retry ID` repeats the tasks with files that had not delivered their results',
   ),
   'files.changed': entry(
     '{path} was changed or deleted while it was sent',
@@ -97,7 +97,7 @@ export const FILE_TRANSFER_ERRORS = {
     '{path} differs from the result of a task in --after, and the store does not have that version',
     410,
     4,
-    'submit without `--after` to use the folder as it is, or repeat that task with `populi retry`',
+    'submit without `--after` to use the folder as it is, or repeat that task with `populi retry ID`',
   ),
   'files.disk_full': entry(
     'there is no space for {path}: the disk is full',
@@ -127,13 +127,13 @@ export const FILE_TRANSFER_ERRORS = {
     '`--with` cannot upload {path}: {why}',
     400,
     2,
-    'leave the option out; `populi cp` copies single files and folders to another machine',
+    'leave the option out; `populi cp PATH NODE:` copies single files and folders to another machine',
   ),
   'files.whole_home': entry(
     '{path} would be uploaded with your whole home folder, including your keys',
     400,
     2,
-    'change to the folder of the project with `cd`, or copy single paths with `populi cp`',
+    'change to the folder of the project with `cd`, or copy single paths with `populi cp PATH NODE:`',
   ),
   'files.ambiguous_target': entry(
     '{path} is a folder with the name of the source, and is not known as an earlier copy of it',

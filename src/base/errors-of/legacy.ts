@@ -12,7 +12,7 @@ export const LEGACY_CLIENT_ERRORS = {
     'node "{claimer}" has not joined this mesh',
     403,
     4,
-    'let it join first, with `POST /v1/populi/join` or with `populi join`',
+    'let it join first, with `POST /v1/populi/join` or with `populi join INVITE`',
   ),
   'mail.unknown': entry(
     'there is no message {id} for {receiver}',

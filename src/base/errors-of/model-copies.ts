@@ -60,7 +60,7 @@ export const MODEL_COPIES_ERRORS = {
     '{model} on {node} cannot be copied: {why}',
     409,
     4,
-    'download it on the other machine, or copy its files with `populi cp`',
+    'download it on the other machine, or copy its files with `populi cp PATH NODE:`',
   ),
   'models.is_file': entry(
     '{model} on {node} is a file of llama-server, and only the models of ollama are copied by name',

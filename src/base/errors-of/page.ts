@@ -12,7 +12,7 @@ export const DASHBOARD_ERRORS = {
     'this browser lacks the right {right}',
     403,
     4,
-    'sign it in again, and name all its rights with `populi dashboard --may`',
+    'sign it in again, and name all its rights with `populi dashboard --may RIGHTS`',
   ),
   'page.no_result': entry(
     '{name} cannot be downloaded, because {why}',

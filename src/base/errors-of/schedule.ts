@@ -48,7 +48,7 @@ export const SCHEDULE_ERRORS = {
     'the schedule {name} runs only on {node}, which does not belong to the mesh any more',
     409,
     4,
-    'write it again for another machine with `populi schedule add {name} --replace …`, or run `populi schedule remove {name}`',
+    'write it again for another machine with `populi schedule add {name} --replace --cron PATTERN -- COMMAND`, or run `populi schedule remove {name}`',
   ),
   'schedule.absolute_path': entry(
     '{what} is an absolute path, which the machine that gets a run may not have',

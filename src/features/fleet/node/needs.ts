@@ -207,7 +207,7 @@ export function reasonsNeededBySchedule(
 
 /** The hint on how to let a second machine run a schedule that only one can run. */
 function howToShare(name: string, settings: ScheduleView['settings']): string {
-  const replace = `\`populi schedule add ${name} --replace …\``
+  const replace = `\`populi schedule add ${name} --replace --cron PATTERN -- COMMAND\``
   if (settings?.secrets?.length)
     return `store its secrets on another machine and name that in \`--on\`, with ${replace} or in mesh.toml`
   if (settings?.on !== undefined) return `write it without \`--on\`, with ${replace} or in mesh.toml`
