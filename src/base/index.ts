@@ -47,6 +47,7 @@ export { LIMITS } from './limits.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'
 export {
   formatFirstFew,
+  formatNoticeLines,
   fromWarnings,
   NOTICE_RANKS,
   NOTICES,

@@ -1,5 +1,5 @@
 /**
- * The notices about tasks and their files. A notice rests on something that has happened, and that the user can act on (ADR 0119).
+ * All notices. A notice rests on something that has happened, and that the user can act on (ADR 0119).
  * `npm run rewrite` writes `docs/reference/notices.md` from this table.
  */
 
@@ -69,6 +69,23 @@ export const NOTICES = {
     'task.left_running':
       'ended what the command had left running: {processes}; `populi submit --on {node} -- PROGRAM` starts a program that keeps running',
     'task.path_unreplaced': '@{name} in {place} is not replaced, because {cause}',
+    'task.last_machine':
+      'only the last --on counts; to run on several machines, type the command once for each, or use --everywhere for all',
+    'task.placeholder': '{word} is passed on as it is; {advice}',
+    'task.env_file': '{cause}',
+    'task.setup_skipped': 'the setup of {path} does not run, because {cause}',
+    'task.may_suspend':
+      '{node} may suspend during this task, because polkit refuses its sleep lock; `populi doctor` on {node} prints the command that allows it',
+    'container.link': 'the container cannot follow the link {link}; add its target to [paths] and --path',
+    'container.user': "the command runs as {account}, not as the image's user {user}; {cause}",
+    'container.setup_order':
+      "the setup runs without the image's entry point; if that activates an environment, as for conda, put `{command}` before each command of the setup",
+    'queue.several':
+      '{keepers} each have a queue, and take GPUs regardless of the priorities in the other; `populi queue ID --hold` keeps a task back',
+    'schedule.percent':
+      'cron turns \\% into %, and a schedule does not; if this line is from a crontab, write a plain %',
+    'schedule.doubt': '{cause}',
+    'secret.old_copy': '{cause}',
     'task.retry_differs': 'the new task {difference}',
   },
   detail: {
@@ -114,6 +131,10 @@ export function notice<Code extends NoticeCode>(
     typeof value === 'object' ? formatFirstFew(value) : String(value)
   return [{ code, text: TEXTS[code].replace(/\{(\w+)\}/g, (whole, name: string) => fill(whole, name)) }]
 }
+
+/** For a worker, which writes its notices into the output of the command. */
+export const formatNoticeLines = (all: readonly Notice[]): string =>
+  all.map(({ text }) => `populi: ${text}\n`).join('')
 
 /** The position of a notice's rank in `NOTICE_RANKS`. */
 export const rankOf = ({ code }: Notice): number =>

@@ -1,6 +1,6 @@
 /** Turns a run request into a task array, according to `--array`, `--each` or `--everywhere`. */
 
-import { CodedError } from '../base/index.ts'
+import { CodedError, type Notice, notice } from '../base/index.ts'
 import { hasPlaceholder } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import type { ArrayIndices } from '../node/task-options/index.ts'
@@ -41,8 +41,7 @@ export async function applyArrayOptions(
     ...(other && { [other]: true }),
     ...(everywhere && { '--on': request.on, '--fallback': request.fallback, '--machines': request.machines }),
   })
-  const warning = placeholderWarning(kind, request.argv)
-  if (warning !== undefined) await cli.say(`populi: warning: ${warning}\n`)
+  await cli.notices.print(listUnreplacedWord(kind, request.argv))
   if (each !== undefined) {
     const { preparePerLineCommand, readEachOptionLines } = await import('./each-lines.ts')
     const argv = preparePerLineCommand(request.argv)
@@ -62,20 +61,14 @@ export async function applyArrayOptions(
 }
 
 /** Warns about GNU parallel placeholders that will not be replaced. Arguments with spaces are skipped, because braces are normal in inline scripts. */
-function placeholderWarning(kind: string, argv: readonly string[]): string | undefined {
+function listUnreplacedWord(kind: string, argv: readonly string[]): Notice[] {
   const words = argv.filter((word) => !/\s/.test(word))
   const [column] = /(?<!\$)\{\d+[./]*\}/.exec(words.join(' ')) ?? []
-  if (kind === '--each')
-    return (
-      column &&
-      `${column} is passed on as it is; {} is the whole line, and \`sh -c 'set -- $1; PROGRAM "$1" "$2"'\` splits it at spaces`
-    )
-  const word =
-    kind === '--array' && !argv.includes('-exec') ? (words.find(hasPlaceholder) ?? column) : undefined
-  return (
-    word &&
-    `${printable(word)} is passed on as it is; with --array, \`sh -c 'PROGRAM $POPULI_ARRAY_INDEX'\` gets the number`
-  )
+  const split = `{} is the whole line, and \`sh -c 'set -- $1; PROGRAM "$1" "$2"'\` splits it at spaces`
+  if (kind === '--each') return notice('task.placeholder', { word: column, advice: split })
+  if (kind !== '--array' || argv.includes('-exec')) return []
+  const advice = "with --array, `sh -c 'PROGRAM $POPULI_ARRAY_INDEX'` gets the number"
+  return notice('task.placeholder', { word: words.find(hasPlaceholder) ?? column, advice })
 }
 
 /** @throws CodedError `task.options_clash` when any option in `others` was given. */

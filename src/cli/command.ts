@@ -161,6 +161,7 @@ export function addCommand<Options>(
         if (notice !== undefined) await cli.say(notice)
       }
       await run(options as Options, command.args)
+      await cli.notices.end()
     })
   metadataByCommand.set(command, text)
   if (text.group !== undefined) command.helpGroup(HELP_GROUPS[text.group])

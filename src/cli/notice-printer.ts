@@ -11,6 +11,7 @@ export class NoticePrinter {
   /** The texts that the user has read, here or in the output of a task. */
   readonly seen = new Set<string>()
   private printed = 0
+  private readonly rest: TaskNotice[] = []
   private readonly say: (text: string) => Promise<void>
 
   constructor(say: NoticePrinter['say']) {
@@ -27,9 +28,13 @@ export class NoticePrinter {
       LIMITS.printedNoticesMax - this.printed,
       unseen[0] && rankOf(unseen[0]) === 0 ? 1 : 0,
     )
-    const rest = this.isVerbose ? [] : unseen.splice(count)
+    if (!this.isVerbose) this.rest.push(...unseen.splice(count))
     this.printed += unseen.length
     for (const { text } of unseen) await this.say(`populi: ${printable(text)}\n`)
+  }
+
+  async end(): Promise<void> {
+    const rest = this.rest.splice(0)
     if (rest.length === 0) return
     const commands = [...new Set(rest.map(({ task }) => (task ? `\`populi files ${task}\`` : '`--verbose`')))]
     await this.say(`populi: for ${rest.length} more, see ${formatFirstFew(commands)}\n`)

@@ -1,7 +1,7 @@
 /** Builds CLI flags from the table of task options, and a run request from their values. */
 
 import { type Command, CommanderError, Option } from 'commander'
-import { CodedError, imageCommandPlaceholder, LIMITS, needsNvidia, unixMs } from '../base/index.ts'
+import { CodedError, imageCommandPlaceholder, LIMITS, needsNvidia, notice, unixMs } from '../base/index.ts'
 import { parsePathReference } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import {
@@ -67,14 +67,13 @@ export function addTaskFlags(
 /** The arguments and flags that `run` and `submit` have in common. */
 export function addTaskArguments(cli: Cli, command: Command, entry: TaskEntryPoint): Command {
   const nodes = new Set<string>()
-  // A warning and not an error, because scripts override an earlier `--on` with a later one.
-  const warning = `populi: warning: only the last --on counts; to run on several machines, use one \`populi ${entry} --on NODE -- COMMAND\` for each, or --everywhere for all\n`
+  // A notice and not an error, because scripts override an earlier `--on` with a later one.
   return addTaskFlags(cli, command, entry)
     .argument('[command...]', 'program and its arguments; put -- before them; optional with --image')
     .option('--no-project', 'ignore the `populi.project.toml` of this folder or of one above it')
     .passThroughOptions()
     .on('option:on', (node: string) => nodes.add(node))
-    .hook('preAction', () => (nodes.size > 1 ? cli.say(warning) : undefined))
+    .hook('preAction', () => cli.notices.print(nodes.size > 1 ? notice('task.last_machine', {}) : []))
 }
 
 /** Builds a run request from the flags. Callers add secrets, arrays and dependencies, which need I/O. @throws CodedError `input.invalid` */

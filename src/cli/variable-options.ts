@@ -2,7 +2,14 @@
 
 import { isAbsolute, relative } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, describeFileError, LIMITS, type TaskId } from '../base/index.ts'
+import {
+  CodedError,
+  describeFileError,
+  formatNoticeLines,
+  LIMITS,
+  notice,
+  type TaskId,
+} from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { parseSecretName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
@@ -136,7 +143,7 @@ async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap
       const source = /^\/(dev\/(stdin$|fd\/)|proc\/)/.test(path) ? '' : path
       const values = await readEnvFile(io, path)
       // Warn about an empty env file: it is what a failed password manager command leaves behind.
-      if (values.size === 0) await io.stderr.write(`populi: warning: ${printable(path)} has no variables\n`)
+      if (values.size === 0) await warn(io, `${path} has no variables`)
       for (const [name, value] of values) all.set(name, { value, source })
     }
     for (const name of secret) all.set(name, { source: 'store' })
@@ -145,6 +152,9 @@ async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap
   }
   return all
 }
+
+const warn = (io: CliIo, cause: string): Promise<void> =>
+  io.stderr.write(formatNoticeLines(notice('task.env_file', { cause: printable(cause) })))
 
 /** Whether a supposed variable name may be a secret value, as after `--env $TOKEN`. Most tokens contain lowercase letters. */
 const mayBeValue = (name: string): boolean => /[a-z]/.test(name)
@@ -166,7 +176,7 @@ async function readEnvFile(io: CliIo, path: string): Promise<ReadonlyMap<string,
       shell: io.env,
       warn: (text) => warnings.add(text),
     })
-    for (const text of warnings) await io.stderr.write(`populi: warning: ${printable(text)}\n`)
+    for (const text of warnings) await warn(io, text)
     return values
   } catch (cause) {
     if (cause instanceof CodedError) throw cause

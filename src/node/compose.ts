@@ -1,6 +1,6 @@
 /** The composition root: wires the node core to the real network, disk and OS adapters, and to the features. It starts nothing. */
 
-import { CodedError, LIMITS, PROTOCOL_FEATURES } from '../base/index.ts'
+import { CodedError, formatNoticeLines, LIMITS, notice, PROTOCOL_FEATURES } from '../base/index.ts'
 import { countNumbersInRanges } from '../base/values/index.ts'
 import type { CgroupDelegation } from '../exec/index.ts'
 import { createFacade, type Facade, withEnrolAudit } from '../http/index.ts'
@@ -311,7 +311,7 @@ export function createKeepAwake(
 }
 
 const sleepWarning = (node: string): string =>
-  `populi: ${node} may suspend during this task, because polkit refuses its sleep lock; \`populi doctor\` on ${node} prints the command that allows it`
+  formatNoticeLines(notice('task.may_suspend', { node })).trimEnd()
 
 /** Whether a task still needs this node in order to start. A task array stays `queued` to the end, so it counts only until all its members are created. */
 function hasYetToStart(record: TaskRecord): boolean {

@@ -15,6 +15,7 @@ import {
   errorsPage,
   eventsPage,
   limitsPage,
+  noticesPage,
   reasonsPage,
   rolesPage,
   workTypesPage,
@@ -49,6 +50,10 @@ test('docs/reference/limits.md lists the limits, no more and no less', () => {
 
 test('docs/reference/reasons.md lists the reasons, no more and no less', () => {
   expectPage('reference/reasons.md', reasonsPage())
+})
+
+test('docs/reference/notices.md lists the notices, no more and no less', () => {
+  expectPage('reference/notices.md', noticesPage())
 })
 
 test('docs/reference/work-types.md shows the matrix of work types as it is', () => {

@@ -8,6 +8,7 @@ import {
   type ErrorCode,
   LIMITS,
   listRegisteredErrors,
+  NOTICES,
   REASONS,
   type Role,
   WORK_TYPES,
@@ -92,6 +93,29 @@ export function reasonsPage(
     '',
   ])
 }
+
+export const noticesPage = (): string =>
+  page('Notices', [
+    'A notice tells of something that has happened, and that you can act on. It goes to standard error. A command prints at most three, the gravest',
+    'first, and then the command for the rest. `--verbose` prints all, and `populi files ID` those about the files of a task. In JSON, `warningCodes`',
+    'has the code of each text in `warnings`. Words in `{braces}` are replaced by values.',
+    '',
+    ...(
+      [
+        ['Something is missing', NOTICES.missing],
+        ['Something differs from a run at home', NOTICES.changed],
+        ['Only with `--verbose`', NOTICES.detail],
+      ] as const
+    ).flatMap(([title, texts]) => [
+      `## ${title}`,
+      '',
+      table(
+        ['code', 'text'],
+        Object.entries(texts).map(([code, text]) => [`\`${code}\``, text]),
+      ),
+      '',
+    ]),
+  ])
 
 export function workTypesPage(matrix: typeof WORK_TYPE_MATRIX = WORK_TYPE_MATRIX): string {
   const surfaces = Object.keys(CONNECTION_KINDS) as (keyof typeof CONNECTION_KINDS)[]

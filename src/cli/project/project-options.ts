@@ -5,6 +5,7 @@
 
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
+import { notice } from '../../base/index.ts'
 import { formatValueForError } from '../../base/values/index.ts'
 import { entryAcceptsOption, optionName, type TaskEntryPoint } from '../../node/task-options/index.ts'
 import type { Cli } from '../command.ts'
@@ -53,10 +54,9 @@ export async function applyProjectOptions<Options extends TaskFlags>(
   const merged = merge(typed, inFile)
   const hasFolder =
     merged.files || merged.followEdits || merged.sharedFolder || merged.checkpoint !== undefined
+  const cause = `the folder is not uploaded; use \`--files\`${typed.cwd === undefined ? '' : ' instead of `--cwd`'}`
   if (setup !== undefined && !hasFolder)
-    await cli.say(
-      `populi: warning: the setup of ${path} does not run, because the folder is not uploaded; use \`--files\`${typed.cwd === undefined ? '' : ' instead of `--cwd`'}\n`,
-    )
+    await cli.notices.print(notice('task.setup_skipped', { path, cause }))
   const isUsed = (name: string): boolean => name in inFile && (!(name in typed) || ADDED_TO.includes(name))
   const sets = [...shown].flatMap(([name, text]) =>
     isUsed(name) && name !== 'files' && text !== '' ? text : [],

@@ -83,7 +83,7 @@ async function restartService(cli: Cli): Promise<void> {
   try {
     await cli.deps.service.restart()
   } catch (thrown) {
-    await cli.say(`populi: warning: ${printable(toCodedError(thrown).message)}\n`)
+    await cli.say(`populi: ${printable(toCodedError(thrown).message)}\n`)
   }
 }
 

@@ -1,5 +1,5 @@
 /** Lets the node's account act as the user of an image, so that the guardian can signal the command and the results belong to the account (ADR 0103). */
-import { CodedError, LIMITS } from '../../base/index.ts'
+import { CodedError, formatNoticeLines, LIMITS, notice } from '../../base/index.ts'
 import type { ResolvedImage } from '../execution.ts'
 import { NODE_CONTAINER_LABEL } from './places.ts'
 import { askEngine, type EngineContext } from './volumes.ts'
@@ -46,7 +46,9 @@ export function formatImageUserWarning(
   if (isRoot && user === '') return ''
   if (!isGuest && (!isRoot || isRootlessPodman(engine))) return ''
   const why = isGuest ? 'a guest cannot change the user' : 'that needs a worker with rootless podman'
-  return `populi: warning: the command runs as ${isRoot ? 'root' : account}, not as the image's user ${user || 'root'}; ${why}\n`
+  return formatNoticeLines(
+    notice('container.user', { account: isRoot ? 'root' : account, user: user || 'root', cause: why }),
+  )
 }
 
 /** @param account the account for a command without `--image-defaults`. @throws CodedError */

@@ -1,7 +1,7 @@
 /** Checks named paths before they are mounted into a container. */
 import { opendir, readlink, realpath } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { CodedError, LIMITS } from '../../base/index.ts'
+import { CodedError, formatNoticeLines, LIMITS, notice } from '../../base/index.ts'
 
 /** @returns a warning line for each path with a link that leads out of the mounted paths. @throws CodedError `container.no_path` */
 export async function checkNamedPaths(paths: readonly string[]): Promise<string> {
@@ -11,8 +11,7 @@ export async function checkNamedPaths(paths: readonly string[]): Promise<string>
       if (code === 'ENOENT') throw new CodedError('container.no_path', { path })
     })
     const link = await findOutsideLink(path, paths).catch(() => undefined)
-    if (link !== undefined)
-      warnings += `populi: warning: the container cannot follow the link ${link}; add its target to [paths] and --path\n`
+    warnings += formatNoticeLines(notice('container.link', { link }))
   }
   return warnings
 }

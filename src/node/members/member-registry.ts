@@ -324,8 +324,7 @@ const isSame = (one: RosterEntry, other: RosterEntry): boolean =>
   one.nodeId === other.nodeId && Buffer.compare(one.statement, other.statement) === 0
 
 export function createNoSuchNodeError(node: string, known: readonly string[]): CodedError {
-  // Users of ssh type `ann@desk`.
-  const meant = findClosestWord(node.replace(/^.*@/, ''), known)
+  const meant = findClosestWord(node, known)
   return new CodedError('task.no_such_node', { node, ...(meant === undefined ? {} : { meant }) })
 }
 

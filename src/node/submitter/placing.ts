@@ -1,6 +1,6 @@
 /** Translates a task's record into the input for placement. */
 
-import { type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
+import { CodedError, type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
 import {
   type Candidate,
   choosePlacement,
@@ -103,10 +103,15 @@ export function resolveFallbackPolicy(
   return { fallback: fallback ?? usual, ...((fallback ?? 'wait') === 'wait' && { mayBind: true }) }
 }
 
-/** @throws CodedError `task.no_such_node` */
+/** @throws CodedError `task.no_such_node`, `input.invalid`. */
 export function checkRequestedNode(on: string | undefined, known: readonly NodeId[]): void {
-  if (on !== undefined && !known.some((name) => name === on.toLowerCase()))
-    throw createNoSuchNodeError(on, known)
+  if (on?.includes('@'))
+    throw new CodedError('input.invalid', {
+      field: '--on',
+      got: on,
+      accepts: `a machine without a user, such as ${on.replace(/^.*@/, '')}`,
+    })
+  if (on !== undefined && !known.includes(nodeId(on.toLowerCase()))) throw createNoSuchNodeError(on, known)
 }
 
 /** How many array members run at once on a mesh with fewer cores than this. Exceeding the cores pays off, since many tasks wait for I/O. */

@@ -4,9 +4,11 @@ import {
   CodedError,
   type ExecutionId,
   formatMemory,
+  formatNoticeLines,
   hasResourceLimits,
   imageCommandPlaceholder,
   LIMITS,
+  notice,
   quoteForShell,
   type Resources,
   restartsAlways,
@@ -132,7 +134,7 @@ export const runsImageDefaultCommand = ({ argv }: Command, resources: Resources 
 /** An entry point may be a wrapper or a tool, so only the user can decide to run the setup through it. */
 export function formatSetupOrderWarning(setup: string | undefined, { entrypoint }: ResolvedImage): string {
   if (setup === undefined || entrypoint[0] === undefined || setup.includes(entrypoint[0])) return ''
-  return `populi: warning: the setup runs without the image's entry point; if that activates an environment, as for conda, put \`${quoteForShell(entrypoint)}\` before each command of the setup\n`
+  return formatNoticeLines(notice('container.setup_order', { command: quoteForShell(entrypoint) }))
 }
 
 /** The values of `--mount` for one named path. @throws CodedError `input.invalid` */

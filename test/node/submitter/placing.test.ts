@@ -30,7 +30,10 @@ test('a node that does not exist is named, with the one that was probably meant'
     hint: 'did you mean attic? `populi nodes` lists the nodes of the mesh',
   })
   expect(failure('Dexk')).toMatchObject({ code: 'task.no_such_node', details: { meant: 'desk' } })
-  expect(failure('ann@desk')).toMatchObject({ details: { meant: 'desk' } })
+  expect(failure('ann@desk')).toMatchObject({
+    code: 'input.invalid',
+    details: { accepts: expect.stringMatching(/ desk$/) },
+  })
   expect(failure('moon')).toMatchObject({ hint: '`populi nodes` lists the nodes of the mesh' })
   expect(failure('attic')).toBeUndefined()
 })

@@ -1,5 +1,12 @@
 import type { Command } from 'commander'
-import { CodedError, isErrorWithCode, LIMITS, quoteForShell, type TaskId } from '../../../base/index.ts'
+import {
+  CodedError,
+  isErrorWithCode,
+  LIMITS,
+  notice,
+  quoteForShell,
+  type TaskId,
+} from '../../../base/index.ts'
 import {
   addCommand,
   addTaskSelection,
@@ -154,8 +161,5 @@ async function steer(cli: Cli, taskId: TaskId, request: SteerRequest): Promise<T
 
 async function warnOfSeveralQueues(cli: Cli, waiting: readonly TaskView[]): Promise<void> {
   const keepers = [...new Set(waiting.flatMap(({ submitter }) => submitter ?? []))]
-  if (keepers.length > 1)
-    await cli.say(
-      `populi: warning: ${printable(keepers.join(' and '))} each have a queue, and take GPUs regardless of the priorities in the other; \`populi queue ID --hold\` keeps a task back\n`,
-    )
+  if (keepers.length > 1) await cli.notices.print(notice('queue.several', { keepers: keepers.join(' and ') }))
 }

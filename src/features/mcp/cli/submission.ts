@@ -4,7 +4,7 @@ import { existsSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { Command } from 'commander'
 import type { z } from 'zod'
-import { CodedError, LIMITS, type TaskId } from '../../../base/index.ts'
+import { CodedError, LIMITS, notice, type TaskId } from '../../../base/index.ts'
 import {
   addTaskFlags,
   applyProjectOptions,
@@ -148,7 +148,7 @@ async function optionsOf(cli: Cli, { command: _, files, folder, ...named }: Work
   const options = await applyProjectOptions(cli, command, 'mcp', command.opts<TaskFlags>())
   if (files !== false) return options
   if (options.files && options.projectFolder?.setup)
-    await cli.say('populi: warning: the setup of the project does not run, because `files` is false\n')
+    await cli.notices.print(notice('task.setup_skipped', { path: 'the project', cause: '`files` is false' }))
   const { with: _with, keep: _keep, checkpoint: _checkpoint, ...rest } = options
   return { ...rest, files: false, delete: false, followEdits: false, sharedFolder: false }
 }

@@ -8,6 +8,7 @@ import {
   type CommandMetadata,
   type DataDirOptions,
   DEV_PROFILE,
+  VERBOSE_OPTION,
 } from '../../../cli/index.ts'
 import { refuseOnMacos } from '../../../os/index.ts'
 import { type ApplyOptions, applySchedules, formatApplyResult } from './mesh-file/apply.ts'
@@ -46,6 +47,7 @@ export function addApply(cli: Cli, program: Command): void {
     .argument(...FILE)
     .option('-y, --yes', 'make the changes')
     .option('--prune', 'also remove the schedules that the file does not have')
+    .option(...VERBOSE_OPTION)
     .addHelpText('after', SAMPLE)
 }
 

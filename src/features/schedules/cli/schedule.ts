@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, present } from '../../../base/index.ts'
+import { CodedError, notice, present } from '../../../base/index.ts'
 import { formatLocalTime as moment } from '../../../base/values/index.ts'
 import {
   addCommand,
@@ -18,6 +18,7 @@ import {
   parseScheduleEnvOption,
   parseTailOption,
   printTaskLogEvent,
+  VERBOSE_OPTION,
   warnAboutUnreplacedPaths,
   wrapInShell,
 } from '../../../cli/index.ts'
@@ -86,14 +87,13 @@ function addAdd(cli: Cli, group: Command): void {
       await warnAboutUnreplacedPaths(cli, settings)
       await sayThatRunsRepeat(cli, [added.settings])
       if (settings.argv.some((word) => word.includes('\\%')))
-        await cli.say(
-          'populi: warning: cron turns \\% into %, and a schedule does not; if this line is from a crontab, write a plain %\n',
-        )
+        await cli.notices.print(notice('schedule.percent', {}))
     },
   })
     .argument('<name>', 'name of the schedule')
     .argument('[command...]', 'program and its arguments; put -- before them; optional with --image')
     .option('--replace', 'replace the schedule of this name; its last versions are kept')
+    .option(...VERBOSE_OPTION)
   addScheduleOptions(cli, command)
 }
 
@@ -120,7 +120,7 @@ function addList(cli: Cli, parent: Command, name: string): void {
       await cli.answer(view, ({ schedules }) => renderSchedules(schedules, cli.display))
       await sayBlockers(cli, view)
     },
-  })
+  }).option(...VERBOSE_OPTION)
 }
 
 const scheduleNames: CompletionSource = async (clientOf) =>
@@ -257,7 +257,7 @@ async function ask(
   const { noLeaderSinceUnixMs, unheardBy } = view
   await cli.answer({ ...schedule, noLeaderSinceUnixMs, unheardBy }, render)
   await warnOfUndeliveredChange(cli, schedule.name, unheardBy)
-  if (view.warning !== undefined) await cli.say(`populi: warning: ${printable(view.warning)}\n`)
+  await cli.notices.print(notice('schedule.doubt', { cause: view.warning }))
   await sayBlockers(cli, view)
   return schedule
 }
@@ -273,7 +273,7 @@ async function sayBlockers(
     )
   for (const { name, obstacle: blocker, warning } of schedules) {
     if (blocker !== undefined) await cli.say(`populi: ${printable(`${name} cannot run now: ${blocker}`)}\n`)
-    if (warning !== undefined) await cli.say(`populi: warning: ${printable(`${name}: ${warning}`)}\n`)
+    await cli.notices.print(notice('schedule.doubt', { cause: warning && `${name}: ${warning}` }))
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { CodedError, LIMITS, notice } from '../../../base/index.ts'
 import {
   addCommand,
   addParentCommand,
@@ -62,8 +62,8 @@ export function addSecret(cli: Cli, program: Command): void {
 /** Repeats the node's warnings about keepers that did not get the change. */
 async function warnAboutOldCopies(cli: Cli, name: string): Promise<void> {
   const { warnings = [] } = await cli.client.status()
-  for (const warning of warnings)
-    if (warning.includes(`the secret ${name};`)) await cli.say(`populi: warning: ${warning}\n`)
+  const own = warnings.filter((text) => text.includes(`the secret ${name};`))
+  await cli.notices.print(own.flatMap((cause) => notice('secret.old_copy', { cause })))
 }
 
 function renderSecrets(cli: Cli, secrets: readonly StoredSecretView[]): string {

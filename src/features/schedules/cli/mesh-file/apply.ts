@@ -1,6 +1,6 @@
 /** `populi apply`: shows how the mesh differs from a file, and changes it when asked to. */
 
-import { CodedError, LIMITS, present, quoteForShell } from '../../../../base/index.ts'
+import { CodedError, LIMITS, notice, present, quoteForShell } from '../../../../base/index.ts'
 import { formatDuration as duration } from '../../../../base/values/index.ts'
 import { type Cli, checkNodeSupportsRequest, warnAboutUnreplacedPaths } from '../../../../cli/index.ts'
 import { type Colour, printable, type TextColourizer } from '../../../../cli/render/index.ts'
@@ -38,7 +38,7 @@ export async function applySchedules(
     const { name, settings, paused } = change.wanted
     await warnAboutUnreplacedPaths(cli, settings, name)
     const warning = cli.json ? undefined : cronWarning(change.plan.settings.cron)
-    if (warning !== undefined) await cli.say(`populi: warning: ${printable(`${name}: ${warning}`)}\n`)
+    await cli.notices.print(notice('schedule.doubt', { cause: warning && `${name}: ${warning}` }))
     if (!cli.json && paused === undefined && change.before?.paused === true)
       await cli.say(`populi: ${name} stays paused; \`paused = false\` in the file resumes it\n`)
   }
