@@ -6,7 +6,7 @@
  * again, it could never start.
  */
 import { z } from 'zod'
-import { bytesSchema, CodedError, decode, encode, LIMITS } from '../base/index.ts'
+import { bytesSchema, CodedError, checkLimit, decode, encode, LIMITS } from '../base/index.ts'
 import { AuthorityTables } from './tables.ts'
 
 const SNAPSHOT_VERSION = 1
@@ -25,13 +25,7 @@ export function encodeSnapshot(tables: AuthorityTables): Uint8Array {
  * @throws CodedError `limit.exceeded` above `LIMITS.snapshotBytesMax`, `wire.malformed`
  */
 export function decodeSnapshot(data: Uint8Array): ReadonlyMap<string, Uint8Array> {
-  if (data.length > LIMITS.snapshotBytesMax) {
-    throw new CodedError('limit.exceeded', {
-      what: 'the snapshot of the lease authority',
-      got: `${data.length} bytes`,
-      max: `${LIMITS.snapshotBytesMax} bytes`,
-    })
-  }
+  checkLimit('the snapshot of the lease authority', data.length, LIMITS.snapshotBytesMax, 'bytes')
   const [, list] = decode(snapshot, data, 'authority snapshot')
   const records = new Map(list)
   const isOrdered = list.every(([key], at) => at === 0 || (list[at - 1]?.[0] ?? key) < key)

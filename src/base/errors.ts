@@ -96,6 +96,7 @@ function fill(template: string, details: ErrorDetails): string {
 }
 
 /** @throws CodedError `limit.exceeded` */
-export function checkLimit(what: string, got: number, max: number): void {
-  if (got > max) throw new CodedError('limit.exceeded', { what, got, max })
+export function checkLimit(what: string, got: number, max: number, unit?: 'bytes'): void {
+  const show = (value: number): string | number => (unit ? `${value} ${unit}` : value)
+  if (got > max) throw new CodedError('limit.exceeded', { what, got: show(got), max: show(max) })
 }

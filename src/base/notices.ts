@@ -29,7 +29,7 @@ export const NOTICES = {
     'task.earlier_failures':
       'the exit code leaves out tasks that had already failed: {tasks}; `--since {hours}h` counts them',
     'task.input_unused': '{reader} no standard input; {advice}',
-    'task.advice': '{cause}; {advice}',
+    'task.advice': '{advice}',
   },
   changed: {
     'files.not_uploaded': 'not uploaded{cause}: {paths}; {advice}',
@@ -141,7 +141,7 @@ export const rankOf = ({ code }: Notice): number =>
   Object.hasOwn(NOTICES.missing, code) ? 0 : Object.hasOwn(NOTICES.detail, code) ? 2 : 1
 
 /** The released form of notices, with their codes beside it. */
-export interface Warnings {
+interface Warnings {
   readonly warnings?: readonly string[] | undefined
   readonly warningCodes?: readonly string[] | undefined
 }

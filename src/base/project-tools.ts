@@ -15,6 +15,8 @@ export const PROJECT_TOOLS = {
   condaEnvironmentList: '.conda/environments.txt',
   /** MLflow stores the absolute path of every artifact, and its client at home looks there. */
   trackerStores: ['mlruns', 'mlflow.db'],
+  /** What trackers and package builders write, and no later command reads. */
+  neverInputs: /(^|\/)(mlruns|wandb|\.dvc\/tmp|[^/]+\.egg-info)(\/|$)/,
   trackerDatabase: 'mlflow.db',
   /** How Optuna and MLflow are given a database. Two copies of one cannot be merged. */
   databaseUrl: /\bsqlite:\/\/\/(\w[\w./-]*)/g,

@@ -168,11 +168,11 @@ export const REASONS = {
     '`populi task ID` says which of the two it was',
   ),
   copy_in_use: reason(
-    'it waits for the copy of its folder that an editable install or a build folder leads to, because the worker cannot mount its own copy there',
+    'the task has to wait for the copy of its folder that an editable install or a build folder leads to, because the worker cannot mount its own copy there',
     '`--same-path` names the cause, and `--no-same-path` starts it at once',
   ),
   database_in_use: reason(
-    'it waits for another task of its folder that uses the same SQLite database, because two copies of one cannot be merged',
+    'the task waits for another task of its folder that uses the same SQLite database, because two copies of one cannot be merged',
     'members of an array with `--shared-folder` use it together, and `--no-same-path` starts the task at once',
   ),
   worker_full: reason(

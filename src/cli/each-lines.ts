@@ -2,7 +2,7 @@
 
 import { createReadStream } from 'node:fs'
 import { basename } from 'node:path'
-import { CodedError, LIMITS } from '../base/index.ts'
+import { CodedError, checkLimit, LIMITS } from '../base/index.ts'
 import { hasPlaceholder } from '../base/values/index.ts'
 import { decodeText } from '../node/text-files/index.ts'
 import type { CliIo } from './io.ts'
@@ -30,12 +30,7 @@ export async function readEachOptionLines(io: CliIo, typed: string): Promise<rea
   })
   const lines = linesOf(name, bytes).filter((line) => line.trim() !== '')
   if (lines.length === 0) throw invalid(`a list with at least one line, but ${name} has none`)
-  if (lines.length > LIMITS.arrayMembersMax)
-    throw new CodedError('limit.exceeded', {
-      what: `the number of lines in ${name}`,
-      got: lines.length,
-      max: LIMITS.arrayMembersMax,
-    })
+  checkLimit(`the number of lines in ${name}`, lines.length, LIMITS.arrayMembersMax)
   // The line is also passed as an environment variable, so 64 bytes are reserved for the variable's name.
   const long = lines.find((line) => Buffer.byteLength(line) > LIMITS.argumentBytesMax - 64)
   if (long !== undefined)

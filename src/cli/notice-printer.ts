@@ -4,7 +4,7 @@ import { formatFirstFew, LIMITS, NOTICE_RANKS, type Notice, rankOf } from '../ba
 import { printable } from './render/text.ts'
 
 /** @param task is set if `populi files` lists the notice again. */
-export type TaskNotice = Notice & { readonly task?: string }
+type TaskNotice = Notice & { readonly task?: string }
 
 export class NoticePrinter {
   isVerbose = false

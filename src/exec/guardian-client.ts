@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import {
   assert,
   CodedError,
+  checkLimit,
   type ExecutionId,
   LIMITS,
   type Logger,
@@ -271,14 +272,7 @@ export class GuardianClient implements SurvivingCommandControl {
     const { executionId } = spec
     assert(executionIdSchema.safeParse(executionId).success, 'an execution id is printable ASCII')
     assert(!this.executions.has(executionId), `execution ${executionId} runs already`)
-    if (this.executions.size >= LIMITS.executionsMax) {
-      const got = this.executions.size + 1
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of running commands',
-        got,
-        max: LIMITS.executionsMax,
-      })
-    }
+    checkLimit('the number of running commands', this.executions.size + 1, LIMITS.executionsMax)
     const { logger } = this.init
     const stopGraceMs = spec.graceMs ?? this.init.stopGraceMs
     const send: TrackedExecutionInit['send'] = (command) => this.guardianOf(executionId)?.send(command)

@@ -10,7 +10,7 @@
 
 import { type GossipSub, type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { Connection, Stream } from '@libp2p/interface'
-import { type Clock, CodedError, type PeerId, type ScopeId } from '../base/index.ts'
+import { type Clock, checkLimit, type PeerId, type ScopeId } from '../base/index.ts'
 import type { NetworkCounters } from './counters.ts'
 import { fromLibp2pPeerId } from './identity.ts'
 import type { Link } from './link.ts'
@@ -66,10 +66,7 @@ export class GossipService {
   /** Resolves once the message has been handed to the peers' streams, even if there are no peers. */
   async publish(message: Uint8Array): Promise<void> {
     const { gossipBytesMax } = this.init.settings
-    if (message.byteLength > gossipBytesMax) {
-      const details = { what: 'a gossip message in bytes', got: message.byteLength, max: gossipBytesMax }
-      throw new CodedError('limit.exceeded', details)
-    }
+    checkLimit('a gossip message in bytes', message.byteLength, gossipBytesMax)
     await this.init.gossipsub.publish(this.topic, message)
     this.init.counters.count('gossipPublished')
   }

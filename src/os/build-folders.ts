@@ -4,7 +4,7 @@ import { type Dirent, lstatSync, readdirSync } from 'node:fs'
 import { LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../base/index.ts'
 
 /** Both paths are relative to the project. */
-export interface BuildFolder {
+interface BuildFolder {
   readonly path: string
   readonly cache: string
 }

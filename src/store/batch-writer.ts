@@ -11,7 +11,7 @@
  * a failed write the contents of the disk are unknown, so every later write is refused with the same error. A full disk
  * does not make a write fail: the engine waits for space.
  */
-import { assert, CodedError, LIMITS } from '../base/index.ts'
+import { assert, CodedError, checkLimit, LIMITS } from '../base/index.ts'
 import type { Operation, StorageEngine } from './engine.ts'
 import type { Section } from './keyspace.ts'
 import { encodeIntegrityLedger, type Fingerprint, type IntegrityLedger } from './ledger.ts'
@@ -109,13 +109,7 @@ export class BatchWriter {
     assert(!this.closed, 'a closed store was written')
     if (this.failure !== undefined) throw this.failure
     const bytes = sizeOf(change.operations)
-    const max = LIMITS.storeQueueBytesMax
-    if (this.waitingBytes + bytes > max)
-      throw new CodedError('limit.exceeded', {
-        what: 'the data waiting for the disk',
-        got: `${bytes} bytes`,
-        max: `${max} bytes`,
-      })
+    checkLimit('the data waiting for the disk', this.waitingBytes + bytes, LIMITS.storeQueueBytesMax, 'bytes')
     this.waitingBytes += bytes
     const { operations, written } = change
     this.waiting.push({ operations, fingerprints: change.accept(), settle, written })

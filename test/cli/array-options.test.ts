@@ -96,5 +96,5 @@ it.each([
   ['--array 1-2 -- find -exec ls {} +', undefined],
 ])('D5: `submit %s` has the advice %s', async (line, advice) => {
   const { err } = await submitted(line.split(' '), ['a b'])
-  expect(/warning.*/.exec(err)?.[0]).toEqual(advice && expect.stringContaining(advice))
+  expect(/is passed on as it is.*/.exec(err)?.[0]).toEqual(advice && expect.stringContaining(advice))
 })

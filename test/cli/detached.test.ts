@@ -37,8 +37,8 @@ test('submit: takes the options of run and prints the id, for a script', async (
   ])
 })
 
-test('submit on a terminal says how to see the output; --json gives the task', async () => {
-  const { out, err } = await cli(['submit', '--on', 'attic', 'x'], { columns: 80 })
+test('submit --verbose says how to see the output; --json gives the task', async () => {
+  const { out, err } = await cli(['submit', '--verbose', '--on', 'attic', 'x'], { columns: 80 })
   expect([out, err]).toStrictEqual(['82\n', 'populi: `populi logs -f 82` shows its output\n'])
   const json = await cli(['submit', '--json', 'x'], { columns: 80 })
   expect(JSON.parse(json.out)).toMatchObject({ taskId: '82', attached: false, state: 'queued' })
@@ -178,7 +178,9 @@ test.each([
 ])('submit %s, kept by %s, says that a reboot repeats the command: %s', async (flags, keeper, isSaid) => {
   const control = new FakeControl()
   control.submit = async () => ({ ...QUEUED, submitter: keeper as NodeId })
-  expect((await cli(['submit', ...flags.split(' '), 'x'], { control })).err.includes('starts again')).toBe(
-    isSaid,
-  )
+  expect(
+    (await cli(['submit', '--verbose', ...flags.split(' '), 'x'], { control })).err.includes(
+      'starts again from the beginning',
+    ),
+  ).toBe(isSaid)
 })

@@ -207,7 +207,7 @@ test('in a deleted folder there is no project, and a command that needs no folde
 
 test('--dry-run and errors tell what the file sets, without the values of variables', async () => {
   write('on = "attic"\ngpus = 2\nsetup = "uv sync"\nenv = { TOKEN = "secret" }')
-  const sets = `${root}/populi.project.toml takes its folder along and sets gpus = 2, env.TOKEN, setup = "uv sync"`
+  const sets = `${root}/populi.project.toml uploads its folder and sets gpus = 2, env.TOKEN, setup = "uv sync"`
   expect((await run(['--dry-run', '--on', 'nas'])).err).toBe(`populi: ${sets}\n`)
   control.onRun = async () => {
     throw new CodedError('node.outdated')
@@ -224,12 +224,14 @@ test('an error that has nothing to do with the file does not mention it', async 
     throw new CodedError('store.absent', { path: '/data' })
   }
   expect((await run([])).err).not.toContain('project')
-  expect((await run(['--dry-run'])).err).toContain('takes its folder along and sets gpus = 2\n')
+  expect((await run(['--dry-run'])).err).toContain('uploads its folder and sets gpus = 2\n')
 })
 
 test('from a subfolder, the paths for --with begin there', async () => {
   write('')
-  const leftOut = [{ path: 'data', bytes: 9_400_000_000, because: 'ignored', by: '.gitignore' }] as const
+  const leftOut = [
+    { path: 'data', bytes: 9_400_000_000, because: 'ignored', by: '.gitignore', isNew: true },
+  ] as const
   control.onRun = async (_, report) => {
     await report({ type: 'folder', files: 2, bytes: 100, leftOut })
     await report(result())

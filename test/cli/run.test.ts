@@ -38,8 +38,8 @@ function controlOf(...events: readonly RunEvent[]): FakeControl {
   return control
 }
 
-test("output goes where the command wrote it, the task's way is told on standard error", async () => {
-  expect(await cli(['run', '--', 'train'], { control: controlOf(...EVENTS) })).toStrictEqual({
+test("output goes where the command wrote it, and --verbose tells the task's way on standard error", async () => {
+  expect(await cli(['run', '--verbose', '--', 'train'], { control: controlOf(...EVENTS) })).toStrictEqual({
     code: 0,
     out: 'step 1\nstep 1\n',
     err: `populi: task 81 running on attic, lease 17
@@ -53,12 +53,28 @@ populi: task 81 completed on desk: exit code 0
   })
 })
 
+test.each([
+  [['--on', 'attic'], 0, ''],
+  [['--on', 'attic'], 7, ''],
+  [[], 0, 'populi: running on attic\n'],
+])('N3: `run %j` with the exit code %i adds %j to the output', async (options, exitCode, err) => {
+  const control = controlOf(
+    ...EVENTS.slice(0, 4),
+    result({ exitCode, state: exitCode ? 'failed' : 'completed' }),
+  )
+  expect(await cli(['run', ...options, '--', 'train'], { control })).toEqual({
+    code: exitCode,
+    out: 'step 1\n',
+    err,
+  })
+})
+
 test('-q: only the output of the command, and that it began again on another machine', async () => {
   expect(await cli(['run', '-q', '--', 'train'], { control: controlOf(...EVENTS) })).toStrictEqual({
     code: 0,
     out: 'step 1\nstep 1\n',
     err: `warning
-populi: task 81 running on desk, lease 23, starting again from the beginning: attic was lost
+populi: task 81 running on desk, starting again from the beginning: attic was lost
   at step 1
 `,
   })
@@ -215,8 +231,7 @@ test('Ctrl-C cancels the task and waits for its end', async () => {
   expect(await call.ended).toStrictEqual({
     code: 130,
     out: '',
-    err: `populi: task 81 running
-populi: cancelling task 81: its command gets SIGINT and 30 s to end; press Ctrl-C again to return without waiting
+    err: `populi: cancelling task 81: its command gets SIGINT and 30 s to end; press Ctrl-C again to return without waiting
 populi: task 81 cancelled on attic: ended by SIGTERM
 `,
   })
@@ -352,14 +367,14 @@ test('on a terminal our words begin on a line of their own, also behind a progre
   const running = stateEvent({ state: 'running' })
   for (const text of ['x', '50 %\r']) {
     const control = controlOf(running, output('stdout', text), result())
-    const { err } = await cli(['run', 'x'], { ...setup, control })
+    const { err } = await cli(['run', '--verbose', 'x'], { ...setup, control })
     expect(err).toBe('populi: task 81 running\n\npopuli: task 81 completed on attic: exit code 0\n')
   }
   const whole = controlOf(running, output('stdout', 'x\n'), result())
-  expect((await cli(['run', 'x'], { ...setup, control: whole })).err).not.toContain('\n\n')
+  expect((await cli(['run', '--verbose', 'x'], { ...setup, control: whole })).err).not.toContain('\n\n')
   // Nothing is added to the output when it goes to a file.
   const piped = controlOf(running, output('stdout', 'x'), result())
-  expect((await cli(['run', 'x'], { control: piped })).err).not.toContain('\n\n')
+  expect((await cli(['run', '--verbose', 'x'], { control: piped })).err).not.toContain('\n\n')
 })
 
 test('a whole line of a shell that was taken for a program: the hint has the command that works', async () => {
@@ -371,7 +386,7 @@ test('a whole line of a shell that was taken for a program: the hint has the com
   }
   expect((await cli(['run', '-q', "echo 'hi'"], { control: controlOf(result(end)) })).err).toBe(
     `populi: task 81 failed on attic: command not found: echo 'hi'
-  hint: this command needs a shell: \`populi run -- sh -c 'echo '\\''hi'\\'''\`
+  hint: this command needs a shell: \`populi run -q -- sh -c 'echo '\\''hi'\\'''\`
 `,
   )
 })
@@ -391,16 +406,16 @@ test.each([
 ])('%j, which no program but a shell can begin: the hint hands it to one', async (argv, line) => {
   const end = { ...FAILED, reason: 'cannot_start', error: `command not found: ${argv[0]}`, argv }
   const { err } = await cli(['run', '-q', '--', ...argv], { control: controlOf(result(end)) })
-  const hint = line === undefined ? '' : `  hint: this command needs a shell: \`populi run -- ${line}\`\n`
+  const hint = line === undefined ? '' : `  hint: this command needs a shell: \`populi run -q -- ${line}\`\n`
   expect(err).toBe(`populi: task 81 failed on attic: command not found: ${argv[0]}\n${hint}`)
 })
 
 test.each([
   [
     'train',
-    '`[commands.env]` in populi.toml on attic sets `PATH` for all commands; programs are not taken along',
+    '`[commands.env]` in populi.toml on attic sets `PATH` for all commands; programs are not uploaded',
   ],
-  ['./train', '`--files` takes the current folder along; `--cwd` names a folder on attic'],
+  ['./train', '`--files` uploads the current folder; `--cwd` names a folder on attic'],
 ])('%s, which the other machine does not have: exit code 127, and what to do', async (program, hint) => {
   const error = `command not found: ${program} (looked in /bin)`
   const end = { ...FAILED, reason: 'cannot_start', errorCode: 'exec.not_found', error, argv: [program] }
@@ -416,7 +431,9 @@ test('`retry` names the checkpoints that are only on a lost keeper', async () =>
     submitter: 'desk',
     folder: { path: '/work', home: undefined, checkpoint },
   } as never
-  expect((await cli(['retry', '81'], { control })).err).toContain('its checkpoints are only on desk')
+  expect((await cli(['retry', '81'], { control })).err).toContain(
+    'lacks the files that task 81 has left on desk',
+  )
 })
 
 test('`retry` says that it lacks the files of a task that was given up', async () => {
@@ -424,7 +441,7 @@ test('`retry` says that it lacks the files of a task that was given up', async (
   control.detail = { ...control.detail, node: 'desk', mayBeRunning: true, folder: { path: '/work' } } as never
   for (const json of [[], ['--json']])
     expect((await cli(['retry', '81', ...json], { control })).err).toContain(
-      'without the files that task 81 has made on desk',
+      'lacks the files that task 81 has left on desk',
     )
 })
 
@@ -435,15 +452,16 @@ test('a command that was given up during a sleep may have finished', async () =>
 
 test('what the command had left running is named, with what keeps it; not with -q', async () => {
   const left = [1, 2, 3, 4].map((pid) => ({ pid, command: `serve\u001b[2J ${pid}` }))
-  const ended = (names: string): string => `populi: ended what the command had left running: ${names}
-  hint: \`populi submit --on attic -- PROGRAM\` starts a program that keeps running
+  const ended = (
+    names: string,
+  ): string => `populi: ended what the command had left running: ${names}; \`populi submit --on attic -- PROGRAM\` starts a program that keeps running
 `
   const one = controlOf(result({ left: left.slice(0, 1) }))
   const { code, err } = await cli(['run', 'x'], { control: one })
-  expect([code, err.slice(err.indexOf('\n') + 1)]).toEqual([0, ended('serve\\u001b[2J 1 (pid 1)')])
+  expect([code, err]).toEqual([0, ended('serve\\u001b[2J 1 (pid 1)')])
   expect((await cli(['run', '-q', 'x'], { control: one })).err).toBe('')
   const many = await cli(['run', 'x'], { control: controlOf(result({ left })) })
-  expect(many.err).toContain('serve\\u001b[2J 3 (pid 3) and others\n')
+  expect(many.err).toContain('serve\\u001b[2J 3 (pid 3) and others; ')
 })
 
 test.each(['run', 'submit'])('%s: an empty command is refused, with what to give', async (command) => {
@@ -485,9 +503,7 @@ test('a worker of an older version: a message says that it passes no standard in
     result({}),
   )
   const { err } = await cli(['run', '-q', '--', 'cat'], { control })
-  expect(err).toBe(
-    'populi: attic has an older version of populi, which passes no standard input to commands\n',
-  )
+  expect(err).toBe('populi: the command gets no standard input; attic has an older version of populi\n')
 })
 
 test('a step before the start is told only with an unusual reason', async () => {
@@ -501,7 +517,6 @@ test('a step before the start is told only with an unusual reason', async () => 
   expect(err.split('\n').map((line) => line.slice(0, 40))).toEqual([
     'populi: task 81 queued: attic: its GPUs ',
     'populi: task 81 leasing on desk: the tas',
-    'populi: task 81 completed on attic: exit',
     '',
   ])
 })

@@ -59,8 +59,9 @@ test('shell: a login shell on that machine, with the window of this one, which i
   const env = { TERM: 'xterm' }
   const { code, err } = await cli(['shell', 'attic'], { control, terminal, passedInput, env })
   expect([code, state.restored]).toEqual([3, false])
-  expect(err).toBe(`populi: ended what the command had left running: python3 train.py (pid 42)
-  hint: \`populi submit --on attic -- PROGRAM\` starts a program that keeps running
+  expect(
+    err,
+  ).toBe(`populi: ended what the command had left running: python3 train.py (pid 42); \`populi submit --on attic -- PROGRAM\` starts a program that keeps running
 `)
   expect(control.runs.filter(({ terminal }) => terminal !== undefined)).toMatchObject([
     {

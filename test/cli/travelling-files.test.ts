@@ -51,7 +51,7 @@ function running(...events: readonly RunEvent[]): FakeControl {
   return control
 }
 
-it('run tells what goes along, where the command runs, and what came home', async () => {
+it('run tells where the command runs, and what was downloaded', async () => {
   const steps = [
     stateEvent({ state: 'queued' }),
     stateEvent({ state: 'placing' }),
@@ -70,9 +70,8 @@ it('run tells what goes along, where the command runs, and what came home', asyn
     code: 0,
     out: 'epoch 1\n',
     err: [
-      'populi: 214 files (3.1 MB) go along; left out: .git (412 MB; git finds no repository without `--with .git`), .venv (2.8 GB), data (9.4 GB; .gitignore names it, `--with data` uploads it)',
-      'populi: task 81 running on attic, lease 97',
-      'populi: task 81 completed on attic: exit code 0; 2 files (1.2 GB) came home: runs/7/model.pt, runs/7/loss.csv',
+      'populi: running on attic',
+      'populi: 2 files (1.2 GB) downloaded: runs/7/model.pt, runs/7/loss.csv',
       '',
     ].join('\n'),
   })
@@ -87,7 +86,7 @@ it('names at most five things that stay here, and those that somebody may miss b
   })
   const small = ['.env', 'b', 'c'].map((path, at) => ignored(path, 30 - at))
   const leftOut = [...LEFT_OUT, ...small]
-  const { err } = await cli(['run', '--files', 'x'], {
+  const { err } = await cli(['run', '--verbose', '--files', 'x'], {
     control: running({ type: 'folder', ...FOLDER, leftOut }),
   })
   expect(err).toMatch(/left out: \.venv .*data .*\.env .*b .*c .* and 1 more\n/)
@@ -98,7 +97,7 @@ it('paths and patterns in a hint are quoted as a shell needs it', async () => {
     path,
     because: 'ignored',
   }))
-  const { err } = await cli(['run', '--files', 'x'], {
+  const { err } = await cli(['run', '--verbose', '--files', 'x'], {
     control: running({ type: 'folder', ...FOLDER, leftOut }),
   })
   expect(err.match(/`.*?`/g)).toEqual(["`--with '*.log'`", "`--with 'anna'\\''s runs'`", '`--with data`'])
@@ -121,7 +120,11 @@ it('on a terminal, a line renews itself while files travel', async () => {
 
 it('submit stays on a terminal until this machine may sleep', async () => {
   const control = new FakeControl()
-  control.submit = async () => ({ ...QUEUED, folder: { path: '/home/anna/dir', sent: FOLDER } })
+  control.submit = async () => ({
+    ...QUEUED,
+    state: 'placing',
+    folder: { path: '/home/anna/dir', sent: FOLDER },
+  })
   const states = ['leasing', 'offered', 'running'] as const
   control.task = async () => {
     const state = states[Math.min(control.pausedMs / 250, 2)] ?? 'running'
@@ -135,9 +138,12 @@ it('submit stays on a terminal until this machine may sleep', async () => {
 
 it('submit names what was left out also if the command has failed already', async () => {
   const control = new FakeControl()
-  const folder = { path: '/home/anna/dir', sent: FOLDER }
+  const leftOut = LEFT_OUT.map((one) => ({ ...one, isNew: one.path === 'data' }))
+  const folder = { path: '/home/anna/dir', sent: { ...FOLDER, leftOut } }
   control.submit = async () => ({ ...DONE, state: 'failed', exitCode: 1, folder })
-  expect((await cli(['submit', '--files', 'x'], { control })).err).toMatch(/--with data.*failed/s)
+  expect((await cli(['submit', '--files', 'x'], { control })).err).toMatch(
+    /not uploaded: data; `--with data` uploads it.*failed/s,
+  )
 })
 
 it('submit warns of a laptop that alone decides about leases', async () => {
@@ -153,7 +159,7 @@ it('submit warns of a laptop that alone decides about leases', async () => {
   )
 })
 
-it('wait says when files came home, if that was long ago, and what was changed here as well', async () => {
+it('wait says when files were downloaded, if that was long ago, and what was changed here as well', async () => {
   const control = new FakeControl()
   const beside = [{ path: 'notes.md', as: 'notes.from-attic-98.md' }]
   const home = { ...HOME, beside, atUnixMs: unixMs(NOW - 3 * 3_600_000) }
@@ -164,9 +170,9 @@ it('wait says when files came home, if that was long ago, and what was changed h
     folder: { path: '/home/anna/dir', home },
   })
   const { out, err } = await cli(['wait', '81'], { control })
-  expect(out).toContain('2 files (1.2 GB) came home 3 h ago: runs/7/model.pt, runs/7/loss.csv.\n')
+  expect(out).toContain('2 files (1.2 GB) downloaded 3 h ago: runs/7/model.pt, runs/7/loss.csv.\n')
   expect(err).toBe(
-    'populi: notes.md was changed here as well, so the result lies beside it: notes.from-attic-98.md\n',
+    'populi: notes.md was changed here as well, so the result was saved as notes.from-attic-98.md\n',
   )
 })
 
@@ -183,16 +189,18 @@ it.each([
     const warning =
       'populi: a lost connection to attic, or the loss of that machine, costs all work of the task; `--checkpoint FOLDER` prevents that\n'
     for (const command of ['run', 'submit']) {
-      const { err } = await cli([command, '--work-type', 'training', ...options, 'x'], { control })
+      const { err } = await cli([command, '--verbose', '--work-type', 'training', ...options, 'x'], {
+        control,
+      })
       expect(err.includes(warning)).toBe(isWarned)
-      expect((await cli([command, ...options, 'x'], { control })).err).not.toContain(warning)
+      expect((await cli([command, '--verbose', ...options, 'x'], { control })).err).not.toContain(warning)
     }
   },
 )
 
 it.each([
   [undefined, 'it was interrupted, so nothing is deleted here'],
-  [1, '`--delete` would delete it'],
+  [1, 'without `--delete` nothing is deleted here'],
 ])('a deletion by a failed task with the exit code %s: %s', async (exitCode, text) => {
   const control = new FakeControl()
   const folder = { path: '/home/anna/dir', home: { ...HOME, stayed: ['old'] } }

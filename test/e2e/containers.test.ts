@@ -272,7 +272,10 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
 
   it('has the uploaded folder at the same path on request', async () => {
     const folder = await project({ 'in.txt': 'data\n' })
-    const { err, out } = await run(['--same-path', '--', 'sh', '-c', 'pwd; cp in.txt "$0/out"', folder], folder)
+    const { err, out } = await run(
+      ['--same-path', '--', 'sh', '-c', 'pwd; cp in.txt "$0/out"', folder],
+      folder,
+    )
     expect([out, readFileSync(join(folder, 'out'), 'utf8')], err).toEqual([`${folder}\n`, 'data\n'])
   })
 

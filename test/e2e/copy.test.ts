@@ -139,7 +139,7 @@ it('2 nodes: the files of a cancelled task wait until they are brought home or d
   expect(await desk.cli(['files', '--on', 'attic'])).toMatch(
     new RegExp(`folder project of desk .*until space is needed\\nresults of task ${wanted} `),
   )
-  expect(await desk.cli(['files', wanted, '--get'])).toBe('1 file (4 bytes) came home: output.txt\n')
+  expect(await desk.cli(['files', wanted, '--get'])).toBe('1 file (4 bytes) downloaded: output.txt\n')
   expect(await readFile(at('desk/project/output.txt'), 'utf8')).toBe('out\n')
 
   const unwanted = await cancelledTask()

@@ -165,7 +165,7 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
       until ls data.from-*; do populi files ${id} --get; done
       touch ${outside}/go; ${until('two')}; populi cancel ${id}; populi retry ${id}`)
     expect(code, err).toBe(4)
-    const named = /its own version came home as (\S+)/.exec(err)?.[1]
+    const named = /its own version was saved as (\S+)/.exec(err)?.[1]
 
     const again = await user.out(`mv ${named} data; populi retry ${id}`)
 
@@ -333,7 +333,7 @@ os._exit(0)`,
       cd sub; two=$(${S} --after $one -- cat file); touch ${outside}/go; populi logs -f $two`)
 
     expect(out).toBe(keeper === 'here' ? 'new' : 'old')
-    expect(err).toContain(keeper === 'here' ? 'when its turn comes' : 'will not see the results')
+    expect(err).toContain(keeper === 'here' ? 'when its turn comes' : 'lacks the results of task')
   })
 
   it('with --follow-edits, a later step takes the folder of its turn', async () => {

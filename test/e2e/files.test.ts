@@ -125,7 +125,7 @@ it('2 nodes: a file that was changed at both ends is there twice', async () => {
   expect(end).toContain('completed on attic')
   expect(code).toBe(0)
   const [beside = ''] = (await readdir(project)).filter((name) => name.startsWith('notes.from-attic'))
-  expect(stderr).toContain(`notes.md was changed here as well, so the result lies beside it: ${beside}`)
+  expect(stderr).toContain(`notes.md was changed here as well, so the result was saved as ${beside}`)
   expect([await read('notes.md'), await read(beside)]).toEqual(['here\n', 'there\n'])
 })
 

@@ -13,7 +13,7 @@ const ROUNDS = Array.from({ length: Math.ceil(HISTORIES / AT_ONCE) }, (_, at) =>
 const MACHINES = ['nas', 'desk', 'laptop']
 
 it.each(ROUNDS)(
-  '3 real nodes, seeds from %i: every command sees what the model says, and no result is lost',
+  '3 real nodes, seeds from %i: every command sees what the model says, and no result is lost or renamed in silence',
   async (first) => {
     const mesh = await TestMesh.form(MACHINES, { POPULI_LEASE_TTL_MS: '120000' })
     onTestFinished(() => mesh.end())
@@ -46,7 +46,8 @@ it.each(ROUNDS)(
       () => each((history) => history.fail()),
       ...MACHINES.map((name) => () => reboot(name)),
     ]
-    await each((history) => history.work(5))
+    await each((history) => history.workInTurns())
+    await each((history) => history.work(4))
     while (faults.length > 0) {
       await faults.splice(random.integer(0, faults.length - 1), 1)[0]?.()
       await each(async (history, seed) => {

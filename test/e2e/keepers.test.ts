@@ -295,10 +295,10 @@ it('3 real nodes: a task does not claim the conflict file of another one that wr
   await writeFile(join(project, 'm.txt'), 'edited\n')
   const second = await submit(['--files'], `${until('later')}; echo second > m.txt`)
   await writeFile(join(outside, 'go'), '')
-  expect((await typed(laptop, 'wait', first)).out).toContain('came home: m.from-keeper-1.txt')
+  expect((await typed(laptop, 'wait', first)).out).toContain('downloaded: m.from-keeper-1.txt')
   await writeFile(join(outside, 'later'), '')
 
-  expect((await typed(laptop, 'wait', second)).out).toContain('came home: m.txt')
+  expect((await typed(laptop, 'wait', second)).out).toContain('downloaded: m.txt')
   expect(await read('m.txt')).toBe('second\n')
 })
 
@@ -463,7 +463,7 @@ it.each(['nas', 'here'])(
 
     expect(await readdir(out)).not.toContain('model')
     const [, path = ''] =
-      /came home.*: (out\.from-\S+\/model)/.exec((await typed(laptop, 'wait', old)).out) ?? []
+      /downloaded.*: (out\.from-\S+\/model)/.exec((await typed(laptop, 'wait', old)).out) ?? []
     expect(await read(path)).toBe('')
   },
 )
@@ -655,7 +655,7 @@ it.each(['nas', 'here'])(
     const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
     await untilStarts(1)
     const cancelled = await typed(laptop, 'cancel', server)
-    expect(cancelled.out).toContain('came home: rows')
+    expect(cancelled.out).toContain('downloaded: rows')
     expect(await read('rows')).toBe('x')
 
     const again = await typed(laptop, 'retry', server)
@@ -701,7 +701,7 @@ it.each(['nas', 'here'])(
 
     expect([refused.code, refused.out]).toEqual([4, ''])
     expect((await typed(laptop, 'retry', server)).code).toBe(4)
-    const [, conflict = ''] = /came home as (\S+)/.exec(refused.err) ?? []
+    const [, conflict = ''] = /was saved as (\S+)/.exec(refused.err) ?? []
     await rename(join(project, conflict), join(project, 'rows'))
     const again = await typed(laptop, 'retry', server)
     expect(again.err).not.toContain('beside')

@@ -28,11 +28,11 @@ describe.each(['here', 'nas'])('2 real nodes, with --keeper %s', (keeper) => {
       for n in $(seq 120); do echo mine > f$n; done; echo mine > model.pt; touch ../go`)
     ).split('\n')
 
-    expect((await user.does(`populi wait ${b}`)).out).toMatch(/came home: model\.from-\S+\.pt/)
+    expect((await user.does(`populi wait ${b}`)).out).toMatch(/downloaded: model\.from-\S+\.pt/)
     const { err } = await user.does(`populi wait ${a}`)
     expect(err.trim().split('\n')).toHaveLength(4)
     expect(err).toContain(`120 results in all lie beside your files; \`populi files ${a}\` lists them`)
-    expect((await user.does(`populi files ${a}`)).err.match(/lies beside it/g)).toHaveLength(120)
+    expect((await user.does(`populi files ${a}`)).err.match(/was saved as/g)).toHaveLength(120)
   })
 
   it('the retry of a report waits for the retry of its sweep', async () => {
@@ -54,7 +54,7 @@ describe.each(['here', 'nas'])('2 real nodes, with --keeper %s', (keeper) => {
     )
 
     expect([code, await user.out('ls; cat metrics')]).toEqual([5, 'metrics\nnew'])
-    expect(err).toContain('only its small files came home: metrics')
+    expect(err).toContain('only the small ones were downloaded: metrics')
     const untilMs = Date.parse(/nas keeps 2 files .* until (\S+);/.exec(err)?.[1] ?? '')
     expect(untilMs - Date.now()).toBeGreaterThan(28 * 86_400_000)
     await user.does('populi files last --delete')
@@ -65,7 +65,7 @@ describe.each(['here', 'nas'])('2 real nodes, with --keeper %s', (keeper) => {
       `${S} --shared-folder --array 1-3%3 -- sh -c 'echo made | tee out-$POPULI_ARRAY_INDEX; ${GO}' "$PWD/../go"`,
     )
     for (const member of [1, 2, 3]) await user.until(`populi logs ${Number(id) + member}`, /made/)
-    expect(await user.out(`populi files ${id} --get`)).toMatch(/^3 files \(15 bytes\) came home/)
+    expect(await user.out(`populi files ${id} --get`)).toMatch(/^3 files \(15 bytes\) downloaded/)
     await user.does(`touch ../go; populi wait -q ${id}`)
   })
 

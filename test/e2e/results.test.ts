@@ -78,7 +78,7 @@ describe('2 nodes: nothing is lost', () => {
     await mesh.get('attic').end('SIGKILL')
     try {
       const { err } = await user.type(`populi cancel --force ${id}; populi wait ${id}`)
-      expect(err).toContain('its checkpoints came home: runs/v0/ckpt/e2')
+      expect(err).toContain('its checkpoints were downloaded: runs/v0/ckpt/e2')
       expect(await user.out('ls runs/v0/ckpt')).toBe('e2')
     } finally {
       await mesh.get('attic').up()

@@ -87,6 +87,9 @@ describe.skipIf(reason !== undefined)(
       expect(await findingsOfAda()).toEqual([])
       await asAda('populi lend on && populi submit -- sleep infinity')
       await expect.poll(() => asRoot('journalctl _UID=$(id -u ada)'), POLL).toContain('has no sleep lock')
+      await expect
+        .poll(() => asAda('populi logs last 2>&1'), POLL)
+        .toContain('attic may suspend during this task')
       await expectLocks('ada', 'delay')
       expect(await asAda('populi run --quiet -- echo works')).toBe('works\n')
 

@@ -29,7 +29,7 @@ const lastLine = (text: string) => text.split('\n').at(-1)
 async function createProject(mesh: LaptopAndDesk, { files, init = 'true', prepare = 'true', command }: Tool) {
   const HOME = join(mesh.folder, 'ann', `home-${crypto.randomUUID()}`)
   mkdirSync(HOME)
-  const date = '2026-01-01T00:00:00Z'
+  const date = '1767225600 +0000'
   const user = mesh.openShell({ HOME, GIT_AUTHOR_DATE: date, GIT_COMMITTER_DATE: date })
   await user.does(`git init -q -b b0; ${init}`)
   for (const value of VALUES) {
@@ -48,7 +48,8 @@ const oracles = new Map<Tool, { outputs: unknown[]; answer: string }>()
 async function runAtHome(mesh: LaptopAndDesk, tool: Tool) {
   const user = await createProject(mesh, tool)
   const outputs = []
-  for (const value of VALUES.slice(1)) outputs.push(lastLine(await user.out(`git checkout -q b${value}; ${tool.command}`)))
+  for (const value of VALUES.slice(1))
+    outputs.push(lastLine(await user.out(`git checkout -q b${value}; ${tool.command}`)))
   return { outputs, answer: await user.out(tool.ask) }
 }
 
@@ -66,14 +67,16 @@ describe.each(['allowed', 'forbidden'] as const)('with user namespaces %s', (nam
     const typed = await user.does(script)
     const transcripts = process.env['TRANSCRIPTS']
     const said = typed.err.split('\n').filter((line) => /^(populi:| {2}hint:)/.test(line))
-    if (transcripts) appendFileSync(join(transcripts, `${namespaces}.txt`), [`$ ${script}`, ...said, ''].join('\n'))
+    if (transcripts)
+      appendFileSync(join(transcripts, `${namespaces}.txt`), [`$ ${script}`, ...said, ''].join('\n'))
     for (const [, command = ''] of typed.err.matchAll(/`(git fetch [^`]+)`/g)) await user.does(command)
     return typed.out
   }
 
   it.each(TOOLS)('$name', { timeout: 900_000 }, async (tool) => {
     const { prepare, command, options = '' } = tool
-    const onDesk = (verb: string, script: string) => `populi ${verb} --on desk --files ${options} -- sh -c ${quoteForShell([script])}`
+    const onDesk = (verb: string, script: string) =>
+      `populi ${verb} --on desk --files ${options} -- sh -c ${quoteForShell([script])}`
     const user = await createProject(mesh, tool)
     if (namespaces === 'forbidden' && tool.needsMount) {
       const { code, err } = await user.type(onDesk('run', command))
@@ -85,7 +88,10 @@ describe.each(['allowed', 'forbidden'] as const)('with user namespaces %s', (nam
 
     if (prepare) await type(user, onDesk('run', prepare))
     const alone = await type(user, `git checkout -q b2; ${onDesk('run', command)}`)
-    const first = await type(user, `git checkout -q b3; ${onDesk('submit', `WAIT; ${command}`).replace('WAIT', `'"$WAIT"'`)}`)
+    const first = await type(
+      user,
+      `git checkout -q b3; ${onDesk('submit', `WAIT; ${command}`).replace('WAIT', `'"$WAIT"'`)}`,
+    )
     await user.until(`populi explain ${first}`, 'runs on desk')
     const second = await type(user, `git checkout -q b4; ${onDesk('submit', command)}`)
     await user.until(`populi explain ${second}`, /has completed|has failed|it waits for/)

@@ -30,7 +30,6 @@ version = "1"
   '.gitignore': '*.egg-info\n__pycache__\n.venv\nuv.lock\n',
 }
 
-
 export const TOOLS: readonly Tool[] = [
   {
     name: 'an editable install with pip',
@@ -48,7 +47,10 @@ export const TOOLS: readonly Tool[] = [
   },
   {
     name: 'setuptools-scm',
-    files: { 'pyproject.toml': '[project]\nname = "tiny"\ndynamic = ["version"]\n[tool.setuptools_scm]\n', value: 'VALUE' },
+    files: {
+      'pyproject.toml': '[project]\nname = "tiny"\ndynamic = ["version"]\n[tool.setuptools_scm]\n',
+      value: 'VALUE',
+    },
     command: 'python -m setuptools_scm',
     options: '--with .git',
     ask: 'python -m setuptools_scm',
@@ -134,7 +136,7 @@ print(sorted(open(glob.glob(path[:path.rindex(b"/") + 9] + b"*")[0]).read() for 
     init: 'dvc init -q && git config user.name a && git config user.email a@a',
     command: 'dvc exp run -q && cat metrics.json',
     options: '--with .git',
-    ask: 'dvc exp show --all-commits --csv | python -c "import csv, sys; print(sorted(row[\'loss\'] for row in csv.DictReader(sys.stdin) if row[\'Experiment\']))"',
+    ask: "dvc exp show --all-commits --csv | python -c \"import csv, sys; print(sorted(row['loss'] for row in csv.DictReader(sys.stdin) if row['Experiment']))\"",
   },
   {
     name: 'Lightning with Hydra',
@@ -208,7 +210,8 @@ print(VALUE)
   {
     name: 'CMake',
     files: {
-      'CMakeLists.txt': 'cmake_minimum_required(VERSION 3.20)\nproject(tiny C)\nadd_executable(tiny main.c)\n',
+      'CMakeLists.txt':
+        'cmake_minimum_required(VERSION 3.20)\nproject(tiny C)\nadd_executable(tiny main.c)\n',
       'main.c': '#include <stdio.h>\nint main() { puts("VALUE"); }\n',
       '.gitignore': 'build\n',
     },

@@ -213,20 +213,20 @@ const POLL_EVERY_MS = 250
 
 /** Says whether this machine may sleep. On a terminal, it first shows the upload until that is known. Ctrl-C does not cancel the task. */
 async function describeNeed(cli: Cli, first: TaskView, request: RunRequest): Promise<string | undefined> {
-  const isUnderWay = ({ state, source, needsThisNode, folder, members }: TaskView): boolean =>
+  const isUnderWay = ({ state, source, needsThisNode, members }: TaskView): boolean =>
     first.submitter === undefined
-      ? folder !== undefined && members === undefined && ['placing', 'leasing', 'offered'].includes(state)
+      ? first.folder !== undefined &&
+        members === undefined &&
+        ['placing', 'leasing', 'offered'].includes(state)
       : source === 'note' && needsThisNode !== undefined
   if (!cli.io.stderr.isTerminal || !isUnderWay(first)) return keeperText(first, request)
   const line = new TransferProgressLine(cli.io)
   let task = first
   while (isUnderWay(task)) {
     const { pull, node = task.submitter, folder } = task
+    const text = pull ? `${node} is fetching ${pull.image}: ${pull.line}` : keeperText(first, request)
     if (folder?.moved !== undefined && pull === undefined) await line.show(folder.moved, node)
-    else
-      await line.replace(
-        pull ? `${node} is fetching ${pull.image}: ${pull.line}` : (keeperText(first, request) ?? ''),
-      )
+    else if (text !== undefined) await line.replace(text)
     await cli.io.pause(POLL_EVERY_MS)
     task = await cli.client.task(first.taskId)
   }
@@ -236,6 +236,6 @@ async function describeNeed(cli: Cli, first: TaskView, request: RunRequest): Pro
   if (first.submitter !== undefined) return keeperText(task, request) ?? `task ${formatTaskEndClause(task)}`
   const isFree = task.state === 'running' && first.needsThisNode === undefined
   return isFree
-    ? `${task.node} has everything that task ${task.taskId} needs: this machine may sleep now`
+    ? `${task.node} has everything that task ${first.taskId} needs: this machine may sleep now`
     : keeperText({ ...task, needsThisNode: first.needsThisNode }, request)
 }

@@ -91,10 +91,10 @@ export function listReceiptNotices(receipt: Receipt | undefined, task: string, l
 const LOST_ATTRIBUTES = {
   hard_link: 'the command has made hard links, which are downloaded as separate files',
   mode: 'folders arrive writable, and files arrive readable and without setuid or setgid',
+  leads_out: 'links that lead out of the folder are not downloaded',
   pipe: 'named pipes are not downloaded',
 }
 const STAY_CAUSES: Readonly<Record<string, string>> = {
-  leads_out: 'a link that leads out of the folder',
   too_deep: 'its folders are nested too deeply',
   outside: 'it lies outside of the folder, and is deleted with the copy',
   recent: 'a checkpoint of the last seconds, which may be incomplete, comes only with `--get`',

@@ -110,13 +110,10 @@ const LEFT_NAMED_MAX = 3
 
 /** The notices about an ended task. */
 export function listTaskNotices(task: TaskView): Notice[] {
-  const { advice = '', node = 'NODE' } = task
-  const { sentence, hint } = Object.hasOwn(REASONS, advice)
-    ? REASONS[advice as Reason]
-    : { sentence: undefined, hint: undefined }
+  const { node = 'NODE' } = task
   return [
     ...listFileNotices(task),
-    ...notice('task.advice', { cause: sentence, advice: hint }),
+    ...notice('task.advice', { advice: formatTaskAdvice(task) }),
     ...notice('task.left_running', { processes: formatLeftoverProcesses(task), node }),
   ]
 }

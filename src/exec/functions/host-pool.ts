@@ -1,4 +1,4 @@
-import { assert, type Clock, CodedError, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
+import { assert, type Clock, checkLimit, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import type { Execution, OutputReader } from '../execution.ts'
 import type { FunctionSpec } from './handler.ts'
 import { type FunctionHostLauncher, FunctionHostProcess, type FunctionModule } from './host-process.ts'
@@ -30,12 +30,11 @@ export class FunctionHostPool {
 
   /** @throws CodedError `limit.exceeded`: too many calls wait already. */
   run(module: FunctionModule, spec: FunctionSpec, reader: OutputReader): Execution {
-    if (this.waiting.length >= LIMITS.executionsMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of calls waiting for a function host',
-        got: this.waiting.length + 1,
-        max: LIMITS.executionsMax,
-      })
+    checkLimit(
+      'the number of calls waiting for a function host',
+      this.waiting.length + 1,
+      LIMITS.executionsMax,
+    )
     const call = new HostedFunctionCall(spec, reader, this.init.logger)
     this.waiting.push({ module, call })
     this.serve()

@@ -1,4 +1,4 @@
-import { type Clock, CodedError, LIMITS, type Logger, present } from '../../base/index.ts'
+import { type Clock, CodedError, checkLimit, LIMITS, type Logger, present } from '../../base/index.ts'
 import type { Execution, OutputReader } from '../execution.ts'
 import type { NodeKillDeadline } from '../node-guard.ts'
 import type { FunctionHandler, FunctionSpec } from './handler.ts'
@@ -37,12 +37,7 @@ export class FunctionRegistry {
         got: name,
         accepts: 'a name that is not registered yet',
       })
-    if (this.functions.size >= LIMITS.functionsMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of functions that this node offers',
-        got: this.functions.size + 1,
-        max: LIMITS.functionsMax,
-      })
+    checkLimit('the number of functions that this node offers', this.functions.size + 1, LIMITS.functionsMax)
     this.functions.set(name, handler instanceof URL ? { module: { name, url: handler } } : { handler })
   }
 

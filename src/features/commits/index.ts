@@ -2,4 +2,8 @@
 
 import { defineFeature } from '../feature.ts'
 
-export const commitsFeature = defineFeature({ name: 'commits', calls: {}, load: () => import('./node/index.ts') })
+export const commitsFeature = defineFeature({
+  name: 'commits',
+  calls: {},
+  load: () => import('./node/index.ts'),
+})

@@ -6,7 +6,7 @@
 import type { IncomingMessage, RequestOptions } from 'node:http'
 import { type Duplex, Readable } from 'node:stream'
 import { z } from 'zod'
-import { CodedError, countStreamedBytes, LIMITS, present, type TaskId } from '../../base/index.ts'
+import { CodedError, checkLimit, countStreamedBytes, LIMITS, present, type TaskId } from '../../base/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { fromJson, toJson } from '../transport/json.ts'
 import {
@@ -109,7 +109,7 @@ class Caller {
   private send(call: Outgoing, connection: RequestOptions): Promise<IncomingMessage> {
     const { silenceMsMax } = this.channel
     const body = call.body === undefined ? undefined : Buffer.from(toJson(call.body))
-    if (body !== undefined) assertWithin('the request', body.length, LIMITS.controlRequestBytesMax)
+    if (body !== undefined) checkLimit('the request', body.length, LIMITS.controlRequestBytesMax, 'bytes')
     return new Promise((resolve, reject) => {
       const request = process.getBuiltinModule('node:http').request({
         ...connection,
@@ -150,7 +150,7 @@ class Caller {
   private async text(response: IncomingMessage): Promise<string> {
     const chunks = readable(response, (cause) => this.failure(cause))
     const body = await readUpTo(chunks, LIMITS.controlAnswerBytesMax)
-    assertWithin(`the ${ANSWER}`, body.length, LIMITS.controlAnswerBytesMax)
+    checkLimit(`the ${ANSWER}`, body.length, LIMITS.controlAnswerBytesMax, 'bytes')
     return body.toString()
   }
 
@@ -226,10 +226,6 @@ async function* readable(
     const told = failure(cause)
     if (told !== undefined) throw told
   }
-}
-
-function assertWithin(what: string, got: number, max: number): void {
-  if (got > max) throw new CodedError('limit.exceeded', { what, got: `${got} bytes`, max: `${max} bytes` })
 }
 
 function aborted(): CodedError {

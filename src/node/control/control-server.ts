@@ -11,6 +11,7 @@ import { addAbortSignal } from 'node:stream'
 import type { z } from 'zod'
 import {
   CodedError,
+  checkLimit,
   InvariantError,
   LIMITS,
   type Logger,
@@ -146,12 +147,7 @@ export class ControlServer {
 
   private refuseBeyondLimits(): void {
     if (this.stopping.signal.aborted) throw new CodedError('node.stopping')
-    if (this.calls > LIMITS.controlCallsMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of simultaneous calls to the node',
-        got: this.calls,
-        max: LIMITS.controlCallsMax,
-      })
+    checkLimit('the number of simultaneous calls to the node', this.calls, LIMITS.controlCallsMax)
   }
 
   private coded(thrown: unknown): CodedError {

@@ -7,7 +7,14 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { isIP, type Socket } from 'node:net'
 import { z } from 'zod'
-import { CodedError, type ErrorDetails, LIMITS, SystemClock, tryOrUndefined } from '../../base/index.ts'
+import {
+  CodedError,
+  checkLimit,
+  type ErrorDetails,
+  LIMITS,
+  SystemClock,
+  tryOrUndefined,
+} from '../../base/index.ts'
 import { type EnrolAnswer, type EnrolRequest, errorBodySchema, ROUTES } from '../../contract/index.ts'
 import {
   connectThroughProxy,
@@ -68,9 +75,7 @@ export async function postJoinRequest<Asked extends z.ZodType, Answer extends z.
     const response = await send(address, route.method, sent, proxy, AbortSignal.any([signal, timeout]))
     const status = response.statusCode ?? 0
     const bytes = await readUpTo(response, answerBytesMax)
-    const sizes = { got: `${bytes.length} bytes`, max: `${answerBytesMax} bytes` }
-    if (bytes.length > answerBytesMax)
-      throw new CodedError('limit.exceeded', { what: 'the answer to the request to join', ...sizes })
+    checkLimit('the answer to the request to join', bytes.length, answerBytesMax, 'bytes')
     const body: unknown = tryOrUndefined(() => JSON.parse(bytes.toString()))
     const answer = status >= 200 && status < 300 ? route.answer.safeParse(body) : undefined
     if (answer?.success === true) return answer.data

@@ -3,6 +3,7 @@
 import {
   type Clock,
   CodedError,
+  checkLimit,
   isErrorWithCode,
   LIMITS,
   type NodeId,
@@ -367,13 +368,7 @@ export class CoreControlHandlers implements CoreHandlers {
     signal: AbortSignal,
   ): Promise<void> {
     const submission = this.submission(id)
-    const max = LIMITS.logReadersMax
-    if (this.logReaders >= max)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of simultaneous readers of output',
-        got: max + 1,
-        max,
-      })
+    checkLimit('the number of simultaneous readers of output', this.logReaders + 1, LIMITS.logReadersMax)
     this.logReaders += 1
     try {
       if (request.members === true && submission.task.record.array !== undefined)

@@ -13,6 +13,7 @@ import type { ClientCommand } from '../../authority/index.ts'
 import {
   type Clock,
   CodedError,
+  checkLimit,
   LIMITS,
   type Logger,
   type NodeId,
@@ -240,12 +241,7 @@ export class OrdersDriver {
     const now = clock.wall()
     checkOrderTimes(wanted, now)
     const time = this.registry.nextTime(now)
-    if (time.wallMs > LIMITS.orderTimeUnixMsMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the time of the order',
-        got: time.wallMs,
-        max: LIMITS.orderTimeUnixMsMax,
-      })
+    checkLimit('the time of the order', time.wallMs, LIMITS.orderTimeUnixMsMax)
     const statement = encodeOrderStatement({
       version: 1,
       scopeId,

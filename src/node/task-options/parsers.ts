@@ -1,6 +1,6 @@
 /** Parsers for the values of task options. Each throws CodedError `input.invalid`. */
 
-import { CodedError, GPU_KIND_CHOICES, IMAGE_NAME_PATTERN, LIMITS } from '../../base/index.ts'
+import { CodedError, checkLimit, GPU_KIND_CHOICES, IMAGE_NAME_PATTERN, LIMITS } from '../../base/index.ts'
 import {
   choiceKind,
   type IntegerRanges,
@@ -136,8 +136,10 @@ const DEPENDENCIES = wordKind(
 
 export function parseDependencies(text: string, before: Dependencies = []): Dependencies {
   const all = [...before, ...parseValueOrThrow(DEPENDENCIES, '--after', text)]
-  const got = new Set(all.map(({ typed }) => typed)).size
-  const max = LIMITS.dependenciesMax
-  if (got > max) throw new CodedError('limit.exceeded', { what: 'the number of tasks in --after', got, max })
+  checkLimit(
+    'the number of tasks in --after',
+    new Set(all.map(({ typed }) => typed)).size,
+    LIMITS.dependenciesMax,
+  )
   return all
 }

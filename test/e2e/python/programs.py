@@ -843,7 +843,7 @@ call(random.random)
 WORDS = {"a", "b", "c"}
 call(lambda: list(WORDS).index("a"))
 
-# %% the data is ignored by git [says not uploaded unless]
+# %% the data is ignored by git [says not uploaded: ]
 Path(".gitignore").write_text("data")
 Path("data").write_text("set")
 pool = Pool(1, files=True)

@@ -62,6 +62,8 @@ export class FolderHistory {
   private readonly workers: readonly string[]
   private readonly undownloaded: string[] = []
   private branch = 'main'
+  /** What the user was told about results. */
+  private notices = ''
 
   constructor(mesh: TestMesh, seed: number) {
     this.random = new Random(seed)
@@ -76,6 +78,17 @@ export class FolderHistory {
       git checkout -qb main; echo main > code; rm extra; git commit -qam main; echo header > rows`)
     Object.assign(this.model.home, { '.gitignore': 'runs/\n*.pt\n', code: 'main\n', rows: 'header\n' })
     if (this.random.float() < 0.5) this.writeAtHome('db', `${DATABASE}\n`)
+  }
+
+  /** Edits and commands take turns, so the mesh does what a shell at home would, and has nothing to say. */
+  async workInTurns(): Promise<void> {
+    for (const size of [0, this.pick([0, 2])]) {
+      this.edit()
+      const [task] = await this.start([], size)
+      await this.finishAll()
+      if (size > 0) await this.askAbout(task.id, 'wait')
+    }
+    expect(this.notices).toBe('')
   }
 
   async work(steps: number): Promise<void> {
@@ -130,7 +143,7 @@ export class FolderHistory {
 
   async settle(): Promise<void> {
     for (const id of this.undownloaded.splice(0))
-      await this.laptop.cli(['wait', id]).catch(async (error: Error) => {
+      await this.askAbout(id, 'wait').catch(async (error: Error) => {
         this.steps.push(await this.laptop.cli(['logs', id]))
         throw error
       })
@@ -138,12 +151,28 @@ export class FolderHistory {
     await this.checkStarts()
   }
 
-  async end(): Promise<void> {
+  /** Reads the notices, and follows their pointer to the rest. */
+  private async askAbout(id: string, verb: string, ...options: string[]): Promise<void> {
+    const { code, err } = await this.laptop.call([verb, id, ...options])
+    expect(code, err).toBe(0)
+    this.notices += err
+    if (/\d more/.test(err)) this.notices += Object.values(await this.laptop.call(['files', id])).join('')
+  }
+
+  private async finishAll(): Promise<void> {
     while (!this.tasks.every(isOver)) {
       await this.finish()
       await this.settle()
     }
+  }
+
+  async end(): Promise<void> {
+    await this.finishAll()
     const found = Object.entries(this.read())
+    expect(
+      found.filter(([path]) => path.includes('.from-') && !this.notices.includes(path)),
+      this.notices,
+    ).toEqual([])
     expect(Object.fromEntries(found.filter(([path]) => !path.includes('.from-')))).toEqual({
       ...this.model.home,
       ...this.model.leftOut,
@@ -217,7 +246,7 @@ export class FolderHistory {
     const [task, id, saw] = await this.start([])
     const early = [write(`loss-${id}`, 'early'), write(`step-${id}/1`, 'old')]
     await this.tell(id, commandOf(early))
-    await this.laptop.cli(['files', id, '--get'])
+    await this.askAbout(id, 'files', '--get')
     this.model.fetch({ ...filesOf(early), [`started-${id}`]: 'begun\n' })
     await this.submit()
     await this.settle()
@@ -238,7 +267,7 @@ export class FolderHistory {
     await this.tell(id, `${commandOf([...saved, ...others])}; touch -d -1hour ${folder}/last`)
     await this.cancel(task)
     await vi.waitFor(() => expect(this.read()).toMatchObject(filesOf(saved)), PATIENT)
-    await this.laptop.cli(['files', id, '--get'])
+    await this.askAbout(id, 'files', '--get')
     this.model.end(task.submitted, saw, { ...filesOf([...saved, ...others]), [`started-${id}`]: 'begun\n' })
   }
 
@@ -250,7 +279,7 @@ export class FolderHistory {
     this.edit()
     await this.cancel(task)
     await vi.waitFor(() => expect(this.read()).toHaveProperty(`started-${id}`), PATIENT)
-    await this.laptop.cli(['files', id, '--get'])
+    await this.askAbout(id, 'files', '--get')
     this.model.end(task.submitted, saw, { ...filesOf(effects), [`started-${id}`]: 'begun\n' })
   }
 
@@ -300,7 +329,7 @@ export class FolderHistory {
 
   private async cancel(task: Task): Promise<void> {
     this.steps.push(`cancel ${task.id}`)
-    await this.laptop.cli(['cancel', task.id])
+    await this.askAbout(task.id, 'cancel')
     task.waiting = []
     task.running = new Map()
   }
@@ -357,7 +386,8 @@ export class FolderHistory {
       ...after.flatMap(({ id }) => ['--after', `${id}:any`]),
     ]
     const args = ['submit', '--json', ...options, '--', 'sh', '-c', SCRIPT, this.outside, 'begun']
-    const id: string = JSON.parse(await this.laptop.cli(args, '', this.folder)).taskId
+    const { taskId: id, folder } = JSON.parse(await this.laptop.cli(args, '', this.folder))
+    this.notices += folder.sent?.warnings ?? ''
     this.steps.push(`${id}: ${options.join(' ')}`)
     const isHandedOver = async () =>
       JSON.parse(await this.laptop.cli(['task', id, '--json'])).source !== 'note'
@@ -403,7 +433,7 @@ export class FolderHistory {
     if (task === undefined || this.tasks.some(({ after }) => after.includes(task))) return this.finish()
     const { running } = task
     await this.cancel(task)
-    await this.laptop.cli(['files', task.id, '--get'])
+    await this.askAbout(task.id, 'files', '--get')
     for (const [id, saw] of running) this.model.end(task.submitted, saw, { [`started-${id}`]: 'begun\n' })
   }
 

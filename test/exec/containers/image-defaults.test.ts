@@ -61,7 +61,7 @@ test('a link out of the mounted paths gives a warning, and a missing path an err
   const [data, disk] = [join(root, 'data'), join(root, 'data2')]
   mkdirSync(join(data, 'train'), { recursive: true })
   symlinkSync('../../data2', join(data, 'train/more'))
-  expect(await checkNamedPaths([data])).toContain('train/more')
+  expect(await checkNamedPaths([data])).toMatch(/cannot follow the link \S*train\/more/)
   await expect(checkNamedPaths([disk])).rejects.toMatchObject({ code: 'container.no_path' })
   mkdirSync(disk)
   expect(await checkNamedPaths([data, disk])).toBe('')

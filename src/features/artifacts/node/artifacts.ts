@@ -5,6 +5,7 @@ import { basename, join } from 'node:path'
 import {
   type AgeMeter,
   CodedError,
+  checkLimit,
   describeFileError,
   LIMITS,
   type Logger,
@@ -125,8 +126,7 @@ export class ArtifactService {
     const pieces =
       path === undefined ? undefined : await readArtifactPieces(path, name).catch(() => undefined)
     if (pieces === undefined) throw new CodedError('task.no_artifact', { taskId: id, name })
-    const [got, max] = [pieces[0]?.size ?? 0, LIMITS.artifactBytesMax]
-    if (got > max) throw new CodedError('limit.exceeded', { what: `the size of ${name} in bytes`, got, max })
+    checkLimit(`the size of ${name} in bytes`, pieces[0]?.size ?? 0, LIMITS.artifactBytesMax)
     return pieces
   }
 

@@ -18,9 +18,15 @@ export const listRefs = (copy: string): Promise<string> => git(copy, ['show-ref'
  * @param refs lines as of `listRefs`.
  * @param known the objects that the submitter has, with their history.
  */
-export async function writeBundle(copy: string, file: string, refs: readonly string[], known: readonly string[]): Promise<void> {
+export async function writeBundle(
+  copy: string,
+  file: string,
+  refs: readonly string[],
+  known: readonly string[],
+): Promise<void> {
   const ids = refs.map((line) => line.replace(/ .*/, ''))
-  const format = ids[0]?.length === SHA256_CHARS ? '# v3 git bundle\n@object-format=sha256' : '# v2 git bundle'
+  const format =
+    ids[0]?.length === SHA256_CHARS ? '# v3 git bundle\n@object-format=sha256' : '# v2 git bundle'
   await rm(file, { force: true })
   const bundle = createWriteStream(file, { flags: 'wx' })
   bundle.write(`${format}\n${refs.join('\n')}\n\n`)
@@ -28,7 +34,12 @@ export async function writeBundle(copy: string, file: string, refs: readonly str
   await git(copy, ['pack-objects', '--quiet', '--revs', '--stdout'], input, (pack) => pipeline(pack, bundle))
 }
 
-async function git<Value>(copy: string, args: readonly string[], input: string, read: (output: Readable) => Promise<Value>): Promise<Value> {
+async function git<Value>(
+  copy: string,
+  args: readonly string[],
+  input: string,
+  read: (output: Readable) => Promise<Value>,
+): Promise<Value> {
   const env = { PATH: process.env['PATH'], GIT_DIR: join(copy, '.git'), GIT_ALLOW_PROTOCOL: 'none' }
   const child = spawn('git', args, { env, stdio: ['pipe', 'pipe', 'ignore'], timeout: LIMITS.bundleMsMax })
   child.stdin.on('error', () => undefined).end(input)

@@ -11,7 +11,8 @@ import { listRefs, writeBundle } from './bundle.ts'
 type Commits = NonNullable<Outcome['files']>['commits']
 
 export function create(host: Host): FeatureParts {
-  const warn = (err: unknown): undefined => void host.logger.warn({ err }, 'the commits of a task could not be read')
+  const warn = (err: unknown): undefined =>
+    void host.logger.warn({ err }, 'the commits of a task could not be read')
   const wrapTaskFiles = (files: TaskFiles): Partial<TaskFiles> => {
     // git obeys the settings in a repository, so it must not run in that of a guest.
     const findRepository = (record: OfferRecord): string | undefined => {
@@ -38,7 +39,8 @@ export function create(host: Host): FeatureParts {
 }
 
 /** The file lies beside the copy, so that it outlasts a restart of the node. */
-const refsFileOf = (copy: string, { taskId }: OfferRecord): string => join(dirname(copy), '.populi', `refs-${taskId}`)
+const refsFileOf = (copy: string, { taskId }: OfferRecord): string =>
+  join(dirname(copy), '.populi', `refs-${taskId}`)
 
 /** A later attempt of a server goes on in the same repository, so the first one's refs stay. */
 async function recordRefs(copy: string, record: OfferRecord): Promise<void> {

@@ -1,5 +1,5 @@
 import { networkInterfaces } from 'node:os'
-import { type BootMs, type Clock, CodedError, LIMITS, type PeerId } from '../../../base/index.ts'
+import { type BootMs, type Clock, checkLimit, LIMITS, type PeerId } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
 import type { PeerConnectionInfo, PeerProbeResult, probePeerAddresses } from '../../../net/index.ts'
 import { EMPTY_OBJECT_SCHEMA, peerRequest, type Rpc } from '../../../node/peers/index.ts'
@@ -77,9 +77,7 @@ export class TwoWayPeerProber {
       if (now - at >= LIMITS.callBackEveryMsMin) this.called.delete(peer)
     const last = this.called.get(from)
     if (last !== undefined) return last.answer
-    const max = LIMITS.callBacksAtOnceMax
-    if (this.running >= max)
-      throw new CodedError('limit.exceeded', { what: 'the number of call-backs', got: max + 1, max })
+    checkLimit('the number of call-backs', this.running + 1, LIMITS.callBacksAtOnceMax)
     const answer = this.callBack(from)
     this.called.set(from, { at: now, answer })
     return answer

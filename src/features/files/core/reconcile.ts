@@ -125,6 +125,9 @@ const decide = (action: Decision['action'], ...notices: (PathNotice | false | un
 const isFetchedEarly = (writer: Writer): boolean => writer === 'own' || writer === 'lost_attempt'
 const isOfOtherTask = (writer: Writer): boolean => writer === 'later' || writer === 'other'
 
+/** A link such as `latest` holds no data, and each command points it at its own files. */
+const isPointer = ({ local, result }: Versions): boolean => local === 'link' && result === 'link'
+
 function hasSeenLocal(versions: Versions, { writer }: HomePolicy): boolean {
   if (versions.local !== 'file' && versions.local !== 'link') return false
   if (isFetchedEarly(writer) || writer === 'seen') return true
@@ -143,6 +146,7 @@ function reconcileFile(versions: Versions, home: HomePolicy): Decision {
   const isBlocked = (): boolean => home.isProtected || home.use() === 'writes'
   const stale = (): PathNotice | false => home.use() === 'reads' && 'stale'
   if (isSeen && writer !== 'lost_attempt' && !isBlocked() && !home.steers()) return decide('take', stale())
+  if (isPointer(versions) && isOfOtherTask(writer) && !home.steers()) return decide('take')
   const merge = isSeen || writer === 'unseen' || isBlocked() ? undefined : versions.merge()
   const dropped = merge?.dropsLines && 'deduplicated'
   if (merge?.addsLines) return decide('merge', 'merged', dropped)
@@ -221,6 +225,7 @@ function reconcileInput(versions: Versions, input: InputPolicy): Decision {
   const collision = (): PathNotice | false =>
     local !== undefined &&
     hidesResult &&
+    !isPointer(versions) &&
     !versions.isLocalAsBase() &&
     versions.relation() !== 'same' &&
     'collision'

@@ -1,7 +1,7 @@
 /** Forwards that other nodes have opened to ports of this machine. A forward ends when the two nodes disconnect, and the peer reopens it on demand. */
 
 import type { Duplex } from 'node:stream'
-import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
+import { CodedError, checkLimit, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
   findInboundAccessError,
@@ -73,13 +73,8 @@ export class IncomingPortForwards {
     const refusal = this.refusalOf(from, false) ?? this.refusalOfPort(port)
     if (refusal !== undefined) throw refusal
     const key = keyOf(from, id)
-    const max = LIMITS.forwardsServedMax
-    if (this.open.size >= max && !this.open.has(key))
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of forwards to one machine',
-        got: max + 1,
-        max,
-      })
+    if (!this.open.has(key))
+      checkLimit('the number of forwards to one machine', this.open.size + 1, LIMITS.forwardsServedMax)
     if (!this.open.has(key)) {
       const stopChecks = this.init.scheduler.every(ACCESS_CHECK_MS, () => this.check(key))
       this.open.set(key, { peer: from, id, port, taskId, connections: new Set(), stopChecks })

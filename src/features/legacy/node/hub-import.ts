@@ -1,6 +1,6 @@
 /** Imports the data of a former hub into a running node. Each item is imported once, even if the import is repeated. */
 
-import { CodedError, type ErrorCode, LIMITS, type ScopeKey, toCodedError } from '../../../base/index.ts'
+import { checkLimit, type ErrorCode, LIMITS, type ScopeKey, toCodedError } from '../../../base/index.ts'
 import type { LegacyNodeRecord } from '../../../http/index.ts'
 import type { HubImportOutcome, HubImportRequest, LegacyHubImportItem } from '../spec.ts'
 import { LegacyAuthority, type LegacyAuthorityInit } from './legacy-authority.ts'
@@ -106,12 +106,7 @@ export class HubImport {
     if (leftMs <= 0) return
     await this.registerIfUnknown(record ?? { id: holder })
     const ttlMs = Math.min(Math.max(leftMs, LIMITS.leaseTtlMsMin), LIMITS.leaseTtlMsMax)
-    if (Buffer.byteLength(scopeKey) > LIMITS.scopeKeyBytesMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'a scope key',
-        got: 'too long',
-        max: `${LIMITS.scopeKeyBytesMax} bytes`,
-      })
+    checkLimit('a scope key', Buffer.byteLength(scopeKey), LIMITS.scopeKeyBytesMax, 'bytes')
     await this.authority.execute({
       type: 'exec.grant',
       scopeKey: scopeKey as ScopeKey,

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import type { MailMessage } from '../../../authority/index.ts'
-import { CodedError, decode, encode, LIMITS, type UnixMs } from '../../../base/index.ts'
+import { checkLimit, decode, encode, LIMITS, type UnixMs } from '../../../base/index.ts'
 import type { NewMessage, QueueStats, StoredMessage } from '../../../http/index.ts'
 
 const word = z.string().optional()
@@ -27,7 +27,7 @@ export function encodeMailMessage(message: NewMessage) {
     requireMaxByteLength(name, text, LIMITS.mailFieldBytesMax)
   requireMaxByteLength('idempotency key', dedupeKey ?? '', LIMITS.mailKeyBytesMax)
   const content = encode(rest)
-  requireSizeWithinLimit('message', content.length, LIMITS.mailMessageBytesMax)
+  checkLimit('message', content.length, LIMITS.mailMessageBytesMax)
   return { priority, dedupeKey, ...words, content }
 }
 
@@ -59,12 +59,7 @@ export function queueStats(waiting: Iterable<MailMessage>): QueueStats {
 
 /** @throws CodedError `limit.exceeded` */
 export const requireMaxByteLength = (what: string, text: string, max: number): void =>
-  requireSizeWithinLimit(`the length of the ${what} in bytes`, Buffer.byteLength(text), max)
-
-/** @throws CodedError `limit.exceeded` */
-export function requireSizeWithinLimit(what: string, got: number, max: number): void {
-  if (got > max) throw new CodedError('limit.exceeded', { what, got, max })
-}
+  checkLimit(`the length of the ${what} in bytes`, Buffer.byteLength(text), max)
 
 /** The parsed payload of a message; `undefined` for a payload of another shape. */
 export function parseMessagePayload<Value>(

@@ -4,6 +4,7 @@ import type { ClientCommand, LegacyNode } from '../../../authority/index.ts'
 import {
   type BootMs,
   CodedError,
+  checkLimit,
   encode,
   LIMITS,
   type PeerId,
@@ -14,7 +15,7 @@ import type { LegacyNodeRecord } from '../../../http/index.ts'
 import type { MemberView, OrderField, OrderStatement } from '../../../membership/index.ts'
 import type { AdminOrderDraft } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
-import { requireMaxByteLength, requireSizeWithinLimit } from './legacy-messages.ts'
+import { requireMaxByteLength } from './legacy-messages.ts'
 
 /** How often a join evicts a node and retries, since another client may take the freed slot. Enough for a few dozen concurrent joins. */
 const JOIN_TRIES_MAX = 8
@@ -81,11 +82,7 @@ export class LegacyRegistry {
   private async register(type: RegisterCommand['type'], record: LegacyNodeRecord): Promise<LegacyNodeRecord> {
     const { authority } = this
     requireMaxByteLength('node id', record.id, LIMITS.legacyNodeIdBytesMax)
-    requireSizeWithinLimit(
-      'size of the node record in bytes',
-      encode(record).length,
-      LIMITS.legacyRecordBytesMax,
-    )
+    checkLimit('size of the node record in bytes', encode(record).length, LIMITS.legacyRecordBytesMax)
     const command = { type, nodeId: record.id, record } as const
     const { id } = (await this.registerWithEviction(command)) ?? (await authority.execute(command))
     await authority.applied(id)

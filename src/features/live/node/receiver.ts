@@ -1,6 +1,13 @@
 /** On the machine with the user's folder: checks that an offer comes from the worker of one of its tasks, and downloads the files. */
 
-import { CodedError, includesTask, LIMITS, type PeerId, rangesOfTask, taskId as toTaskId } from '../../../base/index.ts'
+import {
+  CodedError,
+  includesTask,
+  LIMITS,
+  type PeerId,
+  rangesOfTask,
+  taskId as toTaskId,
+} from '../../../base/index.ts'
 import { CORE_CALLS, type TaskDetailView } from '../../../node/control/index.ts'
 import type { Host } from '../../../node/index.ts'
 import type { FileTransfers } from '../../files/index.ts'
@@ -14,16 +21,22 @@ export function receiveLiveFiles(host: Host, { client, sourceAt }: FileTransfers
   const findFolder = (id: string): string | undefined => {
     const own = submitter.get(toTaskId(id))?.task.record
     if (own !== undefined) return own.typedOn === undefined ? own.folder?.path : undefined
-    const { folder, endedUnixMs } = host.hooks.one('handedTasks')?.().find((one) => includesTask(rangesOfTask(one), id)) ?? {}
+    const { folder, endedUnixMs } =
+      host.hooks
+        .one('handedTasks')?.()
+        .find((one) => includesTask(rangesOfTask(one), id)) ?? {}
     return endedUnixMs === undefined ? folder?.path : undefined
   }
 
   const readTask = async (id: string, from: PeerId): Promise<TaskDetailView> => {
     const [key, nowMs] = [`${id} ${from}`, host.scheduler.now()]
-    for (const [old, { atMs }] of confirmed) if (nowMs - atMs > LIMITS.liveConfirmedMsMax) confirmed.delete(old)
+    for (const [old, { atMs }] of confirmed)
+      if (nowMs - atMs > LIMITS.liveConfirmedMsMax) confirmed.delete(old)
     const task = confirmed.get(key)?.task ?? (await host.control.as('node', CORE_CALLS).task(toTaskId(id)))
-    if (task.state !== 'running' || task.node !== rpc.nameOf(from)) throw new CodedError('task.ended', { taskId: id })
-    if (!confirmed.has(key) && submitter.get(toTaskId(id)) === undefined) confirmed.set(key, { task, atMs: nowMs })
+    if (task.state !== 'running' || task.node !== rpc.nameOf(from))
+      throw new CodedError('task.ended', { taskId: id })
+    if (!confirmed.has(key) && submitter.get(toTaskId(id)) === undefined)
+      confirmed.set(key, { task, atMs: nowMs })
     return task
   }
 

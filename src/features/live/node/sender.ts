@@ -66,7 +66,8 @@ export class LiveSender {
     })
     for (const lane of ['small', 'large'] as const) {
       const [changed = [], deleted] = [lanes[lane], lane === 'small' ? gone : []]
-      const mayTry = !sending.has(lane) && scheduler.now() - (this.failedAt.get(lane) ?? -RETRY_MS) >= RETRY_MS
+      const mayTry =
+        !sending.has(lane) && scheduler.now() - (this.failedAt.get(lane) ?? -RETRY_MS) >= RETRY_MS
       if (mayTry && changed.length + deleted.length > 0) void this.send(lane, changed, deleted)
     }
   }
@@ -79,8 +80,15 @@ export class LiveSender {
     this.sending.set(lane, new Set([...only, ...deleted]))
     try {
       const tree = await client.serve({ kind: 'live', ...this.scope, only, deleted })
-      const offer = { taskId: String(taskId), tree, lane, isShared: Boolean(work && uploadedFolderOf(work)?.shared) }
-      await node.rpc.request(this.owner, OFFER_LIVE_FILES, offer, LIMITS.liveTransferMsMax).finally(() => client.stopServing(tree.id))
+      const offer = {
+        taskId: String(taskId),
+        tree,
+        lane,
+        isShared: Boolean(work && uploadedFolderOf(work)?.shared),
+      }
+      await node.rpc
+        .request(this.owner, OFFER_LIVE_FILES, offer, LIMITS.liveTransferMsMax)
+        .finally(() => client.stopServing(tree.id))
       for (const version of changed) this.delivered.set(version.path, version)
       for (const path of deleted) this.delivered.delete(path)
     } catch (thrown) {
@@ -96,5 +104,8 @@ export class LiveSender {
   }
 
   private readonly failed = (thrown: unknown): void =>
-    this.host.logger.debug({ err: toCodedError(thrown), task: this.record.taskId }, 'live files could not be delivered yet')
+    this.host.logger.debug(
+      { err: toCodedError(thrown), task: this.record.taskId },
+      'live files could not be delivered yet',
+    )
 }

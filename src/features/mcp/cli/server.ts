@@ -8,7 +8,7 @@ import {
   type StandardSchemaWithJSON,
 } from '@modelcontextprotocol/server'
 import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/stdio'
-import { CodedError, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
+import { CodedError, checkLimit, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
 import { type Cli, type CliDeps, type DataDirOptions, resolveDataDirOptions } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
 import { sanitizeAgentName } from '../../../node/control/index.ts'
@@ -125,9 +125,7 @@ class ToolCalls {
   }
 
   private start(tool: Tool, call: AgentCall, given: Given): Promise<object> {
-    const [got, max] = [this.running.size + 1, LIMITS.agentCallsMax]
-    if (got > max)
-      throw new CodedError('limit.exceeded', { what: 'the number of simultaneous calls', got, max })
+    checkLimit('the number of simultaneous calls', this.running.size + 1, LIMITS.agentCallsMax)
     const work = refuseOldNode(call.cli).then(() => tool.run(call, given))
     this.running.add(work)
     return work.finally(() => this.running.delete(work))

@@ -1,6 +1,6 @@
 /** Decides which tasks belong to a stage of a rollout, and which stage comes next. */
 import { createHash } from 'node:crypto'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { CodedError, checkLimit, LIMITS } from '../../../base/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
 import { type CanaryOptions, type CanarySelection, TASK_CHANNELS } from '../spec.ts'
 
@@ -46,13 +46,7 @@ export function buildNextCanaryStage(
 
 function widened(canary: CanarySelection, wish: CanaryOptions): CanarySelection {
   const sessions = [...new Set([...canary.sessions, ...wish.sessions])]
-  const max = LIMITS.canarySessionsMax
-  if (sessions.length > max)
-    throw new CodedError('limit.exceeded', {
-      what: 'the number of named sessions',
-      got: sessions.length,
-      max,
-    })
+  checkLimit('the number of named sessions', sessions.length, LIMITS.canarySessionsMax)
   return {
     sessions,
     share: wish.share ?? canary.share,

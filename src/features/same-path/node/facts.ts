@@ -23,7 +23,12 @@ export interface Place {
 export const commandText = ({ argv, env, files }: Command): string =>
   [...argv, files?.setup?.run ?? '', ...Object.values(env)].join(' ')
 
-export async function readPathFacts(command: Command, program: string, place: Place, isTyped: boolean): Promise<PathFacts> {
+export async function readPathFacts(
+  command: Command,
+  program: string,
+  place: Place,
+  isTyped: boolean,
+): Promise<PathFacts> {
   const { origin, copy, copies, searchPath } = place
   const caches = [
     ...listBuildFolders(copy).map(({ cache }) => join(copy, cache)),
@@ -47,7 +52,11 @@ export async function readPathFacts(command: Command, program: string, place: Pl
 }
 
 /** The build folders that stay on this machine, and that only another copy has. */
-export function listMissingBuilds({ copy, copies, keep }: Place): { from: string; path: string; cache: string }[] {
+export function listMissingBuilds({
+  copy,
+  copies,
+  keep,
+}: Place): { from: string; path: string; cache: string }[] {
   const missing = new Set(keep.filter((path) => !existsSync(join(copy, path))))
   return copies.flatMap((from) =>
     missing.size === 0
@@ -70,20 +79,29 @@ export function usesDatabase(command: Command, program: string, copy: string): b
   const { databaseUrl, trackerName, trackerDatabase } = PROJECT_TOOLS
   const named = Array.from(program.matchAll(databaseUrl), ([, path = '']) => path)
   const paths = trackerName.test(program) && !hasTrackerServer(command) ? [...named, trackerDatabase] : named
-  return paths.some((path) => !path.includes('..') && existsSync(join(copy, command.files?.inside ?? '', path)))
+  return paths.some(
+    (path) => !path.includes('..') && existsSync(join(copy, command.files?.inside ?? '', path)),
+  )
 }
 
 const hasTrackerServer = ({ env, secrets = {} }: Command): boolean =>
-  PROJECT_TOOLS.trackerServerVariable in secrets || /^http/.test(env[PROJECT_TOOLS.trackerServerVariable] ?? '')
+  PROJECT_TOOLS.trackerServerVariable in secrets ||
+  /^http/.test(env[PROJECT_TOOLS.trackerServerVariable] ?? '')
 
-async function findTrackerNeed(command: Command, program: string, copy: string): Promise<PathFacts['originNeed']> {
+async function findTrackerNeed(
+  command: Command,
+  program: string,
+  copy: string,
+): Promise<PathFacts['originNeed']> {
   const { trackerName, trackerStores, dependencyFiles, setuidPrograms } = PROJECT_TOOLS
   if (hasTrackerServer(command)) return undefined
   if (trackerName.test(program)) return 'required'
   const names = await listNames(copy)
   if (trackerStores.some((name) => names.includes(name)))
     return setuidPrograms.test(commandText(command)) ? 'preferred' : 'required'
-  const files = names.filter((name) => dependencyFiles.test(name)).map((name) => readSmallFile(join(copy, name)))
+  const files = names
+    .filter((name) => dependencyFiles.test(name))
+    .map((name) => readSmallFile(join(copy, name)))
   return (await Promise.all(files)).some((text) => trackerName.test(text)) ? 'preferred' : undefined
 }
 

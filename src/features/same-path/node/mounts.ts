@@ -1,7 +1,17 @@
 /** Mounts a copy at other paths, in a mount namespace that bubblewrap makes for one command. */
 
 import { execFile } from 'node:child_process'
-import { accessSync, constants, cpSync, existsSync, mkdirSync, readdirSync, readlinkSync, realpathSync, rmdirSync } from 'node:fs'
+import {
+  accessSync,
+  constants,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  rmdirSync,
+} from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { BUBBLEWRAP_HINTS, LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../../../base/index.ts'
 
@@ -44,14 +54,20 @@ export class CopyMounts {
     if (bwrap === undefined) return { cause: 'bubblewrap is not installed', hint: BUBBLEWRAP_HINTS.install }
     const [program, ...rest] = buildLauncher(bwrap, ['--dev-bind', '/', '/'])
     const said = await new Promise<string | undefined>((done) => {
-      execFile(program, [...rest, 'true'], { timeout: LIMITS.sandboxTrialMsMax, killSignal: 'SIGKILL' }, (error, _, stderr) =>
-        done(error ? stderr.split('\n')[0] || error.message : undefined),
+      execFile(
+        program,
+        [...rest, 'true'],
+        { timeout: LIMITS.sandboxTrialMsMax, killSignal: 'SIGKILL' },
+        (error, _, stderr) => done(error ? stderr.split('\n')[0] || error.message : undefined),
       )
     })
     if (said === undefined) this.bwrap = bwrap
     return said === undefined
       ? undefined
-      : { cause: `a trial has failed (${said.slice(0, LIMITS.sandboxErrorCharsMax)})`, hint: BUBBLEWRAP_HINTS.allow }
+      : {
+          cause: `a trial has failed (${said.slice(0, LIMITS.sandboxErrorCharsMax)})`,
+          hint: BUBBLEWRAP_HINTS.allow,
+        }
   }
 
   /**
@@ -81,14 +97,24 @@ export class CopyMounts {
     const { existing, missing } = splitAtExisting(root)
     // A folder that this account cannot write is rebuilt with one more entry, and is read-only again afterwards.
     const isRebuilt = missing !== ''
-    const entries = isRebuilt ? (tryOrUndefined(() => readdirSync(existing, { withFileTypes: true })) ?? []) : []
+    const entries = isRebuilt
+      ? (tryOrUndefined(() => readdirSync(existing, { withFileTypes: true })) ?? [])
+      : []
     const options = [
-      isRebuilt && existing === '/' ? [] : ['--dev-bind', '/', '/', ...(isRebuilt ? ['--tmpfs', existing] : [])],
+      isRebuilt && existing === '/'
+        ? []
+        : ['--dev-bind', '/', '/', ...(isRebuilt ? ['--tmpfs', existing] : [])],
       ...entries.map((entry) => {
         const path = join(existing, entry.name)
-        return entry.isSymbolicLink() ? ['--symlink', readlinkSync(path), path] : ['--dev-bind-try', path, path]
+        return entry.isSymbolicLink()
+          ? ['--symlink', readlinkSync(path), path]
+          : ['--dev-bind-try', path, path]
       }),
-      ...[join(existing, missing), ...others.map((one) => realpathSync(one))].map((to) => ['--dev-bind', copy, to]),
+      ...[join(existing, missing), ...others.map((one) => realpathSync(one))].map((to) => [
+        '--dev-bind',
+        copy,
+        to,
+      ]),
       isRebuilt ? ['--remount-ro', existing] : [],
       this.mountSshIncludes(),
       ['--chdir', cwd],

@@ -15,7 +15,13 @@ export class WaitingLines {
   }
 
   /** @param take is tried while the execution is the first in the line for `key`. */
-  async wait(key: string, execution: ExecutionId, take: () => boolean | Promise<boolean>, report: () => void, signal: AbortSignal): Promise<void> {
+  async wait(
+    key: string,
+    execution: ExecutionId,
+    take: () => boolean | Promise<boolean>,
+    report: () => void,
+    signal: AbortSignal,
+  ): Promise<void> {
     const line = this.lines.get(key) ?? new Set<ExecutionId>()
     this.lines.set(key, line.add(execution))
     try {

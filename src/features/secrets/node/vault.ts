@@ -4,6 +4,7 @@ import { z } from 'zod'
 import {
   type Clock,
   CodedError,
+  checkLimit,
   LIMITS,
   type Logger,
   type NodeId,
@@ -80,9 +81,8 @@ export class Vault implements TaskSecretStore {
 
   /** @throws CodedError `limit.exceeded`, `store.write_failed` */
   async set(name: string, value: string): Promise<StoredSecretView> {
-    const max = LIMITS.storedSecretsMax
-    if (!this.stored.has(name) && this.stored.size >= max)
-      throw new CodedError('limit.exceeded', { what: 'the number of stored secrets', got: max + 1, max })
+    if (!this.stored.has(name))
+      checkLimit('the number of stored secrets', this.stored.size + 1, LIMITS.storedSecretsMax)
     checkBytes(`the secret ${name}`, { [name]: value })
     const secret = { value, setUnixMs: this.init.clock.wall() }
     await this.init.files.write(STORED + name, Buffer.from(toJson(secret)))
@@ -152,6 +152,5 @@ export class Vault implements TaskSecretStore {
 }
 
 function checkBytes(what: string, values: SecretValues): void {
-  const [got, max] = [Buffer.byteLength(JSON.stringify(values)), LIMITS.secretsBytesMax]
-  if (got > max) throw new CodedError('limit.exceeded', { what, got: `${got} bytes`, max: `${max} bytes` })
+  checkLimit(what, Buffer.byteLength(JSON.stringify(values)), LIMITS.secretsBytesMax, 'bytes')
 }

@@ -33,7 +33,7 @@ it('says how the files of a cancelled task come home', async () => {
   const { code, err } = await cli(['files', '81'], { control })
   expect([code, err]).toEqual([
     0,
-    `populi: attic keeps 4 files (1.9 GB) until 2026-11-25; \`populi files 81 --get\` brings them\npopuli: warning: until then, other tasks from this folder run without those files, also tasks that already wait\n`,
+    `populi: attic keeps 4 files (1.9 GB) until 2026-11-25; \`populi files 81 --get\` downloads the results\n`,
   ])
 })
 
@@ -41,7 +41,7 @@ it('claims no outage while a download has not failed', async () => {
   const control = new FakeControl()
   control.detail = { ...DETAIL, ...withHome({ ...KEPT, state: 'waiting' }) }
   expect((await cli(['files', '81'], { control })).err).toBe(
-    'populi: 4 files (1.9 GB) of the task still wait on attic; `populi files 81 --get` brings them now\n',
+    'populi: attic keeps 4 files (1.9 GB); `populi files 81 --get` downloads the results\n',
   )
 })
 
@@ -53,7 +53,9 @@ it('offers `cp` while only the worker answers', async () => {
     source: 'worker',
     submitter: 'nas' as never,
   }
-  expect((await cli(['files', '81'], { control })).err).toContain('until nas is back; `populi cp 81:PATH .`')
+  expect((await cli(['files', '81'], { control })).err).toContain(
+    'until nas is back, and `populi cp 81:PATH .`',
+  )
 })
 
 it('brings them, and returns 5 when they still wait', async () => {
@@ -63,7 +65,7 @@ it('brings them, and returns 5 when they still wait', async () => {
   expect(await cli(['files', '81', '--get'], { control })).toEqual({
     code: 0,
     err: '',
-    out: '1 file (5 bytes) came home: a.txt\n',
+    out: '1 file (5 bytes) downloaded: a.txt\n',
   })
   const error = { code: 'net.peer_unreachable', message: 'node attic cannot be reached', hint: 'try again' }
   control.onResults = async () => withHome({ ...KEPT, state: 'waiting', error })

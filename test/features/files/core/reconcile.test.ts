@@ -201,3 +201,23 @@ test.each<[InputPolicy['source'], InputPolicy['holder'], [Text, Text, Text], Par
     expect(reconcile(describeVersions(...texts).versions, { ...policy, ...more }).action).toBe(action)
   },
 )
+
+test.each([
+  ['other', 'take'],
+  ['user', 'beside'],
+] as const)('at home, a link such as `latest` that %s has made: %s', (writer, action) => {
+  const versions = {
+    ...describeVersions(undefined, 'run-1', 'run-2').versions,
+    local: 'link',
+    result: 'link',
+  } as const
+  const no = () => false
+  const policy = {
+    target: 'home',
+    writer,
+    use: () => 'none',
+    steers: no,
+    isLeftOut: no,
+  } as unknown as HomePolicy
+  expect(reconcile(versions, policy)).toMatchObject({ action, notices: [] })
+})

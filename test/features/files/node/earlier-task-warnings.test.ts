@@ -22,7 +22,7 @@ it('only the first task after a cancel is warned of the other files that it has 
     folder: { home: { state: 'kept', files: 1 } },
   }
   const warn = (...open: object[]) =>
-    warnAboutOpenTasks({ folder: { path: '/a' } } as never, open as never, false)
+    warnAboutOpenTasks({ folder: { path: '/a' } } as never, open as never, false).map(({ text }) => text)
   expect(warn(cancelled, { taskId: '8', createdUnixMs: 1, path: '/a' })).toEqual([
     expect.stringContaining('`populi files 7 --get`'),
   ])

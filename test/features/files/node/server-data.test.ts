@@ -7,14 +7,16 @@ const ended = (state: string, conflicts: object[] = [], more = {}) => ({
   task: { ...WEB, taskId: '7', createdUnixMs: 1, endedUnixMs: 2, folder: { home: { state } }, ...more },
   conflicts,
 })
-const running = ended('', [], { endedUnixMs: undefined, folder: {} })
+const running = ended('', [], { endedUnixMs: undefined, restartsAlways: true, folder: {} })
 
 const check = (earlier: object, server = WEB, files: string[] = []) =>
-  checkServerData(server.name, [earlier] as never, (path) => files.includes(path)).join('\n')
+  checkServerData(server.name, [earlier] as never, (path) => files.includes(path))
+    .map(({ text }) => text)
+    .join('\n')
 
 it('a server is told of the data that it lacks', () => {
   expect(check(ended('kept'))).toContain('has left on its worker')
-  expect(check(running)).toContain('the two share no data')
+  expect(check(running)).toContain('this server lacks')
   expect(check(ended('home'))).toBe('')
 })
 

@@ -221,7 +221,9 @@ async function damageResultsAtHome() {
 
 test('results that are damaged at home are restored from the store', async () => {
   await damageResultsAtHome()
-  expect((await mesh.submit()).warnings).toEqual([expect.stringContaining('model.pt, results.csv')])
+  expect((await mesh.submit()).warnings).toEqual([
+    expect.stringContaining('were restored from the store: model.pt, results.csv'),
+  ])
   expect([read('model.pt'), read('results.csv')]).toEqual([MODEL, `${ROWS}2,0.4\n`])
 })
 
@@ -329,10 +331,12 @@ test('a stored checkpoint that is damaged is named and not served, until its wor
   await expect(mesh.call('desk', 'serve', { kind: 'checkpoints', task: '1' })).rejects.toMatchObject({
     code: 'files.forgotten',
   })
-  expect(await offer()).toMatchObject({ warnings: [expect.stringContaining('last.pt')] })
+  expect(await offer()).toMatchObject({
+    notices: [{ code: 'files.checkpoints_unused', text: expect.stringContaining('last.pt') }],
+  })
   await fetchCheckpoints(begun)
   expect(read('desk/checkpoints/1/complete/last.pt', mesh.root)).toBe(MODEL)
-  expect(await offer()).toMatchObject({ warnings: [] })
+  expect(await offer()).toMatchObject({ notices: [] })
 })
 
 test('a damaged result log is named', async () => {

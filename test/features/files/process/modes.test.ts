@@ -127,7 +127,7 @@ test('an ignored copy of a result gets a warning', async () => {
   const { begun } = await mesh.run('attic', (copy) => sh(copy, 'echo trained >last.pt'))
   await tick(begun.folder)
   sh(mesh.folder, 'cp last.pt best.pt')
-  expect((await mesh.submit()).warnings).toEqual([expect.stringMatching(/since the last task.*: best.pt$/)])
+  expect((await mesh.submit()).warnings).toEqual([expect.stringMatching(/since the last task.*: best.pt;/)])
 })
 
 test('a cache that a command leaves in a folder is no result', async () => {

@@ -51,7 +51,9 @@ test('a file for which the store has no space goes as it is at the upload, and b
   if (sent.unsaved) await expect(mesh.begin('attic', sent)).rejects.toMatchObject({ code: 'files.changed' })
   const { folder, notices } = await mesh.begin('attic', sent)
   expect(read(folder, 'small')).toBe('old')
-  expect(notices).toEqual(sent.unsaved && ['not in the snapshot of the task, and taken as it is now: large'])
+  expect(notices).toEqual(
+    sent.unsaved && ['not in the snapshot of the task, and taken as it is at the upload: large'],
+  )
   expect(read(folder, 'large') === 'newer').toBe(sent.unsaved?.files === 1)
 })
 
@@ -90,7 +92,7 @@ test('results that a .populiignore names stay with the machine that made them, a
   expect([sent.leftOut, begun.bytes]).toMatchObject([[{ path: 'runs', madeOn: ['attic'] }], 0])
   const other = await mesh.run('nas', (copy) => write(copy, { 'runs/model': 'second' }))
   expect(other.begun.notices).toEqual([
-    expect.stringMatching(/lacks 5 bytes of earlier results.*: runs\/model/),
+    expect.stringMatching(/lacks 5 bytes of earlier results \(runs\/model/),
   ])
   expect(other.home.displaced).toEqual(['runs/model.from-before-3'])
   expect(['model', 'model.from-before-3'].map((name) => read(mesh.folder, `runs/${name}`))).toEqual([
@@ -119,4 +121,24 @@ test('results that version 0.2 has placed go along', async () => {
   const name = sha256(Buffer.from(mesh.folder)).toString('hex').slice(0, 32)
   writeFileSync(join(mesh.root, 'desk/results', name), encode({ folder: mesh.folder, results }))
   await mesh.run('attic', (copy) => expect(readdirSync(join(copy, 'runs'))).toEqual(['loss']))
+})
+
+test('a task that waits is told when it gets only one of two results for a file', async () => {
+  const mesh = new Household()
+  const writers = [
+    await mesh.begin('attic', await mesh.submit()),
+    await mesh.begin('attic', await mesh.submit()),
+  ]
+  const reader = await mesh.submit()
+  for (const begun of writers) {
+    write(begun.folder, { model: `of ${begun.task}` })
+    await mesh.end(begun)
+    await mesh.fetch(begun)
+  }
+  const { notices } = await mesh.served(
+    'desk',
+    { kind: 'sent', task: reader.task },
+    async (from) => from as { notices?: unknown },
+  )
+  expect(notices).toMatchObject([{ code: 'files.input_collision', text: expect.stringMatching(/: model$/) }])
 })

@@ -442,7 +442,9 @@ test('the next command is told of the ignored files among the results', async ()
   write(mesh.folder, { '.gitignore': '*.csv', 'data/set.csv': 'mine' })
   await mesh.run('attic', (copy) => write(copy, { 'a.csv': 'old', 'out/b.csv': 'old' }))
   write(mesh.folder, { 'a.csv': 'fixed', 'out/best.csv': 'copied' })
-  expect((await mesh.submit()).warnings).toEqual([expect.stringMatching(/PATH`: a\.csv, out\/best\.csv$/)])
+  expect((await mesh.submit()).warnings).toEqual([
+    expect.stringMatching(/git ignores.*: a\.csv, out\/best\.csv;/),
+  ])
 })
 
 test('a keeper refuses a retry that it could not order after the earlier ones', async () => {
@@ -478,8 +480,8 @@ test.each([true, false])(
     })
 
     expect(warnings).toEqual([
-      ...(isAfter ? [expect.stringMatching(/and not those in the folder: a\.csv$/)] : []),
-      expect.stringMatching(/only with `--with PATH`: a\.csv$/),
+      ...(isAfter ? [expect.stringMatching(/and not as they are in the folder: a\.csv$/)] : []),
+      expect.stringMatching(/git ignores.*: a\.csv; `--with PATH`/),
     ])
   },
 )
@@ -620,7 +622,7 @@ test('a renamed result that git ignores is named once, and a renamed folder when
     renameSync(join(mesh.folder, 'd'), join(mesh.folder, 'e'))
   })
 
-  expect(sent.warnings).toEqual([expect.stringMatching(/git ignores.*: best.pt$/)])
+  expect(sent.warnings).toEqual([expect.stringMatching(/git ignores.*: best.pt;/)])
   expect(home.recreated).toEqual(['d'])
   expect((await mesh.submit()).warnings).toBeUndefined()
 })

@@ -158,7 +158,8 @@ export class HomeFacts {
         use: () => (use ??= isInPlace && here?.isFile() ? this.open.useOf(local) : 'none'),
         steers: () => isInPlace && this.guard.steers(result, path),
         isLeftOut: () =>
-          isFile(entry) && here?.isFile() === true && this.isLeftOut(path, isInPlace ? here : undefined),
+          (isFile(entry) ? here?.isFile() : entry?.kind === 'link' && here?.isSymbolicLink()) === true &&
+          this.isLeftOut(path, isInPlace ? here : undefined),
         mayDefer: () =>
           isFile(entry) &&
           entry.path === path &&

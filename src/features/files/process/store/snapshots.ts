@@ -6,6 +6,7 @@ import {
   LIMITS,
   type Notice,
   notice,
+  PROJECT_TOOLS,
   toWarnings,
   tryOrUndefined,
 } from '../../../../base/index.ts'
@@ -122,7 +123,8 @@ export class Snapshots {
     const known = new Set(readNonEmptyText(file)?.split('\0'))
     const all = new Set([...known, ...leftOut.map(({ path }) => path), ...newlyIgnored])
     if (all.size > known.size) writeFileSync(file, [...all].slice(-LIMITS.leftOutScansTotalMax).join('\0'))
-    return (path) => !known.has(path)
+    // An ignored folder with results in it is listed by its other entries.
+    return (path) => !path.split('/').some((_, at, names) => known.has(names.slice(0, at + 1).join('/')))
   }
 
   /** A build folder that was configured here has the paths and compilers of this machine, so each machine keeps its own. */
@@ -381,7 +383,7 @@ function differences(folder: string, before: ReadonlyMap<string, Entry>, now: re
 /** No command misses a cache, a conflict copy or the result of an earlier one. */
 const mayBeInput = ({ path, because, by, madeOn }: ScanSummary['leftOut'][number]): boolean =>
   because === 'ignored'
-    ? by?.endsWith('.populiignore') === false && !madeOn
+    ? by?.endsWith('.populiignore') === false && !madeOn && !PROJECT_TOOLS.neverInputs.test(path)
     : because !== 'machine' || path === '.git'
 
 function listUploads(entries: readonly Entry[]): ScanSummary['uploaded'] {

@@ -1,4 +1,4 @@
-import { CodedError, type NodeId, type PeerId } from '../../../../base/index.ts'
+import type { NodeId, PeerId } from '../../../../base/index.ts'
 import type { AccessRuleContext } from '../../../../node/index.ts'
 import type { FileTransfers } from '../../../files/index.ts'
 import type { ModelsConfig } from '../../settings.ts'
@@ -14,10 +14,4 @@ export interface CopyContext extends ModelsContext, Pick<AccessRuleContext, 'rem
   readonly isTooOld: (peer: PeerId) => boolean
   readonly names: () => readonly NodeId[]
   readonly peerOf: (name: string) => PeerId | undefined
-}
-
-/** Checks that one more item fits. @param what names the counted items. @throws CodedError `limit.exceeded` */
-export function requireBelowLimit(count: number, max: number, what: string): void {
-  if (count >= max)
-    throw new CodedError('limit.exceeded', { what: `the number of ${what}`, got: count + 1, max })
 }

@@ -3,7 +3,14 @@
  * last command ends, but not when the commands merely stop polling: the link from source to target may still work.
  */
 
-import { CodedError, LIMITS, type NodeId, type PeerId, parsePeerId } from '../../../../base/index.ts'
+import {
+  CodedError,
+  checkLimit,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  parsePeerId,
+} from '../../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
   findAdminOrderAccessError,
@@ -12,7 +19,7 @@ import {
   sleep,
 } from '../../../../node/index.ts'
 import { normalizeModelName } from '../../http/index.ts'
-import { type CopyContext, requireBelowLimit } from './context.ts'
+import type { CopyContext } from './context.ts'
 import { IncomingModel } from './incoming-model.ts'
 import { END_RECEIVE, LIST_COPIES, RECEIVE_MODEL, type ReceiveRequest } from './messages.ts'
 
@@ -94,7 +101,11 @@ export class ModelCopyReceiver {
     const { scheduler } = this.context
     const refusal = this.refusal(peer, request, false)
     if (refusal !== undefined) throw refusal
-    requireBelowLimit(this.followers.size, LIMITS.copiesMax, 'commands that copy models to one machine')
+    checkLimit(
+      'the number of commands that copy models to one machine',
+      this.followers.size + 1,
+      LIMITS.copiesMax,
+    )
     const follower = {
       copy: this.joined(request) ?? this.begin(request, peer),
       peer,
@@ -125,10 +136,10 @@ export class ModelCopyReceiver {
 
   private begin(request: ReceiveRequest, peer: PeerId): IncomingModel {
     const { events, nameOf, transport } = this.context
-    requireBelowLimit(
-      this.running.length,
+    checkLimit(
+      'the number of models that one machine receives at a time',
+      this.running.length + 1,
       LIMITS.modelCopiesMax,
-      'models that one machine receives at a time',
     )
     const copy = new IncomingModel(this.context, request)
     void copy.ended.then(() => {

@@ -1,6 +1,13 @@
 /** The source's side of copies. An admin makes an offer, which lets one node read the files of one model and nothing else. */
 
-import { CodedError, LIMITS, type NodeId, type PeerId, parsePeerId } from '../../../../base/index.ts'
+import {
+  CodedError,
+  checkLimit,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  parsePeerId,
+} from '../../../../base/index.ts'
 import {
   ACCESS_CHECK_MS,
   findAdminOrderAccessError,
@@ -9,7 +16,7 @@ import {
   type StopTimer,
 } from '../../../../node/index.ts'
 import type { ServedTreeAccess } from '../../../files/process/index.ts'
-import { type CopyContext, requireBelowLimit } from './context.ts'
+import type { CopyContext } from './context.ts'
 import { explainUncopyableModel } from './file-models.ts'
 import {
   GET_MODEL_DEFINITION,
@@ -79,7 +86,11 @@ export class ModelCopySender {
     const known = this.offers.get(key)
     if (known !== undefined)
       return void Object.assign(known, made, { expiresAt: Math.max(expiresAt, known.expiresAt) })
-    requireBelowLimit(this.offers.size, LIMITS.modelCopiesMax, 'models that one machine sends at a time')
+    checkLimit(
+      'the number of models that one machine sends at a time',
+      this.offers.size + 1,
+      LIMITS.modelCopiesMax,
+    )
     const ended = Promise.withResolvers<void>()
     void awakeDuring(ended.promise)
     const stopChecks = scheduler.every(ACCESS_CHECK_MS, () => this.check(key))

@@ -1,6 +1,6 @@
 /** `populi apply`: shows how the mesh differs from a file, and changes it when asked to. */
 
-import { CodedError, LIMITS, notice, present, quoteForShell } from '../../../../base/index.ts'
+import { CodedError, checkLimit, LIMITS, notice, present, quoteForShell } from '../../../../base/index.ts'
 import { formatDuration as duration } from '../../../../base/values/index.ts'
 import { type Cli, checkNodeSupportsRequest, warnAboutUnreplacedPaths } from '../../../../cli/index.ts'
 import { type Colour, printable, type TextColourizer } from '../../../../cli/render/index.ts'
@@ -79,8 +79,7 @@ async function changesFor(
   const inFile: Change[] = []
   for (const wanted of schedules) inFile.push(await changeFor(client, wanted))
   const others = existing.schedules.filter(({ name }) => !inFile.some((one) => one.name === name))
-  const [got, max] = [inFile.length + (prunes ? 0 : others.length), LIMITS.schedulesMax]
-  if (got > max) throw new CodedError('limit.exceeded', { what: 'the number of schedules', got, max })
+  checkLimit('the number of schedules', inFile.length + (prunes ? 0 : others.length), LIMITS.schedulesMax)
   return [...others.map(({ name }): Change => ({ action: prunes ? 'remove' : 'keep', name })), ...inFile]
 }
 

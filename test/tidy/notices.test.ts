@@ -1,0 +1,69 @@
+import { expect, test } from 'vitest'
+import { NOTICES, type NoticeCode } from '../../src/base/index.ts'
+import { repositoryFiles } from './repository.ts'
+
+const CODES = Object.values(NOTICES).flatMap((texts) => Object.keys(texts)) as NoticeCode[]
+
+/** For the notices that are tested by their text: the test file, and what it expects. The others are in `test/cli/notices.test.ts`. */
+const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: string]>> = {
+  'files.results_missing': ['cli/run', 'lacks the files that task 81'],
+  'files.input_collision': ['features/files/process/results', 'files.input_collision'],
+  'files.other_folder': ['e2e/experiments', 'it is the copy'],
+  'files.not_uploaded': ['cli/travelling-files', 'not uploaded: data'],
+  'files.not_in_snapshot': ['features/files/process/results', 'not in the snapshot'],
+  'files.after_wins': ['features/files/process/store', 'not as they are in the folder'],
+  'files.follows_edits': ['e2e/experiments', 'when its turn comes'],
+  'files.restarted': ['e2e/experiments', 'was restarted on attic'],
+  'files.checkpoints_unused': ['features/files/process/damage', 'files.checkpoints_unused'],
+  'files.checkpoints_downloaded': ['e2e/results', 'its checkpoints were downloaded'],
+  'files.repaired': ['features/files/process/damage', 'were restored from the store:'],
+  'files.decomposed': ['e2e/experiments', '/NFD'],
+  'files.old_node': ['features/files/node/task-inputs', 'files.old_node'],
+  'files.moved_on_worker': ['features/files/process/reenter', 'is now called'],
+  'files.pool_outdated': ['e2e/python/programs', 'only a new pool gets'],
+  'files.copied_as_folder': ['e2e/copy', 'the folder itself was copied'],
+  'task.dependency_failed': ['cli/notices', 'so this one is cancelled'],
+  'task.earlier_failures': ['cli/task-selection', 'already failed: typo'],
+  'task.input_unused': ['cli/run', 'gets no standard input'],
+  'task.started_again': ['cli/detached', 'started more than once'],
+  'task.path_unreplaced': ['cli/notices', 'is not replaced.'],
+  'task.last_machine': ['cli/habits', 'only the last --on'],
+  'task.placeholder': ['cli/array-options', 'is passed on as it is'],
+  'task.env_file': ['cli/secrets', 'has no variables'],
+  'task.setup_skipped': ['cli/project', 'setup .* does not run'],
+  'task.may_suspend': ['packages/awake', 'may suspend during'],
+  'task.retry_differs': ['e2e/keepers', 'does not wait for the tasks in --after'],
+  'task.may_repeat': ['cli/detached', 'starts again from the beginning'],
+  'task.volumes_deleted': ['cli/notices', 'volumes last through'],
+  'task.no_checkpoint': ['cli/travelling-files', 'costs all work'],
+  'container.link': ['exec/containers/image-defaults', 'cannot follow the link'],
+  'container.user': ['exec/containers/image-defaults', 'not as the image'],
+  'container.setup_order': ['exec/containers/image-defaults', 'put `/entry` before'],
+  'queue.several': ['cli/notices', 'each have a queue'],
+  'schedule.percent': ['features/schedules/commands', 'write a plain %'],
+  'schedule.doubt': ['features/schedules/commands', 'a crontab needs both'],
+  'secret.old_copy': ['upgrade/images-and-secrets', 'attic has an older version'],
+}
+
+const textOf = (start: string): string =>
+  repositoryFiles()
+    .flatMap(({ path, text }) => (path.startsWith(start) && path !== 'src/base/notices.ts' ? text : []))
+    .join('\n')
+
+test('every notice is used by the source, and has a test', () => {
+  const source = textOf('src/')
+  expect(CODES.filter((code) => !source.includes(`'${code}'`))).toEqual([])
+  const hasTest = (code: NoticeCode) => {
+    const [file, expected] = TESTED_BY[code] ?? ['cli/notices', `'${code}'`]
+    return textOf(`test/${file}.`).includes(expected)
+  }
+  expect(CODES.filter((code) => !hasTest(code))).toEqual([])
+})
+
+test('files have at most 35 notices', () => {
+  expect(CODES.filter((code) => code.startsWith('files.')).length).toBeLessThanOrEqual(35)
+})
+
+test('no warning is printed past the registry', () => {
+  expect(textOf('src/')).not.toContain('populi: warning')
+})
