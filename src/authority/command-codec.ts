@@ -19,6 +19,7 @@ import {
   decodeUnchecked,
   encode,
   findFirstDifference,
+  invalidInput,
   LIMITS,
   validateDecoded,
 } from '../base/index.ts'
@@ -73,11 +74,11 @@ const READINGS = 2
 function checkSame(read: AuthorityCommand, given: AuthorityCommand): void {
   const field = findFirstDifference(given, read)
   if (field === undefined) return
-  throw new CodedError('input.invalid', {
-    field: `${given.type} ${field}`,
-    got: 'not plain data',
-    accepts: 'plain data whose texts have no lone surrogates',
-  })
+  throw invalidInput(
+    `${given.type} ${field}`,
+    'not plain data',
+    'plain data whose texts have no lone surrogates',
+  )
 }
 
 const packRequest = (request: RequestId | undefined): readonly number[] | null =>

@@ -95,6 +95,9 @@ function fill(template: string, details: ErrorDetails): string {
   return template.replace(/\{(\w+)\}/g, (_, key: string) => String(details[key] ?? `(${key}?)`))
 }
 
+export const invalidInput = (field: string, got: string | number, accepts: string): CodedError =>
+  new CodedError('input.invalid', { field, got, accepts })
+
 /** @throws CodedError `limit.exceeded` */
 export function checkLimit(what: string, got: number, max: number, unit?: 'bytes'): void {
   const show = (value: number): string | number => (unit ? `${value} ${unit}` : value)

@@ -31,6 +31,7 @@ export {
   checkLimit,
   type ErrorCode,
   type ErrorDetails,
+  invalidInput,
   isErrorCode,
   isErrorWithCode,
   listRegisteredErrors,

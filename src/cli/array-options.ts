@@ -1,6 +1,6 @@
 /** Turns a run request into a task array, according to `--array`, `--each` or `--everywhere`. */
 
-import { CodedError, type Notice, notice } from '../base/index.ts'
+import { CodedError, invalidInput, type Notice, notice } from '../base/index.ts'
 import { hasPlaceholder } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import type { ArrayIndices } from '../node/task-options/index.ts'
@@ -31,11 +31,11 @@ export async function applyArrayOptions(
   const [kind, other] = listGivenOptions({ '--array': array, '--each': each, '--everywhere': everywhere })
   const [needsArray] = listGivenOptions({ '--at-once': atOnce, '--max-failures': maxFailures })
   if (kind === undefined && needsArray !== undefined)
-    throw new CodedError('input.invalid', {
-      field: needsArray,
-      got: `${atOnce ?? maxFailures}`,
-      accepts: 'the option --array, --each or --everywhere beside it',
-    })
+    throw invalidInput(
+      needsArray,
+      `${atOnce ?? maxFailures}`,
+      'the option --array, --each or --everywhere beside it',
+    )
   if (kind === undefined) return request
   refuseConflictingOptions(kind, {
     ...(other && { [other]: true }),

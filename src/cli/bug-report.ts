@@ -1,7 +1,7 @@
 /** The files that the owner of a machine sends with a bug report. */
 import { writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { CodedError, describeFileError } from '../base/index.ts'
+import { CodedError, describeFileError, invalidInput } from '../base/index.ts'
 import type { GpuCapture } from '../gpu/index.ts'
 import { syncPath } from '../os/index.ts'
 import type { Cli } from './command.ts'
@@ -14,8 +14,7 @@ export async function writeBugReportFile(
   file: string,
   content: object,
 ): Promise<string> {
-  if (file === '-')
-    throw new CodedError('input.invalid', { field: flag, got: file, accepts: 'the path of a new file' })
+  if (file === '-') throw invalidInput(flag, file, 'the path of a new file')
   const path = absolutePath(cli.io, file)
   const text = `${JSON.stringify({ version: cli.deps.version, ...content }, undefined, 2)}\n`
   await writeFile(path, text, { flag: 'wx', flush: true }).catch((cause: NodeJS.ErrnoException) => {

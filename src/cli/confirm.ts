@@ -1,6 +1,6 @@
 /** Asks the user to confirm a change that cannot be undone. */
 
-import { CodedError } from '../base/index.ts'
+import { invalidInput } from '../base/index.ts'
 import type { Cli } from './command.ts'
 
 export const canPromptUser = ({ json, io }: Cli): boolean =>
@@ -17,11 +17,11 @@ export async function confirmWithUser(
   about: string,
 ): Promise<boolean> {
   if (!canPromptUser(cli))
-    throw new CodedError('input.invalid', {
-      field: 'call without a terminal for',
-      got: about,
-      accepts: '--yes as well, because this cannot be taken back',
-    })
+    throw invalidInput(
+      'call without a terminal for',
+      about,
+      '--yes as well, because this cannot be taken back',
+    )
   // Imported lazily, because these modules would slow down the start of every command.
   const [{ askYesOrNo }, { TerminalPrompter }] = await Promise.all([
     import('./setup/questions.ts'),

@@ -2,7 +2,7 @@
 
 import { createReadStream } from 'node:fs'
 import { basename } from 'node:path'
-import { CodedError, checkLimit, LIMITS } from '../base/index.ts'
+import { CodedError, checkLimit, invalidInput, LIMITS } from '../base/index.ts'
 import { hasPlaceholder } from '../base/values/index.ts'
 import { decodeText } from '../node/text-files/index.ts'
 import type { CliIo } from './io.ts'
@@ -15,8 +15,7 @@ import { absolutePath } from './io.ts'
  */
 export async function readEachOptionLines(io: CliIo, typed: string): Promise<readonly string[]> {
   const name = typed === '-' ? 'standard input' : typed
-  const invalid = (accepts: string): CodedError =>
-    new CodedError('input.invalid', { field: '--each', got: typed, accepts })
+  const invalid = (accepts: string): CodedError => invalidInput('--each', typed, accepts)
   if (typed === '-' && io.isStdinTerminal)
     throw invalid('a file, or - with a list from a pipe, as in `ls | populi submit --each - -- COMMAND`')
   const bytes = await bytesOf(

@@ -1,6 +1,6 @@
 /** Computes the folder of a request from `--files` and the related options. */
 import { relative, sep } from 'node:path'
-import { CodedError } from '../base/index.ts'
+import { CodedError, invalidInput } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { absolutePath, type CliIo } from './io.ts'
 import { resolveHomeFolder } from './project/find-project.ts'
@@ -38,31 +38,22 @@ export function buildFolderRequest(
     also.length + keep.length === 0 &&
     checkpoint === undefined
   ) {
-    if (deletes)
-      throw new CodedError('input.invalid', {
-        field: '--delete',
-        got: 'no --files',
-        accepts: '--files --delete',
-      })
+    if (deletes) throw invalidInput('--delete', 'no --files', '--files --delete')
     return {}
   }
   if (cwd !== undefined)
-    throw new CodedError('input.invalid', {
-      field: '--cwd',
-      got: cwd,
-      accepts: 'no value together with --files: the command starts in the copy of the current folder',
-    })
+    throw invalidInput(
+      '--cwd',
+      cwd,
+      'no value together with --files: the command starts in the copy of the current folder',
+    )
   const here = absolutePath(io, '.')
   const { path = here, setup, unmade = [] } = projectFolder ?? {}
   if (path === sep || `${resolveHomeFolder(io)}${sep}`.startsWith(`${path}${sep}`))
     throw new CodedError('files.whole_home', { path })
   const pattern = keep.find((one) => /[*?]/.test(relative(path, absolutePath(io, one))))
   if (pattern !== undefined)
-    throw new CodedError('input.invalid', {
-      field: '--keep',
-      got: pattern,
-      accepts: 'a path without `*` and `?`; repeat the option for several',
-    })
+    throw invalidInput('--keep', pattern, 'a path without `*` and `?`; repeat the option for several')
   const start = relative(path, here)
   const all = (field: string, paths: readonly string[]): string[] =>
     paths.map((one) => relativeToFolder(io, path, field, one))
@@ -94,10 +85,6 @@ export function relativeToFolder(
 ): string {
   const found = relative(folder, absolutePath(io, path))
   if (found === '' || found === '..' || found.startsWith('../'))
-    throw new CodedError('input.invalid', {
-      field,
-      got: path,
-      accepts: `a file or folder in ${folder}; \`populi cp\` copies others`,
-    })
+    throw invalidInput(field, path, `a file or folder in ${folder}; \`populi cp\` copies others`)
   return found
 }

@@ -1,7 +1,7 @@
 /** Reads the values of options. Each reader throws CodedError `input.invalid` (exit code 2), which names the accepted values. */
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { CodedError, EVENT_KINDS, type EventKind, LIMITS } from '../base/index.ts'
+import { EVENT_KINDS, type EventKind, invalidInput, LIMITS } from '../base/index.ts'
 import {
   byteSizeKind,
   choiceKind,
@@ -97,11 +97,7 @@ export function parseScheduleEnvOption(
   const at = text.indexOf('=')
   if (at > 0) return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
   // The text could be a secret value without its name, so the error does not repeat it.
-  throw new CodedError('input.invalid', {
-    field: '--env',
-    got: '…',
-    accepts: 'NAME=VALUE; a schedule takes its secrets from `--secret NAME`',
-  })
+  throw invalidInput('--env', '…', 'NAME=VALUE; a schedule takes its secrets from `--secret NAME`')
 }
 
 /** The data directory: the option, the environment, or the default of the XDG base directories. */

@@ -2,7 +2,7 @@
 
 import { lstatSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { CodedError, tryOrUndefined } from '../base/index.ts'
+import { CodedError, invalidInput, tryOrUndefined } from '../base/index.ts'
 import { parseValueOrThrow, Refused, wordKind } from '../base/values/index.ts'
 import type { CliIo } from './io.ts'
 import { defaultDataDirectory, resolveDataDirectory } from './options.ts'
@@ -41,8 +41,7 @@ export function resolveDataDirOptions(
   const { dataDir, profile: name } = isTyped ? typed : set
   if (name === undefined) return { dataDir: resolveDataDirectory(dataDir, io) }
   const [field, other] = isTyped ? ['--profile', '--data-dir'] : ['POPULI_PROFILE', 'POPULI_DATA_DIR']
-  if (dataDir)
-    throw new CodedError('input.invalid', { field, got: name, accepts: `either ${field} or ${other}` })
+  if (dataDir) throw invalidInput(field, name, `either ${field} or ${other}`)
   const profile = parseValueOrThrow(NAME, field, name)
   const found = folderOf(profile, io)
   if (found === undefined) throw new CodedError('profile.no_dev', { folder: io.cwd })

@@ -1,7 +1,15 @@
 /** Builds CLI flags from the table of task options, and a run request from their values. */
 
 import { type Command, CommanderError, Option } from 'commander'
-import { CodedError, imageCommandPlaceholder, LIMITS, needsNvidia, notice, unixMs } from '../base/index.ts'
+import {
+  CodedError,
+  imageCommandPlaceholder,
+  invalidInput,
+  LIMITS,
+  needsNvidia,
+  notice,
+  unixMs,
+} from '../base/index.ts'
 import { parsePathReference } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import {
@@ -84,18 +92,14 @@ export function buildRunRequest(
 ): RunRequest {
   const { options, argv } = applyImageOptions(flags, words)
   if (argv[0] === '')
-    throw new CodedError('input.invalid', {
-      field: 'command',
-      got: '',
-      accepts: 'a program and its arguments, such as `populi run -- ls -l`',
-    })
+    throw invalidInput('command', '', 'a program and its arguments, such as `populi run -- ls -l`')
   const { cwd, deadline, on = '' } = options
   if (cwd !== undefined && /^~(\/|$)/.test(cwd))
-    throw new CodedError('input.invalid', {
-      field: '--cwd',
-      got: cwd,
-      accepts: `an absolute path; for the home folder of that machine, run \`sh -c 'cd ${cwd} && COMMAND'\``,
-    })
+    throw invalidInput(
+      '--cwd',
+      cwd,
+      `an absolute path; for the home folder of that machine, run \`sh -c 'cd ${cwd} && COMMAND'\``,
+    )
   const { machines = Math.max(1, on.split(',').filter((name) => name.trim() !== '').length) } = options
   const needsFiles = taskOptions.some((one) => one.includesFiles && Object(options)[parsedFlagKey(one)])
   const request: RunRequest = {
@@ -128,11 +132,11 @@ export function buildRunRequest(
   }
   const { resources = {} } = request.demand ?? {}
   if (resources.gpu_kind === 'amd' && needsNvidia(resources))
-    throw new CodedError('input.invalid', {
-      field: '--gpu-kind',
-      got: 'amd',
-      accepts: 'nvidia, because --min-driver, --min-cuda and --same-nvlink are about its GPUs',
-    })
+    throw invalidInput(
+      '--gpu-kind',
+      'amd',
+      'nvidia, because --min-driver, --min-cuda and --same-nvlink are about its GPUs',
+    )
   return request
 }
 

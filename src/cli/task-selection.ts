@@ -1,7 +1,7 @@
 /** `--all` and its filters, with which `cancel`, `wait` and `queue` take many tasks (ADR 0107). */
 
 import type { Command } from 'commander'
-import { CodedError, LIMITS, TASK_STATES } from '../base/index.ts'
+import { invalidInput, LIMITS, TASK_STATES } from '../base/index.ts'
 import type { TaskView } from '../node/control/index.ts'
 import type { Cli, TaskFilters } from './command.ts'
 import { choiceOptionParser, listGivenOptions, repeatableOptionParser, sinceOptionParser } from './options.ts'
@@ -50,11 +50,7 @@ export async function selectTasks(
   if (!isSelection && words.length > 0) return undefined
   // An unset shell variable must not widen the selection to all tasks.
   if (!isSelection || [...words, from, on].some((word) => word?.trim() === ''))
-    throw new CodedError('input.invalid', {
-      field: 'task',
-      got: '',
-      accepts: 'an id, a name, `last` or --all',
-    })
+    throw invalidInput('task', '', 'an id, a name, `last` or --all')
   const tasks = await findFilteredTasks(cli, selection, words)
   if (tasks.length === 0 && !cli.json)
     await cli.say(

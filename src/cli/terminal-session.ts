@@ -1,6 +1,6 @@
 /** Runs a command on another machine, attached to the local terminal. */
 
-import { CodedError, type TaskId, toCodedError } from '../base/index.ts'
+import { invalidInput, type TaskId, toCodedError } from '../base/index.ts'
 import type { LogEvent, RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 import { RunSession } from './commands/run-session.ts'
@@ -136,11 +136,11 @@ class Window {
   static async open({ io }: Cli): Promise<Window> {
     const { streams } = io.terminal
     if (!streams.includes('stdout') && !streams.includes('stderr'))
-      throw new CodedError('input.invalid', {
-        field: 'terminal',
-        got: 'output to a file or a pipe',
-        accepts: 'a terminal for standard output or errors; `populi run` without -t needs none',
-      })
+      throw invalidInput(
+        'terminal',
+        'output to a file or a pipe',
+        'a terminal for standard output or errors; `populi run` without -t needs none',
+      )
     return new Window(await io.passedInput(true), streams.includes('stdin'), await io.terminal.pass())
   }
 

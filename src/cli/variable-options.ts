@@ -6,6 +6,7 @@ import {
   CodedError,
   describeFileError,
   formatNoticeLines,
+  invalidInput,
   LIMITS,
   notice,
   type TaskId,
@@ -125,11 +126,11 @@ async function typedSecrets(
   const { secrets = {} } = await cli.client.task(taskId)
   const stray = Object.keys(options.env ?? {}).find((name) => !Object.hasOwn(secrets, name))
   if (stray !== undefined)
-    throw new CodedError('input.invalid', {
-      field: '--env',
-      got: mayBeValue(stray) ? '…' : stray,
-      accepts: `a secret of the task, which has ${Object.keys(secrets).join(', ') || 'none'}`,
-    })
+    throw invalidInput(
+      '--env',
+      mayBeValue(stray) ? '…' : stray,
+      `a secret of the task, which has ${Object.keys(secrets).join(', ') || 'none'}`,
+    )
   const { secretValues = {} } = await resolveTaskVariables(cli.io, options)
   return Object.entries(secretValues).filter(([name]) => Object.hasOwn(secrets, name))
 }

@@ -4,6 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import {
   CodedError,
   type Demand,
+  invalidInput,
   LIMITS,
   type Logger,
   type NodeId,
@@ -359,7 +360,7 @@ function parseRequirements(demand: Demand = {}): Demand {
   if (data !== undefined) return data
   const { path = [], message: accepts = '' } = error.issues[0] ?? {}
   const got = path.reduce<unknown>((value, key) => Object(value)[key], demand)
-  throw new CodedError('input.invalid', { field: ['demand', ...path].join('.'), got: String(got), accepts })
+  throw invalidInput(['demand', ...path].join('.'), String(got), accepts)
 }
 
 function functionWork({ function: name, input, timeoutMs }: FunctionCall): Work {

@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { getNetConfig, isLinkLocal, isLoopback, isNetworkAddress } from '@libp2p/utils'
 import { CODE_P2P, type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { CodedError, LIMITS, type PeerId, tryOrUndefined } from '../base/index.ts'
+import { invalidInput, LIMITS, type PeerId, tryOrUndefined } from '../base/index.ts'
 import { kindOfInterface } from '../os/index.ts'
 import type { InterfaceTable } from './interfaces/index.ts'
 import { classifyLinkPath } from './link-path.ts'
@@ -13,11 +13,7 @@ import { classifyLinkPath } from './link-path.ts'
 export function parseListenAddress(text: string, field: string): Multiaddr {
   const address = parsed(text)
   if (address !== undefined && isTcp(address)) return address
-  throw new CodedError('input.invalid', {
-    field,
-    got: text,
-    accepts: 'a TCP multiaddr such as /ip4/127.0.0.1/tcp/9846',
-  })
+  throw invalidInput(field, text, 'a TCP multiaddr such as /ip4/127.0.0.1/tcp/9846')
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Three words as text: how they are chosen, and how they are read from what a person types. */
-import { CodedError } from '../base/index.ts'
+import { invalidInput } from '../base/index.ts'
 import { findClosestWord } from '../base/values/index.ts'
 import { ENGLISH } from './bip39-english.ts'
 
@@ -30,11 +30,11 @@ export function looksLikeJoinWords(text: string): boolean {
 export function parseJoinWords(text: string): JoinWords {
   const typed = wordsOf(text)
   if (typed.length !== COUNT)
-    throw new CodedError('input.invalid', {
-      field: 'words',
-      got: typed.join(' '),
-      accepts: 'the three words that `populi invite` shows, such as tiger maple canoe',
-    })
+    throw invalidInput(
+      'words',
+      typed.join(' '),
+      'the three words that `populi invite` shows, such as tiger maple canoe',
+    )
   return typed.map(wordMeant).join(' ') as JoinWords
 }
 
@@ -51,11 +51,7 @@ function wordMeant(typed: string): string {
   if (found !== undefined) return found
   const similar = similarTo(typed)
   const such = similar.length === 0 ? '' : `, such as ${similar.join(' or ')}`
-  throw new CodedError('input.invalid', {
-    field: 'word',
-    got: typed,
-    accepts: `a word that \`populi invite\` shows${such}`,
-  })
+  throw invalidInput('word', typed, `a word that \`populi invite\` shows${such}`)
 }
 
 function similarTo(typed: string): readonly string[] {

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { CodedError, LIMITS } from '../../base/index.ts'
+import { invalidInput, LIMITS } from '../../base/index.ts'
 import type { OrderRequest, OrderView } from '../../node/control/index.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { durationOptionParser, futureTimeOptionParser, parseReasonOption } from '../options.ts'
@@ -56,11 +56,11 @@ function addMaintenance(cli: Cli, admin: Command): void {
     run: async (options, [node = '']) => {
       const { until, for: inMs, deadline } = options
       if (options.off === true && [until, inMs, deadline].some((value) => value !== undefined))
-        throw new CodedError('input.invalid', {
-          field: '--off',
-          got: 'with --until, --for or --deadline',
-          accepts: '--off alone, because it lifts the order at once',
-        })
+        throw invalidInput(
+          '--off',
+          'with --until, --for or --deadline',
+          '--off alone, because it lifts the order at once',
+        )
       const end = until !== undefined ? { atUnixMs: until } : inMs !== undefined ? { inMs } : undefined
       await sendOrder(cli, { ...orderOf(node, options), field: 'maintenance', until: end, drainMs: deadline })
     },
@@ -109,11 +109,11 @@ function addRetire(cli: Cli, admin: Command): void {
     examples: ['populi admin retire attic --yes', 'populi admin retire attic --off'],
     run: async (options, [node = '']) => {
       if (options.off !== true && options.yes !== true)
-        throw new CodedError('input.invalid', {
-          field: 'order to retire',
-          got: node,
-          accepts: '--yes as well, because the node stops working and loses its vote',
-        })
+        throw invalidInput(
+          'order to retire',
+          node,
+          '--yes as well, because the node stops working and loses its vote',
+        )
       await sendOrder(cli, { ...orderOf(node, options), field: 'retire' })
     },
   })

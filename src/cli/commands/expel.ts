@@ -1,7 +1,7 @@
 /** `populi expel` permanently removes a lost or stolen machine from the mesh. */
 
 import type { Command } from 'commander'
-import { CodedError } from '../../base/index.ts'
+import { invalidInput } from '../../base/index.ts'
 import type { ExpulsionPlanView, ExpulsionView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { confirmWithUser } from '../confirm.ts'
@@ -20,11 +20,11 @@ export function addExpelCommand(cli: Cli, program: Command): void {
       const plan = await cli.client.expulsionPlan({ nodes })
       const own = plan.machines.find(({ self }) => self)
       if (own !== undefined)
-        throw new CodedError('input.invalid', {
-          field: 'machine',
-          got: own.node,
-          accepts: 'another machine than this one; `populi leave` takes this one out of the mesh',
-        })
+        throw invalidInput(
+          'machine',
+          own.node,
+          'another machine than this one; `populi leave` takes this one out of the mesh',
+        )
       const machines = plan.machines.map(({ node }) => node)
       const names = joinWithAnd(machines)
       const ends = await Promise.all(

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, type LeaseId } from '../../base/index.ts'
+import { invalidInput, type LeaseId } from '../../base/index.ts'
 import { CORE_CALLS } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 
@@ -31,9 +31,5 @@ export function addRevokeCommand(cli: Cli, program: Command): void {
 
 function leaseIdOf(text: string): LeaseId {
   if (/^[1-9]\d{0,14}$/.test(text)) return Number(text) as LeaseId
-  throw new CodedError('input.invalid', {
-    field: 'lease id',
-    got: text,
-    accepts: 'a lease id that `populi leases` lists',
-  })
+  throw invalidInput('lease id', text, 'a lease id that `populi leases` lists')
 }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, isErrorWithCode } from '../../base/index.ts'
+import { type CodedError, invalidInput, isErrorWithCode } from '../../base/index.ts'
 import { choiceKind, onOffKind, parseValueOrThrow } from '../../base/values/index.ts'
 import { SWITCH_NAMES, type SwitchChange, type SwitchesView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
@@ -42,7 +42,7 @@ export const addSwitchScopeOptions = (command: Command): Command =>
     .option('--now', 'also end the remote tasks that run (default: let them finish)')
 
 const misplaced = (got: string, words: string): CodedError =>
-  new CodedError('input.invalid', { field: 'option', got, accepts: `it only with ${words}` })
+  invalidInput('option', got, `it only with ${words}`)
 
 export async function setKillSwitch(cli: Cli, change: SwitchChange): Promise<void> {
   const view = await requestSwitches(cli, change)

@@ -3,7 +3,7 @@
  * are prompted; scripts pass options. On a machine that is already set up, it only starts the node.
  */
 
-import { CodedError, describeFileError, isErrorWithCode, LIMITS } from '../../base/index.ts'
+import { CodedError, describeFileError, invalidInput, isErrorWithCode, LIMITS } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
@@ -51,14 +51,9 @@ export async function startOrSetUp(
 ): Promise<void> {
   const { join, newKey = false } = options
   const isInteractive = join === undefined && options.new === undefined
-  if (join !== undefined && options.new === true)
-    throw new CodedError('input.invalid', { field: 'options', got: '--join --new', accepts: 'one of them' })
+  if (join !== undefined && options.new === true) throw invalidInput('options', '--join --new', 'one of them')
   if (newKey && isInteractive && !canPromptUser(cli))
-    throw new CodedError('input.invalid', {
-      field: 'options',
-      got: '--new-key',
-      accepts: '--join or --new as well, because there is no terminal to ask',
-    })
+    throw invalidInput('options', '--new-key', '--join or --new as well, because there is no terminal to ask')
   if (isInteractive && !newKey && options.nodeId !== undefined) {
     const { readMeshNodeIds } = await import('./new-key.ts')
     // Errors in reading the name are ignored here, because starting the node reports them.
@@ -271,12 +266,11 @@ async function readFileOrWords(cli: Cli, source: string): Promise<string> {
     if (cause instanceof CodedError) throw cause
     if ((await import('../../words/index.ts')).looksLikeJoinWords(source)) return source
     if ((await import('../../contract/index.ts')).findInvitesInText(source).length > 0)
-      throw new CodedError('input.invalid', {
-        field: '--join',
-        got: '(an invite)',
-        accepts:
-          'the invite in a file or, with -, on standard input, because other users can read a command line',
-      })
+      throw invalidInput(
+        '--join',
+        '(an invite)',
+        'the invite in a file or, with -, on standard input, because other users can read a command line',
+      )
     const accepts = `three words, a file with an invite, or - for standard input (${describeFileError(cause)})`
     throw new CodedError('input.invalid', { field: '--join', got: path, accepts }, { cause })
   }

@@ -1,4 +1,4 @@
-import { CodedError } from '../../base/index.ts'
+import { invalidInput } from '../../base/index.ts'
 
 /**
  * Returns `value` as JSON text; `undefined` becomes `null`.
@@ -16,5 +16,5 @@ export function stringifyJsonOrThrow(value: unknown, what: string): string {
     got = thrown instanceof Error ? (thrown.message.split('\n', 1)[0] ?? '') : String(thrown)
   }
   if (text !== undefined) return text
-  throw new CodedError('input.invalid', { field: what, got, accepts: 'a value that JSON can represent' })
+  throw invalidInput(what, got, 'a value that JSON can represent')
 }

@@ -1,4 +1,4 @@
-import { type Clock, CodedError, checkLimit, LIMITS, type Logger, present } from '../../base/index.ts'
+import { type Clock, checkLimit, invalidInput, LIMITS, type Logger, present } from '../../base/index.ts'
 import type { Execution, OutputReader } from '../execution.ts'
 import type { NodeKillDeadline } from '../node-guard.ts'
 import type { FunctionHandler, FunctionSpec } from './handler.ts'
@@ -31,12 +31,7 @@ export class FunctionRegistry {
   /** @throws CodedError `input.invalid`, `limit.exceeded` */
   register(name: string, handler: FunctionHandler | URL): void {
     checkFunctionName(name)
-    if (this.functions.has(name))
-      throw new CodedError('input.invalid', {
-        field: NAME_FIELD,
-        got: name,
-        accepts: 'a name that is not registered yet',
-      })
+    if (this.functions.has(name)) throw invalidInput(NAME_FIELD, name, 'a name that is not registered yet')
     checkLimit('the number of functions that this node offers', this.functions.size + 1, LIMITS.functionsMax)
     this.functions.set(name, handler instanceof URL ? { module: { name, url: handler } } : { handler })
   }
@@ -70,9 +65,9 @@ export class FunctionRegistry {
 /** @throws CodedError `input.invalid` */
 export function checkFunctionName(name: string): void {
   if (!NAME.test(name))
-    throw new CodedError('input.invalid', {
-      field: NAME_FIELD,
-      got: name.slice(0, 2 * LIMITS.functionNameCharsMax),
-      accepts: `1 to ${LIMITS.functionNameCharsMax} letters, digits, dots, hyphens and underscores`,
-    })
+    throw invalidInput(
+      NAME_FIELD,
+      name.slice(0, 2 * LIMITS.functionNameCharsMax),
+      `1 to ${LIMITS.functionNameCharsMax} letters, digits, dots, hyphens and underscores`,
+    )
 }

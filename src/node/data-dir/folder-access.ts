@@ -16,7 +16,7 @@ import {
   statSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { CodedError, quoteForShell, tryOrUndefined } from '../../base/index.ts'
+import { CodedError, invalidInput, quoteForShell, tryOrUndefined } from '../../base/index.ts'
 import { systemErrorCode } from '../control/index.ts'
 
 const { R_OK, W_OK, X_OK } = constants
@@ -75,8 +75,7 @@ export function checkDataDirAccess(
     if (isMaking) checkAccess(dataDir, nearestFolder(dataDir), W_OK | X_OK, account)
     return
   }
-  if (!found.isDirectory())
-    throw new CodedError('input.invalid', { field: 'data directory', got: dataDir, accepts: 'a folder' })
+  if (!found.isDirectory()) throw invalidInput('data directory', dataDir, 'a folder')
   // Skip the owner check if the folder holds no node yet, because a fresh container mount is owned by a user of the host.
   const isNew = isMaking && statOf(join(dataDir, 'identity.key')) === undefined
   if (!isNew) refuseOtherAccount(dataDir, found, command, account)

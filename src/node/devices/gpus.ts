@@ -7,10 +7,10 @@
 import {
   type BootMs,
   type Clock,
-  CodedError,
   type ExecutionId,
   encode,
   type GpuKind,
+  invalidInput,
   LIMITS,
   type Logger,
   MiB,
@@ -277,12 +277,11 @@ export class GpuManager implements TaskGpuAllocator {
   release(start: string): OfferedGpu {
     const [gpu, other] = this.found.filter(({ uuid }) => uuid.startsWith(start))
     if (gpu === undefined || other !== undefined)
-      throw new CodedError('input.invalid', {
-        field: 'GPU',
-        got: start,
-        accepts:
-          'the uuid of one GPU that `populi gpus` lists on this node, or an unambiguous beginning of it',
-      })
+      throw invalidInput(
+        'GPU',
+        start,
+        'the uuid of one GPU that `populi gpus` lists on this node, or an unambiguous beginning of it',
+      )
     if (this.health.release(gpu.device, this.init.clock.wall())) this.save()
     this.refresh()
     const released = this.offered.find(({ uuid }) => uuid === gpu.uuid)

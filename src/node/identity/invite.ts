@@ -19,6 +19,7 @@ import {
   decode,
   encode,
   type InviteId,
+  invalidInput,
   LIMITS,
   type Role,
   type ScopeId,
@@ -114,11 +115,7 @@ export function createInvite(init: {
   if (urls.length === 0) throw new CodedError('enrol.no_address')
   if (!(init.ttlMs >= LIMITS.inviteTtlMsMin && init.ttlMs <= LIMITS.inviteTtlMsMax)) {
     const accepts = `${LIMITS.inviteTtlMsMin} to ${LIMITS.inviteTtlMsMax} milliseconds`
-    throw new CodedError('input.invalid', {
-      field: 'lifetime of the invite in milliseconds',
-      got: init.ttlMs,
-      accepts,
-    })
+    throw invalidInput('lifetime of the invite in milliseconds', init.ttlMs, accepts)
   }
   const fingerprint = rootFingerprintOf(init.rootPublicKey)
   const id = randomBytes(ID_BYTES)
@@ -237,8 +234,8 @@ const checksum = (format: Format, body: Uint8Array): Buffer =>
 const malformed = (reason: string): CodedError => new CodedError('enrol.invite_malformed', { reason })
 
 const invalidUrl = (got: string): CodedError =>
-  new CodedError('input.invalid', {
-    field: 'URL in the invite',
+  invalidInput(
+    'URL in the invite',
     got,
-    accepts: `http://HOST:PORT or https://HOST:PORT with at most ${LIMITS.inviteUrlCharsMax} characters`,
-  })
+    `http://HOST:PORT or https://HOST:PORT with at most ${LIMITS.inviteUrlCharsMax} characters`,
+  )

@@ -1,7 +1,14 @@
 /** Exchanges three words for an invite, on the joining machine (docs/decisions/0051-three-words.md). */
 
 import { randomBytes } from 'node:crypto'
-import { CodedError, isErrorWithCode, LIMITS, SystemClock, silentLogger } from '../../base/index.ts'
+import {
+  CodedError,
+  invalidInput,
+  isErrorWithCode,
+  LIMITS,
+  SystemClock,
+  silentLogger,
+} from '../../base/index.ts'
 import type { SettingsContributor } from '../../base/values/index.ts'
 import { ROUTES } from '../../contract/index.ts'
 import { browseMdnsService } from '../../mdns/index.ts'
@@ -54,11 +61,11 @@ export async function exchangeWordsForInvite(
   if (at === undefined) return inviteFromNetwork(words, listOwnIpv4Addresses())
   const url = parseJoinAddress(at)
   if (url === undefined)
-    throw new CodedError('input.invalid', {
-      field: '--at',
-      got: at,
-      accepts: 'the address of the machine that shows the words, such as 192.168.1.5 or nas.lan:9847',
-    })
+    throw invalidInput(
+      '--at',
+      at,
+      'the address of the machine that shows the words, such as 192.168.1.5 or nas.lan:9847',
+    )
   const failures: unknown[] = []
   const { proxy } = loadConfig({ dataDir, env: process.env, flags, features })
   // Try the routes sequentially, because the inviting machine counts each exchange as one guess of the words.

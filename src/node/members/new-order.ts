@@ -1,4 +1,4 @@
-import { CodedError, LIMITS } from '../../base/index.ts'
+import { invalidInput, LIMITS } from '../../base/index.ts'
 import type { OrderStatement } from '../../membership/index.ts'
 
 /** An admin order that this node is asked to issue. */
@@ -21,10 +21,6 @@ export function checkOrderTimes(wanted: AdminOrderDraft, now: number): void {
   ] as const) {
     if (value === undefined || (value > now && value <= now + LIMITS.orderSpanMsMax)) continue
     const days = Math.floor(LIMITS.orderSpanMsMax / 86_400_000)
-    throw new CodedError('input.invalid', {
-      field,
-      got: value,
-      accepts: `a time in the future, at most ${days} days from now`,
-    })
+    throw invalidInput(field, value, `a time in the future, at most ${days} days from now`)
   }
 }

@@ -5,6 +5,7 @@ import {
   encode,
   GPU_KINDS,
   type GpuKind,
+  invalidInput,
   type Logger,
   type PeerId,
   present,
@@ -64,12 +65,7 @@ export class MachineTraitStore {
     const names = all.map(({ nodeId }) => nodeId)
     const name = findMatchingName(typed, names)
     const entry = all.find(({ nodeId }) => nodeId === name)
-    if (entry === undefined)
-      throw new CodedError('input.invalid', {
-        field: '--like',
-        got: typed,
-        accepts: `one of ${names.join(', ')}`,
-      })
+    if (entry === undefined) throw invalidInput('--like', typed, `one of ${names.join(', ')}`)
     const { data: traits } = machineTraitsSchema.safeParse(this.known.get(entry.peer))
     if (traits === undefined) throw new CodedError('enrol.never_seen', { node: entry.nodeId })
     return { role: present(this.roster.roleOf(entry.peer), 'the role of a known machine'), traits }

@@ -1,7 +1,15 @@
 /** Implements `populi expel` and `populi leave` on the node that receives the command. The orders that it issues take effect on every node (ADR 0047). */
 
 import { expirySpanMs } from '../../authority/index.ts'
-import { type Clock, CodedError, LIMITS, type NodeId, type PeerId, type UnixMs } from '../../base/index.ts'
+import {
+  type Clock,
+  CodedError,
+  invalidInput,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  type UnixMs,
+} from '../../base/index.ts'
 import {
   type Expulsion,
   type MemberView,
@@ -238,11 +246,11 @@ export class ExpulsionCommands {
     const { node, identity } = this.init
     const self = identity.peerId
     if (subjects.length > 1)
-      throw new CodedError('input.invalid', {
-        field: 'nodes',
-        got: this.names(subjects).join(' '),
-        accepts: 'other machines; `populi leave` takes this one out of the mesh',
-      })
+      throw invalidInput(
+        'nodes',
+        this.names(subjects).join(' '),
+        'other machines; `populi leave` takes this one out of the mesh',
+      )
     const returning = this.returning(subjects)
     if (returning.length > 0) throw new CodedError('order.sole_expulsion', { nodes: returning.join(' ') })
     const others = this.others(subjects)

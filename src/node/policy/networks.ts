@@ -1,7 +1,7 @@
 /** Manages the networks on which other machines may reach this one: allows more, and suggests unused overlay networks. */
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
+import { CodedError, invalidInput, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
 import { isLoopback, isWildcardAddress, parseValueOrThrow } from '../../base/values/index.ts'
 import {
   formatTcpMultiaddr,
@@ -147,7 +147,7 @@ export class AllowedNetworks {
         return config.peerOn.length > 0 ? !config.peerOn.includes(name) : !isWildcardAddress(config.peerHost)
       const present = own.flatMap((one) => (one.kind === 'loopback' ? [] : one.name)).join(', ') || 'none'
       const accepts = `an interface that has an address (this machine has ${present}); one that comes later belongs into \`peer.on\` in populi.toml`
-      throw new CodedError('input.invalid', { field: '--on', got: name, accepts })
+      throw invalidInput('--on', name, accepts)
     })
     if (added.length === 0) return config.peerOn
     const kept = config.peerOn.length > 0 ? config.peerOn : hostsToKeep(config)

@@ -1,6 +1,6 @@
 /** Turns a request for several machines into a group task and one task for each rank. */
 
-import { CodedError, LIMITS, nodeId, pickLauncherFields, present } from '../../base/index.ts'
+import { CodedError, invalidInput, LIMITS, nodeId, pickLauncherFields, present } from '../../base/index.ts'
 import { commandOf, listGroupRanks, type TaskRecord } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import { defaultTaskNameOf } from '../events/task-facts.ts'
@@ -32,7 +32,7 @@ export function validateGroupRequest(
   for (const name of names) checkRequestedNode(name, known.map(nodeId))
   if (names.length >= present(machines, 'the number of machines')) return { ...request, on: names.join(',') }
   const accepts = `at least ${machines} different machines, separated by commas, because of --machines ${machines}`
-  throw new CodedError('input.invalid', { field: '--on', got: on, accepts })
+  throw invalidInput('--on', on, accepts)
 }
 
 const namesIn = (on: string): readonly string[] => on.split(/[\s,]+/).filter((name) => name !== '')

@@ -1,7 +1,6 @@
 /** The fields with which a caller describes a task that it submits. */
 
-import type { TaskId } from '../../base/index.ts'
-import { CodedError, restartsAlways } from '../../base/index.ts'
+import { CodedError, invalidInput, restartsAlways, type TaskId } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import { createTaskArrayState, runsInSessionOrder, type TaskSpec } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
@@ -52,7 +51,7 @@ function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): Tas
   if (array === undefined) return undefined
   if (runsInSessionOrder({ demand })) {
     const accepts = 'none beside --array, whose members would replace or wait for the array'
-    throw new CodedError('input.invalid', { field: '--queue', got: `${demand.queue}`, accepts })
+    throw invalidInput('--queue', `${demand.queue}`, accepts)
   }
   const { indices, lines, machines, maxFailures } = array
   // Whether array members may each reserve a core. Not if they must be able to fall back to this node, which tasks with a reservation never do.

@@ -1,6 +1,6 @@
 /** Translates a task's record into the input for placement. */
 
-import { CodedError, type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
+import { invalidInput, type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
 import {
   type Candidate,
   choosePlacement,
@@ -106,11 +106,7 @@ export function resolveFallbackPolicy(
 /** @throws CodedError `task.no_such_node`, `input.invalid`. */
 export function checkRequestedNode(on: string | undefined, known: readonly NodeId[]): void {
   if (on?.includes('@'))
-    throw new CodedError('input.invalid', {
-      field: '--on',
-      got: on,
-      accepts: `a machine without a user, such as ${on.replace(/^.*@/, '')}`,
-    })
+    throw invalidInput('--on', on, `a machine without a user, such as ${on.replace(/^.*@/, '')}`)
   if (on !== undefined && !known.includes(nodeId(on.toLowerCase()))) throw createNoSuchNodeError(on, known)
 }
 

@@ -6,6 +6,7 @@ import {
   CodedError,
   type Demand,
   hasResourceLimits,
+  invalidInput,
   KiB,
   LIMITS,
   requireEncodableData,
@@ -37,11 +38,7 @@ export function buildTaskWork(
 ): Work {
   const [program, ...rest] = request.argv
   if (program === undefined || program === '')
-    throw new CodedError('input.invalid', {
-      field: 'command',
-      got: '',
-      accepts: 'a program and its arguments',
-    })
+    throw invalidInput('command', '', 'a program and its arguments')
   requireEncodableData({ argv: request.argv, cwd: request.cwd, env: request.env }, 'task')
   const command: Command = {
     argv: [program, ...rest],
@@ -85,13 +82,11 @@ export function checkWorkSize(work: Work): void {
 /** @throws CodedError `input.invalid` for a function with limits or an image. */
 export function checkFunctionResources(work: Work, { resources }: Demand): void {
   if ('command' in work || !(hasResourceLimits(resources) || resources?.image !== undefined)) return
-  throw new CodedError('input.invalid', {
-    field: 'demand.resources',
-    got:
-      (['image', 'max_cores', 'max_memory_mib'] as const).find((name) => resources?.[name] !== undefined) ??
-      '',
-    accepts: 'an image or limits only for a command, because calls of functions share their processes',
-  })
+  throw invalidInput(
+    'demand.resources',
+    (['image', 'max_cores', 'max_memory_mib'] as const).find((name) => resources?.[name] !== undefined) ?? '',
+    'an image or limits only for a command, because calls of functions share their processes',
+  )
 }
 
 function checkArguments({ argv, env }: Command): void {

@@ -1,6 +1,6 @@
 /** Parsers for the values of task options. Each throws CodedError `input.invalid`. */
 
-import { CodedError, checkLimit, GPU_KIND_CHOICES, IMAGE_NAME_PATTERN, LIMITS } from '../../base/index.ts'
+import { checkLimit, GPU_KIND_CHOICES, IMAGE_NAME_PATTERN, invalidInput, LIMITS } from '../../base/index.ts'
 import {
   choiceKind,
   type IntegerRanges,
@@ -74,7 +74,7 @@ export function parsePathMounts(text: string, before: readonly string[] = []): r
 export function parseSecretName(field: string, text: string): string {
   if (secretNameSchema.safeParse(text).success) return text
   const accepts = 'the name of a variable, such as HF_TOKEN'
-  throw new CodedError('input.invalid', { field, got: '…', accepts })
+  throw invalidInput(field, '…', accepts)
 }
 
 export function parseEnvOption(
@@ -84,7 +84,7 @@ export function parseEnvOption(
   if (secretNameSchema.safeParse(text).success) return { ...before, [text]: null }
   const at = text.indexOf('=')
   if (at > 0) return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
-  throw new CodedError('input.invalid', { field: '--env', got: '…', accepts: 'NAME=VALUE or NAME' })
+  throw invalidInput('--env', '…', 'NAME=VALUE or NAME')
 }
 
 export const parseSecrets = (text: string, before: readonly string[] = []): readonly string[] => [
@@ -94,11 +94,7 @@ export const parseSecrets = (text: string, before: readonly string[] = []): read
 
 export function parseEachOption(file: string, before: string | undefined): string {
   if (before === undefined) return file
-  throw new CodedError('input.invalid', {
-    field: '--each',
-    got: file,
-    accepts: 'one list; `cat A B | populi submit --each -` joins two',
-  })
+  throw invalidInput('--each', file, 'one list; `cat A B | populi submit --each -` joins two')
 }
 
 export interface ArrayIndices {

@@ -1,4 +1,4 @@
-import { CodedError, LIMITS, TASK_STATES } from '../../../base/index.ts'
+import { CodedError, invalidInput, LIMITS, TASK_STATES } from '../../../base/index.ts'
 import type { Cli, TaskFilters } from '../../../cli/index.ts'
 import { printable, readShownState } from '../../../cli/render/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
@@ -56,9 +56,5 @@ async function findNode(cli: Cli, field: string, typed: string): Promise<string>
   const names = (await cli.client.nodes()).map(({ nodeId }) => nodeId)
   const found = names.find((name) => name.toLowerCase() === typed.toLowerCase())
   if (found !== undefined) return found
-  throw new CodedError('input.invalid', {
-    field,
-    got: typed,
-    accepts: `one of ${names.join(', ')}`,
-  })
+  throw invalidInput(field, typed, `one of ${names.join(', ')}`)
 }

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { open, readFile, realpath, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { CodedError, decode, describeFileError, encode, LIMITS } from '../../../base/index.ts'
+import { CodedError, decode, describeFileError, encode, invalidInput, LIMITS } from '../../../base/index.ts'
 import { replaceFileSync } from '../../../os/index.ts'
 import {
   BACKUP_FILE_NAMES,
@@ -97,5 +97,4 @@ async function filesIn(dataDir: string): Promise<BackupContents['files']> {
   return files
 }
 
-const invalidFile = (got: string, accepts: string): CodedError =>
-  new CodedError('input.invalid', { field: 'file', got, accepts })
+const invalidFile = (got: string, accepts: string): CodedError => invalidInput('file', got, accepts)

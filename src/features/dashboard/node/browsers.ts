@@ -5,7 +5,14 @@
 
 import { hash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
-import { type Clock, CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import {
+  type Clock,
+  CodedError,
+  invalidInput,
+  LIMITS,
+  type Logger,
+  toCodedError,
+} from '../../../base/index.ts'
 import { count, text } from '../../../node/control/index.ts'
 import { fromJson, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
@@ -133,7 +140,7 @@ export class BrowserSessions {
     if (which === 'all') this.codes = []
     else if (!browsers.some(({ id }) => id === which)) {
       const accepts = 'all, or a number that `populi dashboard --list` shows'
-      throw new CodedError('input.invalid', { field: '--sign-out', got: which, accepts })
+      throw invalidInput('--sign-out', which, accepts)
     }
     this.saved.browsers = browsers.filter(({ id }) => which !== 'all' && id !== which)
     await this.save()

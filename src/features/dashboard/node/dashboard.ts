@@ -7,7 +7,7 @@ import { isIPv6 } from 'node:net'
 import { hostname } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { invalidInput, LIMITS } from '../../../base/index.ts'
 import { type OwnInterface, ownInterfaces } from '../../../net/interfaces/index.ts'
 import type { ControlDispatcher } from '../../../node/control/index.ts'
 import {
@@ -194,7 +194,7 @@ export class Dashboard {
     if (address !== undefined) return address
     const here = overlays.map((one) => one.name).join(', ') || 'none'
     const accepts = `an interface of an encrypted network such as WireGuard or Tailscale (this machine has ${here})`
-    throw new CodedError('input.invalid', { field: '--on', got: name, accepts })
+    throw invalidInput('--on', name, accepts)
   }
 
   private updateListeners(): Promise<void> {

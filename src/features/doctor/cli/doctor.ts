@@ -1,7 +1,7 @@
 /** `populi doctor`: finds what is wrong, and names the command that fixes it. */
 
 import { type Command, Option } from 'commander'
-import { CodedError } from '../../../base/index.ts'
+import { CodedError, invalidInput } from '../../../base/index.ts'
 import {
   adaptErrorToDataDir,
   addCommand,
@@ -79,11 +79,11 @@ async function runTests(cli: Cli, { about, status }: DoctorFacts): Promise<reado
   const node = about ?? nodeId
   const isSelf = node === nodeId
   if (role !== 'admin' && !(isSelf && role === 'submitter'))
-    throw new CodedError('input.invalid', {
-      field: 'option',
-      got: '--test',
-      accepts: `a machine with the role admin; type \`populi doctor --test ${node}\` there`,
-    })
+    throw invalidInput(
+      'option',
+      '--test',
+      `a machine with the role admin; type \`populi doctor --test ${node}\` there`,
+    )
   if (isSelf && remoteExecute.reason === 'worker_runs_no_commands')
     return [
       {

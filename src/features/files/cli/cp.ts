@@ -1,6 +1,13 @@
 import { posix } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, fromWarnings, notice, toCodedError, unreachable } from '../../../base/index.ts'
+import {
+  type CodedError,
+  fromWarnings,
+  invalidInput,
+  notice,
+  toCodedError,
+  unreachable,
+} from '../../../base/index.ts'
 import {
   absolutePath,
   addCommand,
@@ -32,7 +39,7 @@ export function addCp(cli: Cli, program: Command): void {
     run: async (_, paths) => {
       const sources = paths.slice(0, -1).map((typed) => sourceOf(cli.io, typed))
       const target = paths.at(-1) ?? ''
-      if (target === '' || target === '-') throw refused('target', target, 'a path, such as . or attic:')
+      if (target === '' || target === '-') throw invalidInput('target', target, 'a path, such as . or attic:')
       const to = endOf(cli.io, target)
       const needsSlash = sources.length !== 1 && !/(^|\/)$/.test(to.path)
       await wakeNamedMachines(
@@ -51,9 +58,6 @@ export function addCp(cli: Cli, program: Command): void {
     .option('-r, --recursive', 'accepted like that of `cp`: folders are always copied with what is in them')
 }
 
-export const refused = (field: string, got: string, accepts: string): CodedError =>
-  new CodedError('input.invalid', { field, got, accepts })
-
 /** `isDot`: typed as `.` or `..`, which mean the folder itself, although `cp -r` copies what is in it. */
 type Source = End & { readonly isDot: boolean }
 
@@ -62,14 +66,14 @@ function sourceOf(io: Pick<CliIo, 'cwd'>, typed: string): Source {
   const isDot = /^(\.|(.*\/)?\.\.)\/*$/.test(node === undefined ? typed : path)
   const dot = node === undefined && namesFolderContents(typed) ? '.' : ''
   if (path !== '') return { node, path: path + dot, isDot }
-  throw refused('source', typed, 'a file or folder, such as attic:notes.txt; attic:~ is the home folder')
+  throw invalidInput('source', typed, 'a file or folder, such as attic:notes.txt; attic:~ is the home folder')
 }
 
 /** Copies each source in turn. As with `cp`, a missing source is reported but the remaining ones are still copied. */
 async function copyAll(cli: Cli, sources: readonly Source[], to: End): Promise<void> {
   for (const [name, same] of Map.groupBy(sources, ({ path }) => posix.basename(path)))
     if (same.length > 1 && name !== '.')
-      throw refused('source', name, 'different names, because one copy would replace the other')
+      throw invalidInput('source', name, 'different names, because one copy would replace the other')
   let missing: CodedError | undefined
   for (const from of sources) {
     try {

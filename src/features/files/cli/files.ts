@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, isAbridged, type TaskId } from '../../../base/index.ts'
+import { CodedError, invalidInput, isAbridged, type TaskId } from '../../../base/index.ts'
 import {
   addCommand,
   type Cli,
@@ -22,7 +22,6 @@ import {
 } from '../../../cli/render/index.ts'
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../spec.ts'
-import { refused } from './cp.ts'
 import { formatKeptFiles, formatKeptResults } from './render-kept-files.ts'
 
 const POLL_EVERY_MS = 250
@@ -75,7 +74,7 @@ export function addFiles(cli: Cli, program: Command): void {
 
 async function showKept(cli: Cli, { on, attempt, delete: deletes = false }: FilesOptions): Promise<void> {
   if (attempt !== undefined)
-    throw refused('--attempt', 'no task', 'the id of a task: `populi files 4711 --attempt 1`')
+    throw invalidInput('--attempt', 'no task', 'the id of a task: `populi files 4711 --attempt 1`')
   const kept = await cli.clientOf(FILES_CALLS).kept({ on, deletes })
   await cli.answer(kept, (view) => formatKeptFiles(view, cli.io.now(), cli.display))
 }
@@ -87,7 +86,7 @@ async function showKeptResults(
   { on = '', get, attempt, delete: deletes }: FilesOptions,
 ): Promise<void> {
   if (get || deletes || attempt !== undefined)
-    throw refused(
+    throw invalidInput(
       '--on',
       on,
       `no --get, --delete or --attempt beside it; \`populi files ${id} --on ${on}\` says how to copy the results`,
@@ -105,9 +104,10 @@ async function copyResults(
   options: FilesOptions,
 ): Promise<void> {
   const { on, get, attempt, delete: deletes } = options
-  if (name === undefined) throw refused('--to', 'no task', 'the id of a task: `populi files 4711 --to old`')
+  if (name === undefined)
+    throw invalidInput('--to', 'no task', 'the id of a task: `populi files 4711 --to old`')
   if (get || deletes || (on ?? attempt) !== undefined)
-    throw refused('--to', to, 'a task only without --get, --delete, --on and --attempt')
+    throw invalidInput('--to', to, 'a task only without --get, --delete, --on and --attempt')
   await checkNodeSupportsOptions(cli, { '--to': to }, '0.4')
   const task = await cli.task(name)
   const copied = await cli.clientOf(FILES_CALLS).copyResults({ task, to: resolve(cli.io.cwd, to) })
@@ -122,7 +122,8 @@ async function copyResults(
 }
 
 async function getAllResults(cli: Cli, { on, delete: deletes }: FilesOptions): Promise<void> {
-  if (deletes || on !== undefined) throw refused(deletes ? '--delete' : '--on', '--get', 'one of the two')
+  if (deletes || on !== undefined)
+    throw invalidInput(deletes ? '--delete' : '--on', '--get', 'one of the two')
   const [{ nodeId }, tasks] = await Promise.all([cli.client.status(), cli.client.tasks()])
   const waiting = tasks
     .filter((task) => (task.typedOn ?? nodeId) === nodeId && findWaitingResults(task, cli.io.now()))
@@ -143,7 +144,7 @@ async function getAllResults(cli: Cli, { on, delete: deletes }: FilesOptions): P
 
 async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise<void> {
   const { get = false, attempt, delete: deletes = false } = options
-  if (get && deletes) throw refused('--delete', '--get', 'one of the two')
+  if (get && deletes) throw invalidInput('--delete', '--get', 'one of the two')
   await checkNodeSupportsOptions(cli, { '--attempt': attempt }, '0.3')
   const begunMs = cli.io.now()
   const asked = await resultsOf(cli, id, options)

@@ -1,6 +1,6 @@
 /** Handles the control call `snapshot`. All processes of a pool share one folder snapshot, so they see the same files (promise P12). */
 
-import { CodedError, fromWarnings, notice, present, toWarnings } from '../../../base/index.ts'
+import { fromWarnings, invalidInput, notice, present, toWarnings } from '../../../base/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import type { SnapshotRequest, SnapshotView } from '../spec.ts'
 import type { SubmitterFiles } from './submitter-files.ts'
@@ -31,12 +31,7 @@ export async function handleSnapshotRequest(
     }
   }
   const id = folder?.snapshot
-  if (id === undefined)
-    throw new CodedError('input.invalid', {
-      field: 'folder',
-      got: '',
-      accepts: 'a folder, with `snapshot` unless one is taken',
-    })
+  if (id === undefined) throw invalidInput('folder', '', 'a folder, with `snapshot` unless one is taken')
   if (does === 'release') await client.call('forget', { task: id, only: 'snapshot' })
   const edits = does === 'compare' ? await client.call('edits', { task: id, untilUnixMs }) : []
   return {

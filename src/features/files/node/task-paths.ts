@@ -1,7 +1,7 @@
 /** `populi cp 4711:PATH`: finds the machine of a task, and resolves PATH against the task's working folder there. */
 
 import { posix } from 'node:path'
-import { CodedError, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
+import { CodedError, invalidInput, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { TaskDetailView } from '../../../node/control/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import { type Attempt, commandOf, type TaskRecord } from '../../../task/index.ts'
@@ -77,11 +77,7 @@ export function createTaskPathResolver({
     if (lacksLiveResults(peer)) throw new CodedError('files.needs_update', { node })
     const path = posix.join(files.inside ?? '', typed)
     if (/^\.\.\/?$|^\.\.\/\.\.(\/|$)/.test(path))
-      throw new CodedError('input.invalid', {
-        field: 'path',
-        got: typed,
-        accepts: 'a path in the folder of the task',
-      })
+      throw invalidInput('path', typed, 'a path in the folder of the task')
     const question = {
       workspace: files.workspace,
       owner: files.owner,

@@ -18,7 +18,7 @@ import {
 import { rm } from 'node:fs/promises'
 import { chdir, cwd } from 'node:process'
 import { promisify } from 'node:util'
-import { CodedError, describeFileError, tryOrUndefined } from '../../../base/index.ts'
+import { CodedError, describeFileError, invalidInput, tryOrUndefined } from '../../../base/index.ts'
 import { toCopiedMode } from '../core/index.ts'
 
 /** Like `lstatSync`, but returns undefined if the path does not exist. Pass `statSync` to follow symbolic links. */
@@ -177,6 +177,6 @@ export const escapeIdAsFolderName = (id: string): string => encodeURIComponent(i
 /** Checks that a name from another machine is a single, safe path segment. @throws CodedError `input.invalid` */
 export function requireFolderName(name: string): string {
   if (name === '' || name === '.' || name === '..' || name === '.populi' || /[/\0]/.test(name))
-    throw new CodedError('input.invalid', { field: 'name of the folder', got: name, accepts: 'one name' })
+    throw invalidInput('name of the folder', name, 'one name')
   return name
 }

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { CodedError, type ErrorCode, LIMITS } from '../../../base/index.ts'
+import { CodedError, type ErrorCode, invalidInput, LIMITS } from '../../../base/index.ts'
 import {
   formatDuration as duration,
   durationKind,
@@ -52,11 +52,7 @@ export function addAbsence(cli: Cli, program: Command): void {
 async function absence(cli: Cli, node: string, options: AbsenceOptions): Promise<void> {
   const { for: forMs, anyway = false, end = false, wait = forMs !== undefined } = options
   if (anyway && forMs === undefined)
-    throw new CodedError('input.invalid', {
-      field: '--anyway',
-      got: 'without --for',
-      accepts: '--for as well, such as --for 1h',
-    })
+    throw invalidInput('--anyway', 'without --for', '--for as well, such as --for 1h')
   const first = await cli
     .clientOf(FLEET_CALLS)
     .absence(

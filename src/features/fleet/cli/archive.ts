@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { appendFile, cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join, sep } from 'node:path'
-import { CodedError, describeFileError, type TaskId } from '../../../base/index.ts'
+import { CodedError, describeFileError, invalidInput, type TaskId } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { CORE_CALLS, type StatusView, toJson } from '../../../node/control/index.ts'
 import { makeFolder, replaceFileSync, syncTree } from '../../../os/index.ts'
@@ -40,8 +40,7 @@ export async function writeArchive(cli: Cli, path: string, status: StatusView): 
 
 /** Claims the archive folder, which must be new, empty, or an earlier archive of this machine. */
 async function claim(path: string, dataDir: string, status: StatusView): Promise<void> {
-  const invalid = (accepts: string): CodedError =>
-    new CodedError('input.invalid', { field: '--archive', got: path, accepts })
+  const invalid = (accepts: string): CodedError => invalidInput('--archive', path, accepts)
   if (`${path}${sep}`.startsWith(`${dataDir}${sep}`)) throw invalid('a folder outside the data directory')
   await makeFolder(path, 0o700)
   const names = await readdir(path)

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError } from '../../../base/index.ts'
+import { invalidInput } from '../../../base/index.ts'
 import { choiceKind, parseValueOrThrow } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { capitalizeFirst, printable } from '../../../cli/render/index.ts'
@@ -28,20 +28,16 @@ export function addGuests(cli: Cli, program: Command): void {
       refuseOnMacos('guests')
       const action = word && parseValueOrThrow(choiceKind(['share', 'trust', 'confine']), 'action', word)
       if (action && node === undefined)
-        throw new CodedError('input.invalid', {
-          field: 'node',
-          got: '',
-          accepts: `the name of a submitter, as in \`populi guests ${action} ci\``,
-        })
+        throw invalidInput('node', '', `the name of a submitter, as in \`populi guests ${action} ci\``)
       const { path: paths = [], privateFiles = false, hostNetwork = false } = options as ShareOptions
       if (action === 'share' && node !== undefined)
         await cli.clientOf(GUESTS_CALLS).shareWithGuest({ node, paths, privateFiles, hostNetwork })
       else if (paths.length > 0 || privateFiles || hostNetwork)
-        throw new CodedError('input.invalid', {
-          field: 'action',
-          got: word ?? '',
-          accepts: '`share` with these options, as in `populi guests share friend --path models`',
-        })
+        throw invalidInput(
+          'action',
+          word ?? '',
+          '`share` with these options, as in `populi guests share friend --path models`',
+        )
       const change =
         node === undefined || action === 'share' ? undefined : { node, isTrusted: action === 'trust' }
       await cli.answer(await cli.clientOf(GUESTS_CALLS).guests({ change }), textOf)

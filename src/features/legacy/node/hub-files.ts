@@ -5,7 +5,7 @@
 
 import { join } from 'node:path'
 import { z } from 'zod'
-import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
+import { CodedError, invalidInput, type UnixMs, unixMs } from '../../../base/index.ts'
 import { buildUsedTokenEntry } from '../../../http/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
 import { hubItemSchema, type LegacyHubImportItem } from '../spec.ts'
@@ -70,11 +70,11 @@ export async function readLegacyHubFiles(folder: string, now: UnixMs): Promise<H
   const known = await read(folder, FILES.registry, registry)
   const results = await read(folder, FILES.dispatch, z.record(z.string(), z.unknown()))
   if ([messages, leases, replay, known, results].every((file) => file === undefined))
-    throw new CodedError('input.invalid', {
-      field: 'folder',
-      got: folder,
-      accepts: `the folder in which the hub kept ${FILES.messages} and its other files`,
-    })
+    throw invalidInput(
+      'folder',
+      folder,
+      `the folder in which the hub kept ${FILES.messages} and its other files`,
+    )
   const open = (messages ?? []).filter(({ acknowledged }) => !acknowledged)
   const live = (leases ?? []).filter(({ expires_unix_ms: end }) => end > now)
   const stopped = (known?.nodes ?? []).filter(({ quarantined }) => quarantined === true)
@@ -149,11 +149,11 @@ async function read<Schema extends z.ZodType>(
 ): Promise<z.output<Schema> | undefined> {
   const path = join(folder, name)
   const refused = (reason: string): CodedError =>
-    new CodedError('input.invalid', {
-      field: path,
-      got: reason,
-      accepts: 'a file as the hub wrote it; move the file away to import the others without it',
-    })
+    invalidInput(
+      path,
+      reason,
+      'a file as the hub wrote it; move the file away to import the others without it',
+    )
   try {
     const result = schema.safeParse(JSON.parse(readTextFile(path, FILE_BYTES_MAX)))
     if (result.success) return result.data

@@ -1,6 +1,6 @@
 import { realpathSync, statSync } from 'node:fs'
 import type { Command } from 'commander'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { invalidInput, LIMITS } from '../../../base/index.ts'
 import {
   absolutePath,
   addCommand,
@@ -53,8 +53,7 @@ export function addMcp(cli: Cli, program: Command): void {
 
 function nodesOption(text: string, before: readonly string[] = []): readonly string[] {
   const names = text.split(',').map((name) => name.trim())
-  if (names.includes(''))
-    throw new CodedError('input.invalid', { field: '--on', got: text, accepts: 'a name from `populi nodes`' })
+  if (names.includes('')) throw invalidInput('--on', text, 'a name from `populi nodes`')
   return [...before, ...names]
 }
 
@@ -64,5 +63,5 @@ function realFolder(path: string): string {
   } catch {
     // Falls through to the error below, which says what is expected.
   }
-  throw new CodedError('input.invalid', { field: '--folder', got: path, accepts: 'a folder that exists' })
+  throw invalidInput('--folder', path, 'a folder that exists')
 }

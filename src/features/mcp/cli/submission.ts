@@ -4,7 +4,7 @@ import { existsSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { Command } from 'commander'
 import type { z } from 'zod'
-import { CodedError, LIMITS, notice, type TaskId } from '../../../base/index.ts'
+import { CodedError, invalidInput, LIMITS, notice, type TaskId } from '../../../base/index.ts'
 import {
   addTaskFlags,
   applyProjectOptions,
@@ -117,11 +117,7 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
   const env = variablesOf(options, notes)
   const { command = '' } = work
   if (command === '' && options.image === undefined)
-    throw new CodedError('input.invalid', {
-      field: 'command',
-      got: '',
-      accepts: 'a string, unless `image` is given',
-    })
+    throw invalidInput('command', '', 'a string, unless `image` is given')
   const request = buildRunRequest(cli, { ...options, env }, command === '' ? [] : ['sh', '-c', command])
   if (request.machines !== undefined)
     throw new CodedError('agent.not_allowed', { what: 'run one task on several machines' })
@@ -180,11 +176,7 @@ function startFolder(call: AgentCall, folder: string | undefined): string {
   if (folder === undefined) return call.rights.root
   const path = resolveAllowedPath(call, resolve(call.rights.root, folder))
   if (existsSync(path) && statSync(path).isDirectory()) return path
-  throw new CodedError('input.invalid', {
-    field: 'folder',
-    got: folder,
-    accepts: `a folder in ${call.rights.root}`,
-  })
+  throw invalidInput('folder', folder, `a folder in ${call.rights.root}`)
 }
 
 /**
@@ -201,8 +193,7 @@ function restrictUpload(
   resolveAllowedPath(call, path)
   for (const named of namedPaths) {
     // These paths become lines of an ignore file, where a backslash or control character could select a different path.
-    if (/[\\\p{Cc}]/u.test(named))
-      throw new CodedError('input.invalid', { field: 'with', got: named, accepts: 'a path without escapes' })
+    if (/[\\\p{Cc}]/u.test(named)) throw invalidInput('with', named, 'a path without escapes')
     resolveAllowedPath(call, join(path, named))
   }
   if (envFiles.length === 0) return folder

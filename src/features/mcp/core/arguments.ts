@@ -1,6 +1,6 @@
 /** Parses tool arguments. The published schemas are simple, because clients reject complex ones, but parsing also accepts the variants that models send. */
 import { z } from 'zod'
-import { CodedError, quoteForShell } from '../../../base/index.ts'
+import { invalidInput, quoteForShell } from '../../../base/index.ts'
 
 /** Some clients send lists and objects as JSON in a string. */
 function unpacked(given: unknown): unknown {
@@ -51,18 +51,18 @@ export function parseToolArguments<Shape extends z.ZodRawShape>(
   const [unknown] = used.find(([name]) => !Object.hasOwn(shape, name)) ?? []
   if (unknown !== undefined) {
     const accepts = Object.keys(shape).join(', ') || 'none'
-    throw new CodedError('input.invalid', { field: 'argument', got: unknown, accepts })
+    throw invalidInput('argument', unknown, accepts)
   }
   const parsed = z.object(shape).safeParse(Object.fromEntries(used))
   if (parsed.success) return parsed.data
   const field = String(parsed.error.issues[0]?.path[0])
   const { type, description } = buildToolJsonSchema(shape).properties[field] ?? {}
   const got = given[field] ?? ''
-  throw new CodedError('input.invalid', {
+  throw invalidInput(
     field,
-    got: typeof got === 'string' ? got : JSON.stringify(got),
-    accepts: `${type === 'array' ? 'a list of strings' : `a ${type}`} (${description})`,
-  })
+    typeof got === 'string' ? got : JSON.stringify(got),
+    `${type === 'array' ? 'a list of strings' : `a ${type}`} (${description})`,
+  )
 }
 
 const propertySchema = z.object({

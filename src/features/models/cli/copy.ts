@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, formatSize, LIMITS, unreachable } from '../../../base/index.ts'
+import { formatSize, invalidInput, LIMITS, unreachable } from '../../../base/index.ts'
 import { addCommand, type Cli, TransferProgressLine } from '../../../cli/index.ts'
 import { createColourizer, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
@@ -41,11 +41,7 @@ export function addModelCopyCommands(cli: Cli, models: Command): void {
 async function copy(cli: Cli, request: CopyModelRequest): Promise<void> {
   const { length } = request.model
   if (length === 0 || length > LIMITS.modelNameCharsMax)
-    throw new CodedError('input.invalid', {
-      field: 'model',
-      got: request.model,
-      accepts: 'a name that `populi models` lists',
-    })
+    throw invalidInput('model', request.model, 'a name that `populi models` lists')
   const line = new TransferProgressLine(cli.io)
   const say = async (text: string, colour: 'green' | 'yellow'): Promise<void> => {
     await line.clear()

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, toCodedError } from '../../../base/index.ts'
+import { invalidInput, toCodedError } from '../../../base/index.ts'
 import { onOffKind, parseValueOrThrow } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { MODELS_CALLS } from '../spec.ts'
@@ -66,7 +66,7 @@ export async function explainModel(cli: Cli, model: string): Promise<boolean> {
       const { code, message } = toCodedError(thrown)
       if (code !== 'models.unknown') return undefined
       const accepts = `the id of a task or the name of a model, but ${message}`
-      throw new CodedError('input.invalid', { field: 'task id', got: model, accepts })
+      throw invalidInput('task id', model, accepts)
     })
   if (view !== undefined) await cli.answer(view, () => renderModelChoice(view, cli.display))
   return view !== undefined

@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Transform } from 'node:stream'
 import zlib from 'node:zlib'
-import { CodedError, formatSize, LIMITS, toCodedError } from '../../../base/index.ts'
+import { CodedError, formatSize, invalidInput, LIMITS, toCodedError } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
 import {
   isGetPath,
@@ -192,11 +192,11 @@ const DECODERS: ReadonlyMap<string, () => Transform> = new Map<string, () => Tra
 function readBody(request: IncomingMessage, admit: (bytes: number) => void): Promise<Buffer> {
   const encoding = request.headers['content-encoding']?.trim().toLowerCase() || 'identity'
   const invalid = (got: string): CodedError =>
-    new CodedError('input.invalid', {
-      field: 'content-encoding',
+    invalidInput(
+      'content-encoding',
       got,
-      accepts: `a body that is not compressed, or compressed with ${[...DECODERS.keys()].join(', ')}`,
-    })
+      `a body that is not compressed, or compressed with ${[...DECODERS.keys()].join(', ')}`,
+    )
   return new Promise((resolve, reject) => {
     const decoder = DECODERS.get(encoding)?.()
     const source = decoder === undefined ? request : request.pipe(decoder)

@@ -1,7 +1,7 @@
 /** Locates a few fields in a request body without blocking the event loop, and parses only the small ones. */
 
 import { setImmediate } from 'node:timers/promises'
-import { CodedError, KiB, LIMITS, MiB, tryOrUndefined } from '../../../base/index.ts'
+import { CodedError, invalidInput, KiB, LIMITS, MiB, tryOrUndefined } from '../../../base/index.ts'
 
 export type ByteRange = readonly [start: number, end: number]
 
@@ -79,11 +79,11 @@ async function readInSlices(body: Buffer, outline: JsonStructureScanner): Promis
 }
 
 const notJson = (body: Buffer): CodedError =>
-  new CodedError('input.invalid', {
-    field: 'body',
-    got: `${body.length} bytes that are not JSON`,
-    accepts: 'JSON in UTF-8, such as {"model": "qwen3", "messages": []}',
-  })
+  invalidInput(
+    'body',
+    `${body.length} bytes that are not JSON`,
+    'JSON in UTF-8, such as {"model": "qwen3", "messages": []}',
+  )
 
 /** Returns `undefined` if the value is too large or is not valid JSON. */
 export function parseSmallJson(body: Buffer, [start, end]: ByteRange = [0, body.length]): unknown {

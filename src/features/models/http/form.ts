@@ -1,7 +1,7 @@
 /** Finds and replaces the field `model` in a `multipart/form-data` body (RFC 7578). All other bytes stay as they are. */
 
 import { setImmediate } from 'node:timers/promises'
-import { CodedError, KiB, LIMITS, MiB } from '../../../base/index.ts'
+import { CodedError, invalidInput, KiB, LIMITS, MiB } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
 import type { ByteRange } from './body-fields.ts'
 import type { Body } from './call.ts'
@@ -21,11 +21,11 @@ export function parseFormBoundary(contentType = ''): string | undefined {
   const [, quoted, plain] = /; *boundary=(?:"([^"]*)"|([^; ]*))/i.exec(contentType) ?? []
   const boundary = quoted ?? plain ?? ''
   if (FORM_BOUNDARY_PATTERN.test(boundary)) return boundary
-  throw new CodedError('input.invalid', {
-    field: 'content-type',
-    got: formatValueForError(contentType),
-    accepts: 'multipart/form-data with a boundary; an HTTP client writes this header itself for a form',
-  })
+  throw invalidInput(
+    'content-type',
+    formatValueForError(contentType),
+    'multipart/form-data with a boundary; an HTTP client writes this header itself for a form',
+  )
 }
 
 /** Quotes the boundary only when necessary, because some servers treat the quotes as part of it. */
@@ -61,12 +61,11 @@ async function endOf(mark: Buffer, body: Buffer, from: number): Promise<number> 
     if (found >= 0) return at + found + mark.length
     await setImmediate()
   }
-  throw new CodedError('input.invalid', {
-    field: 'body',
-    got: `${body.length} bytes that are not a complete form`,
-    accepts:
-      'a multipart form with the boundary of its content-type, as `curl -F model=NAME -F file=@FILE` sends it',
-  })
+  throw invalidInput(
+    'body',
+    `${body.length} bytes that are not a complete form`,
+    'a multipart form with the boundary of its content-type, as `curl -F model=NAME -F file=@FILE` sends it',
+  )
 }
 
 export function replaceModelInForm(

@@ -1,6 +1,6 @@
 /** Extracts from a request the fields needed to choose a server. The body is forwarded unchanged. */
 import { crc32 } from 'node:zlib'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { invalidInput, LIMITS } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
 import { type BodyField, type ByteRange, findBodyFields, parseSmallJson } from './body-fields.ts'
 import {
@@ -105,11 +105,7 @@ async function readForm(path: ModelApiPath, body: Buffer, boundary: string): Pro
 function checkedName(model: unknown, isOptional: boolean): string | undefined {
   if (!model && isOptional) return undefined
   if (model && typeof model === 'string' && model.length <= LIMITS.modelNameCharsMax) return model
-  throw new CodedError('input.invalid', {
-    field: 'model',
-    got: formatValueForError(model || ''),
-    accepts: 'a name that `populi models` lists',
-  })
+  throw invalidInput('model', formatValueForError(model || ''), 'a name that `populi models` lists')
 }
 
 /** Hashes the first user message to identify a conversation. Text and list forms hash alike, since `/v1/responses` clients may switch between them. */

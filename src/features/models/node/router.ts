@@ -1,6 +1,6 @@
 /** Tries a request on one server after another until one of them answers. */
 
-import { CodedError, type Reason, toCodedError } from '../../../base/index.ts'
+import { CodedError, invalidInput, type Reason, toCodedError } from '../../../base/index.ts'
 import { sleep } from '../../../node/index.ts'
 import { type Candidate, canAnswerSoon } from '../../../placement/index.ts'
 import {
@@ -185,7 +185,7 @@ export class Router implements ModelService {
     if (model !== undefined && others.length === 0) return model
     const accepts =
       'a name that `populi models` lists; it can be left out only if servers other than ollama and LM Studio offer exactly one model'
-    throw new CodedError('input.invalid', { field: 'model', got: '', accepts })
+    throw invalidInput('model', '', accepts)
   }
 
   /** Unloads a model on all machines. @returns false if it was not loaded anywhere. @throws CodedError if a machine fails to unload it. */

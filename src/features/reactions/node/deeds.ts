@@ -1,6 +1,6 @@
 /** Runs the actions of fired rules: notifications, speech, commands and admin orders. Counts them and records them in the audit log. */
 
-import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { CodedError, invalidInput, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
 import { type AuditRecorder, CAUSED_BY_VARIABLE } from '../../../node/index.ts'
@@ -147,11 +147,11 @@ export class RuleActionRunner {
     }
     const node = act.node ?? event.node
     if (node === undefined || event.isHearsay === true)
-      throw new CodedError('input.invalid', {
-        field: `event for ${act.type}`,
-        got: event.type,
-        accepts: 'an event about a machine, from that machine or from an admin',
-      })
+      throw invalidInput(
+        `event for ${act.type}`,
+        event.type,
+        'an event about a machine, from that machine or from an admin',
+      )
     const field = act.type === 'drain' ? 'maintenance' : 'quarantine'
     // Keep an existing order, because a new order would overwrite the reason and deadline that a person has set.
     const isInForce = (await control.orders()).some(

@@ -1,6 +1,6 @@
 /** Decides which tasks belong to a stage of a rollout, and which stage comes next. */
 import { createHash } from 'node:crypto'
-import { CodedError, checkLimit, LIMITS } from '../../../base/index.ts'
+import { CodedError, checkLimit, invalidInput, LIMITS } from '../../../base/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
 import { type CanaryOptions, type CanarySelection, TASK_CHANNELS } from '../spec.ts'
 
@@ -36,7 +36,7 @@ export function buildNextCanaryStage(
 ): CanarySelection | undefined {
   if (wish.share !== undefined && wish.share < canary.share) {
     const accepts = `at least the present ${canary.share}; \`populi rollout start\` begins again with less`
-    throw new CodedError('input.invalid', { field: '--share', got: wish.share, accepts })
+    throw invalidInput('--share', wish.share, accepts)
   }
   if (!isEmpty(wish)) return widened(canary, wish)
   const share = USUAL_SHARES.find((usual) => usual > canary.share)

@@ -1,7 +1,7 @@
 /** The commands that read `mesh.toml`. They load its parsers only when they are called, so that other commands start fast. */
 
 import type { Command } from 'commander'
-import { CodedError } from '../../../base/index.ts'
+import { invalidInput } from '../../../base/index.ts'
 import {
   addCommand,
   type Cli,
@@ -36,7 +36,7 @@ export function addApply(cli: Cli, program: Command): void {
     run: async (options, [file]) => {
       if (cli.profile === DEV_PROFILE) {
         const accepts = 'another one, because `populi dev` applies the file to the mesh for development'
-        throw new CodedError('input.invalid', { field: 'profile', got: DEV_PROFILE, accepts })
+        throw invalidInput('profile', DEV_PROFILE, accepts)
       }
       const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
       const { schedules, pruneRefusal } = readMeshFile(cli, file)
@@ -65,11 +65,11 @@ export function addDev(cli: Cli, program: Command): void {
     run: async ({ dataDir, profile = DEV_PROFILE }, [file]) => {
       refuseOnMacos('dev')
       if (dataDir !== undefined || profile !== DEV_PROFILE)
-        throw new CodedError('input.invalid', {
-          field: dataDir === undefined ? '--profile' : '--data-dir',
-          got: dataDir ?? profile,
-          accepts: 'none, because `populi dev` keeps its data beside the file',
-        })
+        throw invalidInput(
+          dataDir === undefined ? '--profile' : '--data-dir',
+          dataDir ?? profile,
+          'none, because `populi dev` keeps its data beside the file',
+        )
       const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
       const { startDevMesh } = await import('./mesh-file/dev.ts')
       await startDevMesh(cli, readMeshFile(cli, file))

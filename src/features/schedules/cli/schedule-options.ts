@@ -1,7 +1,7 @@
 /** The settings of a schedule, as options of `populi schedule add` and as keys of `mesh.toml`. */
 
 import type { Command } from 'commander'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { invalidInput, LIMITS } from '../../../base/index.ts'
 import { durationKind } from '../../../base/values/index.ts'
 import {
   addTaskFlags,
@@ -83,9 +83,9 @@ function zoneHere(): string {
   // The zone has no name when `TZ` contains custom rules.
   const zone: string | undefined = Intl.DateTimeFormat().resolvedOptions().timeZone
   if (zone !== undefined && zone !== 'Etc/Unknown') return zone
-  throw new CodedError('input.invalid', {
-    field: '--zone',
-    got: '',
-    accepts: 'a time zone such as Europe/Berlin, because that of this machine has no name',
-  })
+  throw invalidInput(
+    '--zone',
+    '',
+    'a time zone such as Europe/Berlin, because that of this machine has no name',
+  )
 }

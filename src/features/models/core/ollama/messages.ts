@@ -1,6 +1,6 @@
 /** Converts chat messages, including images and tool calls, from ollama's format to OpenAI's. */
 import { z } from 'zod'
-import { CodedError } from '../../../../base/index.ts'
+import { invalidInput } from '../../../../base/index.ts'
 
 const text = z.string().nullish()
 /** Passes an object through unchanged, so that all its keys are kept in order. */
@@ -83,11 +83,11 @@ function mediaPart(base64: string): object {
   const beginning = Buffer.from(data.slice(0, 16), 'base64').toString('hex')
   const [, type] = MEDIA_TYPES.find(([signature]) => signature.test(beginning)) ?? []
   if (type === undefined)
-    throw new CodedError('input.invalid', {
-      field: 'images',
-      got: `${data.length} characters`,
-      accepts: 'PNG, JPEG, GIF, BMP, WebP or WAV in base64, without `data:` before it',
-    })
+    throw invalidInput(
+      'images',
+      `${data.length} characters`,
+      'PNG, JPEG, GIF, BMP, WebP or WAV in base64, without `data:` before it',
+    )
   return type === 'audio/wav'
     ? { type: 'input_audio', input_audio: { data, format: 'wav' } }
     : { type: 'image_url', image_url: { url: `data:${type};base64,${data}` } }

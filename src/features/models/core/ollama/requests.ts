@@ -1,6 +1,6 @@
 /** Translates an ollama API request for an OpenAI-compatible server, or rejects it if it uses unsupported features. */
 import { z } from 'zod'
-import { CodedError } from '../../../../base/index.ts'
+import { CodedError, invalidInput } from '../../../../base/index.ts'
 import { messageSchema, type OllamaMessage, passthroughObjectSchema, toOpenAiMessages } from './messages.ts'
 import { buildLoadOrUnloadAnswer, TextAnswerTranslator } from './text-answer.ts'
 import type { AnswerTiming, AnswerTranslator } from './translator.ts'
@@ -110,11 +110,11 @@ function read<Request>(schema: z.ZodType<Request>, json: unknown): Request {
   const parsed = schema.safeParse(json)
   if (parsed.success) return parsed.data
   const [issue] = parsed.error.issues
-  throw new CodedError('input.invalid', {
-    field: 'field',
-    got: issue?.path.join('.') || 'body',
-    accepts: issue?.message.replace(/^.*?expected /, '') ?? "ollama's dialect",
-  })
+  throw invalidInput(
+    'field',
+    issue?.path.join('.') || 'body',
+    issue?.message.replace(/^.*?expected /, '') ?? "ollama's dialect",
+  )
 }
 
 /** Rejects a request that uses a feature only ollama supports. @param fields maps each feature's name in the error to whether it is used. */

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto'
 import {
   CodedError,
+  invalidInput,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -80,12 +81,7 @@ export class CopyCommand {
     const source = node === undefined ? await this.chooseSource(wanted, target) : this.reach(node)
     const names = { from: nameOf(source) as NodeId, to: nameOf(target) as NodeId }
     if (source === target) {
-      if (node !== undefined)
-        throw new CodedError('input.invalid', {
-          field: 'node',
-          got: to,
-          accepts: 'another machine than the source',
-        })
+      if (node !== undefined) throw invalidInput('node', to, 'another machine than the source')
       return report({ type: 'copied', model: wanted, ...names, bytes: 0, isUnchanged: true, differs: [] })
     }
     const { model } = await rpc.request(source, OFFER_MODEL, { model: wanted, to: target }, OFFER_TIMEOUT_MS)
