@@ -93,12 +93,8 @@ export const NOTICES = {
     'files.cache_kept':
       '{node} keeps {paths} for the next command; `populi cp {task}:PATH .` fetches from there',
     'files.attributes_lost': '{cause}: {paths}',
-    'task.may_repeat':
-      'if its machine reboots, the command starts again from the beginning, unless it has `--restart never`',
     'task.volumes_deleted':
       "the image's volumes last through restarts, and are deleted when the task is cancelled or fails; keep lasting data in a `--path`",
-    'task.no_checkpoint':
-      'a lost connection to {node}, or the loss of that machine, costs all work of the task; `--checkpoint FOLDER` prevents that',
   },
 } as const satisfies Record<(typeof NOTICE_RANKS)[number], Record<string, string>>
 

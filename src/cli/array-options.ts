@@ -7,7 +7,6 @@ import type { ArrayIndices } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { checkNodeSupportsOptions, isOlderNode } from './older-node.ts'
 import { listGivenOptions } from './options.ts'
-import { printable } from './render/index.ts'
 import { formatReasonWithCode } from './render/task.ts'
 
 export interface ArrayOptions {
@@ -107,7 +106,7 @@ async function lendingMachines(
   const leftOut = judged.flatMap(({ node, reason }) =>
     reason === undefined ? [] : `${node} is left out: ${formatReasonWithCode(reason)}`,
   )
-  for (const line of leftOut) await cli.say(`populi: ${printable(line)}\n`)
+  for (const line of leftOut) await cli.tell(line)
   const machines = judged.flatMap(({ node, reason }) => (reason === undefined ? node : []))
   if (machines.length === 0) throw new CodedError('task.nowhere')
   return machines

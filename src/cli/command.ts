@@ -21,6 +21,7 @@ import { NoticePrinter } from './notice-printer.ts'
 import { resolveDataDirectory } from './options.ts'
 import { type DataDirOptions, formatProfileNotice, resolveDataDirOptions } from './profiles.ts'
 import { createColourizer, type TextColourizer } from './render/paint.ts'
+import { printable } from './render/text.ts'
 
 const LINE_FEED = 0x0a
 
@@ -44,7 +45,7 @@ export class Cli {
   isLineOpen = false
   /** Describes the options taken from `populi.project.toml`. Shown with errors, because the user may have forgotten about that file. */
   project: string | undefined
-  readonly notices = new NoticePrinter((text) => this.say(text))
+  readonly notices = new NoticePrinter((text) => this.tell(text))
   /** The arguments as they were typed. */
   words: readonly string[] = []
   /** An `AbortSignal` for calls that stream until the program exits. It never aborts, because an OS signal ends the whole process. */
@@ -113,6 +114,11 @@ export class Cli {
       ? this.features.find((one) => one.shortenTaskIds)?.shortenTaskIds?.(this, text)
       : undefined
     await this.io.stderr.write(`${start}${short === undefined ? text : await short}`)
+  }
+
+  /** Says one line, which may have the text of a user or of another machine. */
+  tell(text: string): Promise<void> {
+    return this.say(`populi: ${printable(text)}\n`)
   }
 }
 

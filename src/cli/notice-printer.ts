@@ -1,7 +1,6 @@
 /** Prints the notices of one command: the gravest few, and then the command for the rest. */
 
 import { formatFirstFew, LIMITS, NOTICE_RANKS, type Notice, rankOf } from '../base/index.ts'
-import { printable } from './render/text.ts'
 
 /** @param task is set if `populi files` lists the notice again. */
 type TaskNotice = Notice & { readonly task?: string }
@@ -12,10 +11,10 @@ export class NoticePrinter {
   readonly seen = new Set<string>()
   private printed = 0
   private readonly rest: TaskNotice[] = []
-  private readonly say: (text: string) => Promise<void>
+  private readonly tell: (text: string) => Promise<void>
 
-  constructor(say: NoticePrinter['say']) {
-    this.say = say
+  constructor(tell: NoticePrinter['tell']) {
+    this.tell = tell
   }
 
   async print(all: readonly TaskNotice[]): Promise<void> {
@@ -30,14 +29,14 @@ export class NoticePrinter {
     )
     if (!this.isVerbose) this.rest.push(...unseen.splice(count))
     this.printed += unseen.length
-    for (const { text } of unseen) await this.say(`populi: ${printable(text)}\n`)
+    for (const { text } of unseen) await this.tell(text)
   }
 
   async end(): Promise<void> {
     const rest = this.rest.splice(0)
     if (rest.length === 0) return
     const commands = [...new Set(rest.map(({ task }) => (task ? `\`populi files ${task}\`` : '`--verbose`')))]
-    await this.say(`populi: for ${rest.length} more, see ${formatFirstFew(commands)}\n`)
+    await this.tell(`for ${rest.length} more, see ${formatFirstFew(commands)}`)
   }
 }
 

@@ -53,8 +53,8 @@ export async function selectTasks(
     throw invalidInput('task', '', 'an id, a name, `last` or --all')
   const tasks = await findFilteredTasks(cli, selection, words)
   if (tasks.length === 0 && !cli.json)
-    await cli.say(
-      `populi: no unfinished task from ${from ?? 'this machine'} matches; \`populi tasks --mesh\` lists those of all machines\n`,
+    await cli.tell(
+      `no unfinished task from ${from ?? 'this machine'} matches; \`populi tasks --mesh\` lists those of all machines`,
     )
   return tasks
 }

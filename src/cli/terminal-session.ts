@@ -106,7 +106,7 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
 }
 
 async function tellOpen(cli: Cli, task: TaskId): Promise<number> {
-  await cli.say(`populi: it stays open, and \`populi attach ${task}\` shows it again\n`)
+  await cli.tell(`it stays open, and \`populi attach ${task}\` shows it again`)
   return 0
 }
 

@@ -1,6 +1,6 @@
 /** `submit`, `logs` and `wait`: tasks that go on without their user. */
 import { expect, test } from 'vitest'
-import { CodedError, type NodeId, taskId, unixMs } from '../../src/base/index.ts'
+import { CodedError, taskId, unixMs } from '../../src/base/index.ts'
 import { abortOf, DONE, FakeControl, NOW, QUEUED } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 
@@ -167,20 +167,4 @@ test('wait warns that a command without a folder has started twice', async () =>
   control.onWait = async () => ({ ...DONE, restarts: { count: 1, atUnixMs: unixMs(NOW) } })
   const { code, err } = await cli(['wait', '-q', '81'], { control })
   expect([code, err]).toEqual([0, expect.stringContaining('task 81 started more than once')])
-})
-
-test.each([
-  ['--on nas', 'nas', true],
-  ['--on attic', 'nas', false],
-  ['--on nas --restart never', 'nas', false],
-  ['--on attic --gpus 1', undefined, true],
-  ['--name anywhere', undefined, true],
-])('submit %s, kept by %s, says that a reboot repeats the command: %s', async (flags, keeper, isSaid) => {
-  const control = new FakeControl()
-  control.submit = async () => ({ ...QUEUED, submitter: keeper as NodeId })
-  expect(
-    (await cli(['submit', '--verbose', ...flags.split(' '), 'x'], { control })).err.includes(
-      'starts again from the beginning',
-    ),
-  ).toBe(isSaid)
 })

@@ -77,22 +77,7 @@ it('run tells where the command runs, and what was downloaded', async () => {
   })
 })
 
-it('names at most five things that stay here, and those that somebody may miss before caches', async () => {
-  const ignored = (path: string, bytes: number): ExcludedPathView => ({
-    path,
-    bytes,
-    because: 'ignored',
-    by: '.gitignore',
-  })
-  const small = ['.env', 'b', 'c'].map((path, at) => ignored(path, 30 - at))
-  const leftOut = [...LEFT_OUT, ...small]
-  const { err } = await cli(['run', '--verbose', '--files', 'x'], {
-    control: running({ type: 'folder', ...FOLDER, leftOut }),
-  })
-  expect(err).toMatch(/left out: \.venv .*data .*\.env .*b .*c .* and 1 more\n/)
-})
-
-it('paths and patterns in a hint are quoted as a shell needs it', async () => {
+it('--verbose names all that is left out, quoted as a shell needs it', async () => {
   const leftOut: ExcludedPathView[] = ['*.log', "anna's runs", 'data'].map((path) => ({
     path,
     because: 'ignored',
@@ -175,28 +160,6 @@ it('wait says when files were downloaded, if that was long ago, and what was cha
     'populi: notes.md was changed here as well, so the result was saved as notes.from-attic-98.md\n',
   )
 })
-
-it.each([
-  ['overlay', [], true],
-  ['cloud', [], true],
-  ['lan', [], false],
-  ['overlay', ['--checkpoint', 'runs/last'], false],
-] as const)(
-  'training over %s with %j: a warning that it may be lost: %s',
-  async (surface, options, isWarned) => {
-    const control = running(RUNNING, result())
-    control.task = async () => ({ ...DETAIL, node: ATTIC, surface })
-    const warning =
-      'populi: a lost connection to attic, or the loss of that machine, costs all work of the task; `--checkpoint FOLDER` prevents that\n'
-    for (const command of ['run', 'submit']) {
-      const { err } = await cli([command, '--verbose', '--work-type', 'training', ...options, 'x'], {
-        control,
-      })
-      expect(err.includes(warning)).toBe(isWarned)
-      expect((await cli([command, '--verbose', ...options, 'x'], { control })).err).not.toContain(warning)
-    }
-  },
-)
 
 it.each([
   [undefined, 'it was interrupted, so nothing is deleted here'],

@@ -41,7 +41,7 @@ it('2 machines: commands and schedules get the path of the machine that has its 
     '`--path photos` is missing',
   )
   const applied = await desk.call(['apply', '--yes', meshFile(`${FILE}paused = true`)])
-  expect(applied).toMatchObject({ code: 0, err: expect.stringContaining('must be safe to repeat') })
+  expect(applied).toMatchObject({ code: 0, err: '' })
   expect(await desk.cli(['schedule', 'run', '-f', 'note'])).toBe(`${photos}\n`)
 })
 

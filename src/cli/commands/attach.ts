@@ -39,7 +39,7 @@ async function reachMachineOf(cli: Cli, id: TaskId): Promise<void> {
   if (machine === undefined || endedUnixMs !== undefined) return
   if (machine.isAsleep) await cli.features.find((one) => one.wake)?.wake?.(cli, machine.nodeId)
   else if (machine.status === 'dead')
-    await cli.say(`populi: ${node} is out of reach, and gets what you type when it is back\n`)
+    await cli.tell(`${node} is out of reach, and gets what you type when it is back`)
 }
 
 const COLUMNS = [

@@ -97,8 +97,8 @@ async function tell(cli: Cli, notice: EventStreamItem): Promise<void> {
     }
     case 'missed':
       if (cli.json) return cli.io.stdout.write(`${toJson({ missed: notice.count })}\n`)
-      return cli.say(
-        `populi: ${notice.count} events are missing, because they arrived faster than they could be printed\n`,
+      return cli.tell(
+        `${notice.count} events are missing, because they arrived faster than they could be printed`,
       )
   }
 }

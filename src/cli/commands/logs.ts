@@ -7,7 +7,6 @@ import { mentionEarlierResults } from '../earlier-results.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import { parseAttemptOption, parseTailOption } from '../options.ts'
 import { listFileNotices } from '../render/file-notices.ts'
-import { printable } from '../render/text.ts'
 import { encodeOutputEvent } from './run-session.ts'
 import { warnIfUnreachable } from './wait.ts'
 
@@ -80,8 +79,8 @@ export async function printTaskLogEvent(cli: Cli, of: string, event: LogEvent): 
       return cli.pass(event)
     case 'missing':
       if (cli.json) return cli.io.stdout.write(`${toJson(event)}\n`)
-      return cli.say(
-        `populi: ${event.bytes} bytes of the output of ${of} are missing here, because ${event.keptOn === undefined ? 'they were deleted' : `they are on ${printable(event.keptOn)}, which cannot be asked`}\n`,
+      return cli.tell(
+        `${event.bytes} bytes of the output of ${of} are missing here, because ${event.keptOn === undefined ? 'they were deleted' : `they are on ${event.keptOn}, which cannot be asked`}`,
       )
     default:
       return unreachable(event)

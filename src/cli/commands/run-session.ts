@@ -7,7 +7,6 @@ import {
   CodedError,
   fromWarnings,
   LIMITS,
-  type Notice,
   notice,
   type TaskId,
   toCodedError,
@@ -289,10 +288,7 @@ export class RunSession {
 
   private async tellStart({ taskId, node }: StateEvent, text: string): Promise<void> {
     const { cli, request } = this
-    if (cli.notices.isVerbose) {
-      await this.tell(text, 'cyan')
-      return cli.notices.print(request ? await listCheckpointRisk(cli, request, taskId) : [])
-    }
+    if (cli.notices.isVerbose) return this.tell(text, 'cyan')
     if (request?.folder !== undefined)
       this.longRun ??= setTimeout(() => this.remark(`this is task ${taskId}`, 'cyan'), LONG_RUN_MS)
     if (request?.on === undefined && node !== undefined) await this.tell(`running on ${node}`, 'cyan')
@@ -368,12 +364,4 @@ export class RunSession {
 /** JSON has no bytes, so output is encoded as base64. */
 export function encodeOutputEvent({ type, stream, chunk }: Extract<RunEvent, { type: 'output' }>): unknown {
   return { type, stream, base64: Buffer.from(chunk).toString('base64') }
-}
-
-/** For a training without checkpoints over an overlay network or in the cloud, where a failure loses all its work. */
-export async function listCheckpointRisk(cli: Cli, request: RunRequest, id: TaskId): Promise<Notice[]> {
-  if (request.demand?.workType !== 'training' || request.folder?.checkpoint !== undefined) return []
-  // A failed lookup only skips the notice; the task continues.
-  const { node, surface } = (await cli.client.task(id).catch(() => undefined)) ?? {}
-  return surface === 'overlay' || surface === 'cloud' ? notice('task.no_checkpoint', { node }) : []
 }

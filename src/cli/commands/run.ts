@@ -8,7 +8,6 @@ import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { formatUploadList } from '../render/files.ts'
-import { printable } from '../render/text.ts'
 import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import { runWithRemoteTerminal } from '../terminal-session.ts'
 import { addTaskVariables } from '../variable-options.ts'
@@ -89,12 +88,12 @@ async function dryRun(cli: Cli, request: RunRequest): Promise<void> {
     view,
     () => renderExplanation(cli, view) + formatUploadList(view.folder, request.folder?.inside),
   )
-  if (cli.project !== undefined && !cli.json) await cli.say(`populi: ${printable(cli.project)}\n`)
+  if (cli.project !== undefined && !cli.json) await cli.tell(cli.project)
   if (view.surface === 'none') cli.exitCode = view.mayWait ? 5 : 4
 }
 
 /** Users of ssh type `populi run desk ls`. The hint waits for the failure, because a program can have the name of a machine. */
 async function hintIfMachine(cli: Cli, program: string | undefined): Promise<void> {
   if ((await cli.client.nodes().catch(() => [])).some(({ nodeId }) => nodeId === program))
-    await cli.say(`populi: ${program} is a machine; use \`populi run --on ${program} -- COMMAND\`\n`)
+    await cli.tell(`${program} is a machine; use \`populi run --on ${program} -- COMMAND\``)
 }

@@ -69,5 +69,5 @@ async function printHints(cli: Cli, { on, demand }: RunRequest): Promise<void> {
   if (resourcesSchema.parse(demand?.resources ?? {}).gpus !== undefined) return
   const machines = await cli.client.gpus().catch(() => [])
   if (machines.some(({ nodeId, gpus }) => nodeId === (plan.node ?? on) && gpus.length > 0))
-    await cli.say('populi: this shell sees no GPU; `--gpus 1` reserves one\n')
+    await cli.tell('this shell sees no GPU; `--gpus 1` reserves one')
 }

@@ -10,7 +10,6 @@ import {
 } from '../../base/index.ts'
 import { findControlSocket, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import type { Dependencies } from '../../node/task-options/index.ts'
-import { asksForResources } from '../../task/index.ts'
 import { applyArrayOptions } from '../array-options.ts'
 import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
@@ -24,7 +23,6 @@ import { formatKeeperNote, formatTaskEndClause } from '../render/task.ts'
 import { duration } from '../render/time.ts'
 import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
 import { addTaskVariables } from '../variable-options.ts'
-import { listCheckpointRisk } from './run-session.ts'
 
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
   const { submitter, needsThisNode, noKeeper, endedUnixMs } = task
@@ -34,20 +32,6 @@ function keeperText(task: TaskView, request: RunRequest): string | undefined {
   return need && noKeeper && (needsThisNode || repeats(request))
     ? `${need}; no other machine keeps it (${noKeeper})`
     : need
-}
-
-/** A command that works on the real files of its machine may not be safe to repeat, such as a rotation of backups. */
-function listRepeatRisk({ submitter, needsThisNode, endedUnixMs }: TaskView, request: RunRequest): Notice[] {
-  const { folder, demand, on, fallback, machines } = request
-  const usesRealFiles = folder === undefined || demand?.resources?.paths !== undefined
-  if (!usesRealFiles || endedUnixMs !== undefined || machines !== undefined) return []
-  if (repeats(request) || neverRestarts(demand?.resources)) return []
-  const isAtSubmitter = needsThisNode === 'runs_here' || (on !== undefined && on === submitter)
-  const isPlacedAgain =
-    on === undefined || (fallback === undefined && asksForResources({ demand: demand ?? {} }))
-  return isAtSubmitter || fallback === 'local' || (isPlacedAgain && fallback !== 'none')
-    ? notice('task.may_repeat', {})
-    : []
 }
 
 const repeats = ({ retries = 0, folder, demand }: RunRequest): boolean =>
@@ -193,17 +177,15 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
                   advice: 'put it into a file, or use `populi run`',
                 })
               : [],
-            listRepeatRisk(task, request),
             restartsAlways(resources) && resources?.image !== undefined
               ? notice('task.volumes_deleted', {})
               : [],
-            cli.notices.isVerbose ? await listCheckpointRisk(cli, request, task.taskId) : [],
           ].flat(),
         )
       if (task.state === 'failed') return cli.say(`populi: task ${formatTaskEndClause(task)}\n`)
       const text = doomed.length === 0 && (await describeNeed(cli, task, request))
       if (text) await cli.say(`populi: ${text}\n`)
-      if (cli.notices.isVerbose) await cli.say(`populi: ${watchText(task.taskId, request)}\n`)
+      if (cli.notices.isVerbose) await cli.tell(`${watchText(task.taskId, request)}`)
     },
   })
   addTaskArguments(cli, command, 'submit').option(...VERBOSE_OPTION)

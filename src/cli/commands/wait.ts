@@ -8,7 +8,6 @@ import { exitCodeOfTask, hasResultsElsewhere } from '../exit-code.ts'
 import { nameTask } from '../notice-printer.ts'
 import { listFileNotices } from '../render/file-notices.ts'
 import { formatTaskEndSentence, formatUnreachableWorker, listTaskNotices } from '../render/task.ts'
-import { printable } from '../render/text.ts'
 import { listRepeatedStarts } from '../repeated-starts.ts'
 import {
   addEndedTaskSelection,
@@ -35,7 +34,7 @@ export function addWaitCommand(cli: Cli, program: Command): void {
       const selected = await selectTasks(cli, { ...selection, ...(since !== undefined && { since }) }, ids)
       if (selected && since === undefined) await warnOfEarlierFailures(cli, selection, ids, selected)
       if (!quiet && !cli.io.stderr.isTerminal && selected?.some(({ isHeld }) => isHeld))
-        await cli.say('populi: some of the tasks are held; `populi queue` lists them\n')
+        await cli.tell('some of the tasks are held; `populi queue` lists them')
       for (const batch of selected ? splitIntoIdBatches(selected) : [ids]) {
         const code = await wait(cli, batch, quiet, selected === undefined)
         cli.exitCode ||= code
@@ -74,9 +73,7 @@ export async function warnIfUnreachable(cli: Cli, id: TaskId): Promise<void> {
   if (cli.json || !cli.io.stderr.isTerminal) return
   const task = await cli.client.task(id)
   if (task.isHeld)
-    await cli.say(
-      `populi: task ${id} is held; \`populi queue ${task.partOf ?? id} --release\` lets it start\n`,
-    )
+    await cli.tell(`task ${id} is held; \`populi queue ${task.partOf ?? id} --release\` lets it start`)
   const isKeeperAway = task.source === 'note' && task.endedUnixMs === undefined && !task.needsThisNode
   const away = isKeeperAway ? `its keeper ${task.submitter} is out of reach` : formatUnreachableWorker(task)
   if (away !== undefined) await cli.say(`populi: task ${id} waits for its machine: ${away}\n`)
@@ -99,8 +96,7 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: b
         if (error !== '') await cli.say(error)
         if (!quiet) await cli.answer(task, (ended) => formatTaskEndSentence(ended, cli.io.now()))
         const own = cli.json ? [] : quiet ? listFileNotices(task) : listTaskNotices(task)
-        if (quiet && !cli.json && task.error && hasResultsElsewhere(task))
-          await cli.say(`populi: ${printable(task.error)}\n`)
+        if (quiet && !cli.json && task.error && hasResultsElsewhere(task)) await cli.tell(task.error)
         notices.push(
           ...(found.length > 1 ? nameTask(id, own) : own),
           ...(await listRepeatedStarts(cli, task)),

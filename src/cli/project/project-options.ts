@@ -34,7 +34,7 @@ export async function applyProjectOptions<Options extends TaskFlags>(
   if (found === undefined) return options
   const { path, root } = found
   if (found.isForeign) {
-    await cli.say(`populi: ${path} is not used, because it or its folder belongs to another account\n`)
+    await cli.tell(`${path} is not used, because it or its folder belongs to another account`)
     return options
   }
   const known = [...cli.taskOptions.map(buildCommanderOption), ...RUN_FLAGS.map((flag) => new Option(flag))]
@@ -45,7 +45,7 @@ export async function applyProjectOptions<Options extends TaskFlags>(
   ) as Partial<TaskFlags>
   const unused = cli.taskOptions.filter((one) => !entryAcceptsOption(entry, one) && parsedFlagKey(one) in all)
   if (unused.length > 0)
-    await cli.say(`populi: \`${entry}\` does not use ${unused.map(optionName).join(', ')} of ${path}\n`)
+    await cli.tell(`\`${entry}\` does not use ${unused.map(optionName).join(', ')} of ${path}`)
   const dropped = unused.map(parsedFlagKey)
   if (ARRAY_KINDS.some((name) => name in typed)) dropped.push(...ARRAY_KINDS)
   else if (!ARRAY_KINDS.some((name) => all[name])) dropped.push('atOnce')

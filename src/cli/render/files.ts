@@ -16,8 +16,6 @@ interface Size {
   readonly bytes: number
 }
 
-const LEFT_OUT_NAMED_MAX = 5
-
 const count = (files: number): string => (files === 1 ? '1 file' : `${files} files`)
 
 /** Lists the first few paths, as in `a, b, c and 2 more`. @param total the full count, if `paths` is already truncated. */
@@ -38,10 +36,9 @@ export function formatUploadSummary(
 ): string {
   const { leftOut } = folder
   const uploaded = `uploading ${formatFileCountAndSize(folder)}`
-  if (leftOut.length === 0) return uploaded
-  const named = mostMissed(leftOut).map((one) => leftOutText(one, start))
-  const more = leftOut.length - named.length
-  return `${uploaded}; left out: ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+  return leftOut.length === 0
+    ? uploaded
+    : `${uploaded}; left out: ${leftOut.map((one) => leftOutText(one, start)).join(', ')}`
 }
 
 /** The lists of `--dry-run`. */
@@ -59,16 +56,6 @@ export function formatUploadList(folder: PlacementExplanationView['folder'], sta
       folder?.leftOut.map((one) => leftOutText(one, start)),
     )
   )
-}
-
-/** Picks the excluded paths to mention. Large ones come first and machine-specific ones last, by how likely the user is to miss them. */
-function mostMissed(leftOut: readonly ExcludedPathView[]): readonly ExcludedPathView[] {
-  const weightOf = ({ because, bytes = Number.MAX_VALUE }: ExcludedPathView): number =>
-    because === 'machine' ? -1 / (bytes + 1) : bytes
-  const chosen = new Set(
-    leftOut.toSorted((one, other) => weightOf(other) - weightOf(one)).slice(0, LEFT_OUT_NAMED_MAX),
-  )
-  return leftOut.filter((one) => chosen.has(one))
 }
 
 function leftOutText({ path, bytes, because, by, madeOn }: ExcludedPathView, start: string): string {

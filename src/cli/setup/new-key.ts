@@ -3,7 +3,6 @@
 import { isErrorWithCode, toCodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
 import { stopNode } from '../commands/down.ts'
-import { printable } from '../render/text.ts'
 import { findMembership, isMembershipEndedError } from './membership.ts'
 
 /** Offers to set the machine up again with a new key. Asks only if it is no longer in its mesh, or is the sole node there and joins another. */
@@ -83,7 +82,7 @@ async function restartService(cli: Cli): Promise<void> {
   try {
     await cli.deps.service.restart()
   } catch (thrown) {
-    await cli.say(`populi: ${printable(toCodedError(thrown).message)}\n`)
+    await cli.tell(toCodedError(thrown).message)
   }
 }
 

@@ -19,7 +19,7 @@ Then on Thu 2023-11-16 02:30, Fri 2023-11-17 02:30, Sat 2023-11-18 02:30 and Sun
     expect(await scene.type(at, line)).toEqual({
       code: 0,
       out,
-      err: expect.stringMatching(/^populi: unlike with cron.*\n$/),
+      err: '',
     })
   const shown = await scene.type('attic', 'show fotos-Ü --json')
   expect(JSON.parse(shown.out)).toMatchObject({

@@ -1,6 +1,6 @@
 import { CodedError, invalidInput, LIMITS, TASK_STATES } from '../../../base/index.ts'
 import type { Cli, TaskFilters } from '../../../cli/index.ts'
-import { printable, readShownState } from '../../../cli/render/index.ts'
+import { readShownState } from '../../../cli/render/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import { nameOfTask } from '../listing.ts'
 import { buildTaskQuery, collectTasks, ENDED_STATES } from './tasks.ts'
@@ -26,9 +26,7 @@ export async function filterTasks(
   )
   for (const { node, why } of unasked)
     if (origin !== self || tasks.some(({ submitter }) => submitter === node))
-      await cli.say(
-        `populi: ${printable(`the tasks that ${node} keeps may be missing or outdated, because ${why}`)}\n`,
-      )
+      await cli.tell(`the tasks that ${node} keeps may be missing or outdated, because ${why}`)
   const matching = tasks
     .filter(({ typedOn, submitter = self }) => members !== undefined || (typedOn ?? submitter) === origin)
     .filter(({ node, queuedFor }) => worker === undefined || (queuedFor ?? node) === worker)
@@ -44,7 +42,7 @@ export async function filterTasks(
   const endless = matching.filter(({ terminal, restartsAlways }) => terminal || restartsAlways)
   if (endless.some(({ endedUnixMs }) => endedUnixMs === undefined) && !cli.json) {
     const names = endless.map((task) => `${task.taskId} (${nameOfTask(task)})`).join(', ')
-    await cli.say(`populi: shells and servers are left out: ${printable(names)}\n`)
+    await cli.tell(`shells and servers are left out: ${names}`)
   }
   const ids = new Set(matching.map(({ taskId }) => taskId))
   return matching

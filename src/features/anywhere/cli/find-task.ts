@@ -1,6 +1,5 @@
 import { LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
 import { awaitBestEffort, type Cli } from '../../../cli/index.ts'
-import { printable } from '../../../cli/render/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import { formatUnqueriedNodes, nameOfTask } from '../listing.ts'
 import { ANYWHERE_CALLS, isFullTaskId } from '../spec.ts'
@@ -21,9 +20,7 @@ export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<
   const isChoice = !task.taskId.startsWith(typed) && (typed === 'last' || ends || unasked.length > 0)
   if (isChoice && !cli.json && cli.io.stderr.isTerminal) {
     const name = typed === 'last' ? ` (${nameOfTask(task)})` : ''
-    await cli.say(
-      `populi: ${printable(`${typed} is task ${task.taskId}${name}${formatUnqueriedNodes(unasked)}`)}\n`,
-    )
+    await cli.tell(`${typed} is task ${task.taskId}${name}${formatUnqueriedNodes(unasked)}`)
   }
   return task.taskId
 }

@@ -118,7 +118,7 @@ async function steerAll(
   request: SteerRequest,
 ): Promise<void> {
   const selected = (await selectTasks(cli, options, words))?.filter(isWaiting)
-  if (selected?.length === 0 && !cli.json) await cli.say('populi: no waiting task was changed\n')
+  if (selected?.length === 0 && !cli.json) await cli.tell('no waiting task was changed')
   const named: TaskView[] = []
   for (const word of selected ? [] : words) named.push(await cli.client.task(await cli.task(word, true)))
   // A released task can start at once, so the first in the queue is released first.

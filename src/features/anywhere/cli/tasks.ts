@@ -18,7 +18,6 @@ import {
   formatTaskOutcome,
   formatUnreachableWorker,
   hasArrivingResults,
-  printable,
   readShownState,
   renderTable,
   stateColour,
@@ -116,13 +115,10 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
     tasks.length === 0 ? 'No tasks.\n' : renderTable(shown, tasks, cli.display),
   )
   if (cli.json) return
-  for (const { node, why } of unasked)
-    await cli.say(`populi: ${printable(`the tasks of ${node} are missing, because ${why}`)}\n`)
+  for (const { node, why } of unasked) await cli.tell(`the tasks of ${node} are missing, because ${why}`)
   if (ended.next === undefined) return
   const more = isMany ? '' : '--all lists more, and '
-  await cli.say(
-    `populi: older tasks are not listed; ${more}--before ${ended.next.taskId} continues the list\n`,
-  )
+  await cli.tell(`older tasks are not listed; ${more}--before ${ended.next.taskId} continues the list`)
 }
 
 export async function buildTaskQuery(

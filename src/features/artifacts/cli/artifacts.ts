@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { formatSize, type TaskId, toCodedError } from '../../../base/index.ts'
 import { absolutePath, addCommand, type Cli } from '../../../cli/index.ts'
-import { ago, type Column, printable, renderTable, throwIfGroupTask } from '../../../cli/render/index.ts'
+import { ago, type Column, renderTable, throwIfGroupTask } from '../../../cli/render/index.ts'
 import { fetchArtifact, readArtifact } from '../read-artifact.ts'
 import { ARTIFACT_CALLS, type ArtifactsView, type ArtifactView } from '../spec.ts'
 
@@ -18,7 +18,7 @@ export function addArtifactsCommand(cli: Cli, program: Command): void {
         .clientOf(ARTIFACT_CALLS)
         .artifacts(id, { add: add && absolutePath(cli.io, add), fetches: true })
       if (view.artifacts.length === 0) throwIfGroupTask(await cli.client.task(id))
-      if (view.trouble !== undefined && !cli.json) await cli.say(`populi: ${printable(view.trouble)}\n`)
+      if (view.trouble !== undefined && !cli.json) await cli.tell(view.trouble)
       if (name === undefined) return cli.answer(view, ({ artifacts }) => listText(cli, artifacts))
       const bytes = await contentOf(cli, id, view, name)
       await cli.io.stdout.write(

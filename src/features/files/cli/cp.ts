@@ -17,7 +17,7 @@ import {
   VERBOSE_OPTION,
   wakeNamedMachines,
 } from '../../../cli/index.ts'
-import { createColourizer, formatCopySummary, printable } from '../../../cli/render/index.ts'
+import { createColourizer, formatCopySummary } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { type CopyNotice, type CopyRequestView, FILES_CALLS, namesFolderContents } from '../spec.ts'
 
@@ -81,7 +81,7 @@ async function copyAll(cli: Cli, sources: readonly Source[], to: End): Promise<v
     } catch (thrown) {
       const error = toCodedError(thrown)
       if (error.code !== 'files.absent') throw thrown
-      if (missing !== undefined) await cli.say(`populi: ${printable(missing.message)}\n`)
+      if (missing !== undefined) await cli.tell(missing.message)
       missing = error
     }
   }

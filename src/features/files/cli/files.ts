@@ -116,7 +116,7 @@ async function copyResults(
     () => `${formatFileCountAndSize(copied)} of task ${task} went to ${printable(to)}\n`,
   )
   if (copied.beside.length > 0)
-    await cli.say(`populi: names were taken, so some were saved as ${formatTruncatedList(copied.beside)}\n`)
+    await cli.tell(`names were taken, so some were saved as ${formatTruncatedList(copied.beside)}`)
   if (copied.missing.length > 0)
     throw new CodedError('files.not_stored', { paths: formatTruncatedList(copied.missing) })
 }
@@ -173,8 +173,8 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
     atUnixMs < begunMs &&
     !exitCodeOfDamage(task.folder)
   )
-    await cli.say(
-      `populi: that was before this command; ${task.node ?? 'a worker'} keeps results only until they are downloaded, but \`populi files ${id} --to FOLDER\` copies them from this machine's store\n`,
+    await cli.tell(
+      `that was before this command; ${task.node ?? 'a worker'} keeps results only until they are downloaded, but \`populi files ${id} --to FOLDER\` copies them from this machine's store`,
     )
 }
 

@@ -31,7 +31,7 @@ export function addMcp(cli: Cli, program: Command): void {
       const typed = { dataDir, profile, ...command.opts<DataDirOptions>() }
       const mesh = { profile: typed.profile, dataDir: typed.dataDir && absolutePath(cli.io, typed.dataDir) }
       if (cli.io.isStdinTerminal)
-        await cli.say('populi: waiting for an MCP client on standard input; Ctrl-D ends the server\n')
+        await cli.tell('waiting for an MCP client on standard input; Ctrl-D ends the server')
       const { serveMcpOverStdio } = await import('./server.ts')
       await serveMcpOverStdio(cli, mesh, { root, readOnly, on, maxGpus })
     },

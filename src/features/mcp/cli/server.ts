@@ -10,7 +10,6 @@ import {
 import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/stdio'
 import { CodedError, checkLimit, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
 import { type Cli, type CliDeps, type DataDirOptions, resolveDataDirOptions } from '../../../cli/index.ts'
-import { printable } from '../../../cli/render/index.ts'
 import { sanitizeAgentName } from '../../../node/control/index.ts'
 import { buildToolJsonSchema } from '../core/arguments.ts'
 import { truncateAgentText } from '../core/results.ts'
@@ -50,7 +49,7 @@ export async function serveMcpOverStdio(cli: Cli, mesh: DataDirOptions, rights: 
         name === 'ZodError'
           ? 'a line of the input is not JSON-RPC, and is ignored'
           : truncateAgentText(message)
-      cli.say(`populi: ${printable(text)}\n`).catch(() => undefined)
+      cli.tell(text).catch(() => undefined)
     },
   })
   await closed

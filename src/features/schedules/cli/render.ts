@@ -75,7 +75,7 @@ export async function warnOfUndeliveredChange(
 ): Promise<void> {
   if (node === undefined || cli.json) return
   const text = `${node} is out of reach and has not heard of this change; if it is on, it runs ${name} as before`
-  await cli.say(`populi: ${printable(text)}\n`)
+  await cli.tell(text)
 }
 
 /** When and where the schedule runs next, printed after a change. */
@@ -158,15 +158,4 @@ export function renderSchedule(schedule: ScheduleView, display: Display): string
     ...(runs.length === 0 ? [] : [renderTable(runColumns, runs, whole)]),
     ...(olderVersions.length === 0 ? [] : [renderTable(versionColumns, olderVersions, whole)]),
   ].join('\n')
-}
-
-/** Cron does not repeat an interrupted run, and a rotation that runs twice loses a generation. */
-export async function sayThatRunsRepeat(
-  cli: Cli,
-  settings: readonly ScheduleView['settings'][],
-): Promise<void> {
-  if (!cli.json && settings.some((one) => !neverRestarts(one?.demand.resources)))
-    await cli.say(
-      'populi: unlike with cron, a run that a reboot interrupts starts again, so the command must be safe to repeat, or the schedule needs `--restart never`\n',
-    )
 }

@@ -38,7 +38,6 @@ import {
   formatScheduleRunResult,
   renderSchedule,
   renderSchedules,
-  sayThatRunsRepeat,
   warnOfUndeliveredChange,
 } from './render.ts'
 import { addScheduleOptions, buildScheduleFromOptions, type ScheduleOptions } from './schedule-options.ts'
@@ -85,7 +84,6 @@ function addAdd(cli: Cli, group: Command): void {
       const replaces = options.replace === true
       const added = await ask(cli, { does: 'add', name, settings, replaces }, formatNextRuns)
       await warnAboutUnreplacedPaths(cli, settings)
-      await sayThatRunsRepeat(cli, [added.settings])
       if (settings.argv.some((word) => word.includes('\\%')))
         await cli.notices.print(notice('schedule.percent', {}))
     },
@@ -176,7 +174,6 @@ function addRuns(cli: Cli, group: Command): void {
           ? ''
           : `${newestRun(one)} has begun. \`populi schedule logs -f ${one.name}\` shows its output.\n`,
       )
-      await sayThatRunsRepeat(cli, [begun.settings])
       if (follow) await followRun(cli, begun)
     },
   )
@@ -268,11 +265,11 @@ async function sayBlockers(
 ): Promise<void> {
   if (cli.json) return
   if (since !== undefined)
-    return cli.say(
-      `populi: this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. Without a majority of the voters, only schedules with --on run, if that machine is awake, and their runs are listed later; \`populi status\` names the voters.\n`,
+    return cli.tell(
+      `this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. Without a majority of the voters, only schedules with --on run, if that machine is awake, and their runs are listed later; \`populi status\` names the voters.`,
     )
   for (const { name, obstacle: blocker, warning } of schedules) {
-    if (blocker !== undefined) await cli.say(`populi: ${printable(`${name} cannot run now: ${blocker}`)}\n`)
+    if (blocker !== undefined) await cli.tell(`${name} cannot run now: ${blocker}`)
     await cli.notices.print(notice('schedule.doubt', { cause: warning && `${name}: ${warning}` }))
   }
 }

@@ -48,7 +48,7 @@ async function change(cli: Cli, asked: WakeSettingsChange): Promise<void> {
   for (const name of ['wakeable', 'sleepWhenIdleMs'] as const) {
     if (asked[name] === undefined || asked[name] === view[name]) continue
     const { env, flag } = WAKE_SETTINGS[name]
-    await cli.say(`populi: the node was started with ${env[0]} or --${flag}, which overrides populi.toml\n`)
+    await cli.tell(`the node was started with ${env[0]} or --${flag}, which overrides populi.toml`)
     cli.exitCode = EXIT_FAILED
   }
 }
@@ -56,8 +56,8 @@ async function change(cli: Cli, asked: WakeSettingsChange): Promise<void> {
 async function warnVoter(cli: Cli): Promise<void> {
   const { nodeId, authority } = await cli.client.status()
   if (authority.voters.includes(nodeId))
-    await cli.say(
-      'populi: this machine is a voter, so a schedule wakes it only while the other voters have a majority; to give up its vote, set `voter = "never"` under `[authority]` in populi.toml\n',
+    await cli.tell(
+      'this machine is a voter, so a schedule wakes it only while the other voters have a majority; to give up its vote, set `voter = "never"` under `[authority]` in populi.toml',
     )
 }
 

@@ -7,7 +7,7 @@ import { type Colour, printable, type TextColourizer } from '../../../../cli/ren
 import type { Client } from '../../../../node/control/index.ts'
 import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
 import { cronWarning } from '../../timetable.ts'
-import { sayThatRunsRepeat, warnOfUndeliveredChange } from '../render.ts'
+import { warnOfUndeliveredChange } from '../render.ts'
 import type { DeclaredSchedule } from './read-mesh-file.ts'
 
 export interface ApplyOptions {
@@ -40,12 +40,8 @@ export async function applySchedules(
     const warning = cli.json ? undefined : cronWarning(change.plan.settings.cron)
     await cli.notices.print(notice('schedule.doubt', { cause: warning && `${name}: ${warning}` }))
     if (!cli.json && paused === undefined && change.before?.paused === true)
-      await cli.say(`populi: ${name} stays paused; \`paused = false\` in the file resumes it\n`)
+      await cli.tell(`${name} stays paused; \`paused = false\` in the file resumes it`)
   }
-  await sayThatRunsRepeat(
-    cli,
-    changes.flatMap((change) => ('plan' in change && change.action === 'add' ? change.plan.settings : [])),
-  )
   if (yes) await makeChanges(cli, changes)
   return { changes: changes.filter(isDue).length, applied: yes, schedules }
 }

@@ -93,8 +93,8 @@ async function secretsHere(
   const stored = (await cli.clientOf(SECRET_CALLS).secrets()).map((secret) => secret.name)
   const missing = Object.keys(settings.secrets).find((secret) => !stored.includes(secret))
   if (missing === undefined) return { on: (await cli.client.status()).nodeId }
-  await cli.say(
-    `populi: ${name} runs here without its secrets until you type \`populi secret set ${missing} --profile ${DEV_PROFILE}\` and repeat \`populi dev\`\n`,
+  await cli.tell(
+    `${name} runs here without its secrets until you type \`populi secret set ${missing} --profile ${DEV_PROFILE}\` and repeat \`populi dev\``,
   )
   return { on: undefined, secrets: undefined }
 }
@@ -105,7 +105,7 @@ async function forThisMachine(cli: Cli, wanted: DeclaredSchedule): Promise<Decla
   const asked = wanted.settings.demand?.resources ?? {}
   const { labels: _labels, max_memory_mib: _memory, max_cores: _cores, ...resources } = asked
   if (hasResourceLimits(asked))
-    await cli.say(`populi: only a service can enforce limits, so ${name} runs here without them\n`)
+    await cli.tell(`only a service can enforce limits, so ${name} runs here without them`)
   const settings = {
     ...wanted.settings,
     ...(await secretsHere(cli, wanted)),
@@ -118,7 +118,7 @@ async function forThisMachine(cli: Cli, wanted: DeclaredSchedule): Promise<Decla
     'schedule.no_machine',
   ).catch(() => true)
   if (fits) return { ...wanted, settings, paused: true }
-  await cli.say(`populi: this machine cannot meet the demands of ${name}, so it runs here without them\n`)
+  await cli.tell(`this machine cannot meet the demands of ${name}, so it runs here without them`)
   const { paths, image, extra } = resources
   const demand = { resources: { ...(paths && { paths }), ...(image && { image, ...(extra && { extra }) }) } }
   return { ...wanted, settings: { ...settings, demand }, paused: true }
